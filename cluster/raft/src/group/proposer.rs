@@ -13,6 +13,8 @@ use std::time::Duration;
 
 use cluster::EntryStamp;
 use cluster::store::GroupId;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use tokio::sync::{mpsc, oneshot};
 
 use super::Group;
@@ -32,6 +34,9 @@ pub use pacing::Pacer;
 
 /// How often paused background work checks whether the state store's flushes have caught up.
 const DISK_POLL: Duration = Duration::from_millis(10);
+
+/// The number of waiting proposals at which a second entry starts while one is in flight.
+const OVERLAP_PROPOSALS_MIN: usize = 32;
 
 /// The outcomes of a proposal's commands, and the cost of applying the entry that contained them.
 type ProposalResult<P> = Result<(Vec<<P as Protocol>::Outcome>, Cost), ProposeError>;
@@ -212,30 +217,50 @@ fn closed(group: GroupId) -> ProposeError {
     }
 }
 
-/// Appends queued proposals, one entry at a time, so that proposals arriving meanwhile share the next entry. Batching
-/// matters because each entry passes through about ten tasks and threads.
+/// Appends queued proposals, so that those arriving during an append share the next entry. Batching matters because
+/// each entry passes through about ten tasks and threads.
+///
+/// A second entry starts before the first is applied once enough commands wait to pay for it. The log and the network
+/// then work while the apply thread does. The two entries may commit in either order.
 async fn make_entries<P: Protocol>(
     parts: ProposerParts<P::Command>,
     mut proposals: mpsc::Receiver<Proposal<P>>,
 ) {
     let mut waiting = VecDeque::new();
+    let mut in_flight = FuturesUnordered::new();
+    let overlap: usize =
+        std::env::var("X_OVERLAP").map_or(OVERLAP_PROPOSALS_MIN, |it| it.parse().unwrap_or(0));
     loop {
-        if waiting.is_empty() {
-            match proposals.recv().await {
-                Some(first) => waiting.push_back(first),
-                None => return,
+        let is_open = waiting.len() < parts.limits.entry_commands_max;
+        let wanted = match in_flight.len() {
+            0 => 1,
+            1 => overlap,
+            _ => usize::MAX,
+        };
+        if waiting.len() < wanted {
+            // A proposal wakes this task only if it could start an entry.
+            let is_listening = is_open && wanted < usize::MAX;
+            tokio::select! {
+                biased;
+                Some(()) = in_flight.next() => {}
+                next = proposals.recv(), if is_listening => match next {
+                    Some(proposal) => waiting.push_back(proposal),
+                    None => break,
+                },
             }
-            // Let runnable tasks add their proposals to this entry. This costs nothing on an idle node.
-            tokio::task::yield_now().await;
-        }
-        while waiting.len() < parts.limits.entry_commands_max {
-            match proposals.try_recv() {
-                Ok(more) => waiting.push_back(more),
-                Err(_) => break,
+            if in_flight.is_empty() {
+                // Let runnable tasks add their proposals to this entry. This costs nothing on an idle node.
+                tokio::task::yield_now().await;
             }
+        } else {
+            let batch = take_batch::<P>(&mut waiting, &parts.limits);
+            in_flight.push(append::<P>(&parts, batch));
         }
-        let batch = take_batch::<P>(&mut waiting, &parts.limits);
-        append::<P>(&parts, batch).await;
+        while waiting.len() < parts.limits.entry_commands_max
+            && let Ok(more) = proposals.try_recv()
+        {
+            waiting.push_back(more);
+        }
     }
 }
 

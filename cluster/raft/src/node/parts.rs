@@ -58,6 +58,7 @@ pub(super) fn router(
         limits: Arc::new(config.cluster_limits.clone()),
         states,
         open: Arc::new(OpenReplicas::default()),
+        forwarder: Arc::default(),
     })
 }
 

@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cluster::{SystemCommand, SystemOutcome};
-use futures::future::{BoxFuture, FutureExt};
+use futures::future::{BoxFuture, FutureExt, join_all};
 use transport::ClusterId;
 
 use crate::backup::Holds;
@@ -38,6 +38,11 @@ impl RequestHandler {
             Request::Propose { shard, commands } => {
                 let outcomes = self.router.propose(shard, commands).await?;
                 Ok(Response::Outcomes(outcomes))
+            }
+            Request::ProposeMany(proposals) => {
+                let propose = |(shard, commands)| self.router.propose(shard, commands);
+                let results = join_all(proposals.into_iter().map(propose)).await;
+                Ok(Response::ManyOutcomes(results))
             }
             Request::ProposeSystem(commands) => {
                 let outcomes = self.router.propose_system(commands).await?;

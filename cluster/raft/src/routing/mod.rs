@@ -4,6 +4,7 @@
 //! sequence number.
 
 mod backoff;
+mod forwarding;
 mod removal;
 
 use std::sync::Arc;
@@ -27,6 +28,7 @@ use crate::state_machine::shard_protocol::ShardProtocol;
 use crate::state_machine::system::SystemProtocol;
 use crate::types::{NodeId, ReplicaId, group_of};
 use backoff::LeaderSearch;
+use forwarding::{Destination, Forwarder};
 pub use removal::REMOVED;
 
 /// A lower bound for the time from the loss of a leader to the report of the next one.
@@ -44,6 +46,8 @@ pub struct Router {
     pub(crate) states: watch::Receiver<Arc<SystemState>>,
     /// The local replicas.
     pub(crate) open: Arc<OpenReplicas>,
+    /// Batches proposals to other nodes.
+    pub(crate) forwarder: Arc<Forwarder>,
 }
 
 impl Router {
@@ -199,32 +203,55 @@ impl Router {
         if target == self.endpoint.local {
             return self.propose(shard, commands.to_vec()).await;
         }
-        let request = Request::Propose {
-            shard,
-            commands: commands.to_vec(),
+        let (wait, mut commands) = (search.wait(&self.limits), commands.to_vec());
+        let batched = self.batch_for((target, shard), &mut commands, wait);
+        let response = async {
+            let Some(to) = batched else {
+                let request = Request::Propose { shard, commands };
+                return rpc::call(&self.endpoint, target, &request, wait).await;
+            };
+            let forwarder = &self.forwarder;
+            forwarder
+                .forward(&self.endpoint, to, (shard, commands), wait)
+                .await
         };
-        let wait = search.wait(&self.limits);
-        match self.call_leader(shard, target, &request, wait).await? {
+        match self.unless_replaced(shard, target, response).await? {
             Response::Outcomes(outcomes) => Ok(outcomes),
             other => Err(unexpected(target, other)),
         }
     }
 
-    /// Sends a request to a shard's leader, and stops waiting once another node is elected, because a partitioned
-    /// leader never responds.
-    async fn call_leader(
+    /// Returns the batch that a proposal may join: if it is small, is not paced background work, and is on its first
+    /// attempt.
+    fn batch_for(
+        &self,
+        (leader, shard): (NodeId, ShardId),
+        commands: &mut [Command],
+        wait: Duration,
+    ) -> Option<Destination> {
+        let bytes: usize = commands.iter().map(ShardProtocol::size).sum();
+        let is_plain = bytes <= forwarding::PROPOSAL_BYTES_MAX
+            && commands.last_mut().and_then(ShardProtocol::slice).is_none()
+            && wait.as_millis() == self.limits.first_try_ms.into();
+        let state = self.states.borrow();
+        (is_plain && vm::semantics::shortens_leases(state.semantics))
+            .then(|| (leader, state.group_of(shard)))
+    }
+
+    /// Waits for the response of a shard's leader, but only until another node is elected, because a partitioned leader
+    /// never responds.
+    async fn unless_replaced(
         &self,
         shard: ShardId,
         leader: NodeId,
-        request: &Request,
-        deadline: Duration,
+        response: impl Future<Output = Result<Response, ProposeError>>,
     ) -> Result<Response, ProposeError> {
         tokio::select! {
             biased;
-            response = rpc::call(&self.endpoint, leader, request, deadline) => response,
+            response = response => response,
             () = self.replaced(shard, leader) => Err(ProposeError::Unknown {
                 reason: format!("node {leader:016x} did not respond before another node became the leader of shard \
-                         {shard}"),
+                                 {shard}"),
             }),
         }
     }
@@ -414,7 +441,8 @@ impl Router {
             return Err(self.not_leader(shard));
         };
         let request = Request::ReadIndex(shard);
-        match self.call_leader(shard, leader, &request, wait).await? {
+        let response = rpc::call(&self.endpoint, leader, &request, wait);
+        match self.unless_replaced(shard, leader, response).await? {
             Response::ReadIndex(units) => local.wait_applied(units, wait).await,
             other => Err(unexpected(leader, other)),
         }

@@ -78,6 +78,8 @@ pub enum Request {
     },
     /// Identify the process that runs under this node id.
     Identify,
+    /// Several [`Request::Propose`] at once. Requires semantics version 4.
+    ProposeMany(Vec<(ShardId, Vec<Command>)>),
 }
 
 /// The response to a `Request`.
@@ -120,6 +122,8 @@ pub enum Response {
     Piece(Bytes),
     /// The name and address of the responding process.
     Identity(NodeInfo),
+    /// The result of each proposal of a [`Request::ProposeMany`].
+    ManyOutcomes(Vec<Result<Vec<Outcome>, ProposeError>>),
 }
 
 /// A handler for requests from other nodes.
