@@ -19,7 +19,7 @@ from kubelet import ZONES, Kubelet
 
 COUNTERS = 8
 # A debug build shares the machine with a control plane, so its responses take longer than a network's round trip.
-SETTINGS = {"shards": 2, "round_trip_ms": 120, "log_format": "text"}
+SETTINGS = {"shards": 4, "groups": 2, "round_trip_ms": 120, "log_format": "text"}
 QUICK = {"minReadySeconds": 0, "shutdownDelaySeconds": 1, "settings": SETTINGS}
 
 

@@ -30,6 +30,8 @@ pub struct Options {
     pub otlp: Option<String>,
     /// Extra settings, as lines of a configuration file.
     pub settings: String,
+    /// The number of groups, if not the default.
+    pub groups: Option<u32>,
     /// Whether JetStream is enabled.
     pub jetstream: bool,
     /// Extra arguments for `nats-server`.
@@ -38,6 +40,17 @@ pub struct Options {
     pub direct: bool,
     /// Whether NATS and each node get their own network namespace, so that tests can partition them. NATS is machine 0.
     pub isolated: bool,
+}
+
+impl Options {
+    /// Returns the options for a cluster whose shards are in `count` groups, so that several nodes lead.
+    #[must_use]
+    pub fn with_groups(count: u32) -> Self {
+        Self {
+            groups: Some(count),
+            ..Self::default()
+        }
+    }
 }
 
 /// A cluster of processes.
@@ -104,6 +117,9 @@ impl Cluster {
         .into();
         if let Some(otlp) = &options.otlp {
             arguments.extend(["--otlp".to_owned(), otlp.clone()]);
+        }
+        if let Some(groups) = options.groups {
+            arguments.extend(["--groups".to_owned(), groups.to_string()]);
         }
         if !options.settings.is_empty() {
             let path = directory.path().join("troupe.toml");

@@ -33,7 +33,7 @@ fn sums(cluster: &Cluster, node: usize) -> Vec<u64> {
 fn commits_continue_while_the_bus_is_down() {
     let _guard = share_machine();
     let options = Options {
-        settings: "direct = \"127.0.0.1:0\"\n".to_owned(),
+        settings: "direct = \"127.0.0.1:0\"\ngroups = 4\n".to_owned(),
         ..Options::default()
     };
     let Some(mut cluster) = Cluster::start(3, &options) else {

@@ -70,7 +70,7 @@ fn a_full_disk_refuses_work_and_loses_nothing() {
 #[test]
 fn a_node_with_a_full_disk_reports_it_and_leads_no_shard() {
     let _guard = share_machine();
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
+    let Some(mut cluster) = Cluster::start(3, &Options::with_groups(4)) else {
         return;
     };
     cluster.deploy(&[COUNTER]);

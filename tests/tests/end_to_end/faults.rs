@@ -21,7 +21,7 @@ const OUTAGE: Duration = Duration::from_secs(1);
 #[test]
 fn every_acknowledged_add_survives_faults_and_is_applied_once() {
     let _guard = reserve_machine();
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
+    let Some(mut cluster) = Cluster::start(3, &Options::with_groups(4)) else {
         return;
     };
     cluster.deploy(&[(FILE, WORKER)]);

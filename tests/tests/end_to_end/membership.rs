@@ -16,7 +16,7 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
 #[test]
 fn a_node_joins_and_takes_shards_and_a_node_leaves_and_hands_over() {
     let _guard = share_machine();
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
+    let Some(mut cluster) = Cluster::start(3, &Options::with_groups(16)) else {
         return;
     };
     cluster.deploy(&[(FILE, WORKER)]);
@@ -65,7 +65,7 @@ fn a_node_joins_and_takes_shards_and_a_node_leaves_and_hands_over() {
 #[test]
 fn a_node_is_drained_stopped_and_removed_under_load() {
     let _guard = share_machine();
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
+    let Some(mut cluster) = Cluster::start(3, &Options::with_groups(16)) else {
         return;
     };
     cluster.grow(1);

@@ -92,8 +92,8 @@ impl Chaos {
         let options = Options {
             isolated: true,
             direct,
-            // Few shards, because each one holds its own elections.
-            settings: "shards = 4\n".to_owned(),
+            // Messages between groups must cross the partitions too.
+            settings: "groups = 3\n".to_owned(),
             ..Options::default()
         };
         let cluster = Cluster::start(3, &options)?;

@@ -58,7 +58,8 @@ fn start() -> Option<(Jaeger, Cluster)> {
     let jaeger = Jaeger::start()?;
     let options = Options {
         otlp: Some(jaeger.otlp_url()),
-        ..Options::default()
+        // Only messages between groups have `send` and `deliver` spans.
+        ..Options::with_groups(16)
     };
     Some((jaeger, Cluster::start(3, &options)?))
 }

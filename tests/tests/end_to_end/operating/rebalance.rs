@@ -19,7 +19,7 @@ const TRANSFERRED: u32 = 9;
 #[test]
 fn leadership_is_transferred_and_rebalanced() {
     let _guard = share_machine();
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
+    let Some(mut cluster) = Cluster::start(3, &Options::with_groups(16)) else {
         return;
     };
     cluster.deploy(&[(FILE, WORKER)]);

@@ -13,7 +13,7 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
 
 fn options() -> Options {
     Options {
-        settings: "shards = 4\nreplace_member = true".to_owned(),
+        settings: "shards = 8\ngroups = 4\nreplace_member = true".to_owned(),
         ..Options::default()
     }
 }
@@ -59,7 +59,7 @@ fn all_nodes_are_replaced_in_turn_as_soon_as_each_is_redundant() {
 
     cluster.nodes[2].kill();
     await_metric(&cluster.nodes[0], "troupe_nodes_silent 1");
-    await_metric(&cluster.nodes[0], "troupe_shards_under_replicated 4");
+    await_metric(&cluster.nodes[0], "troupe_shards_under_replicated 8");
     until("the others to stay ready", MOVE_TIMEOUT, || {
         is_redundant(&cluster.nodes[0]).then_some(())
     });

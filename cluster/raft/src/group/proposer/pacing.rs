@@ -183,10 +183,12 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn shards_without_a_quorum_do_not_block_the_others() {
+    async fn groups_without_a_quorum_do_not_block_the_others() {
         let (pacer, meter) = (Pacer::default(), Meter::default());
         let never = |_| std::future::pending::<Result<((), Cost), ()>>();
-        let stuck = (0..BACKLOG_SLICES).map(|_| pacer.run(Background::Backlog, &meter, never));
+        let others: [Meter; BACKLOG_SLICES] = Default::default();
+        let run = |meter| pacer.run(Background::Backlog, meter, never);
+        let stuck = others.iter().map(run);
         let start = Instant::now();
         tokio::select! {
             biased;
