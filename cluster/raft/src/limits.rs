@@ -106,6 +106,12 @@ pub const PIECES_IDLE_MS: u64 = 10_000;
 /// The minimum transfer rate (1 MB/s), used to compute timeouts.
 pub const SLOWEST_BYTES_PER_MS: u64 = 1_000;
 
+/// Returns the time allowed for installing a snapshot of `bytes` bytes, at 16 MB/s. A group may have all shards.
+#[must_use]
+pub const fn install_time(bytes: u64) -> std::time::Duration {
+    std::time::Duration::from_micros(bytes / 16)
+}
+
 /// The number of large proposals that a node replicates concurrently. Each holds its payload in memory, and more would
 /// only compete for the network.
 pub const PAYLOADS_REPLICATING_MAX: usize = 8;
@@ -286,7 +292,7 @@ pub struct ClusterLimits {
     pub split_after_ms: Option<u64>,
     /// The maximum number of concurrent shard moves. Default 2, because a move copies a whole shard.
     pub moves_max: usize,
-    /// The time after which a move is abandoned. Default 120,000 ms.
+    /// The time without progress after which a move is abandoned. Default 120,000 ms.
     pub move_deadline_ms: u64,
     /// The lag in entries at which a learner may become a voter. Default 64.
     pub caught_up_entries: u64,

@@ -22,6 +22,7 @@ use vm::semantics::schedules_fairly;
 
 use crate::errors::GroupError;
 use crate::group::Group;
+use crate::limits::install_time;
 use crate::records::identity::IdentityStore;
 use crate::routing::Router;
 use crate::status::Overview;
@@ -50,7 +51,7 @@ pub(crate) async fn run(
 ) {
     let mut states = overview.router.states.clone();
     let every = Duration::from_millis(overview.router.limits.placement_ms);
-    let mut move_starts: BTreeMap<ShardId, (Move, Instant)> = BTreeMap::new();
+    let mut move_starts: BTreeMap<ShardId, MoveProgress> = BTreeMap::new();
     loop {
         let state = Arc::clone(&states.borrow_and_update());
         match overview.router.system() {
@@ -75,7 +76,7 @@ async fn step(
     identity_store: &IdentityStore,
     founding: &Founding,
     state: &SystemState,
-    move_starts: &mut BTreeMap<ShardId, (Move, Instant)>,
+    move_starts: &mut BTreeMap<ShardId, MoveProgress>,
 ) {
     let Some(system) = overview.router.system() else {
         return;
@@ -219,25 +220,42 @@ async fn add_member(group: &Group, member: ReplicaId, info: NodeInfo) -> Result<
     group.add_learner(member, info).await
 }
 
-/// Returns commands that end the moves that have timed out or whose target is silent.
+/// The last progress that the controller has seen of a move.
+struct MoveProgress {
+    step: Move,
+    since: Instant,
+    /// The most bytes of a snapshot that the target has reported.
+    received: u64,
+}
+
+impl MoveProgress {
+    /// Returns whether the target, which has `received` so much of a snapshot, has made no progress for too long.
+    fn is_stalled(&mut self, received: Option<u64>, deadline: Duration) -> bool {
+        if let Some(received) = received.filter(|now| *now > self.received) {
+            (self.since, self.received) = (Instant::now(), received);
+        }
+        self.since.elapsed() > deadline + install_time(self.received)
+    }
+}
+
+/// Returns commands that end the moves that have stalled or whose target is silent.
 fn abandoned_moves(
     overview: &Overview,
     state: &SystemState,
     health: &BTreeMap<NodeId, Health>,
-    move_starts: &mut BTreeMap<ShardId, (Move, Instant)>,
+    move_starts: &mut BTreeMap<ShardId, MoveProgress>,
 ) -> Vec<SystemCommand> {
     let deadline = Duration::from_millis(overview.router.limits.move_deadline_ms);
     let now = Instant::now();
-    move_starts.retain(|shard, (step, _)| {
+    move_starts.retain(|shard, progress| {
         let in_progress = state.groups.get(shard).and_then(|one| one.step);
-        in_progress == Some(*step)
+        in_progress == Some(progress.step)
     });
     let mut commands = Vec::new();
     for (shard, assignment) in &state.groups {
         let Some(step) = assignment.step else {
             continue;
         };
-        let (_, since) = move_starts.entry(*shard).or_insert((step, now));
         let to = match step {
             Move::AddReplica { node, .. } | Move::TransferLeadership { to: node, .. } => Some(node),
             Move::RemoveReplica { .. } => None,
@@ -247,7 +265,13 @@ fn abandoned_moves(
             health.is_some_and(|health| !matches!(health, Health::Unreachable | Health::Gone))
         };
         let is_silent = to.is_some_and(|node| !is_there(node));
-        if is_silent || now.duration_since(*since) > deadline {
+        let received = to.and_then(|node| overview.receiving(node.0, *shard));
+        let progress = move_starts.entry(*shard).or_insert(MoveProgress {
+            step,
+            since: now,
+            received: 0,
+        });
+        if is_silent || progress.is_stalled(received, deadline) {
             tracing::warn!(move_ = %step, "shard move abandoned");
             commands.push(SystemCommand::EndMove { step, done: false });
         }
@@ -324,4 +348,28 @@ fn next_moves(overview: &Overview, state: &SystemState, view: &View) -> Vec<Syst
         .into_iter()
         .map(|(step, reason)| SystemCommand::BeginMove { step, reason })
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_move_lasts_as_long_as_its_snapshot_arrives_and_installs() {
+        let (shard, node, minute) = (ShardId(0), NodeId(1), Duration::from_secs(60));
+        let mut progress = MoveProgress {
+            step: Move::AddReplica { shard, node },
+            since: Instant::now(),
+            received: 0,
+        };
+        for gigabytes in 1..=10 {
+            tokio::time::advance(minute).await;
+            assert!(!progress.is_stalled(Some(gigabytes << 30), minute));
+        }
+        tokio::time::advance(10 * minute).await;
+        assert!(!progress.is_stalled(None, minute));
+        // A transfer that starts again is no progress.
+        tokio::time::advance(10 * minute).await;
+        assert!(progress.is_stalled(Some(1 << 30), minute));
+    }
 }

@@ -59,7 +59,7 @@ pub struct NetworkTiming {
     /// How long the leader of a busy group may delay sending the commit index. Followers apply entries that much later.
     /// There is no delay if a request on a follower is waiting.
     pub commit_linger: Duration,
-    /// The timeout of one snapshot chunk. For the last chunk it includes the installation.
+    /// The timeout of one snapshot chunk. The last chunk gets more time, for the installation.
     pub chunk_deadline: Duration,
     /// The maximum number of appends in flight per group and peer.
     pub appends_in_flight: usize,

@@ -18,6 +18,7 @@ use transport::RaftChannel;
 use super::failures::{call_error, network_error, refused};
 use super::messages::{ReplicaAddress, Request, Response, WireChunk};
 use super::{CallError, Network};
+use crate::limits::install_time;
 use crate::operation::{Operation, OperationKind};
 use crate::ports::blocking;
 use crate::state_machine::host::{Raft, Snapshot, SnapshotData, SnapshotMeta};
@@ -159,6 +160,7 @@ async fn send_chunks(
     let transfer = TRANSFERS.fetch_add(1, Ordering::Relaxed) ^ (network.endpoint.local << 32);
     let _slot = network.outgoing.acquire_slot().await;
     let mut after: Option<bytes::Bytes> = None;
+    let mut sent_bytes = 0;
     for number in 0.. {
         let pairs = page(Arc::clone(&view), after.take(), network.timing.chunk_bytes).await?;
         after = pairs.last().map(|(key, _)| key.clone());
@@ -173,7 +175,9 @@ async fn send_chunks(
             pairs,
             is_last,
         };
-        let receiver_vote = send_chunk(network, group, target, chunk).await?;
+        let deadline = network.timing.chunk_deadline + install_time(sent_bytes * u64::from(is_last));
+        let receiver_vote = send_chunk(network, group, target, chunk, deadline).await?;
+        sent_bytes += chunk_bytes;
         operation.add_bytes(chunk_bytes);
         if is_last {
             return Ok(receiver_vote);
@@ -202,9 +206,9 @@ async fn send_chunk(
     group: ReplicaAddress,
     target: NodeId,
     chunk: WireChunk,
+    deadline: Duration,
 ) -> Result<Vote, RPCError<Config>> {
     let requests = [(group, Request::Chunk(chunk))];
-    let deadline = network.timing.chunk_deadline;
     let result = network
         .call(target, RaftChannel::Snapshot, &requests, deadline)
         .await;

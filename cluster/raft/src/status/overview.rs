@@ -152,10 +152,7 @@ impl Overview {
                 return None;
             }
             let units = most.saturating_sub(self.applied(node, shard).unwrap_or(0));
-            let snapshot_bytes = match (node == router.endpoint.local, router.local(shard)) {
-                (true, Some(local)) => local.group.receiving(),
-                _ => router.board.receiving(node, shard),
-            };
+            let snapshot_bytes = self.receiving(node, shard);
             let is_behind = units > BEHIND_UNITS || snapshot_bytes.is_some();
             is_behind.then_some(LaggingReplica {
                 node,
@@ -164,6 +161,15 @@ impl Overview {
             })
         };
         assignment.replicas.iter().filter_map(of).collect()
+    }
+
+    /// Returns the bytes that `node` has received of a snapshot of `shard`, if it is receiving one.
+    pub(crate) fn receiving(&self, node: NodeId, shard: ShardId) -> Option<u64> {
+        let router = &self.router;
+        match (node == router.endpoint.local, router.local(shard)) {
+            (true, Some(local)) => local.group.receiving(),
+            _ => router.board.receiving(node, shard),
+        }
     }
 
     /// Returns the number of entries of `shard` that `node` has applied, if known.
