@@ -131,6 +131,8 @@ predicates! {
         streams_chunks,
         /// Every leader serves reads by the short lease, so followers can replace a killed leader when that lease ends.
         shortens_leases,
+        /// Shards can share a raft group, and a node accepts several proposals in one request.
+        groups_shards,
         /// A large instance is stored in segments, and its hash is computed from theirs.
         segments_instances,
     }

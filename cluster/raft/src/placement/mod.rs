@@ -18,7 +18,7 @@ use cluster::system::{Initialise, Member, MemberState, Semantics, SystemSettings
 use cluster::{SystemCommand, SystemState};
 use tokio::time::Instant;
 use transport::{NodeId, ShardId};
-use vm::semantics::schedules_fairly;
+use vm::semantics::groups_shards;
 
 use crate::errors::GroupError;
 use crate::group::Group;
@@ -136,8 +136,7 @@ pub(crate) async fn initialise_cluster(
     };
     let by_size = placement::groups_for(first.members.len(), first.shard_count);
     let groups = founding.groups.unwrap_or(by_size);
-    // A group runs the backlogs of its shards in slices.
-    let command = match groups < first.shard_count && schedules_fairly(first.semantics) {
+    let command = match groups < first.shard_count && groups_shards(first.semantics) {
         true => SystemCommand::InitialiseGroups(first, groups),
         false => SystemCommand::Initialise(first),
     };

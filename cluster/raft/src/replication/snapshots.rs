@@ -175,7 +175,8 @@ async fn send_chunks(
             pairs,
             is_last,
         };
-        let deadline = network.timing.chunk_deadline + install_time(sent_bytes * u64::from(is_last));
+        let deadline =
+            network.timing.chunk_deadline + install_time(sent_bytes * u64::from(is_last));
         let receiver_vote = send_chunk(network, group, target, chunk, deadline).await?;
         sent_bytes += chunk_bytes;
         operation.add_bytes(chunk_bytes);

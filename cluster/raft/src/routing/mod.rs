@@ -234,7 +234,7 @@ impl Router {
             && commands.last_mut().and_then(ShardProtocol::slice).is_none()
             && wait.as_millis() == self.limits.first_try_ms.into();
         let state = self.states.borrow();
-        (is_plain && vm::semantics::shortens_leases(state.semantics))
+        (is_plain && vm::semantics::groups_shards(state.semantics))
             .then(|| (leader, state.group_of(shard)))
     }
 
