@@ -234,6 +234,10 @@ pub struct DriverLimits {
     pub propose_retry_ms: u64,
     /// The cores of this node, which bound how far its groups split under load. Default 0: they never do.
     pub split_cores: usize,
+    /// The length of a sample of a group's load. Default 10,000 ms; six busy samples in a row split the group.
+    pub split_sample_ms: u64,
+    /// The share of a sample in which the apply thread must be busy. Default 70%.
+    pub split_busy_percent: u64,
     /// The script execution limits that the leader proposes to its shard. By default they are left unchanged.
     pub turn: Option<vm::Limits>,
 }
@@ -264,6 +268,8 @@ impl Default for DriverLimits {
             history_check_ms: 1_000,
             propose_retry_ms: 50,
             split_cores: 0,
+            split_sample_ms: 10_000,
+            split_busy_percent: 70,
             turn: None,
         }
     }

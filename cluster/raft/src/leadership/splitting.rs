@@ -8,14 +8,11 @@ use cluster::command::Split;
 use transport::ShardId;
 
 use super::DriverParts;
+use crate::limits::DriverLimits;
 use crate::state_machine::load::Usage;
 
-/// The length of a sample, which is also the window of the shards' load counters.
-const SAMPLE: Duration = Duration::from_secs(10);
 /// The number of consecutive samples that must call for a split, because it cannot be undone.
 const SAMPLES: u32 = 6;
-/// The share of its time in which the apply thread is busy.
-const BUSY_PERCENT_MIN: u64 = 70;
 /// The share of the work that may cross between the halves, where it would need log entries after the split.
 const CROSSING_PERCENT_MAX: u64 = 10;
 /// The share of the work in the quieter half. A split cannot spread the load of one instance.
@@ -28,13 +25,13 @@ pub(super) async fn run(parts: Arc<DriverParts>) {
     let (cores, mut samples) = (parts.limits.split_cores, 0);
     while parts.extent.shards().len() > 1 && cores >= 2 * CORES_PER_GROUP {
         parts.load.take_usage();
-        tokio::time::sleep(SAMPLE).await;
+        tokio::time::sleep(Duration::from_millis(parts.limits.split_sample_ms)).await;
         let shards = parts.extent.shards();
         let (middle, now_ms) = (shards.start.midpoint(shards.end), parts.time.now_ms());
         let load = |shard| parts.load.per_second(ShardId(shard), now_ms);
         let halves = [shards.start..middle, middle..shards.end].map(|it| it.map(load).sum());
         let has_cores = cores >= CORES_PER_GROUP * (parts.router.locals().len() + 1);
-        samples = match has_cores && is_worthwhile(parts.load.take_usage(), halves) {
+        samples = match has_cores && is_worthwhile(parts.load.take_usage(), halves, &parts.limits) {
             true => samples + 1,
             false => 0,
         };
@@ -48,8 +45,8 @@ pub(super) async fn run(parts: Arc<DriverParts>) {
 }
 
 /// Returns whether a sample, with the load of the group's halves, calls for a split.
-fn is_worthwhile(usage: Usage, [lower, upper]: [u64; 2]) -> bool {
-    u128::from(usage.nanos) * 100 >= SAMPLE.as_nanos() * u128::from(BUSY_PERCENT_MIN)
+fn is_worthwhile(usage: Usage, [lower, upper]: [u64; 2], limits: &DriverLimits) -> bool {
+    usage.nanos * 100 >= limits.split_sample_ms * 1_000_000 * limits.split_busy_percent
         && usage.crossings * 100 < usage.work * CROSSING_PERCENT_MAX
         && lower.min(upper) * 100 > (lower + upper) * HALF_PERCENT_MIN
 }
@@ -65,6 +62,7 @@ mod tests {
             work: 1_000,
             crossings,
         };
+        let is_worthwhile = |usage, halves| is_worthwhile(usage, halves, &DriverLimits::default());
         assert!(is_worthwhile(usage(8, 50), [40, 60]));
         assert!(!is_worthwhile(usage(6, 50), [40, 60]));
         assert!(!is_worthwhile(usage(8, 500), [40, 60]));

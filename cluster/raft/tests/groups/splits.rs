@@ -1,13 +1,14 @@
 //! Tests of groups that split: under load, past absent replicas, with restarts, recoveries and backups.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use cluster::SystemCommand;
 use cluster::store::StoreProvider;
 use cluster_raft::Groups;
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::types::group_of;
+use futures::future::join_all;
 use transport::{NodeId, ShardId};
 use transport_memory::MemoryNetwork;
 
@@ -15,7 +16,7 @@ use crate::backup::{read, restore_into};
 use crate::common::links::Fate;
 use crate::common::work::{SHARDS, Work};
 use crate::common::workers::deploy;
-use crate::common::{Machine, TIMEOUT, agree, config, eventually, machines, start_with};
+use crate::common::{Machine, TIMEOUT, agree, config, eventually, machines, start_with, write};
 use crate::recovery::propose;
 
 const UPPER: ShardId = ShardId(SHARDS / 2);
@@ -131,6 +132,32 @@ async fn new_nodes_make_groups_split_and_spread() {
     }
     let file = read(&nodes[5]).await;
     restores_exactly(&file, 3, &work).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_busy_group_splits_as_far_as_the_cores_allow() {
+    let mut config = config(1, Discovery::Alone, SHARDS);
+    let limits = &mut config.driver_limits;
+    (limits.split_cores, limits.split_sample_ms) = (5, 50);
+    limits.split_busy_percent = 0;
+    let machine = Machine::new(&MemoryNetwork::default(), 1);
+    let node = machine.start(config).await.unwrap();
+    assert!(node.wait_ready(TIMEOUT).await);
+    let mut rounds = 0;
+    let mut load = async || {
+        rounds += 1;
+        join_all((0..SHARDS).map(|shard| write(&node, shard, rounds))).await;
+    };
+    let started_at = Instant::now();
+    while groups(&node).len() < 2 {
+        assert!(started_at.elapsed() < TIMEOUT, "the group never split");
+        load().await;
+    }
+    let split_at = Instant::now();
+    while split_at.elapsed() < Duration::from_secs(1) {
+        load().await;
+    }
+    assert_eq!(groups(&node), [0, UPPER.0]);
 }
 
 /// Restores a backup of a cluster in which all of `work` was acknowledged.
