@@ -228,13 +228,11 @@ async fn make_entries<P: Protocol>(
 ) {
     let mut waiting = VecDeque::new();
     let mut in_flight = FuturesUnordered::new();
-    let overlap: usize =
-        std::env::var("X_OVERLAP").map_or(OVERLAP_PROPOSALS_MIN, |it| it.parse().unwrap_or(0));
     loop {
         let is_open = waiting.len() < parts.limits.entry_commands_max;
         let wanted = match in_flight.len() {
             0 => 1,
-            1 => overlap,
+            1 => OVERLAP_PROPOSALS_MIN,
             _ => usize::MAX,
         };
         if waiting.len() < wanted {
