@@ -36,7 +36,7 @@ pub use pacing::Pacer;
 const DISK_POLL: Duration = Duration::from_millis(10);
 
 /// The number of waiting proposals at which a second entry starts while one is in flight.
-const OVERLAP_PROPOSALS_MIN: usize = 32;
+const OVERLAP_PROPOSALS_MIN: usize = 16;
 
 /// The outcomes of a proposal's commands, and the cost of applying the entry that contained them.
 type ProposalResult<P> = Result<(Vec<<P as Protocol>::Outcome>, Cost), ProposeError>;
