@@ -22,11 +22,7 @@ impl ShardQuery for LatestRun {
     const RESPONSE_TAG: u32 = 95;
 
     fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        let view = query::instance(reader, &self.0)?;
-        Ok(view.map(|view| query::InstanceView {
-            snapshot: None,
-            ..view
-        }))
+        query::instance_without_snapshot(reader, &self.0)
     }
 }
 
