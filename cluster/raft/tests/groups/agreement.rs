@@ -434,10 +434,10 @@ async fn a_shard_without_a_majority_recovers_from_the_chosen_replica() {
         matches!(tried, Err(ProposeError::Halted { .. }))
     })
     .await;
-    let shard = node.system().borrow().group_of(shard);
-    let incarnation = node.system().borrow().groups[&shard].incarnation;
+    let group = node.system().borrow().group_of(shard);
+    let incarnation = node.system().borrow().groups[&group].incarnation;
     let recover = cluster::SystemCommand::Recover {
-        shard,
+        shard: group,
         incarnation,
         from: transport::NodeId(cluster.nodes[leader].local()),
     };
