@@ -95,8 +95,11 @@ impl Replicas {
 
     fn has_state_elsewhere(&self, first: ShardId, assignment: &ShardAssignment) -> bool {
         let has_state = |node: &NodeId| {
-            let extent = self.router.board.extent(node.0, first);
-            self.router.is_reachable(node.0) && extent.is_some_and(|(applied, _)| applied > 0)
+            let extent = |shard| self.router.board.extent(node.0, shard);
+            // A parent that lags behind the split reports the shard too, with the same extent as the one below it.
+            self.router.is_reachable(node.0)
+                && extent(first).is_some_and(|(applied, _)| applied > 0)
+                && extent(first) != extent(ShardId(first.0 - 1))
         };
         assignment.replicas.iter().any(has_state)
     }
