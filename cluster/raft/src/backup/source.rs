@@ -9,7 +9,7 @@ use transport::{Incarnation, ShardId};
 
 use super::format::{FormatError, Reader, Record};
 
-/// What a section has besides its pairs.
+/// The metadata and log entries of a section.
 pub(super) struct Section {
     /// The group's number; 0 is the system group.
     pub(super) group: u32,

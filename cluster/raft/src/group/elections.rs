@@ -49,7 +49,7 @@ struct Candidacy {
     is_sole_voter: bool,
 }
 
-/// What a voter knows about the leader that it last followed.
+/// A voter's view of the leader that it last followed.
 #[derive(Debug, Clone, Copy)]
 enum Leader {
     Unknown,
@@ -194,7 +194,7 @@ impl Elections {
 }
 
 impl Round {
-    /// Returns when the replica next stands for election, unless it hears from a leader first. `is_following` specifies
+    /// Returns the time of the replica's next election, unless a leader contacts it first. `is_following` specifies
     /// whether its vote is still that of `leader`.
     fn stands_at(
         &self,
