@@ -224,6 +224,49 @@ pub enum Mutant {
     AckEarly,
     /// Restores a backup without applying the log entries between its snapshot and its consistent cut.
     DropTail,
+    /// Delivers a parcel within a group without counting it at the receiving end of its channel.
+    LocalSkipsNumber,
+    /// Delivers a parcel within a group without advancing the receiver's hybrid time.
+    LocalSkipsHybridTime,
+    /// Gives deliveries within a group a budget that depends on this reading of the node's clock.
+    BudgetReadsClock(u64),
+    /// Never runs the backlog of a group's last shard.
+    BacklogStarvesShard,
+    /// Applies a command for a shard that has left the group to the group's last shard.
+    ParentAcceptsCommand,
+    /// Reads a shard from a group that it has left.
+    ParentAnswersRead,
+    /// Opens a new group without waiting for the parent's local replica to hand its shards over.
+    ChildOpensEarly,
+    /// Starts a new group in term 0 instead of the term of its split.
+    ChildStartsAtTermZero,
+    /// Starts a new group's log again whenever it opens, which overwrites its vote.
+    ChildLosesVote,
+    /// Creates a new group's store on a replica that was no voter at the split.
+    LearnerCreatesChild,
+    /// Repeats a split of the store although the upper shards are gone, which creates the new group again.
+    RemovedChildReturns,
+    /// Makes a backup's cut only in the first shard of a group.
+    CutCoversOneShard,
+    /// Continues a backup although a group split between its view and its cut.
+    BackupSpansSplit,
+    /// Recovers a group without repeating the splits that its log lacks.
+    RecoveredParentKeepsShards,
+}
+
+#[cfg(feature = "mutants")]
+impl Mutant {
+    /// Returns the bug that [`Shard::mutate_all`] last seeded, for code outside a shard.
+    #[must_use]
+    pub fn seeded() -> Option<Mutant> {
+        *every_shard()
+    }
+
+    /// Returns whether this is that bug.
+    #[must_use]
+    pub fn is_seeded(self) -> bool {
+        Self::seeded() == Some(self)
+    }
 }
 
 #[cfg(feature = "mutants")]

@@ -159,6 +159,15 @@ impl ShardGroup {
 
     fn apply_command(&mut self, shard: ShardId, command: &Command) -> Result<Outcome, ShardError> {
         let has_neighbours = self.members.len() > 1;
+        #[cfg(feature = "mutants")]
+        let shard = match self.shards().next_back() {
+            Some(last)
+                if shard.0 > last && crate::shard::Mutant::ParentAcceptsCommand.is_seeded() =>
+            {
+                ShardId(last)
+            }
+            _ => shard,
+        };
         match (command, self.position(shard)) {
             // A backup ends at the first cut in the log, so a cut must count even if it was sent to the wrong group.
             (Command::Cut(cut), at) if has_neighbours || at.is_none() => self.cut(*cut),
@@ -218,6 +227,10 @@ impl ShardGroup {
     }
 
     fn cut(&mut self, number: u64) -> Result<Outcome, ShardError> {
+        #[cfg(feature = "mutants")]
+        if crate::shard::Mutant::CutCoversOneShard.is_seeded() && !self.members.is_empty() {
+            return self.execute(0, &Command::Cut(number));
+        }
         // Every acknowledgement between groups repeats the last cut, and must not cost a write in every shard.
         let last = self.each().map(Shard::last_cut);
         let (oldest, newest) = last.fold((u64::MAX, 0), |(a, z), it| (a.min(it), z.max(it)));

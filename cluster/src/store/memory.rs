@@ -69,6 +69,21 @@ impl MemoryStores {
         self.crash(seed);
     }
 
+    /// Crashes the node like a store that flushes ranges separately: unflushed units survive without their changes to
+    /// the keys from `lost` on.
+    #[cfg(feature = "mutants")]
+    pub fn crash_partly(&self, lost: &[u8]) {
+        for group in lock(&self.groups).values() {
+            let mut group = lock(group);
+            let mut old = (*group.durable).clone().split_off(lost);
+            group.flush_units(usize::MAX);
+            let durable = Arc::make_mut(&mut group.durable);
+            durable.retain(|key, _| **key < *lost);
+            durable.append(&mut old);
+            group.restart();
+        }
+    }
+
     /// Makes the units of a group durable up to `index`, like a lagging disk.
     pub fn flush_up_to(&self, group: GroupId, index: u64) {
         let group = self.group(group);
@@ -79,6 +94,12 @@ impl MemoryStores {
             .take_while(|unit| unit.index <= index)
             .count();
         group.flush_units(units);
+    }
+
+    /// Returns the highest committed key of a group, even if the group is open.
+    pub fn last_key(&self, group: GroupId) -> Option<Bytes> {
+        let group = self.group(group);
+        lock(&group).live.keys().next_back().cloned()
     }
 
     /// Makes all later writes to the existing groups fail, like a full disk.

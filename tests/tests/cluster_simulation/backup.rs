@@ -10,6 +10,8 @@ use futures::FutureExt;
 use tests::random::Random;
 use tokio::sync::oneshot;
 
+use crate::SHARDS;
+use crate::bug::Bug;
 use crate::checks;
 use crate::client::{Add, Client, Verdict};
 use crate::machine::Machine;
@@ -30,6 +32,8 @@ struct FinishedBackup {
     file: Vec<u8>,
     /// The ids of the `add` requests that were acknowledged before the backup started.
     before: BTreeSet<u64>,
+    /// The number of groups to restore into.
+    groups: u32,
 }
 
 pub(crate) struct Backups {
@@ -42,9 +46,9 @@ pub(crate) struct Backups {
 }
 
 impl Backups {
-    pub(crate) fn new(mut random: Random, trace: Trace) -> Self {
+    pub(crate) fn new(mut random: Random, trace: Trace, bug: Bug) -> Self {
         Self {
-            enabled: random.below(2) == 0,
+            enabled: random.below(2) == 0 && bug == Bug::None || bug.needs_backups(),
             random,
             trace,
             under_way: None,
@@ -52,12 +56,13 @@ impl Backups {
         }
     }
 
-    pub(crate) fn step(&mut self, machines: &[Machine], clients: &[Client]) {
+    /// Runs one millisecond. Returns whether a backup has just started.
+    pub(crate) fn step(&mut self, machines: &[Machine], clients: &[Client]) -> bool {
         if let Some(mut under_way) = self.under_way.take() {
             let file = match under_way.file.try_recv() {
                 Err(oneshot::error::TryRecvError::Empty) => {
                     self.under_way = Some(under_way);
-                    return;
+                    return false;
                 }
                 Ok(file) => file,
                 // The node has crashed.
@@ -66,18 +71,22 @@ impl Backups {
             let file_is = file.as_deref().map(digest);
             self.trace.record(format_args!("backup {file_is:?}"));
             let before = under_way.before;
-            self.taken
-                .extend(file.map(|file| FinishedBackup { file, before }));
-            return;
+            let groups = 1 + self.random.below(SHARDS as usize) as u32;
+            self.taken.extend(file.map(|file| FinishedBackup {
+                file,
+                before,
+                groups,
+            }));
+            return false;
         }
         let is_enough = !self.enabled || self.taken.len() == BACKUPS_MAX;
         if is_enough || self.random.below(BACKUP_EVERY_MS) > 0 {
-            return;
+            return false;
         }
         let at = self.random.below(machines.len());
         let (Some(groups), Some(incarnation)) = (machines[at].groups(), &machines[at].incarnation)
         else {
-            return;
+            return false;
         };
         let (sender, file) = oneshot::channel();
         incarnation.runtime.spawn(async move {
@@ -89,12 +98,13 @@ impl Backups {
         let before = known.map(|add| add.id).collect();
         self.under_way = Some(PendingBackup { before, file });
         self.trace.record(format_args!("begin a backup at {at}"));
+        true
     }
 
     /// Restores and checks each backup. Returns how many there were.
     pub(crate) fn check(&self, adds: &[Add]) -> usize {
         for taken in &self.taken {
-            let mut world = World::restored(&taken.file);
+            let mut world = World::restored(&taken.file, taken.groups);
             let mut adds = adds.to_vec();
             let later = |add: &&mut Add| !taken.before.contains(&add.id);
             for add in adds.iter_mut().filter(later) {

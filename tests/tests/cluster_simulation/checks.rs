@@ -2,15 +2,20 @@
 //!
 //! An acknowledged `add` request is applied exactly once, a rejected one never, and one with an unknown outcome at most
 //! once. The messages from `Tally` to `Ledger` workers arrive in order, and all replicas have equal state.
+//! Each machine stores the groups that the shard map gives it, and each of those only its own shards.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use cluster::query;
+use cluster::record::TurnInput;
+use cluster::store::{KeyPrefix, StateRead, StoreProvider};
 use cluster_raft::status::ShardStatus;
-use transport::ShardId;
+use cluster_raft::types::group_of;
+use transport::{Address, NodeId, ShardId};
 
 use crate::SHARDS;
 use crate::client::{Add, COUNTERS, LEDGERS, Verdict};
+use crate::machine::Machine;
 use crate::program::{self, TallyState, address};
 use crate::world::World;
 
@@ -24,6 +29,12 @@ struct ClusterState {
 
 /// Checks the cluster and its restored backups. Returns the number of backups.
 pub(crate) fn check(world: &mut World) -> usize {
+    let adds = check_cluster(world);
+    world.backups.check(&adds)
+}
+
+/// Waits until the cluster is idle and checks it. Returns the `add` requests so far.
+pub(crate) fn check_cluster(world: &mut World) -> Vec<Add> {
     let adds: Vec<Add> = world
         .clients
         .iter()
@@ -31,7 +42,45 @@ pub(crate) fn check(world: &mut World) -> usize {
         .collect();
     check_adds(world, &adds);
     equal_replicas(world);
-    world.backups.check(&adds)
+    world.writers.check();
+    world.until("the stores match the shard map", |world| {
+        world.machines.iter().all(stores_match_map)
+    });
+    adds
+}
+
+fn stores_match_map(machine: &Machine) -> bool {
+    let groups = machine.groups().expect("all machines are running");
+    let state = groups.system().borrow().clone();
+    let assigned = state.groups.iter();
+    let assigned = assigned.filter(|(_, one)| one.replicas.contains(&NodeId(groups.local())));
+    let assigned: Vec<ShardId> = assigned.map(|(first, _)| *first).collect();
+    // There may be more: a replica that moves away while its node is down stays on the disk.
+    let stored = machine.stores.groups().unwrap();
+    let has_own_shards = |first: &ShardId| {
+        let last = machine.stores.last_key(group_of(*first));
+        let last = last.and_then(|key| Some(KeyPrefix::parse(&key)?.0));
+        last.is_none_or(|last| last.0 + 1 == state.shards_of(*first).end)
+    };
+    let is_stored = |first: &ShardId| stored.contains(&group_of(*first));
+    assigned
+        .iter()
+        .all(|first| is_stored(first) && has_own_shards(first))
+}
+
+/// Checks that each turn of an instance has a later hybrid time than the worker's message that caused it.
+fn causal_times(reader: &dyn StateRead, address: &Address) {
+    for (number, step) in query::history(reader, address, 0, 1_000).unwrap() {
+        if !matches!(step.input, TurnInput::Message { from: Some(_), .. }) {
+            continue;
+        }
+        let executed = query::executed_at(reader, address, number).unwrap();
+        let sent = step.stamp.time;
+        assert!(
+            executed > Some(sent),
+            "step {number} of {address} ran at {executed:?}, not after its cause at {sent:?}"
+        );
+    }
 }
 
 /// Waits until the cluster is idle, then checks that its state matches the outcomes of the `add` requests.
@@ -57,11 +106,7 @@ fn settled(world: &mut World) -> ClusterState {
         }
         stalled_reads += u32::from(now == before);
         before = now;
-        let mut left = 200;
-        world.until("time passes", |_| {
-            left -= 1;
-            left == 0
-        });
+        world.wait_ms(200);
     }
     panic!("sent messages never arrived: {before:?}");
 }
@@ -78,6 +123,7 @@ fn read_all(world: &mut World) -> ClusterState {
 }
 
 fn read_shard(world: &mut World, shard: ShardId) -> ClusterState {
+    let has_hybrid_times = world.shape.semantics >= 3;
     for attempt in 0..500 {
         let part = world.run_on(attempt % world.machines.len(), move |groups| async move {
             let reader = groups.read(shard, true).await.ok()?;
@@ -85,6 +131,9 @@ fn read_shard(world: &mut World, shard: ShardId) -> ClusterState {
             let here = |name: String| {
                 let address = address(&name);
                 let is_here = cluster::shard_of(&address, SHARDS) == shard;
+                if is_here && has_hybrid_times {
+                    causal_times(&*reader, &address);
+                }
                 is_here.then(|| program::kept(&*reader, &address))?
             };
             for number in 0..COUNTERS {
@@ -106,6 +155,7 @@ fn read_shard(world: &mut World, shard: ShardId) -> ClusterState {
         if let Some(Some(part)) = part {
             return part;
         }
+        world.wait_ms(attempt as u64 / 10);
     }
     panic!("cannot read shard {shard}");
 }
@@ -162,9 +212,16 @@ fn order(adds: &[Add], all: &ClusterState) {
 }
 
 /// Polls until each shard's replicas have applied the same log index, and asserts that their state hashes are equal.
-pub(crate) fn equal_replicas(world: &mut World) {
+/// If the run made a replica diverge, waits until it has been replaced instead.
+fn equal_replicas(world: &mut World) {
     let repaired = world.machines.iter().position(|one| one.was_repaired());
     assert_eq!(repaired, None, "a machine lost acknowledged entries");
+    // Only a quarantine or a recovery sets state aside.
+    if !world.has_ended {
+        let has_aside = |one: &Machine| one.stores.groups().unwrap().iter().any(|it| it.is_aside());
+        let diverged = world.machines.iter().position(has_aside);
+        assert_eq!(diverged, None, "a machine has quarantined a replica");
+    }
     let mut found: BTreeMap<ShardId, BTreeSet<(u64, String)>> = BTreeMap::new();
     for _ in 0..400 {
         found.clear();
@@ -191,17 +248,16 @@ pub(crate) fn equal_replicas(world: &mut World) {
             let applied: BTreeSet<u64> = states.iter().map(|(applied, _)| *applied).collect();
             applied.len() == states.len()
         });
-        assert!(hashes_agree, "replicas at one entry differ: {found:?}");
+        assert!(
+            hashes_agree || world.has_diverged,
+            "replicas at one entry differ: {found:?}"
+        );
         if found.values().all(|states| states.len() == 1)
             && held >= world.shape.replicas * SHARDS as usize
         {
             return;
         }
-        let mut left = 50;
-        world.until("time passes", |_| {
-            left -= 1;
-            left == 0
-        });
+        world.wait_ms(50);
     }
     panic!("the replicas never reached the same entry: {found:?}");
 }

@@ -59,7 +59,7 @@ pub(crate) struct Add {
 pub(crate) struct LatestReads(BTreeMap<u64, (u64, Vec<u64>)>);
 
 type Response = Result<Vec<Outcome>, ProposeError>;
-type Seen = Option<(u64, TallyState)>;
+pub(crate) type Seen = Option<(u64, TallyState)>;
 
 enum Activity {
     Idle(u64),
@@ -84,7 +84,8 @@ pub(crate) struct Client {
     trace: Trace,
     activity: Activity,
     current: Option<(Add, u64)>,
-    left: u64,
+    /// The number of `add` requests that the client has yet to start.
+    pub(crate) left: u64,
     pub(crate) finished: Vec<Add>,
     pub(crate) reads: u64,
 }
@@ -175,7 +176,7 @@ impl Client {
     fn make(&mut self) -> Add {
         let random = &mut self.random;
         Add {
-            id: self.number * 1_000 + self.left,
+            id: self.number * 1_000 + self.finished.len() as u64,
             counter: random.below(COUNTERS as usize) as u64,
             ledger: random.below(LEDGERS as usize) as u64,
             amount: 1 + random.below(1_000) as u64,
@@ -233,7 +234,7 @@ impl Client {
                 self.activity = Activity::Read {
                     until_ms: now_ms + ATTEMPT_MS,
                     counter,
-                    least: known.0.get(&counter).cloned().unwrap_or_default(),
+                    least: known.of(counter),
                     added: is_applied.then_some(id),
                     seen,
                 };
@@ -333,7 +334,7 @@ fn command(add: &Add, groups: &Arc<Groups>, sequence: u64, now_ms: u64) -> Comma
 }
 
 /// Starts a linearisable read of a counter through `machine`.
-fn read(machine: &Machine, counter: u64) -> oneshot::Receiver<Seen> {
+pub(crate) fn read(machine: &Machine, counter: u64) -> oneshot::Receiver<Seen> {
     let (sender, seen) = oneshot::channel();
     let groups = machine.groups().expect("the chosen machine is running");
     let incarnation = machine
@@ -353,7 +354,12 @@ fn read(machine: &Machine, counter: u64) -> oneshot::Receiver<Seen> {
 }
 
 impl LatestReads {
-    fn take(
+    /// Returns the newest state that was read from a counter.
+    pub(crate) fn of(&self, counter: u64) -> (u64, Vec<u64>) {
+        self.0.get(&counter).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn take(
         &mut self,
         counter: u64,
         least: &(u64, Vec<u64>),

@@ -49,6 +49,11 @@ impl CrashTrigger {
         self.operations_left.store(operations, Ordering::Relaxed);
     }
 
+    /// Makes the machine crash at the end of this millisecond, and its disks fail until then.
+    pub(crate) fn doom(&self) {
+        self.doomed.store(true, Ordering::Relaxed);
+    }
+
     /// Counts one operation, and fails if the machine has crashed.
     fn pass(&self) -> io::Result<()> {
         if self.operations_left.fetch_sub(1, Ordering::Relaxed) == 0 {

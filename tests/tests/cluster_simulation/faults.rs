@@ -1,11 +1,12 @@
-//! Injects faults chosen by the seed: crashes (also during writes), quick restarts, pauses, partitions, slow disks,
-//! clock skew and packet loss.
+//! Injects faults chosen by the seed: crashes (also during writes), quick restarts, pauses, partitions, lost bus
+//! connections, slow disks, clock skew and packet loss.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use tests::random::Random;
 
+use crate::bug::Bug;
 use crate::machine::Machine;
 use crate::network::{Conditions, Network};
 use crate::shape::Shape;
@@ -37,23 +38,16 @@ pub(crate) struct Faults {
     conditions: Conditions,
     conditions_ms: u64,
     quick_restart: Option<QuickRestart>,
-    /// How long a follower refuses to vote after its last contact with a leader.
-    lease_ms: u64,
+    shape: Shape,
     is_first_fault: bool,
     /// No new fault starts before this time.
     quiet_ms: u64,
-    /// An injected bug: in a crash, a state store loses one commit but keeps later commits.
-    disorder: bool,
+    /// The time of an additional fault.
+    planned_ms: Option<u64>,
 }
 
 impl Faults {
-    pub(crate) fn new(
-        mut random: Random,
-        network: Network,
-        trace: Trace,
-        (machines, shape): (usize, Shape),
-        disorder: bool,
-    ) -> Self {
+    pub(crate) fn new(mut random: Random, network: Network, trace: Trace, shape: Shape) -> Self {
         let mut up_to = |most: usize| random.below(most + 1) as u64;
         let conditions = Conditions {
             lost_per_thousand: up_to(30),
@@ -66,22 +60,35 @@ impl Faults {
             random,
             network,
             trace,
-            restart_ms: vec![0; machines],
+            restart_ms: vec![0; shape.machines],
             links_ms: 0,
             disks_ms: 0,
             conditions,
             conditions_ms: 0,
             quick_restart: None,
-            lease_ms: shape.lease_ms(),
+            shape,
             is_first_fault: true,
             quiet_ms: 0,
-            disorder,
+            planned_ms: None,
         }
     }
 
-    /// Applies the run's baseline network conditions.
-    pub(crate) fn begin(&mut self) {
+    /// Applies the run's baseline network conditions, and lets machines crash during splits.
+    pub(crate) fn begin(&mut self, machines: &[Machine]) {
         self.network.set_conditions(self.conditions);
+        for machine in machines {
+            machine.crashes_in_splits.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Starts no new fault before this time.
+    pub(crate) fn pause_until(&mut self, until_ms: u64) {
+        self.quiet_ms = self.quiet_ms.max(until_ms);
+    }
+
+    /// Injects an additional fault at this time.
+    pub(crate) fn inject_at(&mut self, at_ms: u64) {
+        self.planned_ms = Some(at_ms);
     }
 
     fn between(&mut self, least: usize, most: usize) -> u64 {
@@ -98,10 +105,14 @@ impl Faults {
             self.start_again(now_ms, &quick_restart, machines);
         }
         self.recover(now_ms, machines);
-        if now_ms < self.quiet_ms || self.random.below(FAULT_EVERY_MS) > 0 {
+        let is_planned = self.planned_ms == Some(now_ms);
+        if now_ms < self.quiet_ms || !is_planned && self.random.below(FAULT_EVERY_MS) > 0 {
             return;
         }
         let at = self.random.below(machines.len());
+        if matches!(self.shape.bug, Bug::ProbeEndsLease | Bug::IgnoresOldLeaders) {
+            return self.leave_bus(now_ms, at, machines);
+        }
         if std::mem::take(&mut self.is_first_fault) {
             // This fault comes first because it needs three running machines, which later faults may not leave.
             return self.quick_restart(now_ms, at, machines);
@@ -112,9 +123,9 @@ impl Faults {
     /// Injects a random fault, usually on machine `at`.
     fn inject(&mut self, now_ms: u64, at: usize, machines: &mut [Machine]) {
         let machine = &mut machines[at];
-        match self.random.below(13) {
+        match self.random.below(14) {
             0 | 1 => {
-                machine.crash(self.disorder);
+                machine.crash();
                 self.restart_ms[at] = now_ms + self.between(20, 1_500);
             }
             2..=4 => {
@@ -143,6 +154,7 @@ impl Faults {
                 machine.ahead_ms.store(ahead_ms, Ordering::Relaxed);
             }
             11 => self.storm(now_ms),
+            12 => self.leave_bus(now_ms, at, machines),
             _ => self.quick_restart(now_ms, at, machines),
         }
     }
@@ -174,6 +186,29 @@ impl Faults {
         let way = self.random.below(6);
         self.cut_off(at, machines, (way != 0, way != 1));
         self.links_ms = now_ms + self.between(100, 2_000);
+    }
+
+    /// Disconnects a leader from the bus. It keeps running, but its followers' probes find it absent.
+    fn leave_bus(&mut self, now_ms: u64, at: usize, machines: &[Machine]) {
+        // An older release is the leader whose lease lasts longest.
+        let first = if self.shape.has_old_node() { 0 } else { at };
+        let mut all = machines[first..].iter().chain(&machines[..first]);
+        let at = all
+            .find(|one| one.leads_shard())
+            .map_or(at, |one| one.number);
+        self.trace.record(format_args!("absent {at}"));
+        self.cut_off(at, machines.len(), (true, true));
+        self.network.set_absent(at);
+        self.links_ms = now_ms + self.between(200, 700);
+        self.quiet_ms = now_ms + ELECTION_MS;
+    }
+
+    /// Isolates a machine after the phase with faults, or ends the isolation.
+    pub(crate) fn isolate(&mut self, machine: Option<usize>) {
+        self.links_ms = machine.map_or(0, |_| u64::MAX);
+        if let Some(machine) = machine {
+            self.cut_off(machine, self.shape.machines, (true, true));
+        }
     }
 
     /// Blocks the links from a machine, to it, or both.
@@ -209,7 +244,7 @@ impl Faults {
             .record(format_args!("blink {second}, {first} misses {leader}"));
         let links = [(leader, first), (first, leader)];
         self.network.block(BTreeSet::from(links));
-        let at_ms = now_ms + self.lease_ms + self.between(5, 120);
+        let at_ms = now_ms + self.shape.lease_ms() + self.between(5, 120);
         (self.links_ms, self.quiet_ms) = (at_ms, at_ms + ELECTION_MS);
         self.quick_restart = Some(QuickRestart {
             machine: second,
@@ -222,7 +257,7 @@ impl Faults {
         // The old leader must not learn of its successor.
         self.cut_off(quick_restart.leader, machines.len(), (true, true));
         self.links_ms = now_ms + self.between(200, 700);
-        machines[quick_restart.machine].crash(self.disorder);
+        machines[quick_restart.machine].crash();
         self.restart_ms[quick_restart.machine] = now_ms + self.between(1, 5);
     }
 
@@ -258,6 +293,7 @@ impl Faults {
         self.quick_restart = None;
         self.restart_ms.fill(0);
         for machine in machines.iter_mut() {
+            machine.crashes_in_splits.store(false, Ordering::Relaxed);
             if let Some(incarnation) = &machine.incarnation {
                 incarnation.crash_trigger.doom_after(u64::MAX);
             }
@@ -272,7 +308,11 @@ impl Faults {
     }
 
     /// Completes the crash of a machine whose crash trigger has fired.
-    pub(crate) fn finish_crash(&mut self, machine: &mut Machine) {
-        machine.crash(self.disorder);
+    pub(crate) fn finish_crash(&mut self, now_ms: u64, machine: &mut Machine) {
+        machine.crash();
+        // A crash during a split has no planned restart.
+        if self.restart_ms[machine.number] <= now_ms {
+            self.restart_ms[machine.number] = now_ms + self.between(1, 600);
+        }
     }
 }

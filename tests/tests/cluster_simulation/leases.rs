@@ -1,4 +1,6 @@
 //! Checks that a leader never serves reads under its lease once a leader of a later term has, as they could be stale.
+//!
+//! The check is by shard, so it also covers a parent and its child, whose terms continue from the split.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -10,26 +12,36 @@ use crate::machine::Machine;
 
 const SAMPLE_EVERY_MS: u64 = 3;
 
-/// A shard, and the Raft term in which a machine held the shard's read lease.
-type Seen = (ShardId, u64);
+#[derive(Default)]
+struct Samples {
+    taken: u64,
+    /// The confirmed samples since the last check: a shard, the sample's number, and the Raft term of the lease.
+    confirmed: Vec<(ShardId, u64, u64)>,
+}
 
 #[derive(Default)]
 pub(crate) struct Leases {
-    /// The leases sampled since the last check, oldest first.
-    seen: Arc<Mutex<Vec<Seen>>>,
-    latest: BTreeMap<ShardId, u64>,
+    samples: Arc<Mutex<Samples>>,
+    /// The terms of each shard's samples, by their number.
+    terms: BTreeMap<ShardId, BTreeMap<u64, u64>>,
 }
 
 impl Leases {
     /// Checks the samples so far and takes new ones. Must not be called during a recovery, which recreates Raft groups.
     pub(crate) fn step(&mut self, now_ms: u64, machines: &[Machine]) {
-        for (shard, term) in std::mem::take(&mut *self.seen.lock().unwrap()) {
-            let latest = self.latest.entry(shard).or_default();
+        let confirmed = std::mem::take(&mut self.samples.lock().unwrap().confirmed);
+        for (shard, number, term) in confirmed {
+            let terms = self.terms.entry(shard).or_default();
+            let before = terms
+                .range(..number)
+                .next_back()
+                .map_or(term, |(_, term)| *term);
+            let after = terms.range(number..).next().map_or(term, |(_, term)| *term);
             assert!(
-                term >= *latest,
-                "the leader of term {term} of shard {shard} serves reads after the leader of term {latest}"
+                before <= term && term <= after,
+                "leaders of shard {shard} served reads in the terms {before}, {term} and {after}, in this order"
             );
-            *latest = term;
+            terms.insert(number, term);
         }
         if now_ms.is_multiple_of(SAMPLE_EVERY_MS) {
             machines.iter().for_each(|machine| self.sample(machine));
@@ -44,10 +56,25 @@ impl Leases {
             .map(ShardId)
             .filter(|shard| groups.leads(*shard));
         for shard in led.collect::<Vec<_>>() {
-            let (groups, seen) = (Arc::clone(&groups), Arc::clone(&self.seen));
+            let (groups, samples) = (Arc::clone(&groups), Arc::clone(&self.samples));
+            let layout = groups.system().borrow().layout();
             incarnation.runtime.spawn(async move {
-                let term = groups.lease(shard).await;
-                seen.lock().unwrap().extend(term.map(|term| (shard, term)));
+                let term = groups.lease(shard).await?;
+                let number = {
+                    let mut samples = samples.lock().unwrap();
+                    samples.taken += 1;
+                    samples.taken
+                };
+                // A parent's leader may hold a lease before it applies the split, but must then refuse the read.
+                if layout.founding_shards(shard).is_empty() {
+                    groups.read(shard, true).await.ok()?;
+                }
+                samples
+                    .lock()
+                    .unwrap()
+                    .confirmed
+                    .push((shard, number, term));
+                Some(())
             });
         }
     }

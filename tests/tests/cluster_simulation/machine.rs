@@ -3,11 +3,12 @@
 //!
 //! No task survives a crash, and all time and randomness come from the simulation.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use cluster::engine::script::ScriptEngine;
+use cluster::store::KeyPrefix;
 use cluster::store::memory::{FlushMode, MemoryStores};
 use cluster_raft::backup::{NewCluster, RestorePorts, restore};
 use cluster_raft::group::timing::Timing;
@@ -28,8 +29,9 @@ use crate::bus;
 use crate::disk::{CrashTrigger, DiskBug, SimulatedDisk};
 use crate::network::{self, Network};
 use crate::shape::Shape;
-use crate::stores::TracedStores;
+use crate::stores::{SplitCrashes, StoreBug, TracedStores};
 use crate::trace::Trace;
+use crate::writers::Writers;
 use crate::{NODES, SHARDS};
 
 /// The start of the run, in nanoseconds since 1970.
@@ -45,12 +47,14 @@ pub(crate) struct Machine {
     /// How far the machine's wall clock is ahead of simulated time.
     pub(crate) ahead_ms: Arc<AtomicU64>,
     pub(crate) http: Arc<dyn HttpClient>,
+    pub(crate) writers: Writers,
+    /// Whether the machine may crash while a store splits.
+    pub(crate) crashes_in_splits: Arc<AtomicBool>,
     identity: MemoryDisk,
     log: MemoryDisk,
     spool: MemoryDisk,
     payloads: MemoryDisk,
     random: Random,
-    disk_bug: DiskBug,
     discovery: Discovery,
     shape: Shape,
     network: Network,
@@ -74,7 +78,7 @@ impl Machine {
     pub(crate) fn new(
         number: usize,
         mut random: Random,
-        (shape, disk_bug): (Shape, DiskBug),
+        shape: Shape,
         network: Network,
         trace: Trace,
     ) -> Self {
@@ -85,12 +89,13 @@ impl Machine {
             stores: MemoryStores::new(FlushMode::OnDemand),
             ahead_ms: Arc::new(AtomicU64::new(random.below(200) as u64)),
             http: Arc::new(NoHttp),
+            writers: Writers::default(),
+            crashes_in_splits: Arc::default(),
             identity: MemoryDisk::default(),
             log: MemoryDisk::default(),
             spool: MemoryDisk::default(),
             payloads: MemoryDisk::default(),
             random,
-            disk_bug,
             discovery: Discovery::Expect(NODES),
             shape,
             network,
@@ -141,7 +146,7 @@ impl Machine {
 
     fn config(&self) -> Config {
         let mut config = config(self.number, self.discovery);
-        self.shape.apply(&mut config);
+        self.shape.apply(self.number, &mut config);
         small(&mut config.timing);
         config
     }
@@ -170,13 +175,19 @@ impl Machine {
             }),
             entropy: Arc::new(SimulatedEntropy(Mutex::new(seed()))),
             identity_disk: disk(&self.identity, "identity", DiskBug::None),
-            log_disk: disk(&self.log, "log", self.disk_bug),
+            log_disk: disk(&self.log, "log", self.shape.bug.disk_bug()),
             spool_disk: disk(&self.spool, "spool", DiskBug::None),
             payload_disk: disk(&self.payloads, "payloads", DiskBug::None),
             stores: Arc::new(TracedStores {
                 inner: self.stores.clone(),
                 machine: name.machine,
                 trace: self.trace.clone(),
+                writers: self.writers.clone(),
+                crashes: Arc::new(SplitCrashes {
+                    enabled: Arc::clone(&self.crashes_in_splits),
+                    random: Mutex::new(seed()),
+                    trigger: Arc::clone(crash_trigger),
+                }),
             }),
             engine: Arc::new(ScriptEngine),
             apply: ApplyTasks::new(seed(), Arc::clone(slow_ms)),
@@ -195,8 +206,8 @@ impl Machine {
         );
         self.discovery = Discovery::Alone;
         let new = NewCluster {
-            groups: None,
             name: None,
+            groups: Some(self.shape.groups),
             info: NodeInfo::default(),
             log_limits: self.config().log_limits,
         };
@@ -218,8 +229,8 @@ impl Machine {
         restored.expect("a complete backup can be restored");
     }
 
-    /// Crashes the machine. The seed decides which unflushed data is lost. `disorder` injects `Bug::StoreDisorder`.
-    pub(crate) fn crash(&mut self, disorder: bool) {
+    /// Crashes the machine. The seed decides which unflushed data is lost.
+    pub(crate) fn crash(&mut self) {
         let Some(incarnation) = self.incarnation.take() else {
             return;
         };
@@ -232,9 +243,13 @@ impl Machine {
         self.log = self.log.crash(self.random.bits());
         self.spool = self.spool.crash(self.random.bits());
         self.payloads = self.payloads.crash(self.random.bits());
-        match disorder {
-            true => self.stores.crash_out_of_order(self.random.bits()),
-            false => self.stores.crash(self.random.bits()),
+        match self.shape.bug.store_bug() {
+            StoreBug::None => self.stores.crash(self.random.bits()),
+            StoreBug::Disorder => self.stores.crash_out_of_order(self.random.bits()),
+            StoreBug::ShardsApart => {
+                let last = KeyPrefix::of(ShardId(SHARDS - 1));
+                self.stores.crash_partly(&last.key(&[]));
+            }
         }
         incarnation.end();
     }
@@ -258,6 +273,16 @@ impl Machine {
     pub(crate) fn leads_shard(&self) -> bool {
         let leads = |groups: Arc<Groups>| (0..SHARDS).any(|shard| groups.leads(ShardId(shard)));
         self.groups().is_some_and(leads)
+    }
+
+    /// Whether the machine is awake and leads `shard`, and a quorum has recently responded to it.
+    pub(crate) fn leads_with_quorum(&self, shard: ShardId) -> bool {
+        let (Some(groups), Some(incarnation)) = (self.groups(), &self.incarnation) else {
+            return false;
+        };
+        // The machine's clock is available only inside its runtime.
+        let _entered = incarnation.runtime.enter();
+        self.is_awake() && groups.leader_of(shard) == Some(groups.local())
     }
 
     pub(crate) fn leads_system(&self) -> bool {

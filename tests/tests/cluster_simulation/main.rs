@@ -13,6 +13,7 @@ mod bus;
 mod checks;
 mod client;
 mod disk;
+mod endings;
 mod entropy;
 mod faults;
 mod leases;
@@ -22,9 +23,11 @@ mod network;
 mod operator;
 mod program;
 mod shape;
+mod splits;
 mod stores;
 mod trace;
 mod world;
+mod writers;
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -39,7 +42,7 @@ use world::World;
 
 /// The number of founding nodes.
 pub(crate) const NODES: usize = 3;
-pub(crate) const SHARDS: u32 = 3;
+pub(crate) const SHARDS: u32 = 4;
 pub(crate) const CLIENTS: u64 = 5;
 
 /// The default time budget for trying seeds.
@@ -98,10 +101,12 @@ fn run(seed: u64, bug: Bug) {
         .iter()
         .map(|machine| machine.incarnations)
         .sum();
+    let (founded, groups) = (world.shape.groups, world.state(0).groups.len());
+    let ending = world.shape.ending;
     let (lines, hash) = world.trace.sum();
     println!(
-        "{REPORT}seed {seed}: {} acknowledged, {reads} reads, {incarnations} incarnations, {backups} backups, {lines} \
-         events, trace {hash}",
+        "{REPORT}seed {seed}: {} acknowledged, {reads} reads, {incarnations} incarnations, {backups} backups, \
+         {founded} to {groups} groups, ending {ending:?}, {lines} events, trace {hash}",
         known.count()
     );
 }

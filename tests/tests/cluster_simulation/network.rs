@@ -58,6 +58,8 @@ struct State {
     subject_due_ms: BTreeMap<(usize, usize, String), u64>,
     /// The (sender, receiver) pairs between which all packets are dropped.
     blocked: BTreeSet<(usize, usize)>,
+    /// A running machine whose subscriptions the other machines do not see, as after a lost bus connection.
+    absent: Option<usize>,
     incarnations: BTreeMap<usize, Incarnation>,
     routes: Vec<Route>,
     open: BTreeMap<u64, Open>,
@@ -80,6 +82,7 @@ impl Network {
             link_due_ms: BTreeMap::new(),
             subject_due_ms: BTreeMap::new(),
             blocked: BTreeSet::new(),
+            absent: None,
             incarnations: BTreeMap::new(),
             routes: Vec::new(),
             open: BTreeMap::new(),
@@ -106,7 +109,13 @@ impl Network {
 
     /// Blocks exactly these links from now on.
     pub(crate) fn block(&self, links: BTreeSet<(usize, usize)>) {
-        self.lock().blocked = links;
+        let mut state = self.lock();
+        (state.blocked, state.absent) = (links, None);
+    }
+
+    /// Makes requests to a machine fail with `NoResponders`, until the blocked links change.
+    pub(crate) fn set_absent(&self, machine: usize) {
+        self.lock().absent = Some(machine);
     }
 
     /// Connects a machine that has just started.
@@ -185,7 +194,8 @@ impl Network {
         if state.incarnations.get(&from.machine) != Some(&from) {
             return Err(BusError::Closed);
         }
-        let targets = state.targets(&message.subject);
+        let mut targets = state.targets(&message.subject);
+        targets.retain(|to| *to == from.machine || Some(*to) != state.absent);
         if targets.is_empty() {
             let subject = message.subject;
             return Err(BusError::NoResponders { subject });

@@ -1,5 +1,4 @@
-//! A simulated operator who transfers leadership, rebalances, drains nodes and moves replicas during faults. Some runs
-//! end with a forced recovery of all shards from the replicas on one node.
+//! A simulated operator who transfers leadership, rebalances, drains nodes and moves replicas during faults.
 
 use std::time::Duration;
 
@@ -24,8 +23,6 @@ pub(crate) struct Operator {
     trace: Trace,
     /// Whether this run has an operator.
     enabled: bool,
-    /// Whether the run ends with a forced recovery of shards from one node.
-    pub(crate) recovers: bool,
     /// The number of replicas per shard.
     replicas: usize,
 }
@@ -36,7 +33,6 @@ impl Operator {
             // If shards have fewer replicas than there are nodes, always enable the operator, as nothing else moves
             // them.
             enabled: random.below(3) > 0 || replicas < NODES,
-            recovers: random.below(3) == 0,
             random,
             trace,
             replicas,

@@ -86,11 +86,10 @@ pub(crate) fn deploy_to_system(script: &str) -> Vec<SystemCommand> {
 }
 
 /// Returns the commands that deploy the script to a shard.
-pub(crate) fn deploy(script: &str) -> Vec<Command> {
+pub(crate) fn deploy(script: &str, command_instructions: u64) -> Vec<Command> {
     let (program, names) = compiled(script);
-    // A small instruction budget, so that most commands leave runnable instances for the next command to continue.
     let limits = ShardLimits {
-        command_instructions: 100,
+        command_instructions,
         ..ShardLimits::default()
     };
     vec![

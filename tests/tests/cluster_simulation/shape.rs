@@ -1,15 +1,18 @@
-//! The topology of a run, chosen by the seed: the latency between nodes and the number of replicas. Timeouts allow for
-//! the latency, unless an injected bug shortens them.
+//! The topology of a run, chosen by the seed: the latency between nodes, and the numbers of nodes, groups and replicas.
+//! Timeouts allow for the latency, unless an injected bug shortens them.
 
 use std::time::Duration;
 
+use cluster::shard::Mutant;
 use cluster::system::Semantics;
 use cluster_raft::Config;
 use cluster_raft::group::timing::Timing;
+use cluster_raft::replication::leases::LeaseMutant;
 use tests::random::Random;
 
-use crate::NODES;
 use crate::bug::Bug;
+use crate::endings::Ending;
+use crate::{NODES, SHARDS};
 
 /// The round-trip time configured for nearby nodes. It is half the default, so that more timeouts fire per run.
 const NEAR_MS: u64 = 20;
@@ -18,57 +21,140 @@ const DISTANCE_MS: u64 = 40;
 /// The round-trip time configured for distant nodes, including jitter.
 const DISTANT_MS: u64 = 2 * DISTANCE_MS + NEAR_MS;
 
+/// The last semantics version that releases without the short lease can run.
+const OLD_SEMANTICS: u32 = 3;
+/// The number of nodes from which groups split automatically.
+const SPLITTING_NODES: usize = 5;
+/// Budgets of a command in instructions: less than one turn, and enough for the turns that it causes.
+const SMALL_BUDGET: u64 = 100;
+const LARGE_BUDGET: u64 = 100_000;
+
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shape {
     /// Replicas per shard. If this is below the node count, the simulated operator moves replicas between nodes.
     pub(crate) replicas: usize,
     /// The minimum latency between two machines.
     pub(crate) distance_ms: u64,
-    bug: Bug,
+    /// The number of machines, including those that join during the faults.
+    pub(crate) machines: usize,
+    /// The number of founding groups.
+    pub(crate) groups: u32,
+    /// The newest semantics version of the nodes. With [`OLD_SEMANTICS`], the first machine runs an older release.
+    pub(crate) semantics: u32,
+    /// The size of the log that leaders keep for absent members. Without any, snapshots are frequent.
+    keep_bytes: u64,
+    /// The budget of a command. With a small one, most commands leave runnable instances for a later entry.
+    pub(crate) command_instructions: u64,
+    pub(crate) ending: Ending,
+    pub(crate) bug: Bug,
 }
 
 impl Shape {
     pub(crate) fn new(random: &mut Random, bug: Bug) -> Self {
-        let (are_distant, replicas) = (random.below(5) == 0, random.below(5));
-        // Each of these bugs shows only in some topologies.
-        let are_distant = match bug {
-            Bug::ShortTimes => true,
-            Bug::NoLeaseGuard => false,
-            _ => are_distant,
-        };
-        let replicas = match replicas {
-            _ if bug == Bug::ReusedIds => 1,
-            _ if bug == Bug::NoLeaseGuard => NODES,
-            few @ 1..NODES => few,
-            _ => NODES,
-        };
-        Self {
-            replicas,
-            distance_ms: if are_distant { DISTANCE_MS } else { 0 },
+        let mut shape = Self {
+            replicas: [NODES, 1, 2, NODES, NODES][random.below(5)],
+            distance_ms: [DISTANCE_MS, 0, 0, 0, 0][random.below(5)],
+            machines: NODES + [0, 0, 0, 0, 1, 1, 2][random.below(7)],
+            groups: [1, 1, 1, 1, 1, 2, 3, SHARDS][random.below(8)],
+            semantics: match random.below(12) {
+                0 => OLD_SEMANTICS,
+                _ => vm::semantics::LATEST,
+            },
+            keep_bytes: [0, 0, 100 << 10][random.below(3)],
+            ending: Ending::ALL[random.below(Ending::ALL.len())],
+            command_instructions: [SMALL_BUDGET, SMALL_BUDGET, LARGE_BUDGET][random.below(3)],
             bug,
+        };
+        shape.expose(bug);
+        if shape.semantics <= OLD_SEMANTICS {
+            shape.groups = SHARDS;
+        }
+        let can_split = shape.groups < SHARDS && shape.machines < SPLITTING_NODES;
+        if shape.ending.splits() && !(can_split && shape.replicas == NODES) {
+            shape.ending = Ending::None;
+        }
+        shape
+    }
+
+    /// Adjusts the topology for a bug that shows only in some.
+    fn expose(&mut self, bug: Bug) {
+        if bug == Bug::None {
+            return;
+        }
+        (self.semantics, self.ending) = (vm::semantics::LATEST, Ending::None);
+        self.command_instructions = SMALL_BUDGET;
+        match bug {
+            Bug::ShortTimes => self.distance_ms = DISTANCE_MS,
+            // In this version, a replica's Raft id is its node's id.
+            Bug::ReusedIds => (self.replicas, self.semantics) = (1, 1),
+            Bug::NoLeaseGuard | Bug::ProbeEndsLease | Bug::IgnoresOldLeaders => {
+                (self.replicas, self.distance_ms, self.groups) = (NODES, 0, SHARDS);
+                if bug == Bug::IgnoresOldLeaders {
+                    self.semantics = OLD_SEMANTICS;
+                }
+            }
+            Bug::Core(Mutant::SkipChannelDedup | Mutant::AckEarly) => self.groups = SHARDS,
+            Bug::Core(Mutant::RecoveredParentKeepsShards) => {
+                (self.groups, self.replicas, self.machines) = (1, NODES, NODES);
+                self.ending = Ending::RecoveryBeforeSplit { child: false };
+            }
+            Bug::Core(Mutant::LocalSkipsHybridTime) => {
+                (self.groups, self.command_instructions) = (1, LARGE_BUDGET);
+            }
+            Bug::Core(Mutant::LearnerCreatesChild) => (self.groups, self.replicas) = (1, 2),
+            Bug::Core(_) | Bug::ShardsFlushApart => self.groups = 1,
+            _ => {}
         }
     }
 
     /// Returns the topology of a single node.
-    pub(crate) fn alone() -> Self {
+    pub(crate) fn alone(groups: u32) -> Self {
         Self {
             replicas: NODES,
             distance_ms: 0,
+            machines: 1,
+            groups,
+            semantics: vm::semantics::LATEST,
+            keep_bytes: 0,
+            command_instructions: SMALL_BUDGET,
+            ending: Ending::None,
             bug: Bug::None,
         }
     }
 
+    /// Whether the cluster has the nodes to split into one group per shard by itself.
+    pub(crate) fn splits_automatically(self) -> bool {
+        self.machines >= SPLITTING_NODES
+    }
+
+    /// Whether the first machine runs a release that predates the short lease.
+    pub(crate) fn has_old_node(self) -> bool {
+        self.semantics == OLD_SEMANTICS
+    }
+
     fn timing(self) -> Timing {
-        match self.bug {
+        let mut timing = match self.bug {
             Bug::ShortTimes => Timing::for_round_trip(NEAR_MS),
-            // The default timing makes a lease long enough for a node restart plus an election, which this bug needs.
+            // This lease is long enough for a node restart plus an election, which the bug needs.
             Bug::NoLeaseGuard => Timing {
                 lease_guard: Duration::ZERO,
+                ..Timing::default().without_short_lease()
+            },
+            // The earlier probe leaves time for an election within the read lease.
+            Bug::ProbeEndsLease => Timing {
+                probe_after: Duration::from_millis(80),
                 ..Timing::default()
             },
             _ if self.distance_ms == 0 => Timing::for_round_trip(NEAR_MS),
             _ => Timing::for_round_trip(DISTANT_MS),
-        }
+        };
+        timing.keep_bytes = self.keep_bytes;
+        timing.network.mutant = match self.bug {
+            Bug::ProbeEndsLease => Some(LeaseMutant::ProbeEndsLease),
+            Bug::IgnoresOldLeaders => Some(LeaseMutant::IgnoresOldLeaders),
+            _ => None,
+        };
+        timing
     }
 
     /// Returns how long a follower refuses to vote after its last contact with a leader.
@@ -77,18 +163,21 @@ impl Shape {
     }
 
     /// Applies the topology to a node's settings.
-    pub(crate) fn apply(self, config: &mut Config) {
+    pub(crate) fn apply(self, machine: usize, config: &mut Config) {
         config.founding.settings.replicas = self.replicas as u32;
+        config.founding.groups = Some(self.groups);
+        config.founding.semantics = Semantics {
+            latest: self.semantics,
+            ..Semantics::default()
+        };
+        config.cluster_limits.split_after_ms = Some(300);
         config.timing = self.timing();
+        if self.has_old_node() && machine == 0 {
+            config.timing = self.timing().without_short_lease();
+            config.timing.network.mutant = None;
+        }
         // Small, so that most requests wait in the leader's queue.
         config.driver_limits.service_calls_max = 2;
         config.driver_limits.sends_withdrawn = self.bug == Bug::SendsWithdrawn;
-        if self.bug == Bug::ReusedIds {
-            // Pin the cluster to semantics version 1, in which a replica's Raft id is its node's id.
-            config.founding.semantics = Semantics {
-                oldest: 1,
-                latest: 1,
-            };
-        }
     }
 }

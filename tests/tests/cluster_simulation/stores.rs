@@ -1,20 +1,48 @@
-//! Wraps the in-memory state stores to trace every commit. A crash loses unflushed commits.
+//! Wraps the in-memory state stores to trace every commit, and to crash the machine at each step of a split. A crash
+//! loses unflushed commits.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use cluster::shard::group::is_group_key;
 use cluster::store::memory::MemoryStores;
 use cluster::store::{
-    GroupId, Pair, StateRead, StateReader, StateStore, StoreError, StoreProvider,
+    GroupId, KeyPrefix, Pair, StateRead, StateReader, StateStore, StoreError, StoreProvider,
 };
+use tests::random::Random;
+use transport::ShardId;
 
+use crate::disk::CrashTrigger;
 use crate::trace::Trace;
+use crate::writers::Writers;
+
+/// An injected bug in what a crash leaves of a store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StoreBug {
+    None,
+    /// One commit is lost, but later ones are kept.
+    Disorder,
+    /// The unflushed changes of the last shard are lost, but those of the other shards are kept.
+    ShardsApart,
+}
+
+/// Decides whether a machine crashes during a split.
+pub(crate) struct SplitCrashes {
+    /// Whether the run is in its phase with faults.
+    pub(crate) enabled: Arc<AtomicBool>,
+    pub(crate) random: Mutex<Random>,
+    pub(crate) trigger: Arc<CrashTrigger>,
+}
 
 /// A machine's state stores, from one start until the next crash.
 pub(crate) struct TracedStores {
     pub(crate) inner: MemoryStores,
     pub(crate) machine: usize,
     pub(crate) trace: Trace,
+    pub(crate) writers: Writers,
+    pub(crate) crashes: Arc<SplitCrashes>,
 }
 
 impl StoreProvider for TracedStores {
@@ -24,14 +52,22 @@ impl StoreProvider for TracedStores {
             label: format!("{} {group}", self.machine),
             changes: blake3::Hasher::new(),
             trace: self.trace.clone(),
+            group,
+            shards: BTreeSet::new(),
+            writers: self.writers.clone(),
+            crashes: Arc::clone(&self.crashes),
         }))
     }
 
     fn remove(&self, group: GroupId) -> Result<(), StoreError> {
+        let machine = self.machine;
+        self.trace.record(format_args!("remove {machine} {group}"));
         self.inner.remove(group)
     }
 
     fn set_aside(&self, group: GroupId) -> Result<bool, StoreError> {
+        let machine = self.machine;
+        self.trace.record(format_args!("aside {machine} {group}"));
         self.inner.set_aside(group)
     }
 
@@ -50,6 +86,24 @@ struct TracedStore {
     label: String,
     changes: blake3::Hasher,
     trace: Trace,
+    group: GroupId,
+    /// The shards that the open unit changes, if their keys name them.
+    shards: BTreeSet<ShardId>,
+    writers: Writers,
+    crashes: Arc<SplitCrashes>,
+}
+
+impl TracedStore {
+    fn note(&mut self, key: &[u8], value: &[u8]) {
+        self.changes.update(key).update(value);
+        let own = KeyPrefix::parse(key).filter(|(_, key)| !is_group_key(key));
+        self.shards.extend(own.map(|(shard, _)| shard));
+    }
+
+    fn crash(&self) -> StoreError {
+        self.crashes.trigger.doom();
+        StoreError::Closed { group: self.group }
+    }
 }
 
 impl StateRead for TracedStore {
@@ -78,17 +132,17 @@ impl StateRead for TracedStore {
 
 impl StateStore for TracedStore {
     fn put(&mut self, key: &[u8], value: Bytes) {
-        self.changes.update(key).update(&value);
+        self.note(key, &value);
         self.inner.put(key, value);
     }
 
     fn put_new(&mut self, key: &[u8], value: Bytes) {
-        self.changes.update(key).update(&value);
+        self.note(key, &value);
         self.inner.put_new(key, value);
     }
 
     fn delete(&mut self, key: &[u8]) {
-        self.changes.update(key);
+        self.note(key, &[]);
         self.inner.delete(key);
     }
 
@@ -98,11 +152,16 @@ impl StateStore for TracedStore {
         self.trace
             .record(format_args!("apply {label} {index} {}", &changes[..12]));
         self.changes = blake3::Hasher::new();
+        let entries = (self.inner.committed() + 1, index);
+        for shard in std::mem::take(&mut self.shards) {
+            self.writers.record(shard, self.group, entries);
+        }
         self.inner.commit(index)
     }
 
     fn rollback(&mut self) {
         self.changes = blake3::Hasher::new();
+        self.shards.clear();
         self.inner.rollback();
     }
 
@@ -146,7 +205,21 @@ impl StateStore for TracedStore {
 
     fn split(&mut self, at: &[u8], child: Option<(GroupId, u64)>) -> Result<bool, StoreError> {
         let label = &self.label;
-        self.trace.record(format_args!("split {label} {child:?}"));
-        self.inner.split(at, child)
+        let mut random = self.crashes.random.lock().unwrap();
+        let enabled = self.crashes.enabled.load(Ordering::Relaxed);
+        let step = enabled.then(|| random.below(14));
+        self.trace
+            .record(format_args!("split {label} {child:?}, crash step {step:?}"));
+        match step {
+            Some(0) => Err(self.crash()),
+            Some(1) => self.inner.flush().and(Err(self.crash())),
+            Some(2) => self.inner.split(at, child).and(Err(self.crash())),
+            // The next disk operations start the child's log.
+            Some(3 | 4) => {
+                self.crashes.trigger.doom_after(random.below(40) as u64);
+                self.inner.split(at, child)
+            }
+            _ => self.inner.split(at, child),
+        }
     }
 }

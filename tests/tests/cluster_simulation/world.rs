@@ -7,18 +7,17 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use cluster::Command;
+use cluster::shard::Mutant;
 use cluster::{SystemCommand, SystemState};
 use cluster_raft::Groups;
 use std::sync::Arc;
 use tests::random::Random;
 use tokio::sync::oneshot;
-use transport::{NodeId, ShardId};
+use transport::ShardId;
 
 use crate::backup::Backups;
 use crate::bug::Bug;
-use crate::checks;
 use crate::client::{Client, LatestReads};
-use crate::disk::DiskBug;
 use crate::faults::Faults;
 use crate::leases::Leases;
 use crate::machine::Machine;
@@ -27,11 +26,15 @@ use crate::network::Network;
 use crate::operator::{self, Operator};
 use crate::program;
 use crate::shape::Shape;
+use crate::splits::Splitter;
 use crate::trace::Trace;
+use crate::writers::Writers;
 use crate::{CLIENTS, NODES, SHARDS};
 
 /// The number of `add` requests that each client sends.
 const ADDS: u64 = 30;
+/// The number of further requests of each client after a recovery or a quarantine.
+const MORE_ADDS: u64 = 3;
 /// The duration of the fault phase.
 const FAULTY_MS: u64 = 8_000;
 /// The longest simulated time that any wait may take while no faults are active.
@@ -50,17 +53,23 @@ pub(crate) struct World {
     mail: Option<Mail>,
     /// The source of `Tally` and `Ledger`.
     script: &'static str,
-    faults: Faults,
+    pub(crate) faults: Faults,
+    pub(crate) splitter: Splitter,
+    pub(crate) writers: Writers,
+    /// Whether the run's ending has started, and whether it has made a replica diverge.
+    pub(crate) has_ended: bool,
+    pub(crate) has_diverged: bool,
+    /// The machine whose shards get a bug when they open.
+    diverging: Option<usize>,
     operator: Operator,
     pub(crate) backups: Backups,
     network: Network,
     random: Random,
     leads: BTreeMap<(usize, ShardId), bool>,
     now_ms: u64,
-    /// When the extra machine joins, if there is one.
+    /// When the extra machines join, if there are any.
     joins_ms: Option<u64>,
     mode: Mode,
-    bug: Bug,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,88 +82,72 @@ enum Mode {
 
 impl World {
     pub(crate) fn new(seed: u64, bug: Bug) -> Self {
-        let mut seeds = Random::new(seed);
-        let mut random = || Random::new(seeds.bits());
-        let trace = Trace::new();
-        let network = Network::new(trace.clone(), random());
-        let mut own = random();
-        let joins = own.below(3) == 0;
-        let count = NODES + usize::from(joins);
-        let shape = Shape::new(&mut own, bug);
-        trace.record(format_args!("{shape:?}"));
-        network.set_distance_ms(shape.distance_ms);
-        let mail = Mail::new(trace.clone());
-        let machine = |number| {
-            let made = (shape, bug.disk_bug());
-            let mut machine = Machine::new(number, random(), made, network.clone(), trace.clone());
-            machine.http = mail.client(number);
-            machine
-        };
-        let machines: Vec<Machine> = (0..count).map(machine).collect();
-        let mut random = || Random::new(own.bits());
-        let client = |number| Client::new(number, random(), ADDS, trace.clone());
-        let clients = (1..=CLIENTS).map(client).collect();
-        let disorder = bug == Bug::StoreDisorder;
-        let met = (count, shape);
-        let faults = Faults::new(random(), network.clone(), trace.clone(), met, disorder);
-        let operator = Operator::new(random(), trace.clone(), shape.replicas);
-        let backups = Backups::new(random(), trace.clone());
-        Self {
-            trace,
-            machines,
-            clients,
-            shape,
-            known: LatestReads::default(),
-            leases: Leases::default(),
-            mail: bug.has_mail().then_some(mail),
-            script: match bug == Bug::None && seed.is_multiple_of(2) {
-                true => program::ASYNC,
-                false => program::TREES,
-            },
-            faults,
-            operator,
-            backups,
-            network,
-            random: random(),
-            leads: BTreeMap::new(),
-            now_ms: 0,
-            joins_ms: None,
-            mode: Mode::Calm,
-            bug,
+        let mut random = Random::new(seed);
+        let shape = Shape::new(&mut random, bug);
+        let mut world = Self::of_shape(shape, random, Trace::new());
+        let is_current = shape.semantics == vm::semantics::LATEST;
+        if bug.has_mail() && is_current {
+            let mail = Mail::new(world.trace.clone());
+            for machine in &mut world.machines {
+                machine.http = mail.client(machine.number);
+            }
+            world.mail = Some(mail);
         }
+        if bug == Bug::None && is_current && seed.is_multiple_of(2) {
+            world.script = program::ASYNC;
+        }
+        for number in 1..=CLIENTS {
+            let random = Random::new(world.random.bits());
+            let client = Client::new(number, random, ADDS, world.trace.clone());
+            world.clients.push(client);
+        }
+        world
     }
 
-    /// Restores a backup to a single node without faults, and waits until it is ready.
-    pub(crate) fn restored(file: &[u8]) -> Self {
-        let trace = Trace::unwritten();
-        let random = || Random::new(1);
+    /// Creates a world without clients, whose machines have not started.
+    fn of_shape(shape: Shape, mut seeds: Random, trace: Trace) -> Self {
+        let mut random = || Random::new(seeds.bits());
+        trace.record(format_args!("{shape:?}"));
         let network = Network::new(trace.clone(), random());
-        let shape = Shape::alone();
-        let made = (shape, DiskBug::None);
-        let mut machine = Machine::new(0, random(), made, network.clone(), trace.clone());
-        machine.restore(file);
-        machine.start();
-        let faults = Faults::new(random(), network.clone(), trace.clone(), (1, shape), false);
-        let mut world = Self {
-            machines: vec![machine],
+        network.set_distance_ms(shape.distance_ms);
+        let writers = Writers::default();
+        let machine = |number| {
+            let mut machine = Machine::new(number, random(), shape, network.clone(), trace.clone());
+            machine.writers = writers.clone();
+            machine
+        };
+        Self {
+            machines: (0..shape.machines).map(machine).collect(),
             clients: Vec::new(),
             shape,
             known: LatestReads::default(),
             leases: Leases::default(),
             mail: None,
             script: program::TREES,
-            faults,
+            faults: Faults::new(random(), network.clone(), trace.clone(), shape),
+            splitter: Splitter::new(random(), trace.clone(), shape),
+            writers,
+            has_ended: false,
+            has_diverged: false,
+            diverging: None,
             operator: Operator::new(random(), trace.clone(), shape.replicas),
-            backups: Backups::new(random(), trace.clone()),
+            backups: Backups::new(random(), trace.clone(), shape.bug),
             network,
             random: random(),
             leads: BTreeMap::new(),
             now_ms: 0,
             joins_ms: None,
-            mode: Mode::Restored,
-            bug: Bug::None,
+            mode: Mode::Calm,
             trace,
-        };
+        }
+    }
+
+    /// Restores a backup into `groups` groups on a single node without faults, and waits until it is ready.
+    pub(crate) fn restored(file: &[u8], groups: u32) -> Self {
+        let mut world = Self::of_shape(Shape::alone(groups), Random::new(1), Trace::unwritten());
+        world.mode = Mode::Restored;
+        world.machines[0].restore(file);
+        world.machines[0].start();
         world.until("the restored node is ready", |world| {
             let groups = world.machines[0].groups();
             groups.is_some_and(|groups| groups.is_ready())
@@ -172,7 +165,7 @@ impl World {
         });
         self.deploy();
         self.mode = Mode::Faulty;
-        self.faults.begin();
+        self.faults.begin(&self.machines);
         let end_ms = self.now_ms + FAULTY_MS;
         self.joins_ms = Some(self.now_ms + self.random.below(4_000) as u64);
         while self.now_ms < end_ms {
@@ -195,18 +188,50 @@ impl World {
             |world| world.now_ms > abandoned_ms,
         );
         self.propose_until_done(operator::revert_all);
-        if self.operator.recovers {
-            // A forced recovery keeps only one node's data, so the replicas must agree first.
-            checks::equal_replicas(self);
-            let from = self.machines[0].groups().map(|groups| groups.local());
-            let from = NodeId(from.expect("all machines are running"));
-            self.trace.record(format_args!("recover from {from}"));
-            self.propose_until_done(move |state| operator::recover(state, from));
+        if self.shape.splits_automatically() {
+            self.until("the groups have split for the new nodes", |world| {
+                world.state(0).groups.len() == SHARDS as usize
+            });
         }
+        self.shape.ending.run(self);
+    }
+
+    /// Returns the system state as a running machine knows it.
+    pub(crate) fn state(&self, machine: usize) -> Arc<SystemState> {
+        let groups = self.machines[machine].groups();
+        groups.map_or_else(Arc::default, |groups| groups.system().borrow().clone())
+    }
+
+    /// Lets each client send a few more requests, and waits for them.
+    pub(crate) fn add_more(&mut self) {
+        for client in &mut self.clients {
+            client.left = MORE_ADDS;
+        }
+        self.until("every client is done again", |world| {
+            world.clients.iter().all(Client::is_done)
+        });
+    }
+
+    /// Restarts a machine with a bug that makes its replicas diverge, until they are opened again.
+    pub(crate) fn restart_diverging(&mut self, machine: usize) {
+        (self.diverging, self.has_diverged) = (Some(machine), true);
+        self.machines[machine].crash();
+        self.until("the machine is back", |world| {
+            let groups = world.machines[machine].groups();
+            groups.is_some_and(|groups| groups.is_ready())
+        });
+        self.diverging = None;
+    }
+
+    pub(crate) fn wait_ms(&mut self, duration_ms: u64) {
+        (0..duration_ms).for_each(|_| self.step());
     }
 
     /// Proposes the commands that `commands_for` derives from the system state, retrying until they are committed.
-    fn propose_until_done(&mut self, commands_for: impl Fn(&SystemState) -> Vec<SystemCommand>) {
+    pub(crate) fn propose_until_done(
+        &mut self,
+        commands_for: impl Fn(&SystemState) -> Vec<SystemCommand>,
+    ) {
         for attempt in 0..100 {
             let at = attempt % self.machines.len();
             let Some(groups) = self.machines[at].groups() else {
@@ -245,6 +270,12 @@ impl World {
             Mode::Faulty => {
                 self.faults.step(self.now_ms, &mut self.machines);
                 self.operator.step(&self.machines);
+                self.splitter.step(
+                    self.now_ms,
+                    &self.machines,
+                    &mut self.faults,
+                    &mut self.known,
+                );
                 self.leases.step(self.now_ms, &self.machines);
             }
             Mode::Healed | Mode::Restored => {
@@ -260,8 +291,10 @@ impl World {
             let at = (first + at) % self.machines.len();
             self.step_machine(at);
         }
-        if matches!(self.mode, Mode::Faulty | Mode::Healed) {
-            self.backups.step(&self.machines, &self.clients);
+        if matches!(self.mode, Mode::Faulty | Mode::Healed)
+            && self.backups.step(&self.machines, &self.clients)
+        {
+            self.splitter.overlap(self.now_ms);
         }
         if self.mode != Mode::Calm {
             for client in &mut self.clients {
@@ -275,7 +308,10 @@ impl World {
     }
 
     fn step_machine(&mut self, at: usize) {
-        self.bug.apply(at);
+        match self.diverging == Some(at) {
+            true => Bug::Core(Mutant::ForeignEntropy(0)).apply(at + 1, self.now_ms),
+            false => self.shape.bug.apply(at, self.now_ms),
+        }
         let machine = &mut self.machines[at];
         machine.step(self.now_ms);
         let is_doomed = machine
@@ -289,7 +325,7 @@ impl World {
             "machine {at} panicked: {panics:?}"
         );
         if is_doomed {
-            self.faults.finish_crash(machine);
+            self.faults.finish_crash(self.now_ms, machine);
         }
     }
 
@@ -309,7 +345,7 @@ impl World {
     }
 
     fn deploy(&mut self) {
-        let has_mail = self.mail.is_some();
+        let (has_mail, semantics) = (self.mail.is_some(), self.shape.semantics);
         let more = if has_mail { mail::SCRIPT } else { "" };
         let script = [self.script, more].concat();
         let commands = program::deploy_to_system(&script);
@@ -320,10 +356,12 @@ impl World {
         let known = known.expect("no faults have started");
         assert!(known.is_ok(), "cannot register the script: {known:?}");
         for shard in (0..SHARDS).map(ShardId) {
-            let mut commands = program::deploy(&script);
+            let mut commands = program::deploy(&script, self.shape.command_instructions);
             let done = self.run_on(0, move |groups| async move {
+                if semantics > 1 {
+                    commands.insert(0, Command::SetSemantics(semantics));
+                }
                 if has_mail {
-                    commands.insert(0, Command::SetSemantics(vm::semantics::LATEST));
                     commands.extend(Mail::starts(shard));
                 }
                 groups

@@ -187,6 +187,11 @@ impl Opener {
         log.purge(last).await.map_err(failed)?;
         let leader = last.committed_leader_id();
         let vote = Vote::new(leader.term, leader.node_id);
+        #[cfg(feature = "mutants")]
+        let vote = match cluster::shard::Mutant::ChildStartsAtTermZero.is_seeded() {
+            true => Vote::new(0, leader.node_id),
+            false => vote,
+        };
         log.save_vote(&vote).await.map_err(failed)
     }
 

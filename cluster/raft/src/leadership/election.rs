@@ -36,6 +36,9 @@ pub(crate) async fn begin_incarnation(parts: Arc<DriverParts>) {
                 is_repeated: true,
             })
         });
+        #[cfg(feature = "mutants")]
+        let splits =
+            splits.filter(|_| !cluster::shard::Mutant::RecoveredParentKeepsShards.is_seeded());
         let commands = splits.chain([Command::BeginIncarnation(parts.incarnation)]);
         let proposed = parts.proposer.propose(parts.shard, commands.collect());
         if let Err(error) = proposed.await {

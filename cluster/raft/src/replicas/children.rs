@@ -18,6 +18,10 @@ use crate::types::{LogId, group_of};
 impl Replicas {
     /// Returns whether a split created the group, and this node has never taken part in it.
     pub(super) fn is_new_child(&self, state: &SystemState, first: ShardId) -> bool {
+        #[cfg(feature = "mutants")]
+        if cluster::shard::Mutant::ChildLosesVote.is_seeded() {
+            return state.layout().founding_shards(first).is_empty();
+        }
         state.layout().founding_shards(first).is_empty() && !self.groups.has_vote(group_of(first))
     }
 
@@ -42,6 +46,8 @@ impl Replicas {
         let (group, local) = (group_of(first), self.local());
         // Check this before the store, which the parent may create at any moment.
         let is_pending = assignment.replicas.contains(&local) && self.is_in_parent(state, first);
+        #[cfg(feature = "mutants")]
+        let is_pending = is_pending && !cluster::shard::Mutant::ChildOpensEarly.is_seeded();
         let Some((child, last)) = self.origin(first).await? else {
             return Ok(!is_pending);
         };

@@ -397,6 +397,11 @@ impl Router {
             let deadline = Duration::from_millis(self.limits.request_ms);
             self.linearise(local.id, &local, deadline).await?;
         }
+        #[cfg(feature = "mutants")]
+        if cluster::shard::Mutant::ParentAnswersRead.is_seeded() {
+            let prefix = local.extent.layout().prefix(shard);
+            return Ok(Arc::new(prefix.within(Arc::clone(&local.store))));
+        }
         // Check this after the wait, because a split may have been among the entries.
         match local.has_state_of(shard) {
             true => Ok(local.reader(shard)),

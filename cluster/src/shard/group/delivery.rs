@@ -9,6 +9,8 @@ use super::ShardGroup;
 use crate::entries::action::Action;
 use crate::entries::command::{Command, Slice, Work};
 use crate::entries::outcome::Outcome;
+#[cfg(feature = "mutants")]
+use crate::shard::Mutant;
 use crate::shard::{Outbox, ShardError};
 
 impl ShardGroup {
@@ -17,6 +19,12 @@ impl ShardGroup {
     pub(super) fn deliver_from(&mut self, origin: usize) -> Result<u64, ShardError> {
         let records = &self.members[origin].shard.workers.outbox.records;
         let (mut spent, slice) = (records.spent, records.slice);
+        #[cfg(feature = "mutants")]
+        if let Some(Mutant::BudgetReadsClock(now_ms)) =
+            records.mutant.and_then(|_| Mutant::seeded())
+        {
+            spent = now_ms % 2 * 1_000_000;
+        }
         let mut receivers = VecDeque::new();
         self.hand_over(origin, &mut receivers)?;
         while let Some(at) = receivers.pop_front() {
@@ -49,8 +57,16 @@ impl ShardGroup {
             let sender = outbox.records.identity;
             let target = &mut target.enter(self.stamp, 1)?.workers.outbox;
             let sender = (sender.shard, sender.incarnation);
+            #[cfg(feature = "mutants")]
+            let number = number - u64::from(target.records.is_mutant(Mutant::LocalSkipsNumber));
+            #[cfg(feature = "mutants")]
+            let hybrid = target.records.meta.hybrid;
             target.channels.mark_received(sender, number);
             target.receive(parcel);
+            #[cfg(feature = "mutants")]
+            if target.records.is_mutant(Mutant::LocalSkipsHybridTime) {
+                target.records.meta.hybrid = hybrid;
+            }
             self.applied.crossings += u64::from((from < middle) != (to < middle));
             if receivers.back() != Some(&to) {
                 receivers.push_back(to);
@@ -72,6 +88,12 @@ impl ShardGroup {
         let mut spent = 0;
         while !self.agreement().is_stopped() {
             let all = (start..self.members.len()).chain(0..start);
+            #[cfg(feature = "mutants")]
+            let starved = Mutant::BacklogStarvesShard
+                .is_seeded()
+                .then_some(self.members.len() - 1);
+            #[cfg(feature = "mutants")]
+            let all = all.filter(|at| Some(*at) != starved);
             let round: Vec<usize> = all
                 .filter(|at| self.outbox(*at).has_runnable_jobs())
                 .collect();

@@ -1,0 +1,143 @@
+//! The last phase of some runs: a forced recovery or a quarantine, each combined with a split.
+//!
+//! A forced recovery keeps only one node's data, so it starts from an idle cluster and must lose nothing.
+
+use cluster::{SystemCommand, SystemState};
+use transport::{NodeId, ShardId};
+
+use crate::world::World;
+use crate::{checks, operator};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ending {
+    None,
+    /// Recovers all groups that have a replica on the first machine from that machine.
+    Recovery,
+    /// Recovers a group from a machine that missed its split; with `child`, also the new group.
+    RecoveryBeforeSplit {
+        child: bool,
+    },
+    /// Recovers the system group from a machine whose shard map lacks a split.
+    SystemRecoveryBeforeSplit,
+    /// Splits a group while one of its replicas diverges.
+    Quarantine,
+}
+
+impl Ending {
+    /// The endings from which a seed chooses.
+    pub(crate) const ALL: [Self; 6] = [
+        Self::None,
+        Self::Recovery,
+        Self::RecoveryBeforeSplit { child: false },
+        Self::RecoveryBeforeSplit { child: true },
+        Self::SystemRecoveryBeforeSplit,
+        Self::Quarantine,
+    ];
+
+    /// Whether the ending needs a group that can still split, and a quorum without one of its replicas.
+    pub(crate) fn splits(self) -> bool {
+        !matches!(self, Self::None | Self::Recovery)
+    }
+
+    pub(crate) fn run(self, world: &mut World) {
+        if self == Self::None {
+            return;
+        }
+        checks::check_cluster(world);
+        world.has_ended = true;
+        world.trace.record(format_args!("ending {self:?}"));
+        match self {
+            Self::None | Self::Recovery => {
+                let from = node_of(world, 0);
+                world.writers.restart();
+                world.propose_until_done(move |state| operator::recover(state, from));
+            }
+            Self::RecoveryBeforeSplit { child } => recover_before_split(world, child),
+            Self::SystemRecoveryBeforeSplit => recover_system_before_split(world),
+            Self::Quarantine => quarantine(world),
+        }
+        world.add_more();
+    }
+}
+
+fn node_of(world: &World, machine: usize) -> NodeId {
+    NodeId(world.machines[machine].groups().unwrap().local())
+}
+
+/// Returns where the widest group splits, that group's first shard, and a machine with a replica of it.
+fn next_split(world: &World) -> (ShardId, ShardId, usize) {
+    let state = world.state(0);
+    let at = state
+        .next_split()
+        .expect("the run kept one split for its ending");
+    let replicas = &state.assignment_of(at).unwrap().replicas;
+    let mut machines = 0..world.machines.len();
+    let machine = machines.find(|machine| replicas.contains(&node_of(world, *machine)));
+    (at, state.group_of(at), machine.unwrap())
+}
+
+/// Isolates a machine, and splits a group through another, which it returns.
+fn split_without(world: &mut World, isolated: usize, at: ShardId) -> usize {
+    let other = (isolated + 1) % world.machines.len();
+    world.faults.isolate(Some(isolated));
+    let is_split = (0..3).any(|_| {
+        let split = world.run_on(other, |groups| async move { groups.split(at).await });
+        matches!(split, Some(Ok(())))
+    });
+    assert!(is_split, "a quorum cannot split at {at}");
+    other
+}
+
+fn recover_before_split(world: &mut World, child: bool) {
+    let (at, parent, survivor) = next_split(world);
+    let from = node_of(world, survivor);
+    let other = split_without(world, survivor, at);
+    let recovered = |shard: &ShardId| *shard == parent || child && *shard == at;
+    let is_wanted = |command: &SystemCommand| match command {
+        SystemCommand::Recover { shard, .. } => recovered(shard),
+        _ => false,
+    };
+    let mut commands = operator::recover(&world.state(other), from);
+    commands.retain(is_wanted);
+    world.propose_until_done(|_| commands.clone());
+    // The survivor must not catch up with the old incarnation.
+    world.until("the old replicas are closed", |world| {
+        let others = world.machines.iter().filter(|one| one.number != survivor);
+        others
+            .filter_map(|one| one.groups())
+            .all(|groups| !groups.holds(parent))
+    });
+    world.writers.restart();
+    world.faults.isolate(None);
+    let knows = |state: &SystemState| state.groups[&parent].recovered_from == Some(from);
+    world.until("the survivor learns of the recovery", |world| {
+        knows(&world.state(survivor))
+    });
+}
+
+fn recover_system_before_split(world: &mut World) {
+    let (at, _, survivor) = next_split(world);
+    split_without(world, survivor, at);
+    let recovered = world.run_on(
+        survivor,
+        |groups| async move { groups.recover_system().await },
+    );
+    recovered.unwrap().unwrap();
+    assert!(!world.state(survivor).groups.contains_key(&at));
+    world.faults.isolate(None);
+    world.until("the recovered shard map learns of the split", |world| {
+        world.state(survivor).groups.contains_key(&at)
+    });
+}
+
+fn quarantine(world: &mut World) {
+    let (at, _, machine) = next_split(world);
+    world.restart_diverging(machine);
+    // Only the turns of the instances use randomness.
+    world.add_more();
+    let other = (machine + 1) % world.machines.len();
+    world.splitter.request(&world.machines[other], at);
+    world.until("the group has split", |world| {
+        world.state(other).groups.contains_key(&at)
+    });
+}
