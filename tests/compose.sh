@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests the image and docker-compose.yml: starts NATS, Jaeger and three nodes, checks that unauthenticated requests are
-# rejected, sends transactions while a container is killed, scales to five nodes, and reads a trace from Jaeger.
+# rejected, sends transactions while the leader is killed, scales to five nodes, and reads a trace from Jaeger.
 #
 #   tests/compose.sh                  compile Troupe inside the image, which takes as long as a release build
 #   tests/compose.sh --binary FILE    put an existing binary into the image
@@ -172,22 +172,28 @@ send() { # id, JSON message, optional traceparent
   fail "message $key was not acknowledged within 30 s (last status: $code)"
 }
 
-send_while_a_node_dies() {
-  local sent=0 key line victim
+# Stores the name of the node that leads shard 0. A node is named after its host name, the short id of its container.
+find_leader() {
+  leader=$(cluster_status | jq -r '.shards[0].leader as $id | .nodes[] | select(.id == $id).name')
+  [ -n "$leader" ]
+}
+
+send_while_the_leader_dies() {
+  local sent=0 key line leader
   find_addresses
   head -n "$messages" examples/data/transactions.jsonl >"$work/messages"
   while read -r key line; do
     if [ $sent = $((messages / 3)) ]; then
-      victim=$(nodes | head -n 1)
-      docker kill "$victim" >/dev/null
-      log "killed container ${victim:0:12}"
+      await 30 "the shards have a leader" find_leader
+      docker kill "$leader" >/dev/null
+      log "killed container $leader"
     fi
     send "$key" "$line"
     sent=$((sent + 1))
   done < <(jq -r '"\(.id) \(tojson)"' "$work/messages")
   [ $sent = "$messages" ] || fail "sent only $sent of $messages messages"
   log "$sent messages acknowledged"
-  docker start "$victim" >/dev/null
+  docker start "$leader" >/dev/null
   await 90 "the killed node is ready again" healthy 3
 }
 
@@ -244,7 +250,7 @@ prepare
 build_image
 start
 deploy_examples
-send_while_a_node_dies
+send_while_the_leader_dies
 await 90 "every acknowledged transaction was processed once" all_processed
 scale_to_five
 await 90 "every acknowledged transaction is still counted once" all_processed

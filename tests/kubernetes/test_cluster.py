@@ -115,6 +115,9 @@ class Release:
         members = lambda: sorted((node["name"], node["state"]) for node in self.status()["nodes"])  # noqa: E731
         wait(f"the members are {expected}", lambda: members() == expected)
 
+    def await_replicas_everywhere(self):
+        wait("every node holds replicas", lambda: all(node["replicas"] for node in self.status()["nodes"]))
+
     def deploy(self):
         script = REPOSITORY / "node/src/templates/counter.js"
         url = f"http://{self.ready()[0].ip}:7070"
@@ -329,6 +332,8 @@ class Cluster(unittest.TestCase):
         return release
 
     def scale_down(self, release):
+        # Otherwise the nodes that leave might have nothing to hand over.
+        release.await_replicas_everywhere()
         release.put_secret("troupe-tokens", {"admin": "wrong"})
         self.assertNotEqual(release.try_apply(replicas=3).returncode, 0)
         self.assertIn("the key admin of the Secret troupe-tokens", release.pod("troupe-drain-.*").log("drain"))
@@ -354,7 +359,7 @@ class Cluster(unittest.TestCase):
         release.apply("--wait", replicas=4)
         release.await_members(4)
         self.assertNotEqual(release.pod("troupe-3").volumes["data"], volume)
-        wait("every node holds replicas", lambda: all(node["replicas"] for node in release.status()["nodes"]))
+        release.await_replicas_everywhere()
 
     def replace_the_restored_pod(self, release):
         """With restore.from still set, a first pod that loses its volume must join instead of restoring."""

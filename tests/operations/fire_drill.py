@@ -200,6 +200,8 @@ def run_drill(testbed: Testbed, troupe: Path) -> None:
     service, bucket = Service(), Bucket(testbed)
     bucket.create()
     settings = {
+        # Each node leads a group, so that every fault also moves a leadership.
+        "groups": len(NODES),
         "http_allow": [service.address],
         "disk_reserve_mib": RESERVE_MIB,
         "backup_to": f"s3://{Bucket.NAME}/drill",

@@ -179,7 +179,8 @@ def soak(testbed: Testbed, options: argparse.Namespace) -> None:
     if not Path("/proc/self/status").exists():
         raise Unavailable("soak: not available: measuring the nodes requires Linux")
     seconds, service = options.minutes * 60, Service()
-    settings: dict[str, object] = {"http_allow": [service.address], "history_mib": 32}
+    # With two groups, workers send messages both within a group and between groups.
+    settings: dict[str, object] = {"groups": 2, "http_allow": [service.address], "history_mib": 32}
     bucket = None if options.no_backups else Bucket(testbed)
     if bucket:
         bucket.create()

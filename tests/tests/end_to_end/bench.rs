@@ -153,7 +153,8 @@ fn nodes_of_a_cluster_are_killed_paused_and_drained() {
 fn adds_are_measured_beside_backups_queries_and_large_values() {
     let _guard = reserve_machine();
     let more = ["--rate", "20", "--clients", "4", "--shards", "2"];
-    let results = bench(&["backup", "large", "query"], &more);
+    // After the large values, a query can take longer than this measurement, so it runs first.
+    let results = bench(&["query", "backup", "large"], &more);
     let slow = ["a backup that is read", "values of 8 MiB"];
     for description in slow.into_iter().chain(["a query over all workers"]) {
         for when in ["add, before", "add beside"] {

@@ -65,7 +65,7 @@ fn a_node_joins_and_takes_shards_and_a_node_leaves_and_hands_over() {
 #[test]
 fn a_node_is_drained_stopped_and_removed_under_load() {
     let _guard = share_machine();
-    let Some(mut cluster) = Cluster::start(3, &Options::with_groups(16)) else {
+    let Some(mut cluster) = Cluster::start(3, &Options::with_groups(4)) else {
         return;
     };
     cluster.grow(1);

@@ -116,15 +116,16 @@ fn a_destroyed_cluster_is_restored_from_its_scheduled_backup() {
     let (Some(storage), Some(nats)) = (Storage::start(), NatsServer::start()) else {
         return;
     };
-    let three = |prefix: &str| {
+    let three = |prefix: &str, more: &str| {
         [1, 2, 3].map(|at| {
             storage.node(
                 &format!("{prefix}-{at}"),
-                &format!("--bus {} --expect 3", nats.url()),
+                &format!("--bus {} --expect 3 {more}", nats.url()),
             )
         })
     };
-    let mut old = three("old");
+    // The backup must be consistent across groups with different leaders. The restore merges them.
+    let mut old = three("old", "--groups 4");
     start_all(&mut old);
     deploy(&storage, &old[0], BANK);
     let (transfers, stop, url) = (Transfers::new(), AtomicBool::new(false), old[0].url());
@@ -152,7 +153,7 @@ fn a_destroyed_cluster_is_restored_from_its_scheduled_backup() {
         .filter(|node| node.is_started())
         .for_each(Node::kill);
     old.iter().for_each(Node::lose_data);
-    restore_and_compare(&storage, three("new"), &before);
+    restore_and_compare(&storage, three("new", ""), &before);
 }
 
 /// Follows the steps of the manual.
