@@ -109,20 +109,4 @@ impl Replicas {
         };
         assignment.replicas.iter().any(has_state)
     }
-
-    /// Deletes the state that a split left for a child that has moved away before this node opened it.
-    pub(super) fn discard_moved_children(&self, state: &SystemState) {
-        let moved = state.groups.iter().filter(|(first, assignment)| {
-            !self.belongs_here(assignment)
-                && self.is_new_child(state, **first)
-                && self.open.group(**first).is_none()
-        });
-        let mut moved = moved.map(|(first, _)| group_of(*first)).peekable();
-        let stored = moved.peek().and_then(|_| self.stores.groups().ok());
-        for group in moved.filter(|group| stored.iter().flatten().any(|it| it == group)) {
-            if let Err(error) = self.stores.remove(group) {
-                tracing::warn!(%group, %error, "failed to remove a shard's state store");
-            }
-        }
-    }
 }

@@ -7,6 +7,7 @@ pub(crate) mod open;
 pub(crate) mod quarantine;
 mod rebuild;
 pub(crate) mod reconcile;
+mod removal;
 pub(crate) mod report;
 pub(crate) mod system_group;
 pub(crate) mod system_recovery;

@@ -1,9 +1,9 @@
 //! Reconciles this node's replicas with the shard map by opening, initialising and closing groups.
 //!
-//! Only a shard's preferred leader initialises it. A replica is closed only after its group has removed this node.
+//! Only a shard's preferred leader initialises it.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::placement::Move;
@@ -11,16 +11,11 @@ use cluster::store::StoreError;
 use cluster::system::ShardAssignment;
 use cluster::{ShardIdentity, SystemCommand, SystemState};
 use futures::future::join_all;
-use tokio::time::Instant;
 use transport::{NodeId as MemberId, ShardId};
 
 use super::{ReplicaError, Replicas};
 use crate::group::replica::LocalGroup;
 use crate::types::{NodeId, NodeInfo, ReplicaId, group_of, info_of};
-
-/// How long a replica that was removed from the shard map waits to see its removal in its own raft membership. The map
-/// is updated after the membership, so closing the replica after this timeout is safe.
-const UNASSIGNED_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Replicas {
     pub(super) fn local(&self) -> MemberId {
@@ -69,18 +64,8 @@ impl Replicas {
             local.group.close().await;
         }
         self.open_missing(&state, wanted).await;
-        self.discard_moved_children(&state);
         self.update_map(&state).await;
-        for local in self.open.groups() {
-            let assignment = state.groups.get(&local.id);
-            match assignment.filter(|assignment| !self.belongs_here(assignment)) {
-                Some(assignment) => self.close(&local, assignment).await,
-                None => {
-                    let mut unwanted = self.unwanted.lock().unwrap_or_else(PoisonError::into_inner);
-                    unwanted.remove(&local.id);
-                }
-            }
-        }
+        self.remove_unassigned(&state).await;
     }
 
     async fn open_missing(&self, state: &SystemState, wanted: Vec<(ShardId, &ShardAssignment)>) {
@@ -244,31 +229,6 @@ impl Replicas {
         if let Err(error) = router.submit_system(commands, deadline).await {
             tracing::debug!(%error, "failed to update the shard map with this node's replicas; will retry");
         }
-    }
-
-    /// Closes a replica that was removed from its group, and deletes its data.
-    async fn close(&self, local: &Arc<LocalGroup>, assignment: &ShardAssignment) {
-        let shard = local.id;
-        let (_, nodes) = local.group.members();
-        let since = {
-            let mut unwanted = self.unwanted.lock().unwrap_or_else(PoisonError::into_inner);
-            *unwanted.entry(shard).or_insert_with(Instant::now)
-        };
-        let is_old = assignment.incarnation > local.incarnation;
-        if !is_old && nodes.contains(&self.local().0) && since.elapsed() < UNASSIGNED_TIMEOUT {
-            return;
-        }
-        tracing::info!(%shard, "removing this node's replica");
-        self.open.remove(shard);
-        local.group.shutdown().await;
-        let group = group_of(shard);
-        if let Err(error) = self.groups.remove(group).await {
-            tracing::warn!(%shard, %error, "failed to remove a shard's log");
-        }
-        if let Err(error) = self.stores.remove(group) {
-            tracing::warn!(%shard, %error, "failed to remove a shard's state store");
-        }
-        self.report.trigger();
     }
 }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use cluster::SystemCommand;
+use cluster::placement::{Placement, PlacementReason};
 use cluster::store::StoreProvider;
 use cluster_raft::Groups;
 use cluster_raft::membership::discovery::Discovery;
@@ -132,6 +133,46 @@ async fn new_nodes_make_groups_split_and_spread() {
     }
     let file = read(&nodes[5]).await;
     restores_exactly(&file, 3, &work).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_that_moves_away_while_its_node_is_down_is_deleted() {
+    let network = MemoryNetwork::default();
+    let (mut machines, mut nodes, work) = with_work(machines(&network, 3)).await;
+    nodes[0].split(UPPER).await.unwrap();
+    holds_all(&nodes[2], 2).await;
+    let spare = Machine::new(&network, 4);
+    let absent = nodes.remove(2);
+    nodes.push(spare.start(settings(4, 1)).await.unwrap());
+    let absent_id = NodeId(absent.local());
+    machines[2].crash(absent, 1);
+    let mut replicas: Vec<NodeId> = nodes.iter().map(|node| NodeId(node.local())).collect();
+    replicas.sort_unstable();
+    let placement = Placement {
+        replicas,
+        leader: None,
+        reason: PlacementReason::Transfer,
+    };
+    let moved = SystemCommand::SetPlacements(vec![(UPPER, Some(placement))]);
+    propose(&nodes[0], moved).await.unwrap();
+    eventually("the replica has moved", || async {
+        let state = nodes[0].system().borrow().clone();
+        !state.groups[&UPPER].replicas.contains(&absent_id)
+    })
+    .await;
+    let is_stored = || {
+        machines[2]
+            .stores()
+            .groups()
+            .unwrap()
+            .contains(&group_of(UPPER))
+    };
+    assert!(is_stored());
+
+    machines[2].reconnect();
+    let _returned = machines[2].start(settings(3, 1)).await.unwrap();
+    eventually("the node deletes it", || async { !is_stored() }).await;
+    work.await_all(&nodes[2]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,0 +1,99 @@
+//! Deletes the replicas that the shard map no longer assigns to this node, whether they are open or only stored.
+
+use std::sync::PoisonError;
+use std::time::Duration;
+
+use cluster::SystemState;
+use cluster::system::ShardAssignment;
+use tokio::time::Instant;
+use transport::ShardId;
+
+use super::{ReplicaError, Replicas};
+use crate::errors::MachineError;
+use crate::group::replica::LocalGroup;
+use crate::types::group_of;
+
+/// How long a replica that was removed from the shard map waits to see its removal in its own raft membership. The map
+/// is updated after the membership, so closing the replica after this timeout is safe.
+const UNASSIGNED_TIMEOUT: Duration = Duration::from_secs(10);
+
+impl Replicas {
+    /// Deletes each unassigned replica whose removal is confirmed. Quarantined ones are left to [`Self::release`].
+    pub(super) async fn remove_unassigned(&self, state: &SystemState) {
+        for (&shard, assignment) in &state.groups {
+            if self.belongs_here(assignment) || self.quarantine.holds(shard) {
+                let mut unwanted = self.unwanted.lock().unwrap_or_else(PoisonError::into_inner);
+                unwanted.remove(&shard);
+                continue;
+            }
+            let is_removed = match self.open.group(shard) {
+                Some(local) => self.close_if_removed(&local, assignment).await,
+                None => self.is_stored(shard) && self.is_obsolete(shard).await,
+            };
+            if is_removed && let Err(error) = self.delete(shard, assignment).await {
+                tracing::warn!(%shard, %error, "failed to remove a replica's data; will retry");
+            }
+        }
+    }
+
+    /// Closes an unassigned replica once its group no longer needs it. Returns whether it did.
+    async fn close_if_removed(&self, local: &LocalGroup, assignment: &ShardAssignment) -> bool {
+        let since = {
+            let mut unwanted = self.unwanted.lock().unwrap_or_else(PoisonError::into_inner);
+            *unwanted.entry(local.id).or_insert_with(Instant::now)
+        };
+        let is_member = assignment.incarnation <= local.incarnation
+            && local.group.members().1.contains(&self.local().0);
+        if is_member && since.elapsed() < UNASSIGNED_TIMEOUT {
+            return false;
+        }
+        self.open.remove(local.id);
+        local.group.shutdown().await;
+        self.report.trigger();
+        true
+    }
+
+    fn is_stored(&self, shard: ShardId) -> bool {
+        let group = group_of(shard);
+        self.groups.has_log(group) || self.stores.groups().is_ok_and(|all| all.contains(&group))
+    }
+
+    /// Returns whether a replica that is not open, such as one that moved away while this node was down, may be deleted.
+    ///
+    /// After a restart, the local map may predate the replica's assignment, so this waits for a current one. The group
+    /// must also have a leader, because the replica could otherwise be the last copy of its shards.
+    async fn is_obsolete(&self, shard: ShardId) -> bool {
+        let router = &self.router;
+        if router.system_leader().is_none() || router.leader_of(shard).is_none() {
+            return false;
+        }
+        let timeout = Duration::from_millis(router.limits.request_ms);
+        let Ok(version) = router.system_version(timeout).await else {
+            return false;
+        };
+        let mut states = router.states.clone();
+        let current = states.wait_for(|state| state.version >= version);
+        let Ok(Ok(state)) = tokio::time::timeout(timeout, current).await else {
+            return false;
+        };
+        let assignment = state.groups.get(&shard);
+        assignment.is_some_and(|assignment| !self.belongs_here(assignment))
+    }
+
+    async fn delete(
+        &self,
+        shard: ShardId,
+        assignment: &ShardAssignment,
+    ) -> Result<(), ReplicaError> {
+        tracing::info!(%shard, "removing this node's replica");
+        let group = group_of(shard);
+        // A replica from before a recovery may have entries that the recovery lost.
+        let predates_recovery =
+            self.groups.has_vote(group) && self.incarnations.of(group) < assignment.incarnation;
+        if predates_recovery {
+            self.stores.set_aside(group).map_err(MachineError::from)?;
+        }
+        self.groups.remove(group).await?;
+        Ok(self.stores.remove(group).map_err(MachineError::from)?)
+    }
+}
