@@ -65,6 +65,21 @@ impl Administration {
                 ),
             ));
         };
+        // Only a snapshot gives shards to a replica that missed the split, so the group would stay unavailable.
+        let is_child = system
+            .layout()
+            .founding_shards(ShardId(group.first))
+            .is_empty();
+        if is_child && replicas[at].applied == Some(0) {
+            return Err(refused(
+                codes::RECOVER_SOURCE,
+                format!(
+                    "cannot recover {} from node {from}: the node never received the group's state; choose another \
+                     node, or restore a backup",
+                    group.label()
+                ),
+            ));
+        }
         Ok(Recovery {
             shard,
             group,
