@@ -178,6 +178,12 @@ impl Groups {
         })
     }
 
+    /// Returns this node's copy of the system group's state.
+    #[must_use]
+    pub fn system_state(&self) -> Arc<SystemState> {
+        Arc::clone(&self.router().states.borrow())
+    }
+
     /// Subscribes to the system group's state.
     #[must_use]
     pub fn system(&self) -> watch::Receiver<Arc<SystemState>> {
@@ -264,6 +270,13 @@ impl Groups {
     #[must_use]
     pub fn log_statistics(&self) -> LogStatistics {
         self.inner.parts.opener.log.statistics()
+    }
+
+    /// Returns the number of entries that the local replica of `shard` has purged from its log.
+    #[must_use]
+    pub fn purged_entries(&self, shard: ShardId) -> Option<u64> {
+        let purged = self.router().local(shard)?.group.metrics().purged;
+        Some(purged.map_or(0, |last| last.index() + 1))
     }
 
     /// Returns the total history size of the local shards, and its limit (0 if unlimited). Unreadable shards are

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::common::workers::{address, count, deploy, send};
-use crate::common::{Machine, TIMEOUT, agree, config, eventually, start_with, write};
+use crate::common::{Machine, TIMEOUT, agree, config, eventually, start_with, write_until_purged};
 use cluster::engine::model::Do;
 use cluster::shard_of;
 use cluster_raft::membership::discovery::Discovery;
@@ -15,8 +15,6 @@ use transport_memory::MemoryNetwork;
 
 const SHARDS: u32 = 5;
 const WORKERS: u64 = 100;
-/// The number of entries that the node misses in each shard.
-const ENTRIES: u64 = 330;
 const AT_A_TIME: u64 = 1;
 
 fn tiny(label: u64) -> Config {
@@ -82,10 +80,7 @@ async fn a_node_that_was_away_for_long_gets_few_snapshots_at_a_time() {
     away.shutdown().await;
     drop(away);
     let quiet = add_to_all(&nodes[0], 0).await;
-    for number in 0..ENTRIES {
-        let writes = (0..SHARDS).map(|shard| write(&nodes[0], shard, number));
-        futures::future::join_all(writes).await;
-    }
+    futures::future::join_all((0..SHARDS).map(|shard| write_until_purged(&nodes, shard))).await;
     let (nodes, is_over) = (Arc::new(nodes), Arc::new(AtomicBool::new(false)));
     let watching = tokio::spawn(watch(Arc::clone(&nodes), Arc::clone(&is_over)));
     let started_at = Instant::now();

@@ -9,6 +9,7 @@ use transport_memory::MemoryNetwork;
 
 use crate::common::{
     Machine, TIMEOUT, agree, agree_after_loss, config, eventually, start_with, write,
+    write_until_purged,
 };
 
 const SHARD: ShardId = ShardId(0);
@@ -87,10 +88,7 @@ async fn a_follower_restored_from_a_disk_snapshot_is_reported_and_catches_up() {
 #[tokio::test(flavor = "multi_thread")]
 async fn damaged_leaders_step_down_and_are_rebuilt_from_a_snapshot() {
     let (machines, nodes) = three(short_log).await;
-    // Logs are purged in the background, in batches of 256. Several batches ensure that every node has purged one.
-    for number in 0..900 {
-        write(&nodes[0], 0, number).await;
-    }
+    write_until_purged(&nodes, 0).await;
     let at = nodes.iter().position(Groups::leads_system).unwrap_or(0);
     if let Some(leader) = nodes.iter().find(|node| node.leads(SHARD)) {
         // The transfer fails if that node is already the leader.

@@ -1,7 +1,9 @@
 //! Tests that values larger than a bus message are replicated, retained, and sent to a replica that was down.
 
 use crate::common::workers::{address, deploy, send};
-use crate::common::{Machine, TIMEOUT, agree, config, eventually, machines, start_with, write};
+use crate::common::{
+    Machine, TIMEOUT, agree, config, eventually, machines, start_with, write, write_until_purged,
+};
 use cluster::engine::model::Do;
 use cluster::record::TurnInput;
 use cluster::{Body, Outcome, query};
@@ -250,9 +252,7 @@ async fn a_snapshot_with_values_larger_than_a_message_arrives() {
     for sequence in 1..4 {
         send_bytes(&nodes[0], sequence, 850 << 10).await;
     }
-    for number in 0..900 {
-        write(&nodes[0], 0, number).await;
-    }
+    write_until_purged(&nodes, 0).await;
     let label = machines[late].label.0;
     let back = machines[late].start(short_log(label)).await.unwrap();
     write(&back, 0, 1_000).await;

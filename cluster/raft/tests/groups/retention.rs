@@ -1,12 +1,12 @@
 //! Tests that a leader keeps its log for an absent member, unless that exceeds its limit or fills its disk.
 
-use crate::common::{agree, config, machines, start_with, write};
+use crate::common::{agree, config, machines, start_with, write, write_until_purged};
 use cluster_raft::membership::discovery::Discovery;
 use transport::ShardId;
 use transport_memory::MemoryNetwork;
 
-/// Stops the leader, writes many snapshots' worth of entries, and returns whether it needs a snapshot on its return.
-async fn needs_snapshot(keep_bytes: u64, disk_bytes: u64) -> bool {
+/// Stops the leader, writes many snapshots' worth of entries, and checks how it catches up on its return.
+async fn catch_up(keep_bytes: u64, disk_bytes: u64, needs_snapshot: bool) {
     let network = MemoryNetwork::default();
     let machines = machines(&network, 3);
     let small = |label: u64| {
@@ -27,24 +27,31 @@ async fn needs_snapshot(keep_bytes: u64, disk_bytes: u64) -> bool {
     for number in 1..500 {
         write(&nodes[0], 0, number).await;
     }
+    // A follower always purges.
+    let follower = usize::from(nodes[0].leads(ShardId(0)));
+    match needs_snapshot {
+        true => write_until_purged(&nodes, 0).await,
+        false => write_until_purged(&nodes[follower..=follower], 0).await,
+    }
     let back = machines[late].start(small(machines[late].label.0)).await;
     let back = back.unwrap();
     write(&back, 0, 1_000).await;
     agree(&[&nodes[0], &nodes[1], &back]).await;
-    machines[late].spool().counters().written_bytes > 0
+    let received = machines[late].spool().counters().written_bytes;
+    assert_eq!(received > 0, needs_snapshot);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_absent_member_catches_up_from_the_log() {
-    assert!(!needs_snapshot(256 << 20, 1 << 30).await);
+    catch_up(256 << 20, 1 << 30, false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_beyond_the_limit_gets_a_snapshot() {
-    assert!(needs_snapshot(32 << 10, 1 << 30).await);
+    catch_up(32 << 10, 1 << 30, true).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_nearly_full_disk_keeps_no_log_for_others() {
-    assert!(needs_snapshot(256 << 20, 300 << 20).await);
+    catch_up(256 << 20, 300 << 20, true).await;
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::common::{
     Machine, TIMEOUT, agree, config, eventually, machines, start_all, start_apart, start_with,
-    write,
+    write, write_until_purged,
 };
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::ports::disk::{Disk, Fill};
@@ -185,9 +185,7 @@ async fn a_replica_that_missed_purged_entries_gets_a_snapshot() {
     let absent = nodes.remove(late);
     absent.shutdown().await;
     drop(absent);
-    for number in 0..900 {
-        write(&nodes[0], 0, number).await;
-    }
+    write_until_purged(&nodes, 0).await;
     let back = machines[late]
         .start(small(machines[late].label.0))
         .await

@@ -301,6 +301,20 @@ where
     }
 }
 
+/// Writes to a shard until each of `nodes` has purged the start of its log, which takes at least 256 entries. A snapshot
+/// has only flushed state, so the exact number depends on timing.
+pub async fn write_until_purged(nodes: &[Groups], shard: u32) {
+    let has_purged = |node: &Groups| node.purged_entries(ShardId(shard)) > Some(0);
+    let started_at = Instant::now();
+    for number in 1.. {
+        write(&nodes[0], shard, number).await;
+        if nodes.iter().all(has_purged) {
+            return;
+        }
+        assert!(started_at.elapsed() < TIMEOUT, "never: the log is purged");
+    }
+}
+
 /// Returns a command that changes the state in a way that depends on `number`.
 pub fn change(number: u64) -> Command {
     let limits = cluster::limits::ShardLimits {
