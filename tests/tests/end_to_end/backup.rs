@@ -399,12 +399,7 @@ fn start_flaky_proxy(url: &str, after: Vec<u64>) -> String {
 #[test]
 fn an_interrupted_backup_resumes() {
     let _guard = share_machine();
-    // A download resumes at the start of a group's section, so with one group it would keep only the header.
-    let options = Options {
-        groups: Some(4),
-        ..options()
-    };
-    let mut cluster = Cluster::single(&options);
+    let mut cluster = Cluster::single(&options());
     cluster.deploy(&[("bank.js", BANK)]);
     let directory = tempfile::tempdir().unwrap();
     let url = cluster.nodes[0].url();

@@ -47,6 +47,8 @@ pub struct Backup {
     renewed_at: Instant,
     /// The length and hash of the bytes returned so far.
     written: ResumePoint,
+    /// The number of bytes to leave out, because the client has them from an interrupted download.
+    skipped: u64,
     stage: Stage,
     /// The span of this download, until it has ended or failed.
     operation: Option<Operation>,
@@ -110,10 +112,10 @@ impl Backups {
         result
     }
 
-    /// Resumes a backup that this node started. `offset` must be the start of a group's section.
+    /// Resumes a backup that this node started, at any `offset` after the header.
     ///
     /// # Errors
-    /// Fails if the backup is no longer held or no section starts at `offset`.
+    /// Fails if the backup is no longer held.
     pub(crate) fn resume(&self, cut: u64, offset: u64) -> Result<Backup, HoldError> {
         let found = self.holds.unfinished.at(cut, offset);
         let (one, number) = found.ok_or_else(|| {
@@ -130,6 +132,7 @@ impl Backups {
             reading: (number, 0),
             renewed_at: Instant::now(),
             written: one.resume_points[number].clone(),
+            skipped: offset - one.resume_points[number].offset,
             stage: Stage::Groups,
             operation: Some(self.start_operation()),
         })
@@ -180,6 +183,7 @@ impl Backups {
                 offset: 0,
                 hasher: blake3::Hasher::new(),
             },
+            skipped: 0,
             stage: Stage::Failed,
             operation: None,
         };
@@ -313,9 +317,9 @@ impl Backup {
     pub fn read(&mut self) -> BoxFuture<'_, Result<Option<Bytes>, HoldError>> {
         Box::pin(async move {
             let Some(mut operation) = self.operation.take() else {
-                return self.read_next().await;
+                return self.read_unsent().await;
             };
-            let read = self.read_next().instrument(operation.span()).await;
+            let read = self.read_unsent().instrument(operation.span()).await;
             if let Ok(Some(bytes)) = &read {
                 operation.add_bytes(bytes.len() as u64);
             }
@@ -325,6 +329,20 @@ impl Backup {
             }
             read
         })
+    }
+
+    async fn read_unsent(&mut self) -> Result<Option<Bytes>, HoldError> {
+        while let Some(bytes) = self.read_next().await? {
+            let skipped = self.skipped.min(bytes.len() as u64);
+            self.skipped -= skipped;
+            if skipped < bytes.len() as u64 {
+                return Ok(Some(bytes.slice(skipped as usize..)));
+            }
+        }
+        match self.skipped {
+            0 => Ok(None),
+            _ => Err(HoldError::new("cannot resume a backup after its end")),
+        }
     }
 
     async fn read_next(&mut self) -> Result<Option<Bytes>, HoldError> {

@@ -1,6 +1,7 @@
-//! Tracks the progress of backups so that an interrupted download can resume at the start of a group's section.
+//! Tracks the progress of backups so that an interrupted download can resume.
 //!
-//! A resumed download is byte-identical to an uninterrupted one. Progress expires together with the retained data.
+//! A resumed download is byte-identical to an uninterrupted one, so it reads its section again and skips what the client
+//! already has. Progress expires together with the retained data.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -15,7 +16,7 @@ use crate::types::NodeId;
 /// How long a backup that is not being read remains resumable.
 pub(super) const RETENTION: Duration = Duration::from_secs(300);
 
-/// A position in the file at which a download can resume.
+/// The start of a section, from which the file can be produced again.
 #[derive(Clone)]
 pub(super) struct ResumePoint {
     pub(super) offset: u64,
@@ -76,14 +77,14 @@ impl UnfinishedBackups {
         self.backups().remove(&cut).map(|one| one.groups)
     }
 
-    /// Returns a backup and the index of the section that starts at `offset`.
+    /// Returns a backup and the index of the last known section that starts at or before `offset`.
     pub(super) fn at(&self, cut: u64, offset: u64) -> Option<(Unfinished, usize)> {
         let backups = self.backups();
         let one = backups.get(&cut)?;
         let number = one
             .resume_points
             .iter()
-            .position(|at| at.offset == offset)?;
+            .rposition(|at| at.offset <= offset)?;
         Some((one.clone(), number))
     }
 }

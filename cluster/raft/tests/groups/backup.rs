@@ -69,7 +69,7 @@ pub(crate) async fn restore_into(machine: &Machine, file: &[u8], groups: Option<
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_resumes_at_every_group_with_the_same_bytes() {
+async fn a_backup_resumes_at_any_offset_with_the_same_bytes() {
     let network = MemoryNetwork::default();
     let machines: Vec<Machine> = (1..=3).map(|label| Machine::new(&network, label)).collect();
     let nodes = spread(&machines).await;
@@ -82,7 +82,9 @@ async fn a_backup_resumes_at_every_group_with_the_same_bytes() {
     let beginnings = section_offsets(&file);
     assert_eq!(beginnings.len(), SHARDS as usize + 1);
     work.send_many(&nodes[1], 500).await;
-    for at in beginnings.iter().rev() {
+    let inside = beginnings.iter().map(|at| at + 5);
+    let offsets: Vec<u64> = inside.chain(beginnings.iter().copied()).collect();
+    for at in offsets.iter().rev() {
         let mut again = nodes[0].resume_backup(cut, *at).unwrap();
         let half = again.read().await.unwrap().unwrap();
         assert!(file[*at as usize..].starts_with(&half));
@@ -95,7 +97,9 @@ async fn a_backup_resumes_at_every_group_with_the_same_bytes() {
         );
     }
     let gone = |cut, at| nodes[0].resume_backup(cut, at).is_err();
-    assert!(gone(cut, beginnings[1] + 1) && gone(cut + 1, beginnings[1]));
+    let beyond = nodes[0].resume_backup(cut, file.len() as u64 + 1);
+    assert!(beyond.unwrap().read().await.is_err());
+    assert!(gone(cut, beginnings[0] - 1) && gone(cut + 1, beginnings[1]));
     assert!(nodes[1].resume_backup(cut, beginnings[1]).is_err());
     assert!(!nodes[1].release_backup(cut) && nodes[0].release_backup(cut));
     assert!(gone(cut, beginnings[1]) && !nodes[0].release_backup(cut));

@@ -1,7 +1,7 @@
 //! Downloads a backup to an unencrypted file, and verifies it.
 //!
 //! The data is written to `FILE.part`, which is renamed once it is complete and flushed. An interrupted download
-//! resumes after the last Raft group that was received completely, even in a later invocation of the command.
+//! resumes after the last record that was received completely, even in a later invocation of the command.
 
 use std::io::{self, BufReader, BufWriter, Read, Seek, SeekFrom};
 use std::path::Path;
@@ -63,7 +63,7 @@ enum DownloadError {
 #[derive(Clone, Copy)]
 struct ResumePoint {
     cut: u64,
-    /// The file offset at which the data of the last completely received Raft group ends.
+    /// The file offset at which the last completely received record ends.
     bytes: u64,
 }
 
@@ -82,12 +82,12 @@ impl PartialFile {
                     let (cut, bytes) = (head.cut, reader.offset());
                     resume_point = Some(ResumePoint { cut, bytes });
                 }
-                Ok(Some(Record::GroupEnd { .. })) => {
+                Ok(Some(Record::End { .. })) => {}
+                Ok(Some(_)) => {
                     if let Some(resume_point) = &mut resume_point {
                         resume_point.bytes = reader.offset();
                     }
                 }
-                Ok(Some(_)) => {}
                 Ok(None) | Err(FormatError::Incomplete { .. }) => return Ok(resume_point),
                 Err(FormatError::Io(error)) => return Err(error),
                 Err(_) => return Ok(None),
