@@ -421,6 +421,12 @@ impl Shard {
         self.workers.cache_bytes_max = bytes_max;
     }
 
+    /// Evicts the instances that exceed the budget at `now_ms`. Call it between entries if the shard may receive none.
+    pub fn trim_cache(&mut self, now_ms: u64) {
+        let workers = &mut self.workers;
+        workers.cache.evict(workers.cache_bytes_max, now_ms);
+    }
+
     /// Returns the approximate memory used by decoded instances, in bytes.
     #[must_use]
     pub fn cache_bytes(&self) -> usize {

@@ -1,4 +1,4 @@
-//! A replica's periodic work: it switches openraft's ticks, triggers snapshots by size, and purges the log.
+//! A replica's periodic work: it switches openraft's ticks, triggers snapshots, purges the log and trims caches.
 
 use std::sync::Arc;
 
@@ -47,5 +47,6 @@ pub(super) async fn run(
         if host.bytes_since_snapshot() >= timing.snapshot_bytes {
             raft.trigger().snapshot().await?;
         }
+        host.trim_caches().await;
     }
 }

@@ -146,6 +146,15 @@ impl Host {
         self.lane.run(move || work(host.machine().as_mut())).await
     }
 
+    /// Trims the machine's caches if the node exceeds its memory budget, which an idle group would otherwise never do.
+    pub(crate) async fn trim_caches(self: &Arc<Self>) {
+        let usage = self.memory.as_ref().map(|memory| memory.statistics());
+        if usage.is_some_and(|usage| usage.worker_bytes > usage.worker_bytes_max) {
+            // This only fails if the group has stopped, which is reported when the group is used.
+            let _ = self.with(|machine| machine.trim_caches()).await;
+        }
+    }
+
     /// Subscribes to the number of applied entries.
     pub fn watch_applied(&self) -> watch::Receiver<u64> {
         self.applied_units.subscribe()

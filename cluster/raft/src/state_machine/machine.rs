@@ -47,6 +47,9 @@ pub trait Machine: Send + 'static {
     /// Any error stops the group.
     fn set_leading(&mut self, leading: bool) -> Result<(), MachineError>;
 
+    /// Frees cached data that has expired since the last entry.
+    fn trim_caches(&mut self) {}
+
     /// Returns the hash of the state.
     fn state_hash(&mut self) -> Result<[u8; 32], MachineError>;
 }

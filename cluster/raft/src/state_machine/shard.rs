@@ -303,6 +303,13 @@ impl Machine for ShardMachine {
         self.publish_range()
     }
 
+    fn trim_caches(&mut self) {
+        let (group, now_ms) = (&mut self.group, self.parts.time.now_ms());
+        group.each_mut().for_each(|shard| shard.trim_cache(now_ms));
+        self.share
+            .set_usage(group.each().map(Shard::cache_bytes).sum());
+    }
+
     fn set_leading(&mut self, leading: bool) -> Result<(), MachineError> {
         self.leading = leading;
         self.drive()

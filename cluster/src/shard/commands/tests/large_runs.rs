@@ -156,7 +156,10 @@ fn one_large_instance_stays_cached_beyond_the_budget_while_it_is_in_use() {
     assert!(one > BUDGET);
     assert!(fill("small", 10) > one, "both stay");
     assert!(fill("b", 1 << 20) < one + BUDGET, "only one is exempt");
-    bench.advance(11_000);
+    let now_ms = bench.shard.time_ms();
+    bench.shard.trim_cache(now_ms + 9_000);
+    assert!(bench.shard.cache_bytes() > BUDGET);
+    bench.shard.trim_cache(now_ms + 11_000);
     assert!(bench.shard.cache_bytes() <= BUDGET);
 }
 
