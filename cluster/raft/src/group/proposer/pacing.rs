@@ -18,7 +18,10 @@ use crate::state_machine::machine::{Background, Cost};
 const SLICE: Duration = Duration::from_millis(2);
 /// The target time to apply one slice while the node has no clients. Longer slices need fewer commits.
 const LONG_SLICE: Duration = Duration::from_millis(10);
-/// How long after its last client request a node still counts as having clients.
+/// Between those two, a slice takes this fraction of the time since the last client request. The work that one request
+/// causes, such as a fan-out, thus soon runs in long slices.
+const QUIET_DIVISOR: u32 = 8;
+/// How long after the last client request migration and pruning still back off.
 const CLIENTS_LINGER: Duration = Duration::from_secs(1);
 /// The maximum slices of queued work in flight per node: enough to keep two apply threads busy during commits.
 const BACKLOG_SLICES: usize = 4;
@@ -61,6 +64,11 @@ impl Pacer {
         lock(&self.last_client).is_some_and(|at| at.elapsed() < CLIENTS_LINGER)
     }
 
+    fn slice_time(&self) -> Duration {
+        let quiet = lock(&self.last_client).map_or(Duration::MAX, |at| at.elapsed());
+        (quiet / QUIET_DIVISOR).clamp(SLICE, LONG_SLICE)
+    }
+
     /// Waits until another slice of background work may start, then calls `propose` with its instruction budget.
     pub(super) async fn run<T, E, F>(
         &self,
@@ -80,7 +88,7 @@ impl Pacer {
         let _turn = turn.lock().await;
         // The semaphores are never closed.
         let slot = slots.acquire().await;
-        let instructions = meter.budget(kind, self.has_clients());
+        let instructions = meter.budget(kind, self.slice_time());
         let mut proposed = pin!(propose(instructions));
         let (answer, cost) = match tokio::time::timeout(IN_FLIGHT_MAX, &mut proposed).await {
             Ok(result) => result?,
@@ -120,9 +128,8 @@ impl Meter {
         lock(&self.measurements).foreground = Duration::from_nanos(cost.nanos);
     }
 
-    fn budget(&self, kind: Background, has_clients: bool) -> u64 {
+    fn budget(&self, kind: Background, mut target: Duration) -> u64 {
         let mut measured = lock(&self.measurements);
-        let mut target = if has_clients { SLICE } else { LONG_SLICE };
         if kind == Background::Backlog {
             // Under heavy load, queued work gets as much time as the entries that add to it, or it would never shrink.
             target = std::mem::take(&mut measured.foreground).clamp(target, LONG_SLICE);
@@ -169,6 +176,8 @@ mod tests {
         assert_eq!(slice(&pacer, &meter, Background::Backlog).await, LONG_SLICE);
         pacer.note_client();
         assert_eq!(slice(&pacer, &meter, Background::Backlog).await, SLICE);
+        tokio::time::advance(2 * SLICE * QUIET_DIVISOR).await;
+        assert_eq!(slice(&pacer, &meter, Background::Backlog).await, 2 * SLICE);
     }
 
     #[tokio::test(start_paused = true)]
