@@ -3,6 +3,7 @@
 //! Most keys need no allocation and are compared as a few integers. A key that is created and deleted within one layer
 //! leaves no trace in it.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::Bound;
@@ -18,12 +19,27 @@ const WORDS: usize = 4;
 const FRONT: usize = 8 * WORDS;
 
 /// A key. Its first bytes are stored as zero-padded big-endian words, whose order equals the order of the bytes.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Key {
-    // The derived ordering depends on the order of these fields.
     front: [u64; WORDS],
     rest: Option<Box<[u8]>>,
     length: u16,
+}
+
+impl Ord for Key {
+    // A derived comparison treats the words as a slice, which is slower, and every write does dozens of these.
+    #[inline]
+    fn cmp(&self, other: &Key) -> Ordering {
+        let ([a, b, c, d], [w, x, y, z]) = (&self.front, &other.front);
+        let front = (a, b, c, d).cmp(&(w, x, y, z));
+        front.then_with(|| (&self.rest, self.length).cmp(&(&other.rest, other.length)))
+    }
+}
+
+impl PartialOrd for Key {
+    fn partial_cmp(&self, other: &Key) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
 }
 
 impl Key {

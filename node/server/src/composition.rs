@@ -32,7 +32,7 @@ use crate::backups::{ScheduledBackups, run_backups};
 use crate::config::{Config, EMBEDDED};
 use crate::data_directory::{lock, subdirectory};
 use crate::gateway::{Gateway, GatewayLimits, serve_bus, serve_queries};
-use crate::http::{Components, Context, Encryption, Hosts, RequestLatencies, Server};
+use crate::http::{Components, Context, Encryption, Hosts, RequestLatencies, Server, SharedState};
 use crate::jobs::run_jobs;
 use crate::outgoing::{EgressPolicy, OutgoingClient};
 use crate::restore;
@@ -210,7 +210,7 @@ fn http_context(
     leaving: watch::Receiver<bool>,
     sink: Option<&OtlpSink>,
 ) -> anyhow::Result<Context> {
-    Ok(Context {
+    Ok(Arc::new(SharedState {
         cluster: config.cluster.clone(),
         startup: Startup::default(),
         components: Arc::default(),
@@ -231,7 +231,7 @@ fn http_context(
             .test_clock
             .map(|mode| StoredClock::open(mode, &config.data).map(Arc::new))
             .transpose()?,
-        large_bodies: Context::large_bodies(),
+        large_bodies: SharedState::large_bodies(),
         hosts: Hosts::new(&config.http_hosts, config.public_url.as_deref(), http),
         access: access(config, http)?,
         encryption: config
@@ -239,7 +239,7 @@ fn http_context(
             .as_deref()
             .map(Encryption::open)
             .transpose()?,
-    })
+    }))
 }
 
 fn ports(

@@ -68,6 +68,11 @@ impl LeaderSearch {
         left.min(Duration::from_millis(wait_ms.min(limits.request_ms)) + self.extra_time)
     }
 
+    /// Returns whether this is the first attempt, and the deadline does not shorten it.
+    pub(super) fn has_first_timeout(&self, limits: &ClusterLimits) -> bool {
+        self.tries == 1 && Instant::now() + Duration::from_millis(limits.first_try_ms) <= self.end
+    }
+
     /// Processes an attempt's result. Returns the final result, or backs off and returns `None` to request a retry.
     pub(super) async fn conclude<T>(
         &mut self,

@@ -204,7 +204,7 @@ impl Router {
             return self.propose(shard, commands.to_vec()).await;
         }
         let (wait, mut commands) = (search.wait(&self.limits), commands.to_vec());
-        let batched = self.batch_for((target, shard), &mut commands, wait);
+        let batched = self.batch_for((target, shard), &mut commands, search);
         let response = async {
             let Some(to) = batched else {
                 let request = Request::Propose { shard, commands };
@@ -221,18 +221,18 @@ impl Router {
         }
     }
 
-    /// Returns the batch that a proposal may join: if it is small, is not paced background work, and is on its first
-    /// attempt.
+    /// Returns the batch that a proposal may join: if it is small, is not paced background work, and has the timeout
+    /// that all proposals of a batch share.
     fn batch_for(
         &self,
         (leader, shard): (NodeId, ShardId),
         commands: &mut [Command],
-        wait: Duration,
+        search: &LeaderSearch,
     ) -> Option<Destination> {
         let bytes: usize = commands.iter().map(ShardProtocol::size).sum();
         let is_plain = bytes <= forwarding::PROPOSAL_BYTES_MAX
             && commands.last_mut().and_then(ShardProtocol::slice).is_none()
-            && wait.as_millis() == self.limits.first_try_ms.into();
+            && search.has_first_timeout(&self.limits);
         let state = self.states.borrow();
         (is_plain && vm::semantics::groups_shards(state.semantics))
             .then(|| (leader, state.group_of(shard)))

@@ -135,7 +135,7 @@ impl Gateway {
     /// Returns this node's copy of the system state: members, shard map, programs and names.
     #[must_use]
     pub fn system(&self) -> Arc<SystemState> {
-        Arc::clone(&self.groups.system().borrow())
+        self.groups.system_state()
     }
 
     /// Returns the VM limits, which also bound message bodies.

@@ -101,9 +101,11 @@ impl Components {
     }
 }
 
+/// A handle to the state shared by all handlers. The router clones it several times for each request.
+pub type Context = Arc<SharedState>;
+
 /// The state shared by all handlers.
-#[derive(Clone)]
-pub struct Context {
+pub struct SharedState {
     /// The configured cluster name.
     pub cluster: String,
     /// The node's startup progress.
@@ -142,7 +144,7 @@ pub struct Context {
     pub test_clock: Option<Arc<StoredClock>>,
 }
 
-impl Context {
+impl SharedState {
     /// Creates the permits for large request bodies.
     #[must_use]
     pub fn large_bodies() -> Arc<Semaphore> {
@@ -183,7 +185,12 @@ impl Context {
 impl Server {
     /// Serves the API on a bound listener.
     pub fn start(listener: TcpListener, context: Context) -> std::io::Result<Server> {
-        let (encryption, responses) = (context.encryption.clone(), Arc::clone(&context.responses));
-        Server::serve(listener, routes::router(context), encryption, responses)
+        let service = server::Service {
+            encryption: context.encryption.clone(),
+            hosts: context.hosts.clone(),
+            responses: Arc::clone(&context.responses),
+            router: routes::router(context),
+        };
+        Server::serve(listener, service)
     }
 }

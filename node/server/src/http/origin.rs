@@ -8,9 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use api::Problem;
-use axum::extract::{Request, State};
-use axum::http::{HeaderMap, HeaderName, Method, header};
-use axum::middleware::Next;
+use axum::http::{HeaderMap, HeaderName, Method, Request, header};
 use axum::response::{IntoResponse, Response};
 
 use super::problems;
@@ -62,24 +60,16 @@ fn name_of(host: &str) -> &str {
     }
 }
 
-/// Middleware that rejects requests with a foreign host or origin.
-pub(super) async fn reject_foreign(
-    State(hosts): State<Hosts>,
-    request: Request,
-    next: Next,
-) -> Response {
-    let is_link = is_link_to_console(&request);
-    match refusal(&hosts, request.headers())
-        .filter(|problem| !is_link || problem.code != FOREIGN_PAGE)
-    {
-        Some(problem) => problems::response(&problem).into_response(),
-        None => next.run(request).await,
-    }
+/// Returns the response to a request with a foreign host or origin.
+pub(super) fn rejection<B>(hosts: &Hosts, request: &Request<B>) -> Option<Response> {
+    let problem = refusal(hosts, request.headers())?;
+    let is_exempt = problem.code == FOREIGN_PAGE && is_link_to_console(request);
+    (!is_exempt).then(|| problems::response(&problem).into_response())
 }
 
 /// Returns whether a user followed a link to the console, such as from a chat or an alert. The page is public, cannot
 /// be framed, and changes nothing without a click.
-fn is_link_to_console(request: &Request) -> bool {
+fn is_link_to_console<B>(request: &Request<B>) -> bool {
     let path = request.uri().path();
     let is_console = path == "/" || path == "/console" || path.starts_with("/console/");
     let is_navigation = request

@@ -13,7 +13,7 @@ use api::{
     TransferRequest,
 };
 use axum::http::header;
-use axum::middleware::{from_fn, from_fn_with_state};
+use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodRouter;
 use axum::{Extension, Router};
@@ -26,9 +26,9 @@ use super::openapi::describe::{
 use super::openapi::{self, Operation};
 use super::{
     Context, authorization, backup, calls, cluster, console, dead_letters, forks, health, history,
-    instance_query, instance_search, instances, jobs, lists, messages, metrics, origin, outbox,
-    problems, programs, quotas, reactive, recovery, replay, schedules, services, steps, stories,
-    webhooks, workers,
+    instance_query, instance_search, instances, jobs, lists, messages, metrics, outbox, problems,
+    programs, quotas, reactive, recovery, replay, schedules, services, steps, stories, webhooks,
+    workers,
 };
 use crate::access::Permission;
 
@@ -330,27 +330,30 @@ fn cluster_routes() -> Vec<Route> {
 }
 
 pub(super) fn router(context: Context) -> Router {
-    let keep_out = from_fn_with_state(context.hosts.clone(), origin::reject_foreign);
     let access = context.access.clone();
-    let namespace = mount(&context, "/v1", namespace_routes());
     let pages = context.console.then(console::router);
-    let routes = mount(&context, "", cluster_routes())
+    // Nested routers would rewrite the URI of every request.
+    let routes = mount(&context, ("", ""), cluster_routes())
         .merge(pages.unwrap_or_default())
-        .nest("/v1", namespace.clone())
-        .nest("/v1/ns/{namespace}", namespace)
+        .merge(mount(&context, ("/v1", "/v1"), namespace_routes()))
+        .merge(mount(
+            &context,
+            ("/v1/ns/{namespace}", "/v1"),
+            namespace_routes(),
+        ))
         .fallback(problems::not_found)
         .method_not_allowed_fallback(problems::method_not_allowed)
         .with_state(context);
     match access {
-        Some(access) => routes.layer(Extension(access)).layer(keep_out),
-        None => routes.layer(keep_out),
+        Some(access) => routes.layer(Extension(access)),
+        None => routes,
     }
 }
 
-/// Wraps each route in its permission check and its latency metric.
+/// Wraps each route in its permission check and its latency metric, whose label starts with `label_prefix`.
 fn mount(
     context: &Context,
-    prefix: &'static str,
+    (prefix, label_prefix): (&str, &'static str),
     routes: impl IntoIterator<Item = Route>,
 ) -> Router<Context> {
     let mut router = Router::new();
@@ -361,7 +364,8 @@ fn mount(
         handler,
     ) in routes
     {
-        let handler = handler(context.request_latencies.route(method, prefix, path));
+        let handler = handler(context.request_latencies.route(method, label_prefix, path));
+        let path = &format!("{prefix}{path}");
         let check = from_fn(move |request, next| authorization::check(need, request, next));
         router = match context.access {
             Some(_) => router.route(path, handler.layer(check)),

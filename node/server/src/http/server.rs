@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use axum::{Extension, Router};
 use futures::TryFutureExt;
+use futures::future::Either;
 use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -22,6 +23,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
+use super::origin::{self, Hosts};
 use super::tls::{self, Encryption};
 pub use responses::ResponseCounts;
 
@@ -48,15 +50,10 @@ pub struct Server {
 
 impl Server {
     /// Serves a router on a bound listener.
-    pub(super) fn serve(
-        listener: TcpListener,
-        router: Router,
-        encryption: Option<Arc<Encryption>>,
-        responses: Arc<ResponseCounts>,
-    ) -> std::io::Result<Server> {
+    pub(super) fn serve(listener: TcpListener, service: Service) -> std::io::Result<Server> {
         let address = listener.local_addr()?;
         let (stop, stopped) = watch::channel(false);
-        let task = tokio::spawn(accept(listener, (router, encryption, responses), stopped));
+        let task = tokio::spawn(accept(listener, service, stopped));
         Ok(Server {
             address,
             stop,
@@ -81,8 +78,15 @@ impl Server {
     }
 }
 
-/// The router and TLS configuration for a connection.
-type Service = (Router, Option<Arc<Encryption>>, Arc<ResponseCounts>);
+/// Everything that is needed to serve a connection.
+#[derive(Clone)]
+pub(super) struct Service {
+    pub router: Router,
+    pub encryption: Option<Arc<Encryption>>,
+    /// Requests for other hosts, or from other origins, never reach the router.
+    pub hosts: Hosts,
+    pub responses: Arc<ResponseCounts>,
+}
 
 async fn accept(listener: TcpListener, service: Service, mut stopped: watch::Receiver<bool>) {
     let permits = Arc::new(Semaphore::new(connections_max()));
@@ -127,7 +131,7 @@ fn connections_max() -> usize {
 async fn serve(
     stream: TcpStream,
     permit: Option<OwnedSemaphorePermit>,
-    (router, encryption, responses): Service,
+    mut service: Service,
     stopped: watch::Receiver<bool>,
 ) {
     if let Err(error) = stream.set_nodelay(true) {
@@ -136,19 +140,19 @@ async fn serve(
     let permit = ConnectionPermit {
         _permit: Arc::new(permit),
     };
+    let encryption = service.encryption.take();
     let acceptor = encryption
         .as_ref()
         .and_then(|encryption| encryption.acceptor());
     let Some((encryption, acceptor)) = encryption.zip(acceptor) else {
-        return serve_requests(stream, router, (&responses, permit), stopped).await;
+        return serve_requests(stream, service, permit, stopped).await;
     };
     match tls::encrypt(&acceptor, stream).await {
         Ok(stream) => {
-            let router = match tls::client_certificate(encryption, &stream) {
-                Some(certified) => router.layer(Extension(certified)),
-                None => router,
-            };
-            serve_requests(stream, router, (&responses, permit), stopped).await;
+            if let Some(certified) = tls::client_certificate(encryption, &stream) {
+                service.router = service.router.layer(Extension(certified));
+            }
+            serve_requests(stream, service, permit, stopped).await;
         }
         Err(error) => tracing::debug!(%error, "TLS handshake failed"),
     }
@@ -156,17 +160,22 @@ async fn serve(
 
 async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     stream: S,
-    router: Router,
-    (responses, permit): (&ResponseCounts, ConnectionPermit),
+    service: Service,
+    permit: ConnectionPermit,
     mut stopped: watch::Receiver<bool>,
 ) {
-    let router = TowerToHyperService::new(router);
+    let (hosts, responses) = (&service.hosts, &*service.responses);
+    let router = TowerToHyperService::new(service.router);
     let counted = service_fn(|mut request: hyper::Request<hyper::body::Incoming>| {
         if request.headers().contains_key(hyper::header::UPGRADE) {
             request.extensions_mut().insert(permit.clone());
         }
         let responses = Some(responses).filter(|_| ResponseCounts::includes(request.uri().path()));
-        router.call(request).inspect_ok(move |response| {
+        let response = match origin::rejection(hosts, &request) {
+            Some(rejection) => Either::Left(std::future::ready(Ok(rejection))),
+            None => Either::Right(router.call(request)),
+        };
+        response.inspect_ok(move |response| {
             if let Some(responses) = responses {
                 responses.add(response.status());
             }

@@ -169,10 +169,11 @@ impl<S> Live<S> {
                 None => std::future::pending().await,
             }
         };
+        let mut leaving = self.context.leaving.clone();
         tokio::select! {
             wakeup = self.listener.next(deadline) => self.may_have_ended |= !matches!(wakeup, Wakeup::Event(_)),
             _ = end => self.may_have_ended = true,
-            _ = self.context.leaving.changed() => {}
+            _ = leaving.changed() => {}
         }
     }
 }

@@ -320,13 +320,23 @@ mod tests {
         request.await.unwrap()
     }
 
+    fn serve(listener: TcpListener, router: Router, encryption: Arc<Encryption>) -> Server {
+        let service = crate::http::server::Service {
+            router,
+            encryption: Some(encryption),
+            hosts: crate::http::Hosts::new(&[], None, listener.local_addr().unwrap()),
+            responses: Arc::default(),
+        };
+        Server::serve(listener, service).unwrap()
+    }
+
     #[tokio::test(flavor = "multi_thread")]
     async fn a_new_certificate_applies_to_new_connections_and_an_invalid_one_is_ignored() {
         let directory = tempfile::tempdir().unwrap();
         let encryption = Encryption::open(directory.path()).unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let router = Router::new().route("/", get(|| async { "hello" }));
-        let server = Server::serve(listener, router, Some(encryption), Arc::default()).unwrap();
+        let server = serve(listener, router, encryption);
         let (plain, url) = (
             format!("http://{}/", server.address),
             format!("https://{}/", server.address),
@@ -380,13 +390,7 @@ mod tests {
                 client_certificate.names().join(",")
             })
         };
-        let server_task = Server::serve(
-            listener,
-            Router::new().route("/", get(names)),
-            Some(encryption),
-            Arc::default(),
-        );
-        let running = server_task.unwrap();
+        let running = serve(listener, Router::new().route("/", get(names)), encryption);
         let url = format!("https://{}/", running.address);
         let shown = |pem: &str, key: &rcgen::KeyPair| {
             let certificate = Certificate::from_pem(pem.as_bytes()).unwrap().to_owned();

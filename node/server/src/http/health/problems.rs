@@ -9,21 +9,21 @@ use cluster_raft::types::Problem;
 use cluster_store::DiskStores;
 
 use crate::gateway::Gateway;
-use crate::http::Context;
+use crate::http::SharedState;
 use crate::subscriptions::Subscriptions;
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 /// Warn if a certificate expires within this many days. Automatic renewal should have replaced it by then.
 const CERTIFICATE_WARNING_DAYS: u64 = 14;
 
-impl Context {
+impl SharedState {
     /// Returns the source of this node's problem reports. `state` is its state directory.
     pub(crate) fn problem_source(&self, state: &Path) -> ProblemSource {
         source(self, DiskStores::damaged_directory(state))
     }
 }
 
-fn source(context: &Context, damaged_state: PathBuf) -> ProblemSource {
+fn source(context: &SharedState, damaged_state: PathBuf) -> ProblemSource {
     // Use a weak reference to avoid a cycle: the gateway owns the raft groups, which own this closure.
     let components = Arc::downgrade(&context.components);
     let subscriptions = Arc::clone(&context.subscriptions);

@@ -75,7 +75,13 @@ pub(in crate::http) async fn connect(
         .max_frame_size(MESSAGE_BYTES_MAX)
         .read_buffer_size(READ_BUFFER_BYTES);
     Ok(upgrade.on_upgrade(move |mut socket| async move {
-        let end = serve(&mut socket, &mut connection, revocation, context.leaving).await;
+        let end = serve(
+            &mut socket,
+            &mut connection,
+            revocation,
+            context.leaving.clone(),
+        )
+        .await;
         // A silent host may have reconnected long ago, and otherwise its heartbeats are about to expire anyway.
         let reclaim = !matches!(end, End::Silent);
         tokio::join!(
