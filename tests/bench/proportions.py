@@ -118,7 +118,7 @@ class Node:
 @contextlib.contextmanager
 def running(testbed: Testbed, troupe: Path, script: str) -> Iterator[Node]:
     port, data = next(testbed.ports), testbed.directory / "data"
-    server = testbed.start("node", [troupe, "dev", "--http", f"{HOST}:{port}", "--data", data])
+    server = testbed.start("node", [troupe, "node", "--http", f"{HOST}:{port}", "--data", data])
     yield Node(port, server.process.pid, script)
     server.kill()
     testbed.servers.remove(server)

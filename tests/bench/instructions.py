@@ -1,0 +1,146 @@
+#!/usr/bin/env python3
+"""Counts the instructions that a node executes per operation, and prints a Markdown table.
+
+Each binary runs each workload on a new node under callgrind, with default settings. Unlike a rate, the count hardly
+depends on the machine's load, so it can settle a difference of a few percent. It excludes the kernel, and includes the
+node's periodic work. Every result is verified.
+
+Exit code: 0 if all results were correct, 1 if not, 2 for invalid usage. It requires valgrind.
+"""
+
+from __future__ import annotations
+
+import argparse
+import http.client
+import json
+import shutil
+import subprocess
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from pathlib import Path
+from typing import Any, Protocol
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "tests/operations"))
+
+from testbed import HOST, Failure, Testbed, main, plain_request, until
+
+INSTANCES = 200
+
+
+class Client:
+    """Sends requests, over one connection per thread."""
+
+    def __init__(self, port: int) -> None:
+        self.port = port
+        self.local = threading.local()
+
+    def request(self, method: str, path: str, body: object = None) -> Any:
+        if not hasattr(self.local, "connection"):
+            self.local.connection = http.client.HTTPConnection(HOST, self.port, timeout=300)
+        text = None if body is None else json.dumps(body).encode()
+        self.local.connection.request(method, f"/v1{path}", text, {"content-type": "application/json"})
+        response = self.local.connection.getresponse()
+        answer = response.read().decode()
+        if response.status >= 300:
+            raise Failure(f"{method} {path}: {response.status} {answer[:500]}")
+        return json.loads(answer)
+
+
+class Workload(Protocol):
+    """The requests of one workload."""
+
+    script: str
+    # The number of operations per request.
+    operations: int
+
+    def prepare(self, client: Client, instance: int) -> None: ...
+    def request(self, client: Client, number: int) -> None: ...
+
+
+class Adds:
+    script, operations = "counter.js", 1
+
+    def prepare(self, client: Client, instance: int) -> None:
+        self.request(client, instance)
+
+    def request(self, client: Client, number: int) -> None:
+        path = f"/workers/Counter/instances/{number % INSTANCES}/messages"
+        if "run" not in (answer := client.request("POST", path, {"type": "ADD", "amount": 1})):
+            raise Failure(f"an add was not applied: {answer}")
+
+
+class Workflows:
+    script, operations = "workflow.js", 1
+
+    def prepare(self, client: Client, instance: int) -> None:
+        self.request(client, instance)
+
+    def request(self, client: Client, number: int) -> None:
+        step = number % INSTANCES
+        start = {"key": f"{{{step}}}/{number}", "message": {"steps": [{"$address": f"WorkflowStep/{step}"}] * 5}}
+        answer = client.request("POST", "/workers/Workflow/instances?wait=outcome", start)
+        if answer.get("outcome", {}).get("result") != 15:
+            raise Failure(f"wrong result of a workflow: {answer}")
+
+
+class Hops:
+    script, operations = "ring.js", 10
+
+    def prepare(self, client: Client, instance: int) -> None:
+        config = {"next": {"$address": f"Ring/{(instance + 1) % INSTANCES}"}}
+        client.request("POST", "/workers/Ring/instances", {"key": str(instance), "config": config})
+
+    def request(self, client: Client, number: int) -> None:
+        client.request("POST", f"/workers/Ring/instances/{number % INSTANCES}/messages", {"type": "TOKEN", "left": 10})
+
+
+def count(options: argparse.Namespace, testbed: Testbed, troupe: Path, workload: Workload, clients: int) -> int:
+    """Returns the instructions per operation."""
+    port, data, profile = next(testbed.ports), testbed.directory / "data", testbed.directory / "callgrind.out"
+    callgrind = ["valgrind", "--tool=callgrind", "--instr-atstart=no", f"--callgrind-out-file={profile}"]
+    server = testbed.start("node", [*callgrind, troupe, "node", "--http", f"{HOST}:{port}", "--data", data])
+    control = partial(subprocess.run, check=True, capture_output=True)
+    until("the node", lambda: plain_request(port, "GET", "/readyz")[0] == 200)
+    client = Client(port)
+    source = (ROOT / "node/bench/src/workers" / workload.script).read_text()
+    client.request("POST", "/programs", {"files": [{"name": workload.script, "source": source}]})
+    with ThreadPoolExecutor(clients) as pool:
+        list(pool.map(partial(workload.prepare, client), range(INSTANCES)))
+        control(["callgrind_control", "--instr=on", str(server.process.pid)])
+        list(pool.map(partial(workload.request, client), range(INSTANCES, INSTANCES + options.requests)))
+    control(["callgrind_control", "--dump", str(server.process.pid)])
+    server.kill()
+    testbed.servers.remove(server)
+    shutil.rmtree(data)
+    dump = profile.with_name(f"{profile.name}.1")
+    if options.profiles:
+        shutil.copy(dump, options.profiles / f"{troupe.name}-{Path(workload.script).stem}-{clients}.out")
+    total = next(line for line in dump.read_text().splitlines() if line.startswith("totals:"))
+    return round(int(total.split()[1]) / options.requests / workload.operations)
+
+
+def compare(options: argparse.Namespace, testbed: Testbed) -> None:
+    rows: list[tuple[str, Workload, int]] = [
+        ("add", Adds(), 1),
+        ("add", Adds(), 64),
+        ("workflow", Workflows(), 64),
+        ("hop", Hops(), 64),
+    ]
+    print(f"| Workload | Clients | {' | '.join(troupe.name for troupe in options.troupe)} |")
+    print("| --- | ---: |" + " ---: |" * len(options.troupe))
+    for name, workload, clients in rows:
+        if options.only in f"{name}, {clients}":
+            counts = [count(options, testbed, troupe.resolve(), workload, clients) for troupe in options.troupe]
+            print(f"| {name} | {clients} | {' | '.join(f'{one:,}' for one in counts)} |", flush=True)
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("troupe", type=Path, nargs="+", help="release binaries")
+    parser.add_argument("--requests", type=int, default=2000, help="requests per measurement (default: 2000)")
+    parser.add_argument("--only", default="", metavar="TEXT", help="measure only rows that contain TEXT: 'add, 64'")
+    parser.add_argument("--profiles", type=Path, metavar="DIR", help="keep callgrind's profiles in this directory")
+    main(partial(compare, parser.parse_args()))
