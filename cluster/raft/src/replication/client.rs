@@ -70,9 +70,8 @@ impl Clients {
     }
 
     fn client(&mut self, peer: ReplicaId, purpose: Purpose) -> Client {
-        let acknowledged = self.acknowledged.entry(peer).or_default().clone();
         Client {
-            acknowledged,
+            acknowledged: Acknowledged::of(peer, &mut self.acknowledged),
             network: Arc::clone(&self.network),
             group: self.group,
             peer,
@@ -205,6 +204,13 @@ impl Appender {
 struct Acknowledged(Arc<Mutex<(Option<Vote>, Option<LogId>)>>);
 
 impl Acknowledged {
+    /// Returns the record that the clients of `peer` share. Peers without a client are forgotten, because under
+    /// semantics version 1 a removed replica can return with the same id and an empty log.
+    fn of(peer: ReplicaId, all: &mut BTreeMap<ReplicaId, Self>) -> Self {
+        all.retain(|_, known| Arc::strong_count(&known.0) > 1);
+        all.entry(peer).or_default().clone()
+    }
+
     /// Filters a response to the leader of `vote` before openraft sees it.
     ///
     /// A conflict about an acknowledged entry makes openraft reset the peer's progress and resend the log. For a
