@@ -35,16 +35,25 @@ impl Gap {
 
 /// The unused ranges of each keyspace that has any, by keyspace name. Clones share them.
 #[derive(Clone, Default)]
-pub(super) struct UnusedRanges(Arc<Mutex<BTreeMap<String, Vec<Gap>>>>);
+pub(super) struct UnusedRanges {
+    gaps: Arc<Mutex<BTreeMap<String, Vec<Gap>>>>,
+    /// A seeded bug: only the lowest range of a keyspace counts as used, so clean-up deletes its siblings.
+    #[cfg(test)]
+    pub(super) ignores_siblings: Arc<std::sync::atomic::AtomicBool>,
+}
 
 impl UnusedRanges {
     fn gaps(&self) -> MutexGuard<'_, BTreeMap<String, Vec<Gap>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.gaps.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Marks everything in a keyspace as unused, except for the disjoint ranges in `used`.
     pub(super) fn set(&self, keyspace: &str, mut used: Vec<&KeyRange>) {
         used.sort_by_key(|range| &range.after);
+        #[cfg(test)]
+        if (self.ignores_siblings).load(std::sync::atomic::Ordering::Relaxed) {
+            used.truncate(1);
+        }
         let mut gaps = Vec::new();
         let mut next = Some(Bytes::new());
         for range in used {

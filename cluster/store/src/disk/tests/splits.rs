@@ -86,6 +86,47 @@ fn the_space_of_removed_ranges_returns_after_a_restart_and_the_others_stay() {
     }
 }
 
+/// Removes each of four groups that share a keyspace in turn, and waits for the clean-up. Returns the number of rounds
+/// in which it changed another group.
+fn clean_ups_that_change_a_sibling(ignores_siblings: bool) -> usize {
+    let changes_sibling = |removed: &u8| {
+        let (_directory, stores, mut parent) = opened(DiskSettings::tiny());
+        let bug = &stores.running.engine.unused.ignores_siblings;
+        bug.store(ignores_siblings, std::sync::atomic::Ordering::Relaxed);
+        fill(&mut *parent);
+        let whole = parent.scan(b"", None, usize::MAX).unwrap();
+        let base = group(&stores).read().unwrap().base.clone().unwrap();
+        let id = |number: u8| GroupId(GROUP.0 + u32::from(number));
+        for number in [3, 2, 1] {
+            let child = Some((id(number), 5));
+            assert!(parent.split(&quarter(number), child).unwrap());
+        }
+        drop(parent);
+        stores.remove(id(*removed)).unwrap();
+        // The reclaimer leaves a small part of a keyspace to the next compaction.
+        base.major_compact().unwrap();
+        let left = base.range(quarter(*removed)..quarter(removed + 1));
+        assert_eq!(left.count(), 0, "the removed keys are gone");
+        let mut siblings = (0..4).filter(|number| number != removed);
+        siblings.any(|number| {
+            let sibling = stores.open(id(number));
+            let content = sibling.and_then(|it| it.scan(b"", None, usize::MAX));
+            content.ok().as_deref() != whole.chunks(500).nth(number.into())
+        })
+    };
+    (0..4).filter(changes_sibling).count()
+}
+
+#[test]
+fn clean_up_keeps_the_ranges_of_siblings() {
+    assert_eq!(clean_ups_that_change_a_sibling(false), 0);
+}
+
+#[test]
+fn a_seeded_clean_up_that_deletes_the_ranges_of_siblings_is_caught() {
+    assert_eq!(clean_ups_that_change_a_sibling(true), 4);
+}
+
 #[test]
 fn a_view_keeps_a_range_that_was_reclaimed() {
     let (_directory, stores, mut parent) = opened(DiskSettings::tiny());
