@@ -18,29 +18,37 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 const LATE_ONE_IN: usize = 8;
 const LATE_MS_MAX: usize = 4;
 
+/// The lane whose jobs wait, as behind a long turn.
+pub(crate) type Stalled = Arc<Mutex<Option<u32>>>;
+
 pub(crate) struct ApplyTasks {
     random: Arc<Mutex<Random>>,
     slow_ms: Arc<AtomicU64>,
+    stalled: Stalled,
     lanes: Mutex<BTreeMap<u32, UnboundedSender<Job>>>,
 }
 
 impl ApplyTasks {
-    pub(crate) fn new(random: Random, slow_ms: Arc<AtomicU64>) -> Arc<Self> {
+    pub(crate) fn new(random: Random, slow_ms: Arc<AtomicU64>, stalled: Stalled) -> Arc<Self> {
         Arc::new(Self {
             random: Arc::new(Mutex::new(random)),
             slow_ms,
+            stalled,
             lanes: Mutex::default(),
         })
     }
 
-    fn lane(&self) -> UnboundedSender<Job> {
+    fn lane(&self, lane: u32) -> UnboundedSender<Job> {
         let (sender, mut jobs) = unbounded_channel::<Job>();
-        let random = Arc::clone(&self.random);
+        let (random, stalled) = (Arc::clone(&self.random), Arc::clone(&self.stalled));
         tokio::spawn(async move {
             while let Some(job) = jobs.recv().await {
                 let late_ms = late_ms(&random);
                 if late_ms > 0 {
                     tokio::time::sleep(Duration::from_millis(late_ms)).await;
+                }
+                while *stalled.lock().unwrap() == Some(lane) {
+                    tokio::time::sleep(Duration::from_millis(1)).await;
                 }
                 // The panic hook has already recorded any panic, so continue with the next job.
                 let _ = catch_unwind(AssertUnwindSafe(job));
@@ -61,7 +69,7 @@ fn late_ms(random: &Mutex<Random>) -> u64 {
 impl ApplyThreads for ApplyTasks {
     fn run(&self, lane: u32, job: Job) {
         let mut lanes = self.lanes.lock().unwrap();
-        let queue = lanes.entry(lane).or_insert_with(|| self.lane());
+        let queue = lanes.entry(lane).or_insert_with(|| self.lane(lane));
         assert!(queue.send(job).is_ok(), "a lane lives as long as its node");
     }
 

@@ -1,7 +1,7 @@
 //! Takes backups during faults, then restores and checks each one.
 //!
 //! A backup must contain exactly once each `add` request acknowledged before the backup started, along with the message
-//! that the request caused. It may contain any other request at most once.
+//! that the request caused. It may contain any other request at most once. A deploy is in all shards or in none.
 
 use std::collections::BTreeSet;
 
@@ -56,13 +56,36 @@ impl Backups {
         }
     }
 
-    /// Runs one millisecond. Returns whether a backup has just started.
+    /// Runs one millisecond, and may start a backup. Returns whether it did.
     pub(crate) fn step(&mut self, machines: &[Machine], clients: &[Client]) -> bool {
+        if self.is_running() {
+            self.poll();
+            return false;
+        }
+        let is_enough = !self.enabled || self.count() == BACKUPS_MAX;
+        if is_enough || self.random.below(BACKUP_EVERY_MS) > 0 {
+            return false;
+        }
+        let at = self.random.below(machines.len());
+        self.begin(&machines[at], clients)
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        self.under_way.is_some()
+    }
+
+    /// Returns the number of complete backups.
+    pub(crate) fn count(&self) -> usize {
+        self.taken.len()
+    }
+
+    /// Takes the result of the running backup, if it has ended.
+    pub(crate) fn poll(&mut self) {
         if let Some(mut under_way) = self.under_way.take() {
             let file = match under_way.file.try_recv() {
                 Err(oneshot::error::TryRecvError::Empty) => {
                     self.under_way = Some(under_way);
-                    return false;
+                    return;
                 }
                 Ok(file) => file,
                 // The node has crashed.
@@ -77,15 +100,13 @@ impl Backups {
                 before,
                 groups,
             }));
-            return false;
         }
-        let is_enough = !self.enabled || self.taken.len() == BACKUPS_MAX;
-        if is_enough || self.random.below(BACKUP_EVERY_MS) > 0 {
-            return false;
-        }
-        let at = self.random.below(machines.len());
-        let (Some(groups), Some(incarnation)) = (machines[at].groups(), &machines[at].incarnation)
-        else {
+    }
+
+    /// Starts a backup, unless the machine is down. Returns whether it did.
+    pub(crate) fn begin(&mut self, machine: &Machine, clients: &[Client]) -> bool {
+        let at = machine.number;
+        let (Some(groups), Some(incarnation)) = (machine.groups(), &machine.incarnation) else {
             return false;
         };
         let (sender, file) = oneshot::channel();
@@ -114,6 +135,7 @@ impl Backups {
                 }
             }
             checks::check_adds(&mut world, &adds);
+            checks::check_programs(&mut world);
         }
         self.taken.len()
     }

@@ -4,6 +4,7 @@ use cluster::Shard;
 use cluster::shard::Mutant;
 
 use crate::disk::DiskBug;
+use crate::openings::Opening;
 use crate::stores::StoreBug;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,19 +35,19 @@ pub(crate) enum Bug {
 }
 
 impl Bug {
-    /// The bugs that seeds detect, each with the seed that last exposed it. The search starts there.
-    pub(crate) const ALL: [(Self, u64); 23] = [
+    /// All bugs, each with the seed that last exposed it. The search starts there.
+    pub(crate) const ALL: [(Self, u64); 30] = [
         (Self::SkippedFlush, 4),
         (Self::EarlyVote, 0),
-        (Self::StoreDisorder, 0),
-        (Self::ReusedIds, 44),
+        (Self::StoreDisorder, 1),
+        (Self::ReusedIds, 0),
         (Self::ShortTimes, 0),
         (Self::NoLeaseGuard, 2),
         (Self::SendsWithdrawn, 0),
         (Self::Core(Mutant::SkipChannelDedup), 0),
-        (Self::Core(Mutant::SkipGatewayDedup), 1),
+        (Self::Core(Mutant::SkipGatewayDedup), 2),
         (Self::Core(Mutant::DropQueue), 2),
-        (Self::Core(Mutant::AckEarly), 0),
+        (Self::Core(Mutant::AckEarly), 1),
         (Self::Core(Mutant::DropTail), 8),
         (Self::Core(Mutant::ForeignEntropy(0)), 2),
         (Self::ProbeEndsLease, 0),
@@ -55,29 +56,40 @@ impl Bug {
         (Self::Core(Mutant::LocalSkipsNumber), 0),
         (Self::Core(Mutant::LocalSkipsHybridTime), 2),
         (Self::Core(Mutant::BudgetReadsClock(0)), 1),
-        (Self::Core(Mutant::ParentAcceptsCommand), 2),
+        (Self::Core(Mutant::ParentAcceptsCommand), 0),
         (Self::Core(Mutant::ParentAnswersRead), 1),
         (Self::Core(Mutant::ChildStartsAtTermZero), 1),
         (Self::Core(Mutant::RecoveredParentKeepsShards), 1),
-    ];
-
-    /// Bugs that no seed is known to expose. `TROUPE_SIMULATION_PROCESS` can inject them into `one_seed`.
-    const UNDETECTED: [Mutant; 7] = [
-        Mutant::BacklogStarvesShard,
-        Mutant::ChildOpensEarly,
-        Mutant::ChildLosesVote,
-        Mutant::LearnerCreatesChild,
-        Mutant::RemovedChildReturns,
-        Mutant::CutCoversOneShard,
-        Mutant::BackupSpansSplit,
+        (Self::Core(Mutant::BacklogStarvesShard), 0),
+        (Self::Core(Mutant::ChildOpensEarly), 0),
+        (Self::Core(Mutant::ChildLosesVote), 0),
+        (Self::Core(Mutant::LearnerCreatesChild), 0),
+        (Self::Core(Mutant::RemovedChildReturns), 0),
+        (Self::Core(Mutant::CutCoversOneShard), 0),
+        (Self::Core(Mutant::BackupSpansSplit), 0),
     ];
 
     /// Returns the bug with this name, or `Bug::None`.
     pub(crate) fn named(name: &str) -> Self {
-        let detected = Self::ALL.into_iter().map(|(bug, _)| bug);
-        let mut all = detected.chain(Self::UNDETECTED.map(Self::Core));
+        let mut all = Self::ALL.into_iter().map(|(bug, _)| bug);
         all.find(|bug| format!("{bug:?}") == name)
             .unwrap_or(Self::None)
+    }
+
+    /// Returns the opening that exposes the bug, if random faults rarely do.
+    pub(crate) fn opening(self) -> Option<Opening> {
+        let Self::Core(mutant) = self else {
+            return (self == Self::ReusedIds).then_some(Opening::Return);
+        };
+        Some(match mutant {
+            Mutant::BacklogStarvesShard | Mutant::ParentAcceptsCommand => Opening::Backlog,
+            Mutant::ChildOpensEarly => Opening::LateFollowers,
+            Mutant::ChildLosesVote => Opening::CrashAfterVote,
+            Mutant::LearnerCreatesChild | Mutant::RemovedChildReturns => Opening::Moves,
+            Mutant::CutCoversOneShard => Opening::LateCut,
+            Mutant::BackupSpansSplit => Opening::SplitInBackup,
+            _ => return None,
+        })
     }
 
     /// Whether the run includes the HTTP call workload of `mail.rs`, which would only slow the search for other bugs.
@@ -86,11 +98,7 @@ impl Bug {
     }
 
     pub(crate) fn needs_backups(self) -> bool {
-        use Mutant::{BackupSpansSplit, CutCoversOneShard, DropTail};
-        matches!(
-            self,
-            Self::Core(DropTail | CutCoversOneShard | BackupSpansSplit)
-        )
+        self == Self::Core(Mutant::DropTail)
     }
 
     pub(crate) fn disk_bug(self) -> DiskBug {

@@ -2,15 +2,15 @@
 //!
 //! An acknowledged `add` request is applied exactly once, a rejected one never, and one with an unknown outcome at most
 //! once. The messages from `Tally` to `Ledger` workers arrive in order, and all replicas have equal state.
-//! Each machine stores the groups that the shard map gives it, and each of those only its own shards.
+//! Each machine stores exactly the groups that the shard map gives it, and each of those only its own shards.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster::query;
 use cluster::record::TurnInput;
 use cluster::store::{KeyPrefix, StateRead, StoreProvider};
+use cluster::{SystemState, query};
 use cluster_raft::status::ShardStatus;
-use cluster_raft::types::group_of;
+use cluster_raft::types::{SYSTEM, group_of};
 use transport::{Address, NodeId, ShardId};
 
 use crate::SHARDS;
@@ -41,6 +41,7 @@ pub(crate) fn check_cluster(world: &mut World) -> Vec<Add> {
         .flat_map(|client| client.finished.clone())
         .collect();
     check_adds(world, &adds);
+    check_programs(world);
     equal_replicas(world);
     world.writers.check();
     world.until("the stores match the shard map", |world| {
@@ -49,23 +50,34 @@ pub(crate) fn check_cluster(world: &mut World) -> Vec<Add> {
     adds
 }
 
+/// Checks that every shard has the programs that the system group lists as deployed, and serves their names.
+pub(crate) fn check_programs(world: &mut World) {
+    for shard in (0..SHARDS).map(ShardId) {
+        read_shard(world, shard, move |reader, state| {
+            for ((namespace, name), active) in &state.names {
+                let served = query::active_program(reader, namespace, name).unwrap();
+                assert_eq!(served, Some(active.program), "{name} in shard {shard}");
+                let installed = query::installed_program(reader, active.program).unwrap();
+                assert!(installed.is_some(), "shard {shard} lacks {name}");
+            }
+        });
+    }
+}
+
 fn stores_match_map(machine: &Machine) -> bool {
     let groups = machine.groups().expect("all machines are running");
     let state = groups.system().borrow().clone();
     let assigned = state.groups.iter();
     let assigned = assigned.filter(|(_, one)| one.replicas.contains(&NodeId(groups.local())));
     let assigned: Vec<ShardId> = assigned.map(|(first, _)| *first).collect();
-    // There may be more: a replica that moves away while its node is down stays on the disk.
-    let stored = machine.stores.groups().unwrap();
+    let stored = machine.stores.groups().unwrap().into_iter();
+    let stored = stored.filter(|group| *group != SYSTEM && !group.is_aside());
     let has_own_shards = |first: &ShardId| {
         let last = machine.stores.last_key(group_of(*first));
         let last = last.and_then(|key| Some(KeyPrefix::parse(&key)?.0));
         last.is_none_or(|last| last.0 + 1 == state.shards_of(*first).end)
     };
-    let is_stored = |first: &ShardId| stored.contains(&group_of(*first));
-    assigned
-        .iter()
-        .all(|first| is_stored(first) && has_own_shards(first))
+    stored.eq(assigned.iter().copied().map(group_of)) && assigned.iter().all(has_own_shards)
 }
 
 /// Checks that each turn of an instance has a later hybrid time than the worker's message that caused it.
@@ -114,7 +126,10 @@ fn settled(world: &mut World) -> ClusterState {
 fn read_all(world: &mut World) -> ClusterState {
     let mut all = ClusterState::default();
     for shard in (0..SHARDS).map(ShardId) {
-        let part = read_shard(world, shard);
+        let has_hybrid_times = world.shape.semantics >= 3;
+        let part = read_shard(world, shard, move |reader, _| {
+            workers_of(reader, shard, has_hybrid_times)
+        });
         all.tallies.extend(part.tallies);
         all.ledgers.extend(part.ledgers);
         all.dead.extend(part.dead);
@@ -122,38 +137,47 @@ fn read_all(world: &mut World) -> ClusterState {
     all
 }
 
-fn read_shard(world: &mut World, shard: ShardId) -> ClusterState {
-    let has_hybrid_times = world.shape.semantics >= 3;
+fn workers_of(reader: &dyn StateRead, shard: ShardId, has_hybrid_times: bool) -> ClusterState {
+    let mut part = ClusterState::default();
+    let here = |name: String| {
+        let address = address(&name);
+        let is_here = cluster::shard_of(&address, SHARDS) == shard;
+        if is_here && has_hybrid_times {
+            causal_times(reader, &address);
+        }
+        is_here.then(|| program::kept(reader, &address))?
+    };
+    for number in 0..COUNTERS {
+        let found = here(format!("Tally/c{number}"));
+        part.tallies.extend(found.map(|(_, kept)| (number, kept)));
+    }
+    for number in 0..LEDGERS {
+        let found = here(format!("Ledger/l{number}"));
+        part.ledgers.extend(found.map(|(_, kept)| (number, kept)));
+    }
+    for (_, letter) in query::dead_letters(reader, 0, 1_000).unwrap() {
+        let body = letter.message.body.data().unwrap().to_json();
+        let body: serde_json::Value = serde_json::from_str(&body).unwrap();
+        assert_eq!(body["bad"], true, "a dead letter: {letter:?}");
+        part.dead.extend(body["id"].as_u64());
+    }
+    part
+}
+
+/// Calls `read` with the current state of a shard and of the system group, on any machine that has the shard.
+fn read_shard<T: Send + 'static>(
+    world: &mut World,
+    shard: ShardId,
+    read: impl Fn(&dyn StateRead, &SystemState) -> T + Copy + Send + 'static,
+) -> T {
     for attempt in 0..500 {
-        let part = world.run_on(attempt % world.machines.len(), move |groups| async move {
+        let found = world.run_on(attempt % world.machines.len(), move |groups| async move {
             let reader = groups.read(shard, true).await.ok()?;
-            let mut part = ClusterState::default();
-            let here = |name: String| {
-                let address = address(&name);
-                let is_here = cluster::shard_of(&address, SHARDS) == shard;
-                if is_here && has_hybrid_times {
-                    causal_times(&*reader, &address);
-                }
-                is_here.then(|| program::kept(&*reader, &address))?
-            };
-            for number in 0..COUNTERS {
-                let found = here(format!("Tally/c{number}"));
-                part.tallies.extend(found.map(|(_, kept)| (number, kept)));
-            }
-            for number in 0..LEDGERS {
-                let found = here(format!("Ledger/l{number}"));
-                part.ledgers.extend(found.map(|(_, kept)| (number, kept)));
-            }
-            for (_, letter) in query::dead_letters(&*reader, 0, 1_000).unwrap() {
-                let body = letter.message.body.data().unwrap().to_json();
-                let body: serde_json::Value = serde_json::from_str(&body).unwrap();
-                assert_eq!(body["bad"], true, "a dead letter: {letter:?}");
-                part.dead.extend(body["id"].as_u64());
-            }
-            Some(part)
+            let state = groups.system().borrow().clone();
+            Some(read(&*reader, &state))
         });
-        if let Some(Some(part)) = part {
-            return part;
+        if let Some(Some(found)) = found {
+            return found;
         }
         world.wait_ms(attempt as u64 / 10);
     }

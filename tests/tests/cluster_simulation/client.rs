@@ -84,6 +84,8 @@ pub(crate) struct Client {
     trace: Trace,
     activity: Activity,
     current: Option<(Add, u64)>,
+    /// The machine for the next attempt, if it is not random.
+    gateway: Option<usize>,
     /// The number of `add` requests that the client has yet to start.
     pub(crate) left: u64,
     pub(crate) finished: Vec<Add>,
@@ -91,14 +93,15 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    pub(crate) fn new(number: u64, random: Random, adds: u64, trace: Trace) -> Self {
+    pub(crate) fn new(number: u64, random: Random, trace: Trace) -> Self {
         Self {
             number,
             random,
             trace,
             activity: Activity::Idle(0),
             current: None,
-            left: adds,
+            gateway: None,
+            left: 0,
             finished: Vec::new(),
             reads: 0,
         }
@@ -106,6 +109,19 @@ impl Client {
 
     pub(crate) fn is_done(&self) -> bool {
         self.left == 0 && self.current.is_none() && matches!(self.activity, Activity::Idle(_))
+    }
+
+    /// Makes an idle client send one request through `gateway`, for which `counter` notifies `ledger` at once.
+    pub(crate) fn add_through(&mut self, gateway: usize, counter: u64, ledger: u64) {
+        let add = Add {
+            counter,
+            ledger,
+            bad: false,
+            delay_ms: 0,
+            bare: false,
+            ..self.make()
+        };
+        (self.current, self.gateway) = (Some((add, 0)), Some(gateway));
     }
 
     pub(crate) fn step(&mut self, now_ms: u64, machines: &mut [Machine], known: &mut LatestReads) {
@@ -156,7 +172,7 @@ impl Client {
             let add = self.make();
             self.current = Some((add, 0));
         }
-        let Some(at) = self.choose(machines) else {
+        let Some(at) = self.gateway.take().or_else(|| self.choose(machines)) else {
             return self.pause(now_ms);
         };
         let Some((add, attempts)) = &mut self.current else {

@@ -2,17 +2,13 @@
 //! which unflushed data survives.
 
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 use cluster_raft::ports::disk::{Disk, DiskFile, Fill, MemoryDisk};
 
 use crate::trace::{Trace, digest};
-
-/// The record kind of a vote in the log format.
-const VOTE: u8 = 6;
-/// The size of the length and checksum fields that precede each log record.
-const FRAME_BYTES: usize = 8;
+use crate::votes::{self, Change, Votes};
 
 /// An injected bug that skips flushes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,6 +70,8 @@ pub(crate) struct SimulatedDisk {
     pub(crate) label: String,
     pub(crate) crash_trigger: Arc<CrashTrigger>,
     pub(crate) disk_bug: DiskBug,
+    /// The check of the votes, if this disk holds the log.
+    pub(crate) votes: Option<Votes>,
     pub(crate) trace: Trace,
 }
 
@@ -83,7 +81,7 @@ impl SimulatedDisk {
             disk: self.clone(),
             name: name.to_owned(),
             inner,
-            voted: AtomicBool::new(false),
+            unflushed: Mutex::default(),
         })
     }
 }
@@ -134,8 +132,8 @@ struct SimulatedFile {
     disk: SimulatedDisk,
     name: String,
     inner: Arc<dyn DiskFile>,
-    /// Whether the last write contained a Raft vote.
-    voted: AtomicBool,
+    /// The changes of Raft votes since the last flush.
+    unflushed: Mutex<Vec<Change>>,
 }
 
 impl DiskFile for SimulatedFile {
@@ -147,7 +145,11 @@ impl DiskFile for SimulatedFile {
         ));
         // Even the write that triggers the crash may be partly persisted.
         self.inner.write_at(offset, bytes)?;
-        self.voted.store(holds_vote(bytes), Ordering::Relaxed);
+        if let Some(votes) = &self.disk.votes {
+            let changes = votes::changes(bytes);
+            votes.written(&changes);
+            self.unflushed.lock().unwrap().extend(changes);
+        }
         self.disk.crash_trigger.pass()
     }
 
@@ -162,13 +164,17 @@ impl DiskFile for SimulatedFile {
             .crash_trigger
             .flushes
             .fetch_add(1, Ordering::Relaxed);
+        let changes = std::mem::take(&mut *self.unflushed.lock().unwrap());
         let skips_flush = match self.disk.disk_bug {
             DiskBug::None => false,
             DiskBug::SkippedFlush => flushes.is_multiple_of(3),
-            DiskBug::EarlyVote => self.voted.load(Ordering::Relaxed),
+            DiskBug::EarlyVote => changes.iter().any(|(_, vote)| vote.is_some()),
         };
         let SimulatedDisk { label, trace, .. } = &self.disk;
         trace.record(format_args!("flush {label} {} {skips_flush}", self.name));
+        if let Some(votes) = &self.disk.votes {
+            votes.flushed(&changes);
+        }
         match skips_flush {
             true => Ok(()),
             false => self.inner.sync_data(),
@@ -178,21 +184,4 @@ impl DiskFile for SimulatedFile {
     fn length_bytes(&self) -> io::Result<u64> {
         self.inner.length_bytes()
     }
-}
-
-/// Returns whether a batch of contiguous log records contains a vote.
-fn holds_vote(bytes: &[u8]) -> bool {
-    let mut rest = bytes;
-    while let Some((length, body)) = rest.split_first_chunk::<4>() {
-        let Some(body) = body.get(FRAME_BYTES - 4..) else {
-            return false;
-        };
-        if body.first() == Some(&VOTE) {
-            return true;
-        }
-        rest = body
-            .get(u32::from_le_bytes(*length) as usize..)
-            .unwrap_or_default();
-    }
-    false
 }

@@ -3,7 +3,7 @@
 //! A forced recovery keeps only one node's data, so it starts from an idle cluster and must lose nothing.
 
 use cluster::{SystemCommand, SystemState};
-use transport::{NodeId, ShardId};
+use transport::ShardId;
 
 use crate::world::World;
 use crate::{checks, operator};
@@ -48,7 +48,7 @@ impl Ending {
         world.trace.record(format_args!("ending {self:?}"));
         match self {
             Self::None | Self::Recovery => {
-                let from = node_of(world, 0);
+                let from = world.node_of(0);
                 world.writers.restart();
                 world.propose_until_done(move |state| operator::recover(state, from));
             }
@@ -60,10 +60,6 @@ impl Ending {
     }
 }
 
-fn node_of(world: &World, machine: usize) -> NodeId {
-    NodeId(world.machines[machine].groups().unwrap().local())
-}
-
 /// Returns where the widest group splits, that group's first shard, and a machine with a replica of it.
 fn next_split(world: &World) -> (ShardId, ShardId, usize) {
     let state = world.state(0);
@@ -72,7 +68,7 @@ fn next_split(world: &World) -> (ShardId, ShardId, usize) {
         .expect("the run kept one split for its ending");
     let replicas = &state.assignment_of(at).unwrap().replicas;
     let mut machines = 0..world.machines.len();
-    let machine = machines.find(|machine| replicas.contains(&node_of(world, *machine)));
+    let machine = machines.find(|machine| replicas.contains(&world.node_of(*machine)));
     (at, state.group_of(at), machine.unwrap())
 }
 
@@ -90,7 +86,7 @@ fn split_without(world: &mut World, isolated: usize, at: ShardId) -> usize {
 
 fn recover_before_split(world: &mut World, child: bool) {
     let (at, parent, survivor) = next_split(world);
-    let from = node_of(world, survivor);
+    let from = world.node_of(survivor);
     let other = split_without(world, survivor, at);
     let recovered = |shard: &ShardId| *shard == parent || child && *shard == at;
     let is_wanted = |command: &SystemCommand| match command {

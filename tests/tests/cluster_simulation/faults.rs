@@ -64,7 +64,8 @@ impl Faults {
             links_ms: 0,
             disks_ms: 0,
             conditions,
-            conditions_ms: 0,
+            // Packets are lost only from `begin` on.
+            conditions_ms: u64::MAX,
             quick_restart: None,
             shape,
             is_first_fault: true,
@@ -75,6 +76,7 @@ impl Faults {
 
     /// Applies the run's baseline network conditions, and lets machines crash during splits.
     pub(crate) fn begin(&mut self, machines: &[Machine]) {
+        self.conditions_ms = 0;
         self.network.set_conditions(self.conditions);
         for machine in machines {
             machine.crashes_in_splits.store(true, Ordering::Relaxed);
@@ -203,12 +205,30 @@ impl Faults {
         self.quiet_ms = now_ms + ELECTION_MS;
     }
 
-    /// Isolates a machine after the phase with faults, or ends the isolation.
+    /// Isolates a machine outside the phase with faults, or ends any partition.
     pub(crate) fn isolate(&mut self, machine: Option<usize>) {
         self.links_ms = machine.map_or(0, |_| u64::MAX);
         if let Some(machine) = machine {
             self.cut_off(machine, self.shape.machines, (true, true));
         }
+    }
+
+    /// Blocks the links between two machines outside the phase with faults.
+    pub(crate) fn sever(&mut self, one: usize, other: usize) {
+        self.trace.record(format_args!("sever {one} {other}"));
+        self.links_ms = u64::MAX;
+        self.network
+            .block(BTreeSet::from([(one, other), (other, one)]));
+    }
+
+    /// Crashes a machine, which stays down until `allow_restart`.
+    pub(crate) fn keep_down(&mut self, machine: &mut Machine) {
+        machine.crash();
+        self.restart_ms[machine.number] = u64::MAX;
+    }
+
+    pub(crate) fn allow_restart(&mut self, machine: usize) {
+        self.restart_ms[machine] = 0;
     }
 
     /// Blocks the links from a machine, to it, or both.
@@ -301,7 +321,7 @@ impl Faults {
         self.recover(now_ms, machines);
     }
 
-    /// Runs one millisecond of the phase after all faults have ended.
+    /// Runs one millisecond of a phase without random faults.
     pub(crate) fn step_healed(&mut self, now_ms: u64, machines: &mut [Machine]) {
         self.flush_stores(machines);
         self.recover(now_ms, machines);

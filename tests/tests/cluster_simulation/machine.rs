@@ -11,26 +11,27 @@ use cluster::engine::script::ScriptEngine;
 use cluster::store::KeyPrefix;
 use cluster::store::memory::{FlushMode, MemoryStores};
 use cluster_raft::backup::{NewCluster, RestorePorts, restore};
-use cluster_raft::group::timing::Timing;
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::ports::bus_permissions::AllowAll;
 use cluster_raft::ports::disk::{Disk, MemoryDisk};
 use cluster_raft::ports::http::{HttpClient, NoHttp};
 use cluster_raft::ports::{Clock, Entropy};
-use cluster_raft::types::NodeInfo;
+use cluster_raft::types::{NodeInfo, group_of};
 use cluster_raft::{Config, Groups, Ports};
 use tests::random::Random;
 use tokio::runtime::{Builder, Runtime};
 use transport::span::NoSpans;
 use transport::{ClusterName, ShardId};
 
-use crate::apply::ApplyTasks;
+use crate::apply::{ApplyTasks, Stalled};
 use crate::bus;
 use crate::disk::{CrashTrigger, DiskBug, SimulatedDisk};
+use crate::heirs::NewStores;
 use crate::network::{self, Network};
 use crate::shape::Shape;
 use crate::stores::{SplitCrashes, StoreBug, TracedStores};
 use crate::trace::Trace;
+use crate::votes::Votes;
 use crate::writers::Writers;
 use crate::{NODES, SHARDS};
 
@@ -48,8 +49,11 @@ pub(crate) struct Machine {
     pub(crate) ahead_ms: Arc<AtomicU64>,
     pub(crate) http: Arc<dyn HttpClient>,
     pub(crate) writers: Writers,
+    pub(crate) new_stores: NewStores,
+    pub(crate) votes: Votes,
     /// Whether the machine may crash while a store splits.
     pub(crate) crashes_in_splits: Arc<AtomicBool>,
+    stalled: Stalled,
     identity: MemoryDisk,
     log: MemoryDisk,
     spool: MemoryDisk,
@@ -90,7 +94,10 @@ impl Machine {
             ahead_ms: Arc::new(AtomicU64::new(random.below(200) as u64)),
             http: Arc::new(NoHttp),
             writers: Writers::default(),
+            new_stores: NewStores::default(),
+            votes: Votes::default(),
             crashes_in_splits: Arc::default(),
+            stalled: Stalled::default(),
             identity: MemoryDisk::default(),
             log: MemoryDisk::default(),
             spool: MemoryDisk::default(),
@@ -147,7 +154,6 @@ impl Machine {
     fn config(&self) -> Config {
         let mut config = config(self.number, self.discovery);
         self.shape.apply(self.number, &mut config);
-        small(&mut config.timing);
         config
     }
 
@@ -157,14 +163,13 @@ impl Machine {
         crash_trigger: &Arc<CrashTrigger>,
         slow_ms: &Arc<AtomicU64>,
     ) -> Ports {
-        let disk = |inner: &MemoryDisk, description: &str, disk_bug: DiskBug| {
-            Arc::new(SimulatedDisk {
-                inner: inner.clone(),
-                label: format!("{} {description}", name.machine),
-                crash_trigger: Arc::clone(crash_trigger),
-                disk_bug,
-                trace: self.trace.clone(),
-            })
+        let disk = |inner: &MemoryDisk, description: &str| SimulatedDisk {
+            inner: inner.clone(),
+            label: format!("{} {description}", name.machine),
+            crash_trigger: Arc::clone(crash_trigger),
+            disk_bug: DiskBug::None,
+            votes: None,
+            trace: self.trace.clone(),
         };
         let mut seed = || Random::new(self.random.bits());
         Ports {
@@ -174,15 +179,20 @@ impl Machine {
                 ahead_ms: Arc::clone(&self.ahead_ms),
             }),
             entropy: Arc::new(SimulatedEntropy(Mutex::new(seed()))),
-            identity_disk: disk(&self.identity, "identity", DiskBug::None),
-            log_disk: disk(&self.log, "log", self.shape.bug.disk_bug()),
-            spool_disk: disk(&self.spool, "spool", DiskBug::None),
-            payload_disk: disk(&self.payloads, "payloads", DiskBug::None),
+            identity_disk: Arc::new(disk(&self.identity, "identity")),
+            log_disk: Arc::new(SimulatedDisk {
+                disk_bug: self.shape.bug.disk_bug(),
+                votes: Some(self.votes.clone()),
+                ..disk(&self.log, "log")
+            }),
+            spool_disk: Arc::new(disk(&self.spool, "spool")),
+            payload_disk: Arc::new(disk(&self.payloads, "payloads")),
             stores: Arc::new(TracedStores {
                 inner: self.stores.clone(),
                 machine: name.machine,
                 trace: self.trace.clone(),
                 writers: self.writers.clone(),
+                new_stores: self.new_stores.clone(),
                 crashes: Arc::new(SplitCrashes {
                     enabled: Arc::clone(&self.crashes_in_splits),
                     random: Mutex::new(seed()),
@@ -190,7 +200,7 @@ impl Machine {
                 }),
             }),
             engine: Arc::new(ScriptEngine),
-            apply: ApplyTasks::new(seed(), Arc::clone(slow_ms)),
+            apply: ApplyTasks::new(seed(), Arc::clone(slow_ms), Arc::clone(&self.stalled)),
             http: Arc::clone(&self.http),
             bus_permissions: Arc::new(AllowAll),
             spans: Arc::new(NoSpans),
@@ -311,6 +321,13 @@ impl Machine {
         incarnation.pass(Duration::from_millis(1));
     }
 
+    /// Holds up the apply thread of the group that starts at `first`, or lets it continue.
+    pub(crate) fn stall(&self, first: Option<ShardId>) {
+        let number = self.number;
+        self.trace.record(format_args!("stall {number} {first:?}"));
+        *self.stalled.lock().unwrap() = first.map(|first| group_of(first).0);
+    }
+
     /// Suspends the machine. Its clock keeps running.
     pub(crate) fn pause(&mut self, now_ms: u64, for_ms: u64) {
         let Some(incarnation) = &mut self.incarnation else {
@@ -365,18 +382,7 @@ fn config(number: usize, discovery: Discovery) -> Config {
     config.proposer_limits.payload_bytes_min = 600;
     config.payload_limits.grace_ms = 4_000;
     config.payload_limits.collect_interval_ms = 500;
-    // Compact the log early, so that lagging replicas receive snapshots and out-of-log payloads in any order.
-    config.payload_limits.referenced_bytes_max = 4 << 10;
     config
-}
-
-/// Compacts logs early and splits snapshots into many chunks.
-fn small(timing: &mut Timing) {
-    timing.snapshot_entries = 60;
-    timing.keep_entries = 20;
-    timing.snapshot_check = Duration::from_millis(500);
-    timing.network.chunk_bytes = 4 << 10;
-    timing.network.chunk_deadline = Duration::from_secs(2);
 }
 
 struct SimulatedClock {

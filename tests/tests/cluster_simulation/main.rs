@@ -12,20 +12,24 @@ mod bug;
 mod bus;
 mod checks;
 mod client;
+mod deploys;
 mod disk;
 mod endings;
 mod entropy;
 mod faults;
+mod heirs;
 mod leases;
 mod machine;
 mod mail;
 mod network;
+mod openings;
 mod operator;
 mod program;
 mod shape;
 mod splits;
 mod stores;
 mod trace;
+mod votes;
 mod world;
 mod writers;
 
@@ -102,11 +106,13 @@ fn run(seed: u64, bug: Bug) {
         .map(|machine| machine.incarnations)
         .sum();
     let (founded, groups) = (world.shape.groups, world.state(0).groups.len());
-    let ending = world.shape.ending;
+    let (opening, ending) = (world.shape.opening, world.shape.ending);
+    let migrated = world.deploys.as_ref().map_or(0, |it| it.migrated);
     let (lines, hash) = world.trace.sum();
     println!(
         "{REPORT}seed {seed}: {} acknowledged, {reads} reads, {incarnations} incarnations, {backups} backups, \
-         {founded} to {groups} groups, ending {ending:?}, {lines} events, trace {hash}",
+         {migrated} migrated, {founded} to {groups} groups, opening {opening:?}, ending {ending:?}, \
+         {lines} events, trace {hash}",
         known.count()
     );
 }
@@ -240,9 +246,11 @@ fn seeds() {
 #[test]
 fn seeded_bugs_in_nodes_are_caught() {
     let missed = parallel_map(Bug::ALL.into_iter(), |(bug, first)| {
-        let fails = |seed: &u64| process(*seed, bug, None).report.is_none();
-        let found = (first..first + MUTANT_SEEDS).find(fails);
-        println!("{bug:?}: {found:?}");
+        let mut runs = (first..first + MUTANT_SEEDS).map(|seed| (seed, process(seed, bug, None)));
+        let found = runs.find(|(_, run)| run.report.is_none());
+        if let Some((seed, run)) = &found {
+            println!("{bug:?}, seed {seed}: {:.300}", run.stderr_text.trim());
+        }
         found.is_none().then_some(bug)
     });
     let missed: Vec<Bug> = missed.into_iter().flatten().collect();

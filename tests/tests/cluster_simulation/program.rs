@@ -60,11 +60,14 @@ export const Ledger = act(class {
 });
 "#;
 
-/// Compiles a script. Returns the program and its exported names.
-fn compiled(script: &str) -> (Bytes, Vec<(String, ProgramId)>) {
+pub(crate) fn compile(script: &str) -> vm::Program {
     let source = vm::Source::new("tally.js", script);
     let compiled = compiler::compile(&source, &vm::BuildLimits::default());
-    let program = compiled.expect("the script compiles").program;
+    compiled.expect("the script compiles").program
+}
+
+/// Returns the bytes of a program and its exported names.
+pub(crate) fn encoded(program: &vm::Program) -> (Bytes, Vec<(String, ProgramId)>) {
     let id = ProgramId(program.hash().0);
     let workers = program.workers().filter(|worker| worker.exported);
     let names = workers.map(|worker| (worker.name.clone(), id)).collect();
@@ -73,8 +76,8 @@ fn compiled(script: &str) -> (Bytes, Vec<(String, ProgramId)>) {
 
 /// Returns the commands that register the script with the system group. Without this, restoring a backup would remove
 /// the program from the shards.
-pub(crate) fn deploy_to_system(script: &str) -> Vec<SystemCommand> {
-    let (program, names) = compiled(script);
+pub(crate) fn deploy_to_system(program: &vm::Program) -> Vec<SystemCommand> {
+    let (program, names) = encoded(program);
     vec![
         SystemCommand::InstallProgram { program },
         SystemCommand::ActivateNames(ActivateNames {
@@ -86,8 +89,8 @@ pub(crate) fn deploy_to_system(script: &str) -> Vec<SystemCommand> {
 }
 
 /// Returns the commands that deploy the script to a shard.
-pub(crate) fn deploy(script: &str, command_instructions: u64) -> Vec<Command> {
-    let (program, names) = compiled(script);
+pub(crate) fn deploy(program: &vm::Program, command_instructions: u64) -> Vec<Command> {
+    let (program, names) = encoded(program);
     let limits = ShardLimits {
         command_instructions,
         ..ShardLimits::default()

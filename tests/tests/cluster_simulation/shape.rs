@@ -12,6 +12,7 @@ use tests::random::Random;
 
 use crate::bug::Bug;
 use crate::endings::Ending;
+use crate::openings::Opening;
 use crate::{NODES, SHARDS};
 
 /// The round-trip time configured for nearby nodes. It is half the default, so that more timeouts fire per run.
@@ -45,12 +46,13 @@ pub(crate) struct Shape {
     keep_bytes: u64,
     /// The budget of a command. With a small one, most commands leave runnable instances for a later entry.
     pub(crate) command_instructions: u64,
+    pub(crate) opening: Option<Opening>,
     pub(crate) ending: Ending,
     pub(crate) bug: Bug,
 }
 
 impl Shape {
-    pub(crate) fn new(random: &mut Random, bug: Bug) -> Self {
+    pub(crate) fn new(seed: u64, random: &mut Random, bug: Bug) -> Self {
         let mut shape = Self {
             replicas: [NODES, 1, 2, NODES, NODES][random.below(5)],
             distance_ms: [DISTANCE_MS, 0, 0, 0, 0][random.below(5)],
@@ -61,10 +63,15 @@ impl Shape {
                 _ => vm::semantics::LATEST,
             },
             keep_bytes: [0, 0, 100 << 10][random.below(3)],
+            opening: match bug {
+                Bug::None => Opening::of_seed(seed),
+                bug => bug.opening(),
+            },
             ending: Ending::ALL[random.below(Ending::ALL.len())],
             command_instructions: [SMALL_BUDGET, SMALL_BUDGET, LARGE_BUDGET][random.below(3)],
             bug,
         };
+        shape.fit_opening();
         shape.expose(bug);
         if shape.semantics <= OLD_SEMANTICS {
             shape.groups = SHARDS;
@@ -86,7 +93,7 @@ impl Shape {
         match bug {
             Bug::ShortTimes => self.distance_ms = DISTANCE_MS,
             // In this version, a replica's Raft id is its node's id.
-            Bug::ReusedIds => (self.replicas, self.semantics) = (1, 1),
+            Bug::ReusedIds => self.semantics = 1,
             Bug::NoLeaseGuard | Bug::ProbeEndsLease | Bug::IgnoresOldLeaders => {
                 (self.replicas, self.distance_ms, self.groups) = (NODES, 0, SHARDS);
                 if bug == Bug::IgnoresOldLeaders {
@@ -101,8 +108,20 @@ impl Shape {
             Bug::Core(Mutant::LocalSkipsHybridTime) => {
                 (self.groups, self.command_instructions) = (1, LARGE_BUDGET);
             }
-            Bug::Core(Mutant::LearnerCreatesChild) => (self.groups, self.replicas) = (1, 2),
             Bug::Core(_) | Bug::ShardsFlushApart => self.groups = 1,
+            _ => {}
+        }
+    }
+
+    /// Adjusts the topology to what the opening needs.
+    fn fit_opening(&mut self) {
+        let Some(opening) = self.opening else { return };
+        (self.groups, self.replicas, self.distance_ms) = (1, NODES, 0);
+        self.semantics = vm::semantics::LATEST;
+        match opening {
+            Opening::Backlog => self.command_instructions = SMALL_BUDGET,
+            Opening::Moves => (self.machines, self.keep_bytes) = (NODES + 1, 0),
+            Opening::Return => self.replicas = 1,
             _ => {}
         }
     }
@@ -117,6 +136,7 @@ impl Shape {
             semantics: vm::semantics::LATEST,
             keep_bytes: 0,
             command_instructions: SMALL_BUDGET,
+            opening: None,
             ending: Ending::None,
             bug: Bug::None,
         }
@@ -176,8 +196,26 @@ impl Shape {
             config.timing = self.timing().without_short_lease();
             config.timing.network.mutant = None;
         }
+        small(&mut config.timing);
+        // Compact the log early, so that lagging replicas receive snapshots and out-of-log payloads in any order.
+        // Two openings need a replica that replays the log from its start.
+        if !matches!(self.opening, Some(Opening::Moves | Opening::Return)) {
+            config.payload_limits.referenced_bytes_max = 4 << 10;
+        }
+        if self.opening == Some(Opening::Return) {
+            config.timing.network.appends_in_flight = 1;
+        }
         // Small, so that most requests wait in the leader's queue.
         config.driver_limits.service_calls_max = 2;
         config.driver_limits.sends_withdrawn = self.bug == Bug::SendsWithdrawn;
     }
+}
+
+/// Compacts logs early and splits snapshots into many chunks.
+fn small(timing: &mut Timing) {
+    timing.snapshot_entries = 60;
+    timing.keep_entries = 20;
+    timing.snapshot_check = Duration::from_millis(500);
+    timing.network.chunk_bytes = 4 << 10;
+    timing.network.chunk_deadline = Duration::from_secs(2);
 }

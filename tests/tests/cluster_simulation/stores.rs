@@ -15,6 +15,7 @@ use tests::random::Random;
 use transport::ShardId;
 
 use crate::disk::CrashTrigger;
+use crate::heirs::NewStores;
 use crate::trace::Trace;
 use crate::writers::Writers;
 
@@ -42,6 +43,7 @@ pub(crate) struct TracedStores {
     pub(crate) machine: usize,
     pub(crate) trace: Trace,
     pub(crate) writers: Writers,
+    pub(crate) new_stores: NewStores,
     pub(crate) crashes: Arc<SplitCrashes>,
 }
 
@@ -55,6 +57,8 @@ impl StoreProvider for TracedStores {
             group,
             shards: BTreeSet::new(),
             writers: self.writers.clone(),
+            machine: self.machine,
+            new_stores: self.new_stores.clone(),
             crashes: Arc::clone(&self.crashes),
         }))
     }
@@ -90,6 +94,8 @@ struct TracedStore {
     /// The shards that the open unit changes, if their keys name them.
     shards: BTreeSet<ShardId>,
     writers: Writers,
+    machine: usize,
+    new_stores: NewStores,
     crashes: Arc<SplitCrashes>,
 }
 
@@ -98,6 +104,14 @@ impl TracedStore {
         self.changes.update(key).update(value);
         let own = KeyPrefix::parse(key).filter(|(_, key)| !is_group_key(key));
         self.shards.extend(own.map(|(shard, _)| shard));
+    }
+
+    fn divide(&mut self, at: &[u8], child: Option<(GroupId, u64)>) -> Result<bool, StoreError> {
+        let is_created = self.inner.split(at, child)?;
+        if let Some((group, _)) = child.filter(|_| is_created) {
+            self.new_stores.record(self.machine, group);
+        }
+        Ok(is_created)
     }
 
     fn crash(&self) -> StoreError {
@@ -205,7 +219,8 @@ impl StateStore for TracedStore {
 
     fn split(&mut self, at: &[u8], child: Option<(GroupId, u64)>) -> Result<bool, StoreError> {
         let label = &self.label;
-        let mut random = self.crashes.random.lock().unwrap();
+        let crashes = Arc::clone(&self.crashes);
+        let mut random = crashes.random.lock().unwrap();
         let enabled = self.crashes.enabled.load(Ordering::Relaxed);
         let step = enabled.then(|| random.below(14));
         self.trace
@@ -213,13 +228,13 @@ impl StateStore for TracedStore {
         match step {
             Some(0) => Err(self.crash()),
             Some(1) => self.inner.flush().and(Err(self.crash())),
-            Some(2) => self.inner.split(at, child).and(Err(self.crash())),
+            Some(2) => self.divide(at, child).and(Err(self.crash())),
             // The next disk operations start the child's log.
             Some(3 | 4) => {
                 self.crashes.trigger.doom_after(random.below(40) as u64);
-                self.inner.split(at, child)
+                self.divide(at, child)
             }
-            _ => self.inner.split(at, child),
+            _ => self.divide(at, child),
         }
     }
 }

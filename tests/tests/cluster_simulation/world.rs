@@ -13,12 +13,14 @@ use cluster_raft::Groups;
 use std::sync::Arc;
 use tests::random::Random;
 use tokio::sync::oneshot;
-use transport::ShardId;
+use transport::{NodeId, ShardId};
 
 use crate::backup::Backups;
 use crate::bug::Bug;
 use crate::client::{Client, LatestReads};
+use crate::deploys::Deploys;
 use crate::faults::Faults;
+use crate::heirs::Heirs;
 use crate::leases::Leases;
 use crate::machine::Machine;
 use crate::mail::{self, Mail};
@@ -50,7 +52,9 @@ pub(crate) struct World {
     pub(crate) shape: Shape,
     known: LatestReads,
     leases: Leases,
+    heirs: Heirs,
     mail: Option<Mail>,
+    pub(crate) deploys: Option<Deploys>,
     /// The source of `Tally` and `Ledger`.
     script: &'static str,
     pub(crate) faults: Faults,
@@ -64,7 +68,7 @@ pub(crate) struct World {
     operator: Operator,
     pub(crate) backups: Backups,
     network: Network,
-    random: Random,
+    pub(crate) random: Random,
     leads: BTreeMap<(usize, ShardId), bool>,
     now_ms: u64,
     /// When the extra machines join, if there are any.
@@ -75,6 +79,7 @@ pub(crate) struct World {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mode {
     Calm,
+    Opening,
     Faulty,
     Healed,
     Restored,
@@ -83,10 +88,11 @@ enum Mode {
 impl World {
     pub(crate) fn new(seed: u64, bug: Bug) -> Self {
         let mut random = Random::new(seed);
-        let shape = Shape::new(&mut random, bug);
+        let shape = Shape::new(seed, &mut random, bug);
         let mut world = Self::of_shape(shape, random, Trace::new());
         let is_current = shape.semantics == vm::semantics::LATEST;
-        if bug.has_mail() && is_current {
+        // The mailers would finish during an opening, before any fault.
+        if bug.has_mail() && is_current && shape.opening.is_none() {
             let mail = Mail::new(world.trace.clone());
             for machine in &mut world.machines {
                 machine.http = mail.client(machine.number);
@@ -98,7 +104,7 @@ impl World {
         }
         for number in 1..=CLIENTS {
             let random = Random::new(world.random.bits());
-            let client = Client::new(number, random, ADDS, world.trace.clone());
+            let client = Client::new(number, random, world.trace.clone());
             world.clients.push(client);
         }
         world
@@ -110,10 +116,11 @@ impl World {
         trace.record(format_args!("{shape:?}"));
         let network = Network::new(trace.clone(), random());
         network.set_distance_ms(shape.distance_ms);
-        let writers = Writers::default();
+        let (writers, heirs) = (Writers::default(), Heirs::default());
         let machine = |number| {
             let mut machine = Machine::new(number, random(), shape, network.clone(), trace.clone());
             machine.writers = writers.clone();
+            machine.new_stores = heirs.new_stores.clone();
             machine
         };
         Self {
@@ -122,7 +129,9 @@ impl World {
             shape,
             known: LatestReads::default(),
             leases: Leases::default(),
+            heirs,
             mail: None,
+            deploys: None,
             script: program::TREES,
             faults: Faults::new(random(), network.clone(), trace.clone(), shape),
             splitter: Splitter::new(random(), trace.clone(), shape),
@@ -164,6 +173,11 @@ impl World {
                 .all(|machine| machine.groups().is_some_and(|groups| groups.is_ready()))
         });
         self.deploy();
+        if let Some(opening) = self.shape.opening {
+            self.mode = Mode::Opening;
+            opening.run(self);
+        }
+        self.clients.iter_mut().for_each(|it| it.left = ADDS);
         self.mode = Mode::Faulty;
         self.faults.begin(&self.machines);
         let end_ms = self.now_ms + FAULTY_MS;
@@ -173,8 +187,9 @@ impl World {
         }
         self.mode = Mode::Healed;
         self.faults.heal(self.now_ms, &mut self.machines);
-        self.until("every client is done", |world| {
-            world.clients.iter().all(Client::is_done)
+        self.wait_for_clients();
+        self.until("the deploy is done", |world| {
+            world.deploys.as_ref().is_none_or(Deploys::is_done)
         });
         self.until("the mailers are done", |world| {
             world.mail.as_ref().is_none_or(Mail::is_done)
@@ -202,12 +217,20 @@ impl World {
         groups.map_or_else(Arc::default, |groups| groups.system().borrow().clone())
     }
 
+    pub(crate) fn node_of(&self, machine: usize) -> NodeId {
+        NodeId(self.machines[machine].groups().unwrap().local())
+    }
+
     /// Lets each client send a few more requests, and waits for them.
     pub(crate) fn add_more(&mut self) {
         for client in &mut self.clients {
             client.left = MORE_ADDS;
         }
-        self.until("every client is done again", |world| {
+        self.wait_for_clients();
+    }
+
+    pub(crate) fn wait_for_clients(&mut self) {
+        self.until("every client is done", |world| {
             world.clients.iter().all(Client::is_done)
         });
     }
@@ -267,6 +290,11 @@ impl World {
         self.network.set_now_ms(self.now_ms);
         match self.mode {
             Mode::Calm => {}
+            Mode::Opening => {
+                self.faults.step_healed(self.now_ms, &mut self.machines);
+                self.backups.poll();
+                self.leases.step(self.now_ms, &self.machines);
+            }
             Mode::Faulty => {
                 self.faults.step(self.now_ms, &mut self.machines);
                 self.operator.step(&self.machines);
@@ -284,17 +312,19 @@ impl World {
         }
         if self.joins_ms.is_some_and(|at_ms| at_ms <= self.now_ms) {
             self.joins_ms = None;
-            self.machines[NODES..].iter_mut().for_each(Machine::start);
+            let extra = self.machines[NODES..].iter_mut();
+            extra
+                .filter(|it| it.incarnations == 0)
+                .for_each(Machine::start);
         }
         let first = self.random.below(self.machines.len());
         for at in 0..self.machines.len() {
             let at = (first + at) % self.machines.len();
             self.step_machine(at);
         }
-        if matches!(self.mode, Mode::Faulty | Mode::Healed)
-            && self.backups.step(&self.machines, &self.clients)
-        {
-            self.splitter.overlap(self.now_ms);
+        self.heirs.step(&self.machines);
+        if matches!(self.mode, Mode::Faulty | Mode::Healed) {
+            self.step_operations();
         }
         if self.mode != Mode::Calm {
             for client in &mut self.clients {
@@ -305,6 +335,18 @@ impl World {
             mail.step(self.now_ms, &self.machines);
         }
         self.trace_leaders();
+    }
+
+    /// Runs the backups and deploys, and sometimes lets a split overlap their start.
+    fn step_operations(&mut self) {
+        let is_backing_up = self.backups.step(&self.machines, &self.clients);
+        let is_deploying = self.deploys.as_mut().is_some_and(|it| match self.mode {
+            Mode::Faulty => it.step(&self.machines),
+            _ => it.proceed(&self.machines),
+        });
+        if is_backing_up || is_deploying {
+            self.splitter.overlap(self.now_ms);
+        }
     }
 
     fn step_machine(&mut self, at: usize) {
@@ -348,7 +390,8 @@ impl World {
         let (has_mail, semantics) = (self.mail.is_some(), self.shape.semantics);
         let more = if has_mail { mail::SCRIPT } else { "" };
         let script = [self.script, more].concat();
-        let commands = program::deploy_to_system(&script);
+        let program = program::compile(&script);
+        let commands = program::deploy_to_system(&program);
         let known = self.run_on(0, |groups| async move {
             let timeout = Duration::from_secs(20);
             groups.propose_system(commands, timeout).await
@@ -356,7 +399,7 @@ impl World {
         let known = known.expect("no faults have started");
         assert!(known.is_ok(), "cannot register the script: {known:?}");
         for shard in (0..SHARDS).map(ShardId) {
-            let mut commands = program::deploy(&script, self.shape.command_instructions);
+            let mut commands = program::deploy(&program, self.shape.command_instructions);
             let done = self.run_on(0, move |groups| async move {
                 if semantics > 1 {
                     commands.insert(0, Command::SetSemantics(semantics));
@@ -370,6 +413,11 @@ impl World {
             });
             let done = done.expect("no faults have started");
             assert!(done.is_ok(), "cannot deploy the script: {done:?}");
+        }
+        let is_current = semantics == vm::semantics::LATEST;
+        if self.shape.bug == Bug::None && is_current && self.random.below(2) == 0 {
+            let random = Random::new(self.random.bits());
+            self.deploys = Some(Deploys::new(random, self.trace.clone(), script, program));
         }
     }
 
