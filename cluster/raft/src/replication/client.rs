@@ -446,4 +446,18 @@ mod tests {
         // In a later term, another leader may have replaced the acknowledged entries.
         assert!(is_conflict(acknowledged.check(vote(3), conflict(3))));
     }
+
+    #[test]
+    fn a_removed_peer_can_return_with_an_empty_log() {
+        let vote = Vote::new_committed(1, 1.into());
+        let (last, log) = (LogId::new(vote.leader_id, 3), (vote, Purpose::Log));
+        let mut all = BTreeMap::new();
+        let mut client = || Acknowledged::of(2.into(), &mut all);
+        let conflict = || Ok(Err(StreamAppendError::Conflict(last)));
+        let first = client();
+        assert!(first.check(log, Ok(Ok(Some(last)))).is_ok());
+        assert!(client().check(log, conflict()).is_err());
+        drop(first);
+        assert!(client().check(log, conflict()).is_ok());
+    }
 }
