@@ -3,7 +3,7 @@
 
 Each binary runs each workload on a new node under callgrind, with default settings. Unlike a rate, the count hardly
 depends on the machine's load, so it can settle a difference of a few percent. It excludes the kernel, and includes the
-node's periodic work. Every result is verified.
+node's periodic work. The responses to adds and workflows are verified.
 
 Exit code: 0 if all results were correct, 1 if not, 2 for invalid usage. It requires valgrind.
 """
@@ -22,11 +22,11 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "tests/operations"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "operations"))
 
 from testbed import HOST, Failure, Testbed, main, plain_request, until
 
+SCRIPTS = Path(__file__).resolve().parents[2] / "node/bench/src/workers"
 INSTANCES = 200
 
 
@@ -105,7 +105,7 @@ def count(options: argparse.Namespace, testbed: Testbed, troupe: Path, workload:
     control = partial(subprocess.run, check=True, capture_output=True)
     until("the node", lambda: plain_request(port, "GET", "/readyz")[0] == 200)
     client = Client(port)
-    source = (ROOT / "node/bench/src/workers" / workload.script).read_text()
+    source = (SCRIPTS / workload.script).read_text()
     client.request("POST", "/programs", {"files": [{"name": workload.script, "source": source}]})
     with ThreadPoolExecutor(clients) as pool:
         list(pool.map(partial(workload.prepare, client), range(INSTANCES)))
@@ -119,7 +119,8 @@ def count(options: argparse.Namespace, testbed: Testbed, troupe: Path, workload:
     if options.profiles:
         shutil.copy(dump, options.profiles / f"{troupe.name}-{Path(workload.script).stem}-{clients}.out")
     total = next(line for line in dump.read_text().splitlines() if line.startswith("totals:"))
-    return round(int(total.split()[1]) / options.requests / workload.operations)
+    operations: int = options.requests * workload.operations
+    return int(total.split()[1]) // operations
 
 
 def compare(options: argparse.Namespace, testbed: Testbed) -> None:
