@@ -119,8 +119,8 @@ package_binary() { # directory
   mkdir -p "$1/deploy" "$1/target/packages"
   cp LICENSE-MIT "$1"
   strip --strip-debug -o "$1/target/packages/troupe" "$binary" 2>/dev/null || cp "$binary" "$1/target/packages/troupe"
-  # Without BuildKit, Docker also builds unused stages, so remove the one that compiles.
-  sed '/ AS compiled$/,/^$/d' deploy/Dockerfile >"$1/deploy/Dockerfile"
+  # Without BuildKit, Docker also builds unused stages, so remove those that compile.
+  sed -e '/ AS node$/d' -e '/ AS compiled$/,/^$/d' deploy/Dockerfile >"$1/deploy/Dockerfile"
 }
 
 build_image() {
