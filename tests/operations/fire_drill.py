@@ -224,8 +224,9 @@ def run_drill(testbed: Testbed, troupe: Path) -> None:
 
 
 def create_backlog(cluster: Cluster) -> None:
-    """Leaves a message in a mailbox, because that metric exists only while there is one."""
+    """Leaves a message in a mailbox and a request for a service, because their metrics exist only meanwhile."""
     message = json.dumps({"type": "add", "amount": 1})
     cluster.command("send", "Counter/paused", message)
     cluster.command("pause", "Counter/paused")
     cluster.command("send", "Counter/paused", message)
+    cluster.command("send", "Quote/unanswered", "{}")

@@ -23,3 +23,7 @@ export const Shipment = act((self, { config }) =>
       { timeout: "10s", retry: { attempts: 20 } }),
   }),
   { retention: "1m" });
+
+// Waits for a service that nobody runs.
+export const Quote = act(() => waitFor(() => true, request => call(Prices, request, () => noop(), { timeout: 3600000 })),
+  { key: m => m.item });
