@@ -331,7 +331,7 @@ async fn three_different_states_stop_the_shard_and_nothing_else() {
         node.shutdown().await;
     }
     let nodes = start_with(&cluster.machines, eager).await;
-    eventually("a client is told that the shard has halted", || async {
+    eventually("a proposal to the shard fails with `Halted`", || async {
         // An attempt that an election interrupts has an unknown outcome, which no later rejection overrides.
         let submitted = nodes[0].submit(shard, vec![change(8)], TIMEOUT / 20);
         matches!(submitted.await.unwrap_err(), ProposeError::Halted { .. })
