@@ -25,5 +25,6 @@ export const Shipment = act((self, { config }) =>
   { retention: "1m" });
 
 // Waits for a service that nobody runs.
-export const Quote = act(() => waitFor(() => true, request => call(Prices, request, () => noop(), { timeout: 3600000 })),
+export const Quote = act(() =>
+  waitFor(() => true, request => call(worker("Prices"), request, () => noop(), { timeout: 3600000 })),
   { key: m => m.item });

@@ -65,6 +65,7 @@ export const Bank = act<Account, { limit: number; items: string[] }, { paid: num
         send(Log, { level: "warn", message: "low" }),
         send(Bus, { subject: "a.b", message: state }, { key: readState(state, s => s.balance) }),
         call(Rates, { pair: "EURUSD" }, { key: "rate 1", timeout: "5s" }),
+        call(worker("Prices"), { item: "apples" }, price => send(outbox, price)),
         complete({ paid: readState(state, s => s.balance) }),
         loop.continue(),
       ])), { as: "account" }),
