@@ -6,7 +6,9 @@ use std::time::{Duration, Instant};
 
 use crate::common::faults::Fault;
 use crate::common::workers::{address, count, deploy, send};
-use crate::common::{Machine, TIMEOUT, agree, change, config, eventually, start_with};
+use crate::common::{
+    Machine, TIMEOUT, agree, await_leader, change, config, eventually, read_shard, start_with,
+};
 use cluster::engine::Run;
 use cluster::engine::model::{Do, ModelRun};
 use cluster::store::{KeyPrefix, StoreProvider};
@@ -77,9 +79,7 @@ impl Cluster {
             one.is_some_and(|one| matches!(one.agreed, Some((_, Some(_)))))
         })
         .await;
-        let leads = || self.nodes.iter().position(|node| node.leads(shard));
-        eventually("a leader", || async { leads().is_some() }).await;
-        leads().unwrap()
+        await_leader(&self.nodes, shard).await
     }
 
     fn evidence(&self, at: usize) -> usize {
@@ -159,7 +159,7 @@ async fn heals(choose: impl Fn(usize) -> usize) {
     for (key, expected) in expected.into_iter().enumerate() {
         let of = address("Counter", key as u64);
         for node in &cluster.nodes {
-            let reader = node.read(shard_of(&of, SHARDS), true).await.unwrap();
+            let reader = read_shard(node, shard_of(&of, SHARDS)).await;
             assert_eq!(count(&*reader, &of), expected as i64);
         }
     }
@@ -174,6 +174,10 @@ async fn heals(choose: impl Fn(usize) -> usize) {
 
 /// Waits until no replica is missing or quarantined.
 async fn await_all_replicas(seen_by: &Groups, node: &Groups) {
+    // The status shows a quarantine only after the node has reported it, but the node refuses reads immediately.
+    for shard in 0..SHARDS {
+        read_shard(node, ShardId(shard)).await;
+    }
     eventually("the replica is back", || async {
         let status = seen_by.status().await;
         let is_whole = |one: &cluster_raft::status::ShardStatus| {
@@ -278,7 +282,7 @@ async fn a_replica_whose_disk_returned_something_wrong_is_found_and_heals() {
     .await;
     await_all_replicas(&node, &back).await;
     agree(&[&cluster.nodes[0], &cluster.nodes[1], &back]).await;
-    let reader = back.read(shard, true).await.unwrap();
+    let reader = read_shard(&back, shard).await;
     assert_eq!(count(&*reader, &to), 2);
 }
 
@@ -366,7 +370,7 @@ async fn a_fence_holds_over_a_crash_and_the_replica_heals_after_it() {
         assert!(back.wait_ready(TIMEOUT).await);
         await_all_replicas(&cluster.nodes[0], &back).await;
         agree(&[&cluster.nodes[0], &cluster.nodes[1], &back]).await;
-        let reader = back.read(shard, true).await.unwrap();
+        let reader = read_shard(&back, shard).await;
         assert_eq!(count(&*reader, &to), 1);
         assert_eq!(cluster.evidence(corrupted), 1);
     }
@@ -409,10 +413,15 @@ async fn a_returning_replica_resumes_a_halted_shard() {
             .is_ok()
     })
     .await;
+    // The corrupted replica learns the verdict on its own, possibly after the other two have resumed.
+    eventually("the replica is found", || async {
+        cluster.evidence(corrupted) == 1
+    })
+    .await;
     await_all_replicas(&node, &cluster.nodes[corrupted]).await;
     agree(&cluster.all()).await;
     for node in &cluster.nodes {
-        let reader = node.read(shard, true).await.unwrap();
+        let reader = read_shard(node, shard).await;
         assert_eq!(count(&*reader, &to), 2);
     }
     assert_eq!(cluster.evidence(corrupted), 1);
@@ -452,7 +461,7 @@ async fn a_shard_without_a_majority_recovers_from_the_chosen_replica() {
     await_all_replicas(node, &cluster.nodes[(leader + 2) % 3]).await;
     agree(&cluster.all()).await;
     for node in &cluster.nodes {
-        let reader = node.read(shard, true).await.unwrap();
+        let reader = read_shard(node, shard).await;
         assert_eq!(count(&*reader, &to), 2, "the state that was chosen");
     }
 }

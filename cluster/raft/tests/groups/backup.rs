@@ -3,7 +3,9 @@
 
 use crate::common::work::{SHARDS, Work};
 use crate::common::workers::{address, deploy, send};
-use crate::common::{Machine, TIMEOUT, config, config_apart, eventually, start_all, start_with};
+use crate::common::{
+    Machine, TIMEOUT, config, config_apart, eventually, read_shard, start_all, start_with,
+};
 use cluster::engine::model::Do;
 use cluster::record::TurnInput;
 use cluster::{Body, Command, Entry, EntryStamp, Outcome, query, shard_of};
@@ -178,13 +180,13 @@ fn pair() -> (ShardId, ShardId, Address, Body) {
 }
 
 async fn last_cut(node: &Groups, shard: ShardId) -> u64 {
-    let reader = node.read(shard, true).await.unwrap();
+    let reader = read_shard(node, shard).await;
     query::last_cut(&*reader).unwrap()
 }
 
 /// Returns how many messages shard `from` has sent to shard `to`, and how many were acknowledged.
 async fn channel(node: &Groups, from: ShardId, to: ShardId) -> (u64, u64) {
-    let reader = node.read(from, true).await.unwrap();
+    let reader = read_shard(node, from).await;
     let heads = query::channels(&*reader).unwrap();
     let head = heads.iter().find(|head| head.target == to);
     head.map_or((0, 0), |head| (head.next - 1, head.acked))

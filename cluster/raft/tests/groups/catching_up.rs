@@ -6,7 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::common::workers::{address, count, deploy, send};
-use crate::common::{Machine, TIMEOUT, agree, config, eventually, start_with, write_until_purged};
+use crate::common::{
+    Machine, TIMEOUT, agree, config, eventually, read_shard, start_with, write_until_purged,
+};
 use cluster::engine::model::Do;
 use cluster::shard_of;
 use cluster_raft::membership::discovery::Discovery;
@@ -121,7 +123,7 @@ async fn a_node_that_was_away_for_long_gets_few_snapshots_at_a_time() {
     agree(&[&nodes[0], &nodes[1], &back]).await;
     for key in [0, WORKERS / 2, WORKERS - 1] {
         let of = address("Counter", key);
-        let reader = back.read(shard_of(&of, SHARDS), true).await.unwrap();
+        let reader = read_shard(&back, shard_of(&of, SHARDS)).await;
         assert_eq!(count(&*reader, &of), 2);
     }
 }

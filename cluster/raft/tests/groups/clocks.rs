@@ -5,7 +5,9 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::common::workers::{address, count, deploy, send};
-use crate::common::{Machine, TIMEOUT, config_apart, eventually, start_with};
+use crate::common::{
+    Machine, TIMEOUT, await_leader, config_apart, eventually, read_shard, start_with,
+};
 use cluster::engine::model::Do;
 use cluster::shard_of;
 use cluster_raft::membership::discovery::Discovery;
@@ -74,7 +76,7 @@ async fn delay(node: &Groups, sequence: u64, to: &transport::Address, ms: u64) {
 }
 
 async fn fired(node: &Groups, of: &transport::Address) -> bool {
-    let reader = node.read(shard_of(of, SHARDS), true).await.unwrap();
+    let reader = read_shard(node, shard_of(of, SHARDS)).await;
     count(&*reader, of) == 1
 }
 
@@ -140,7 +142,7 @@ async fn a_node_an_hour_ahead_fires_nothing_early_and_leads_nothing() {
     }
     // If the skewed node becomes the leader anyway, timers are unaffected and it steps down again.
     let shard = shard_of(&workers[0], SHARDS);
-    let leader = nodes.iter().find(|node| node.leads(shard)).unwrap();
+    let leader = &nodes[await_leader(&nodes, shard).await];
     // This may fail if leadership has already moved.
     let _ = leader.transfer(shard, nodes[1].local()).await;
     fires_in_time(&nodes[0], 300, &beside(&workers[0], 9), 400).await;
@@ -158,7 +160,7 @@ async fn a_node_leads_again_after_its_clock_is_corrected() {
     let (nodes, clocks, _machines) = three([0, 0, 0]).await;
     let workers = workers();
     let first = shard_of(&workers[0], SHARDS);
-    let at = nodes.iter().position(|node| node.leads(first)).unwrap();
+    let at = await_leader(&nodes, first).await;
     delay(&nodes[0], 100, &workers[0], 600_000).await;
     for step in [HOUR_MS, -HOUR_MS] {
         clocks[at].set_ahead(step);

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use crate::common::{Machine, TIMEOUT, config, eventually, machines, start_with, write};
+use crate::common::{
+    Machine, TIMEOUT, await_leader, config, eventually, machines, start_with, write,
+};
 use crate::restarts::would_vote;
 use cluster::{SystemCommand, SystemOutcome};
 use cluster_raft::Groups;
@@ -44,7 +46,7 @@ async fn a_leader_that_left_the_bus_is_replaced_after_its_read_lease() {
     let network = MemoryNetwork::default();
     let machines = machines(&network, 3);
     let nodes = start(&machines, 4).await;
-    let old = leaders(&nodes)[0];
+    let old = await_leader(&nodes, SHARD).await;
     eventually("the leader has a lease", || async {
         nodes[old].lease(SHARD).await.is_some()
     })

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::common::{Machine, config, eventually, start_with, write};
+use crate::common::{Machine, await_leader, config, eventually, start_with, write};
 use cluster_raft::membership::discovery::Discovery;
 use transport::ShardId;
 use transport_memory::MemoryNetwork;
@@ -26,7 +26,7 @@ async fn a_transferring_leader_serves_no_lease_reads() {
     })
     .await;
     write(&nodes[0], 0, 1).await;
-    let from = nodes.iter().position(|node| node.leads(SHARD)).unwrap();
+    let from = await_leader(&nodes, SHARD).await;
     let others = [1, 2].map(|next| (from + next) % 3);
     let (earlier, later) = (&nodes[from], &nodes[others[0]]);
     assert!(earlier.lease(SHARD).await.is_some());

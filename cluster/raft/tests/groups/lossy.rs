@@ -1,12 +1,11 @@
 //! Tests that messages between workers are applied exactly once on a lossy, slow network, even if a leader is lost.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::common::workers::{address, deploy, send};
-use crate::common::{Machine, TIMEOUT, agree, eventually, start_all};
+use crate::common::{Machine, TIMEOUT, agree, await_leader, eventually, read_shard, start_all};
 use cluster::engine::model::{Do, ModelRun};
 use cluster::{Command, Outcome, query, shard_of};
 use cluster_raft::Groups;
@@ -42,25 +41,11 @@ async fn client(node: Arc<Groups>, client: u64) {
 
 /// Returns the total count of the workers called `name`.
 async fn total(node: &Groups, name: &str) -> i64 {
-    let started_at = Instant::now();
-    let mut counts = BTreeMap::new();
+    let mut total = 0;
     for key in 0..KEYS {
-        let address = address(name, key);
-        let shard = shard_of(&address, SHARDS);
-        let reader = loop {
-            // The shard may briefly have no leader.
-            match node.read(shard, true).await {
-                Ok(reader) => break reader,
-                Err(error) => assert!(started_at.elapsed() < TIMEOUT, "{error}"),
-            }
-        };
-        let view = query::instance(&*reader, &address).unwrap();
-        let run = view
-            .and_then(|view| view.snapshot)
-            .and_then(|snapshot| ModelRun::read(&snapshot));
-        counts.insert(key, run.map_or(0, |run| run.count));
+        total += counted(node, name, key).await;
     }
-    counts.values().sum()
+    total
 }
 
 /// The source of a node's message sequence numbers.
@@ -97,7 +82,7 @@ async fn send_while(gateway: Arc<Gateway>, until: Instant) -> Vec<u64> {
 /// Returns the count of one worker.
 async fn counted(node: &Groups, name: &str, key: u64) -> i64 {
     let address = address(name, key);
-    let reader = node.read(shard_of(&address, SHARDS), true).await.unwrap();
+    let reader = read_shard(node, shard_of(&address, SHARDS)).await;
     let view = query::instance(&*reader, &address).unwrap();
     let run = view
         .and_then(|view| view.snapshot)
@@ -166,10 +151,7 @@ async fn every_message_is_applied_once_on_a_lossy_network() {
         lost_per_thousand: 20,
         delay_max: Duration::from_millis(3),
     }));
-    let lost = nodes
-        .iter()
-        .position(|node| node.leads(ShardId(0)))
-        .unwrap();
+    let lost = await_leader(&nodes, ShardId(0)).await;
     let gateways: Vec<Arc<Groups>> = (0..3)
         .filter(|at| *at != lost)
         .map(|at| Arc::clone(&nodes[at]))

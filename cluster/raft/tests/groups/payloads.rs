@@ -2,7 +2,8 @@
 
 use crate::common::workers::{address, deploy, send};
 use crate::common::{
-    Machine, TIMEOUT, agree, config, eventually, machines, start_with, write, write_until_purged,
+    Machine, TIMEOUT, agree, await_leader, config, eventually, machines, read_shard, start_with,
+    write, write_until_purged,
 };
 use cluster::engine::model::Do;
 use cluster::record::TurnInput;
@@ -49,7 +50,7 @@ async fn send_bytes(node: &Groups, sequence: u64, bytes: usize) {
 
 /// Returns the bodies of the messages that an instance processed, from the local replica.
 async fn processed(node: &Groups, shard: ShardId, of: &Address) -> Vec<Body> {
-    let reader = node.read(shard, true).await.unwrap();
+    let reader = read_shard(node, shard).await;
     let steps = query::history(&*reader, of, 0, 100).unwrap();
     let bodies = steps.into_iter().filter_map(|(_, step)| match step.input {
         TurnInput::Message { body, .. } => Some(body),
@@ -69,7 +70,7 @@ async fn a_large_message_is_on_a_quorum_before_its_entry_and_outlives_its_leader
     let mut nodes = start_with(&machines, usual).await;
     deploy(&nodes[0], 1).await;
     let logged = nodes[0].log_statistics().bytes;
-    let leader = nodes.iter().position(|node| node.leads(SHARD)).unwrap();
+    let leader = await_leader(&nodes, SHARD).await;
     let other = (leader + 1) % 3;
     send_bytes(&nodes[other], 1, 5 << 20).await;
     let kept = machines

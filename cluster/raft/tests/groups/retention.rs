@@ -1,6 +1,6 @@
 //! Tests that a leader keeps its log for an absent member, unless that exceeds its limit or fills its disk.
 
-use crate::common::{agree, config, machines, start_with, write, write_until_purged};
+use crate::common::{agree, await_leader, config, machines, start_with, write, write_until_purged};
 use cluster_raft::membership::discovery::Discovery;
 use transport::ShardId;
 use transport_memory::MemoryNetwork;
@@ -21,8 +21,7 @@ async fn catch_up(keep_bytes: u64, disk_bytes: u64, needs_snapshot: bool) {
     }
     let mut nodes = start_with(&machines, small).await;
     write(&nodes[0], 0, 0).await;
-    let late = nodes.iter().position(|node| node.leads(ShardId(0)));
-    let late = late.unwrap();
+    let late = await_leader(&nodes, ShardId(0)).await;
     nodes.remove(late).shutdown().await;
     for number in 1..500 {
         write(&nodes[0], 0, number).await;

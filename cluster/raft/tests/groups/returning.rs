@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use crate::common::links::{Fate, Rule};
-use crate::common::{Machine, agree, config, eventually, start_with, write};
+use crate::common::{Machine, agree, await_leader, config, eventually, start_with, write};
 use cluster::system::SystemSettings;
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::{Config, Groups};
@@ -87,7 +87,7 @@ async fn a_returning_replica_ignores_its_old_membership() {
     };
     let machines: Vec<Machine> = (1..=3).map(machine).collect();
     let nodes = start_with(&machines, one_replica).await;
-    let first = nodes.iter().position(|node| node.leads(SHARD)).unwrap();
+    let first = await_leader(&nodes, SHARD).await;
     let [second, third] = [1, 2].map(|next| (first + next) % 3);
     for number in 0..CHANGES {
         write(&nodes[first], 0, number).await;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::common::{
-    Machine, TIMEOUT, agree, config, eventually, machines, start_all, start_apart, start_with,
-    write, write_until_purged,
+    Machine, TIMEOUT, agree, await_leader, config, eventually, machines, start_all, start_apart,
+    start_with, write, write_until_purged,
 };
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::ports::disk::{Disk, Fill};
@@ -52,7 +52,7 @@ async fn a_lost_leader_is_replaced_and_comes_back_with_the_same_state() {
         write(&nodes[0], number as u32 % SHARDS, number).await;
     }
     let shard = ShardId(2);
-    let lost = nodes.iter().position(|node| node.leads(shard)).unwrap();
+    let lost = await_leader(&nodes, shard).await;
     let gone = nodes.remove(lost);
     machines[lost].crash(gone, 11);
     let waits = [
@@ -87,9 +87,7 @@ async fn a_leader_that_can_only_send_is_replaced() {
     let machines = machines(&network, 3);
     let nodes = start_all(&machines, SHARDS).await;
     write(&nodes[0], 2, 1).await;
-    let leads = || nodes.iter().position(|node| node.leads(ShardId(2)));
-    eventually("a node leads", || async { leads().is_some() }).await;
-    let deaf = leads().unwrap_or(0);
+    let deaf = await_leader(&nodes, ShardId(2)).await;
     let others = [1, 2].map(|next| (deaf + next) % 3);
     let links = others.map(|other| (machines[other].label, machines[deaf].label));
     network.block(&links);
@@ -124,9 +122,7 @@ async fn a_request_leaves_a_leader_that_was_replaced() {
         config
     };
     let nodes = start_with(&machines, patient).await;
-    let leads = || nodes.iter().position(|node| node.leads(ShardId(2)));
-    eventually("a node leads", || async { leads().is_some() }).await;
-    let mute = leads().unwrap_or(0);
+    let mute = await_leader(&nodes, ShardId(2)).await;
     let others = [1, 2].map(|next| (mute + next) % 3);
     network.block(&others.map(|other| (machines[mute].label, machines[other].label)));
     for other in others {

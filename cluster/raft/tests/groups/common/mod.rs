@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 
 use cluster::engine::Engine;
 use cluster::engine::model::ModelEngine;
-use cluster::store::GroupId;
 use cluster::store::memory::{FlushMode, MemoryStores};
+use cluster::store::{GroupId, StateReader};
 use cluster::{Command, StateHash};
 use cluster_raft::backup::RestorePorts;
 use cluster_raft::membership::discovery::Discovery;
@@ -297,6 +297,31 @@ where
     let started_at = Instant::now();
     while !condition().await {
         assert!(started_at.elapsed() < TIMEOUT, "never: {description}");
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
+
+/// Waits until one of `nodes` leads `shard`, and returns its index. A shard has no leader during a transfer, which
+/// placement may start at any time.
+pub async fn await_leader(nodes: &[Groups], shard: ShardId) -> usize {
+    let mut leader = None;
+    eventually("the shard has a leader", || {
+        leader = nodes.iter().position(|node| node.leads(shard));
+        std::future::ready(leader.is_some())
+    })
+    .await;
+    leader.unwrap()
+}
+
+/// Returns a linearisable reader of a node's replica. Retries like a gateway while the shard elects a leader or the
+/// replica is being rebuilt.
+pub async fn read_shard(node: &Groups, shard: ShardId) -> Arc<dyn StateReader> {
+    let started_at = Instant::now();
+    loop {
+        match node.read(shard, true).await {
+            Ok(reader) => return reader,
+            Err(error) => assert!(started_at.elapsed() < TIMEOUT, "{error}"),
+        }
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
