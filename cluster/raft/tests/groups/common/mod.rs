@@ -7,6 +7,7 @@ pub mod links;
 pub mod work;
 pub mod workers;
 
+use std::borrow::Borrow;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -303,10 +304,10 @@ where
 
 /// Waits until one of `nodes` leads `shard`, and returns its index. A shard has no leader during a transfer, which
 /// placement may start at any time.
-pub async fn await_leader(nodes: &[Groups], shard: ShardId) -> usize {
+pub async fn await_leader(nodes: &[impl Borrow<Groups>], shard: ShardId) -> usize {
     let mut leader = None;
     eventually("the shard has a leader", || {
-        leader = nodes.iter().position(|node| node.leads(shard));
+        leader = nodes.iter().position(|node| node.borrow().leads(shard));
         std::future::ready(leader.is_some())
     })
     .await;
