@@ -82,7 +82,8 @@ pub enum Health {
     Full,
     /// The node's replicas and leaderships are moving to other nodes.
     Draining,
-    /// The node is unreachable, but not yet due for replacement. Nothing moves to or from it.
+    /// The node is unreachable, but not yet due for replacement. It gets no replicas, and keeps its own
+    /// unless a requested placement displaces them.
     Unreachable,
     /// The node has been unreachable long enough to be replaced, or is unreachable while draining.
     Gone,
@@ -341,7 +342,7 @@ impl<'v> Planner<'v> {
     }
 
     /// Returns the requested replicas, if all of them are eligible.
-    fn requested_replicas(&self, shard: &'v ShardView) -> Option<&'v [NodeId]> {
+    fn requested_replicas<'s>(&self, shard: &'s ShardView) -> Option<&'s [NodeId]> {
         let requested = &shard.placement.as_ref()?.replicas;
         let can = |node: &NodeId| self.replicas.contains_key(node) && !shard.fenced.contains(node);
         (!requested.is_empty() && requested.len() <= self.wanted() && requested.iter().all(can))
@@ -421,11 +422,14 @@ impl<'v> Planner<'v> {
     /// then followers.
     fn fullest(&self, shard: &ShardView) -> Option<NodeId> {
         let count = |node: &NodeId| self.replicas.get(node).copied().unwrap_or(usize::MAX);
-        let alive = shard
-            .replicas
-            .iter()
-            .filter(|node| self.health(**node) == Health::Alive);
-        alive
+        // A request also displaces a replica on a full or unreachable node. Otherwise the requested replica would be
+        // removed in its place, and added again without end.
+        let requested = self.requested_replicas(shard);
+        let is_displaced = |node: &NodeId| requested.is_some_and(|nodes| !nodes.contains(node));
+        let is_removable =
+            |node: &&NodeId| self.health(**node) == Health::Alive || is_displaced(node);
+        let removable = shard.replicas.iter().filter(is_removable);
+        removable
             .max_by_key(|node| {
                 let is_free = !shard.is_requested(**node);
                 let neighbours = self.neighbours(shard, **node);

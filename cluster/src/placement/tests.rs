@@ -1,5 +1,6 @@
 //! Tests that planning converges to a balanced placement from any starting point.
 
+mod requests;
 mod zones;
 
 use super::*;
@@ -73,6 +74,17 @@ fn settle(view: &mut View) -> usize {
             moves += 1;
         }
         assert!(moves < 2000, "planning converges");
+    }
+}
+
+/// Returns a repeatable source of numbers below a given bound.
+fn random_numbers() -> impl FnMut(u64) -> u64 {
+    let mut state = 7_u64;
+    move |bound| {
+        state = state
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1);
+        (state >> 33) % bound
     }
 }
 
@@ -176,14 +188,8 @@ fn shards_that_move_are_left_alone() {
 
 #[test]
 fn any_number_of_nodes_that_come_and_go_ends_evenly() {
-    let mut state = 7_u64;
-    let mut random = |bound: u64| {
-        state = state
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1);
-        (state >> 33) % bound
-    };
-    for round in 0..30 {
+    let mut random = random_numbers();
+    for _ in 0..30 {
         let mut view = view(&[1, 2, 3], 16, 3);
         for id in 4..8 + random(4) {
             view.nodes.insert(node(id), Health::Alive);
@@ -201,7 +207,6 @@ fn any_number_of_nodes_that_come_and_go_ends_evenly() {
         }
         settle(&mut view);
         assert_even(&view, 3);
-        assert!(round < 30);
     }
 }
 
