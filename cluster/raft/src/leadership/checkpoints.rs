@@ -19,8 +19,6 @@ use super::DriverParts;
 pub(crate) async fn run(parts: Arc<DriverParts>) {
     let every = Duration::from_millis(parts.limits.checkpoint_ms);
     let poll_interval = Duration::from_millis(parts.limits.agreement_poll_ms);
-    // The number of applied entries that the last checkpoint covers.
-    let mut hashed = parts.group.applied();
     let mut next = Instant::now() + every;
     let mut open = PendingCheckpoint::default();
     loop {
@@ -31,10 +29,7 @@ pub(crate) async fn run(parts: Arc<DriverParts>) {
         }
         match parts.agreement_status.undecided().filter(|_| leads) {
             Some(checkpoint) => {
-                let before = parts.group.applied();
-                if settle(&parts, checkpoint, &mut open).await && hashed == before {
-                    hashed = own_unit(&parts, before);
-                }
+                settle(&parts, checkpoint, &mut open).await;
                 tokio::time::sleep(poll_interval).await;
             }
             None => tokio::time::sleep_until(next.min(Instant::now() + LEADERSHIP_POLL)).await,
@@ -43,20 +38,12 @@ pub(crate) async fn run(parts: Arc<DriverParts>) {
             continue;
         }
         next = Instant::now() + every;
-        let before = parts.group.applied();
-        if parts.group.leads() && !parts.agreement_status.is_stopped() && before != hashed {
+        let status = &parts.agreement_status;
+        if parts.group.leads() && !status.is_stopped() && parts.group.applied() > status.covered() {
             // A failed proposal is retried at the next interval.
             let _ = parts.try_propose(Command::Checkpoint).await;
-            hashed = own_unit(&parts, before);
         }
     }
-}
-
-/// Returns how many entries count as checked: all applied ones if only this task's own entry was applied since
-/// `before`, and otherwise `before`, so that the other entries get a checkpoint.
-fn own_unit(parts: &DriverParts, before: u64) -> u64 {
-    let now = parts.group.applied();
-    if now == before + 1 { now } else { before }
 }
 
 /// The maximum delay before a new leader picks up an undecided checkpoint.
@@ -102,12 +89,8 @@ impl PendingCheckpoint {
     }
 }
 
-/// Proposes the result of comparing the state hashes, if enough replicas have reported. Returns whether it did.
-async fn settle(
-    parts: &DriverParts,
-    checkpoint: (u64, StateHash),
-    open: &mut PendingCheckpoint,
-) -> bool {
+/// Proposes the result of comparing the state hashes, if enough replicas have reported.
+async fn settle(parts: &DriverParts, checkpoint: (u64, StateHash), open: &mut PendingCheckpoint) {
     let (unit, own) = checkpoint;
     let reports = reported_hashes(parts, unit, own);
     let (voters, _) = parts.group.members();
@@ -119,12 +102,12 @@ async fn settle(
     };
     let hash = match decide(&voters, &reports, &lost) {
         Decision::Majority(hash) => Some(hash),
-        Decision::Impossible if parts.agreement_status.is_stopped() => return false,
+        Decision::Impossible if parts.agreement_status.is_stopped() => return,
         Decision::Impossible => None,
         Decision::Open => {
             open.warn(parts.shard, &reports);
             open.is_abandoned = is_late;
-            return false;
+            return;
         }
     };
     let reports = reports.into_iter().take(VERDICT_REPLICAS_MAX).collect();
@@ -134,7 +117,6 @@ async fn settle(
         reported: reports,
     };
     parts.propose(Command::Agreed(verdict)).await;
-    true
 }
 
 /// Returns the state hashes that the replicas have reported for the checkpoint after `unit` entries.

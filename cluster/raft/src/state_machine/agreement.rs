@@ -6,9 +6,9 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use cluster::StateHash;
 use cluster::agreement::{Agreement, Verdict};
 use cluster::store::StateRead;
+use cluster::{Command, StateHash};
 use tokio::sync::Notify;
 use transport::ShardId;
 
@@ -26,6 +26,8 @@ type OwnRecord = (NodeId, u64, StateHash);
 #[derive(Default)]
 struct State {
     own: Option<(u64, StateHash)>,
+    /// The number of entries after which the state was last known to be that of a checkpoint.
+    covered: u64,
     agreement: Agreement,
     divergence: Option<Divergence>,
     /// Whether the shard was recovered or restored and has not applied its new incarnation number yet.
@@ -61,6 +63,29 @@ impl AgreementStatus {
     #[must_use]
     pub fn own(&self) -> Option<(u64, StateHash)> {
         self.state().own
+    }
+
+    /// Returns the number of entries that need no further checkpoint.
+    pub(crate) fn covered(&self) -> u64 {
+        self.state().covered
+    }
+
+    /// Records whether the last checkpoint covers entry number `unit`. A checkpoint or a verdict can share its entry
+    /// with a client's command, so counting entries is not enough.
+    pub(crate) fn record_entry(&self, unit: u64, commands: &[Command]) {
+        let is_neutral =
+            |command: &&Command| matches!(command, Command::Agreed(_) | Command::Select(_));
+        let last_change = commands.iter().rfind(|command| !is_neutral(command));
+        match last_change {
+            Some(Command::Checkpoint) => self.state().covered = unit,
+            Some(_) => {}
+            None => {
+                let mut state = self.state();
+                if state.covered + 1 == unit {
+                    state.covered = unit;
+                }
+            }
+        }
     }
 
     /// Returns the result of the last comparison of the replicas' state hashes.
@@ -259,6 +284,25 @@ mod tests {
         let divergence = replica.divergence().unwrap();
         assert_eq!((divergence.index(), divergence.own), (7, hash(1)));
         assert_eq!(divergence.majority, hash(2));
+    }
+
+    #[test]
+    fn a_change_needs_a_checkpoint_even_if_it_shares_an_entry() {
+        let agreed = || Command::Agreed(verdict(1, Some(1)).0);
+        let change = || Command::Cut(1);
+        let entries = [
+            (vec![change(), Command::Checkpoint], true),
+            (vec![Command::Select(ShardId(3)), agreed()], true),
+            (vec![Command::Checkpoint, change()], false),
+            (vec![agreed()], false),
+            (vec![Command::Checkpoint], true),
+            (vec![change(), agreed()], false),
+        ];
+        let replica = agreement_status(17);
+        for (unit, (commands, is_covered)) in (1..).zip(entries) {
+            replica.record_entry(unit, &commands);
+            assert_eq!(replica.covered() == unit, is_covered, "entry {unit}");
+        }
     }
 
     #[test]

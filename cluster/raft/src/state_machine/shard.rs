@@ -161,6 +161,7 @@ impl ShardMachine {
                 _ => {}
             }
         }
+        status.record_entry(index, &entry.commands);
         Ok(())
     }
 
