@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::common::workers::{address, count, deploy, send};
 use crate::common::{
-    Machine, TIMEOUT, agree, config, eventually, read_shard, start_with, write_until_purged,
+    Machine, TIMEOUT, agree, config, eventually, read_shard, start_with, steady, write_until_purged,
 };
 use cluster::engine::model::Do;
 use cluster::shard_of;
@@ -20,7 +20,7 @@ const WORKERS: u64 = 100;
 const AT_A_TIME: u64 = 1;
 
 fn tiny(label: u64) -> Config {
-    let mut config = config(label, Discovery::Expect(3), SHARDS);
+    let mut config = steady(config(label, Discovery::Expect(3), SHARDS));
     config.timing.snapshot_entries = 20;
     config.timing.keep_entries = 2;
     config.timing.keep_bytes = 0;

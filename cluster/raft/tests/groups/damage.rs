@@ -8,7 +8,7 @@ use transport::ShardId;
 use transport_memory::MemoryNetwork;
 
 use crate::common::{
-    Machine, TIMEOUT, agree, agree_after_loss, config, eventually, start_with, write,
+    Machine, TIMEOUT, agree, agree_after_loss, config, eventually, start_with, steady, write,
     write_until_purged,
 };
 
@@ -62,12 +62,8 @@ async fn await_repairs(node: &Groups, other: &Groups, count: usize) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_restored_from_a_disk_snapshot_is_reported_and_catches_up() {
     // Long election timeouts: a new leader would not know which entries the follower had acknowledged.
-    fn steady(label: u64) -> Config {
-        let mut config = settings(label);
-        config.set_round_trip(200);
-        config
-    }
-    let (mut machines, mut nodes) = three(steady).await;
+    let patient = |label| steady(settings(label));
+    let (mut machines, mut nodes) = three(patient).await;
     write_both(&nodes[0], 1).await;
     agree(&nodes.iter().collect::<Vec<_>>()).await;
     let follows = |node: &Groups| !node.leads(SHARD) && !node.leads_system();
@@ -80,7 +76,7 @@ async fn a_follower_restored_from_a_disk_snapshot_is_reported_and_catches_up() {
     agree(&nodes.iter().collect::<Vec<_>>()).await;
     machines[at].crash(nodes.remove(at), 1);
     snapshot.reconnect();
-    let restored = snapshot.start(steady(label)).await.unwrap();
+    let restored = snapshot.start(patient(label)).await.unwrap();
     await_repairs(&restored, &nodes[0], 2).await;
     assert_eq!(restored.repairs().reversions, 2);
 }

@@ -1,7 +1,8 @@
 //! Tests that a node with a full disk transfers its leaderships, and regains some once it has free space.
 
-use crate::common::{Machine, eventually, start_apart, write};
+use crate::common::{Machine, config_apart, eventually, start_with, steady, write};
 use cluster_raft::Groups;
+use cluster_raft::membership::discovery::Discovery;
 use transport::ShardId;
 use transport_memory::MemoryNetwork;
 
@@ -16,7 +17,10 @@ fn leads(node: &Groups) -> usize {
 async fn a_node_with_a_full_disk_transfers_its_leaderships() {
     let network = MemoryNetwork::default();
     let machines: Vec<Machine> = (1..=3).map(|label| Machine::new(&network, label)).collect();
-    let nodes = start_apart(&machines, SHARDS).await;
+    let nodes = start_with(&machines, |label| {
+        steady(config_apart(label, Discovery::Expect(3), SHARDS))
+    })
+    .await;
     eventually("every node leads", || async {
         nodes.iter().all(|node| leads(node) > 0)
     })

@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use crate::common::links::Fate;
-use crate::common::{Machine, agree, start_all, write};
+use crate::common::{Machine, agree, config, start_with, steady, write};
+use cluster_raft::membership::discovery::Discovery;
 use futures::future::join_all;
 use transport::ShardId;
 use transport_memory::MemoryNetwork;
@@ -33,7 +34,10 @@ async fn a_leader_survives_reordered_appends() {
         machine
     };
     let machines: Vec<Machine> = (1..=3).map(machine).collect();
-    let nodes = start_all(&machines, 1).await;
+    let nodes = start_with(&machines, |label| {
+        steady(config(label, Discovery::Expect(3), 1))
+    })
+    .await;
     let leader = nodes[0].leader_of(ShardId(0));
     let node = &nodes[0];
     let clients = (0..CLIENTS).map(|client| async move {

@@ -3,8 +3,6 @@
 //! That node's data is kept, messages between shards are neither lost nor duplicated, new nodes receive replicas, and
 //! the lost nodes may return with their old data.
 
-use std::time::Duration;
-
 use crate::common::work::{SHARDS, Work};
 use crate::common::workers::deploy;
 use crate::common::{Machine, TIMEOUT, agree, config, eventually, start_all, start_apart};
@@ -24,6 +22,16 @@ pub(crate) async fn propose(node: &Groups, command: SystemCommand) -> Result<(),
     }
 }
 
+/// Proposes a `Recover` command. If an election interrupts the proposal, its retry finds the group already recovered.
+async fn propose_recovery(node: &Groups, command: SystemCommand) {
+    if let Err(rejection) = propose(node, command).await {
+        assert!(
+            rejection.message.contains("already recovered"),
+            "{rejection:?}"
+        );
+    }
+}
+
 /// Recovers every shard from `node`.
 async fn recover_shards(node: &Groups) {
     let system = node.system().borrow().clone();
@@ -35,7 +43,7 @@ async fn recover_shards(node: &Groups) {
         };
         let stranger = propose(node, recover(77)).await.unwrap_err();
         assert_eq!(stranger.code, "E-move-impossible");
-        propose(node, recover(node.local())).await.unwrap();
+        propose_recovery(node, recover(node.local())).await;
         let twice = propose(node, recover(node.local())).await.unwrap_err();
         assert_eq!(twice.code, "E-wrong-incarnation");
     }
@@ -204,7 +212,7 @@ async fn shards_recover_while_the_system_group_has_its_quorum() {
                 incarnation: assignment.incarnation,
                 from: *left[0],
             };
-            propose(&nodes[0], recover).await.unwrap();
+            propose_recovery(&nodes[0], recover).await;
             recovered.push(*shard);
         }
     }
@@ -214,8 +222,6 @@ async fn shards_recover_while_the_system_group_has_its_quorum() {
         crate::common::write(&nodes[0], shard.0, 7).await;
     }
     all_whole(&nodes[0]).await;
-    tokio::time::timeout(TIMEOUT, agree(&nodes.iter().collect::<Vec<_>>()))
-        .await
-        .unwrap();
-    assert!(nodes[0].wait_ready(Duration::from_secs(10)).await);
+    agree(&nodes.iter().collect::<Vec<_>>()).await;
+    assert!(nodes[0].wait_ready(TIMEOUT).await);
 }

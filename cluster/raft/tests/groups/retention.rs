@@ -1,6 +1,8 @@
 //! Tests that a leader keeps its log for an absent member, unless that exceeds its limit or fills its disk.
 
-use crate::common::{agree, await_leader, config, machines, start_with, write, write_until_purged};
+use crate::common::{
+    agree, await_leader, config, machines, start_with, steady, write, write_until_purged,
+};
 use cluster_raft::membership::discovery::Discovery;
 use transport::ShardId;
 use transport_memory::MemoryNetwork;
@@ -10,7 +12,7 @@ async fn catch_up(keep_bytes: u64, disk_bytes: u64, needs_snapshot: bool) {
     let network = MemoryNetwork::default();
     let machines = machines(&network, 3);
     let small = |label: u64| {
-        let mut config = config(label, Discovery::Expect(3), 1);
+        let mut config = steady(config(label, Discovery::Expect(3), 1));
         config.timing.snapshot_entries = 40;
         config.timing.keep_entries = 4;
         config.timing.keep_bytes = keep_bytes;

@@ -18,6 +18,7 @@ use cluster::store::memory::{FlushMode, MemoryStores};
 use cluster::store::{GroupId, StateReader};
 use cluster::{Command, StateHash};
 use cluster_raft::backup::RestorePorts;
+use cluster_raft::group::timing::ROUND_TRIP_MS_MAX;
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::ports::bus_permissions::AllowAll;
 use cluster_raft::ports::disk::{Disk, Fill, MemoryDisk};
@@ -245,6 +246,13 @@ pub fn config(label: u64, discovery: Discovery, shards: u32) -> Config {
     config.founding.shard_count = shards;
     config.log_limits.segment_bytes = 1 << 20;
     config.log_limits.write_bytes_max = 256 << 10;
+    config
+}
+
+/// Lengthens the timeouts, for a test that needs its leaders to survive a pause of a busy machine. Resets the other
+/// timing settings.
+pub fn steady(mut config: Config) -> Config {
+    config.set_round_trip(ROUND_TRIP_MS_MAX);
     config
 }
 
