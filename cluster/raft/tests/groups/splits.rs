@@ -153,7 +153,9 @@ async fn a_replica_that_moves_away_while_its_node_is_down_is_deleted() {
         leader: None,
         reason: PlacementReason::Transfer,
     };
-    let moved = SystemCommand::SetPlacements(vec![(UPPER, Some(placement))]);
+    // Both groups move, so that the spare node can read the whole workload.
+    let placements = [ShardId(0), UPPER].map(|group| (group, Some(placement.clone())));
+    let moved = SystemCommand::SetPlacements(placements.into());
     propose(&nodes[0], moved).await.unwrap();
     eventually("the replica has moved", || async {
         let state = nodes[0].system().borrow().clone();
