@@ -52,15 +52,15 @@ fn a_call_is_answered_by_workers_of_other_shards_and_by_a_service() {
         let path = format!("/v1/workers/Shop/instances/{account}/messages");
         node.post(&path, &order).expect(202);
     }
-    for _ in &accounts {
-        let request = courier.next(TIMEOUT).expect("a request for the courier");
-        let body: Value = serde_json::from_str(&request.payload).unwrap();
-        let answer = json!({ "delivered": body["to"] }).to_string();
-        courier.publish(request.reply.as_deref().unwrap(), None, &answer);
-    }
     for account in &accounts {
         let shop = format!("/v1/workers/Shop/instances/{account}");
         let ended = assert_eventually("the end of a shop", TIMEOUT, || {
+            // A new leader repeats unanswered requests, so their number is not fixed.
+            while let Some(request) = courier.next(Duration::ZERO) {
+                let body: Value = serde_json::from_str(&request.payload).unwrap();
+                let answer = json!({ "delivered": body["to"] }).to_string();
+                courier.publish(request.reply.as_deref().unwrap(), None, &answer);
+            }
             let view = node.get(&shop).body;
             (view["status"] == "completed").then_some(view)
         });
