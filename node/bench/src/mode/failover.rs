@@ -194,13 +194,13 @@ fn figures(
     let nodes = servers.settings.nodes;
     let manner = label(arguments);
     let each = |measure: &dyn Fn(&Outage) -> f64| outages.iter().map(measure).collect::<Vec<_>>();
-    let after_loss =
-        each(&|outage| series.longest_ms(outage.at, outage.returns + outage.back_after));
     let back = each(&|outage| ms(outage.back_after));
     let after_return = each(&|outage| series.longest_ms(outage.returns, outage.end));
     let dips = each(&|outage| series.lowest_rate(outage.returns, outage.end));
     let mut figures = Vec::new();
     if nodes == 1 {
+        // The requests that waited for the only node complete after it is back.
+        let after_loss = each(&|outage| series.longest_ms(outage.at, outage.end));
         figures.push(Figure::of(
             format!("{manner}, longest wait"),
             1,
