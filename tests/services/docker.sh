@@ -54,7 +54,8 @@ start_engine() {
   }
   for _ in $(seq 1 120); do
     engine_is_running && return 0
-    own_engine_is_running || break
+    # The process has another name until setsid and nohup have executed dockerd, so only its id is checked.
+    kill -0 "$(cat "$pid_file")" 2>/dev/null || break
     sleep 0.5
   done
   unavailable "dockerd failed to start: $(tail -n 1 "$engine_log")"
