@@ -55,31 +55,17 @@ impl Administration {
                 ),
             ));
         }
-        let at = replicas.iter().position(|one| one.node == from.0);
-        let Some(at) = at.filter(|at| !replicas[*at].is_silent && !replicas[*at].is_fenced) else {
-            return Err(refused(
+        let layout = system.layout();
+        let is_child = layout.founding_shards(ShardId(group.first)).is_empty();
+        let at = find_source(&replicas, from, is_child).map_err(|reason| {
+            refused(
                 codes::RECOVER_SOURCE,
                 format!(
-                    "cannot recover {} from node {from}: the node is unreachable or holds no active replica",
+                    "cannot recover {} from node {from}: {reason}",
                     group.label()
                 ),
-            ));
-        };
-        // Only a snapshot gives shards to a replica that missed the split, so the group would stay unavailable.
-        let is_child = system
-            .layout()
-            .founding_shards(ShardId(group.first))
-            .is_empty();
-        if is_child && replicas[at].applied == Some(0) {
-            return Err(refused(
-                codes::RECOVER_SOURCE,
-                format!(
-                    "cannot recover {} from node {from}: the node never received the group's state; choose another \
-                     node, or restore a backup",
-                    group.label()
-                ),
-            ));
-        }
+            )
+        })?;
         Ok(Recovery {
             shard,
             group,
@@ -134,6 +120,64 @@ impl Administration {
     }
 }
 
+/// Returns the position of the replica on `from`, or the reason why the group cannot be recovered from it.
+fn find_source(
+    replicas: &[ReplicaStatus],
+    from: NodeId,
+    is_child: bool,
+) -> Result<usize, &'static str> {
+    let is_active = |one: &ReplicaStatus| one.node == from.0 && !one.is_silent && !one.is_fenced;
+    let at = replicas.iter().position(is_active);
+    let at = at.ok_or("the node is unreachable or holds no active replica")?;
+    // Only a snapshot gives shards to a child replica that opened empty, so the group would stay unavailable. One that
+    // has not opened yet is usable: its shards are still in the parent's replica.
+    if is_child && replicas[at].applied == Some(0) {
+        return Err(
+            "the node never received the group's state; choose another node, or restore a backup",
+        );
+    }
+    Ok(at)
+}
+
 fn refused(code: &str, message: String) -> GatewayError {
     GatewayError::Refused(Rejection::new(code, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    fn replica(node: u64, applied: Option<u64>) -> ReplicaStatus {
+        ReplicaStatus {
+            node,
+            silence: Duration::ZERO,
+            is_silent: false,
+            is_fenced: false,
+            applied,
+            held: applied,
+        }
+    }
+
+    #[test]
+    fn only_the_empty_replica_of_a_child_is_refused() {
+        let replicas = [replica(1, Some(0)), replica(2, None), replica(3, Some(9))];
+        let reason = find_source(&replicas, NodeId(1), true).unwrap_err();
+        assert!(reason.contains("never received"), "{reason}");
+        assert_eq!(find_source(&replicas, NodeId(1), false), Ok(0));
+        assert_eq!(find_source(&replicas, NodeId(2), true), Ok(1));
+        assert_eq!(find_source(&replicas, NodeId(3), true), Ok(2));
+    }
+
+    #[test]
+    fn silent_fenced_and_missing_replicas_are_refused() {
+        let mut replicas = [replica(1, Some(9)), replica(2, Some(9))];
+        replicas[0].is_silent = true;
+        replicas[1].is_fenced = true;
+        for node in 1..=3 {
+            let reason = find_source(&replicas, NodeId(node), false).unwrap_err();
+            assert!(reason.contains("no active replica"), "{reason}");
+        }
+    }
 }

@@ -1,7 +1,7 @@
 //! Tests what operators see of groups: splits by command and route, the status, metrics, and commands that name a shard.
 
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, CommandOutput, Node, Options, troupe};
+use tests::cluster::{Cluster, CommandOutput, Node, Options, troupe, view};
 use tests::wait::{TIMEOUT, until};
 
 use crate::share_machine;
@@ -166,4 +166,44 @@ fn transfer_and_recover_take_any_shard_and_act_on_its_group() {
     let rest = command(node, "cluster recover --all --from node-1 --yes").expect_code(0);
     rest.prints(&["0-1", "4-5", "recovered 4 shards"]);
     add_to_all(node, 2);
+}
+
+#[test]
+fn both_halves_are_recovered_from_a_node_that_missed_the_split() {
+    let _guard = share_machine();
+    // With five nodes, the system group keeps its quorum when a group loses two of its three replicas.
+    let Some(mut cluster) = Cluster::start(5, &options("shards = 4\ngroups = 1")) else {
+        return;
+    };
+    cluster.deploy(&[TALLY]);
+    add_to_all(&cluster.nodes[0], 1);
+    cluster.await_equal_replicas(TIMEOUT);
+    let placed = view(&cluster.nodes[0]).unwrap();
+    let (holders, others): (Vec<usize>, Vec<usize>) = (0..5).partition(|at| {
+        let member = placed.member(&cluster.nodes[*at].name).unwrap();
+        placed.shards[0].replicas.contains(&member.id)
+    });
+    let ([absent, first, second], observer) = (holders.try_into().unwrap(), others[0]);
+
+    cluster.nodes[absent].kill();
+    until("the split", TIMEOUT, || {
+        let node = cluster.nodes[observer].http();
+        (node.post(SPLIT, &json!({ "groups": 2 })).status == 200).then_some(())
+    });
+    cluster.nodes[first].kill();
+    cluster.nodes[second].kill();
+    cluster.nodes[absent].start();
+
+    let (observer, survivor) = (&cluster.nodes[observer], &cluster.nodes[absent].name);
+    until("only the two lost nodes to be silent", TIMEOUT, || {
+        let members = view(observer)?.nodes.into_iter();
+        let silent = members.filter(|member| member.state == "silent");
+        let names: Vec<String> = silent.map(|member| member.name).collect();
+        (names.len() == 2 && !names.contains(survivor)).then_some(())
+    });
+    let recover = format!("cluster recover --all --from {survivor} --yes");
+    let done = command(observer, &recover).expect_code(0);
+    done.prints(&["recovered 4 shards"]);
+    add_to_all(observer, 2);
+    assert_eq!(ranges(&status(observer)), [(0, 1), (2, 3)]);
 }
