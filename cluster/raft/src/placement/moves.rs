@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::placement::Move;
+use cluster::placement::{Move, MoveReason};
 use cluster::system::ShardAssignment;
 use cluster::{SystemCommand, SystemState};
 use tokio::time::Instant;
@@ -48,6 +48,7 @@ pub(crate) async fn run(router: Arc<Router>) {
                 }
                 None if assignment.created && local.group.leads() => {
                     clean_up(&router, &local.group, known).await;
+                    unlist_non_voter(&router, &local, known).await;
                 }
                 _ => {}
             }
@@ -289,6 +290,38 @@ async fn clean_up(router: &Router, group: &Group, known: LocalAssignment<'_>) {
     }
     if let Err(error) = drop_others(group, known).await {
         tracing::debug!(group = %group.id(), %error, "failed to remove leftover replicas; will retry");
+    }
+}
+
+/// Starts to remove a replica that the shard map lists but that has no vote, so that the controller replaces it.
+///
+/// The map has missed a removal if the move was abandoned at its end, or if the system group was recovered from an
+/// earlier state. The replica cannot simply be added again, because its node may have deleted its log and its vote.
+async fn unlist_non_voter(router: &Router, local: &LocalGroup, known: LocalAssignment<'_>) {
+    let non_voter = || {
+        let (voters, _) = local.group.members();
+        let mut listed = known.assignment.replicas.iter().copied();
+        listed.find(|node| !voters.contains(&node.0))
+    };
+    if local.incarnation != known.assignment.incarnation || non_voter().is_none() {
+        return;
+    }
+    // A deposed leader may not know of a replica that its successor has added.
+    let deadline = Duration::from_millis(router.limits.request_ms);
+    if !is_current(router, known).await || local.group.linearise(deadline).await.is_err() {
+        return;
+    }
+    let Some(node) = non_voter() else {
+        return;
+    };
+    let shard = known.shard;
+    tracing::warn!(%shard, %node, "the shard map lists a replica that is not in its group; replacing it");
+    let command = SystemCommand::BeginMove {
+        step: Move::RemoveReplica { shard, node },
+        reason: MoveReason::Missing,
+    };
+    if let Err(error) = router.submit_system(vec![command], deadline).await {
+        tracing::debug!(%shard, %error, "failed to start the removal of a replica; will retry");
     }
 }
 

@@ -6,15 +6,15 @@ use std::time::Duration;
 use cluster::SystemState;
 use cluster::system::ShardAssignment;
 use tokio::time::Instant;
-use transport::ShardId;
+use transport::{NodeId, ShardId};
 
 use super::{ReplicaError, Replicas};
 use crate::errors::MachineError;
 use crate::group::replica::LocalGroup;
 use crate::types::group_of;
 
-/// How long a replica that was removed from the shard map waits to see its removal in its own raft membership. The map
-/// is updated after the membership, so closing the replica after this timeout is safe.
+/// How long a replica that was removed from the shard map waits to see its removal in its own raft membership. The
+/// leader may stop replicating to it before that.
 const UNASSIGNED_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Replicas {
@@ -44,13 +44,23 @@ impl Replicas {
         };
         let is_member = assignment.incarnation <= local.incarnation
             && local.group.members().1.contains(&self.local().0);
-        if is_member && since.elapsed() < UNASSIGNED_TIMEOUT {
+        if is_member
+            && (since.elapsed() < UNASSIGNED_TIMEOUT
+                || !self.has_assigned_leader(local.id, assignment))
+        {
             return false;
         }
         self.open.remove(local.id);
         local.group.shutdown().await;
         self.report.trigger();
         true
+    }
+
+    /// Returns whether one of the assigned replicas leads the group. If none does, an unassigned replica may be the last
+    /// copy of its shards: a system group that was recovered from an earlier state has forgotten the latest moves.
+    fn has_assigned_leader(&self, shard: ShardId, assignment: &ShardAssignment) -> bool {
+        let leader = self.router.leader_of(shard);
+        leader.is_some_and(|node| assignment.replicas.contains(&NodeId(node)))
     }
 
     fn is_stored(&self, shard: ShardId) -> bool {
@@ -60,8 +70,7 @@ impl Replicas {
 
     /// Returns whether a replica that is not open, such as one that moved away while this node was down, may be deleted.
     ///
-    /// After a restart, the local map may predate the replica's assignment, so this waits for a current one. The group
-    /// must also have a leader, because the replica could otherwise be the last copy of its shards.
+    /// After a restart, the local map may predate the replica's assignment, so this waits for a current one.
     async fn is_obsolete(&self, shard: ShardId) -> bool {
         let router = &self.router;
         if router.system_leader().is_none() || router.leader_of(shard).is_none() {
@@ -77,7 +86,9 @@ impl Replicas {
             return false;
         };
         let assignment = state.groups.get(&shard);
-        assignment.is_some_and(|assignment| !self.belongs_here(assignment))
+        assignment.is_some_and(|assignment| {
+            !self.belongs_here(assignment) && self.has_assigned_leader(shard, assignment)
+        })
     }
 
     async fn delete(

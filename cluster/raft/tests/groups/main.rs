@@ -30,4 +30,5 @@ mod retention;
 mod returning;
 mod single_node;
 mod splits;
+mod stale_map;
 mod three_nodes;
