@@ -2,6 +2,7 @@
 //!
 //! A forced recovery keeps only one node's data, so it starts from an idle cluster and must lose nothing.
 
+use cluster::placement::{Placement, PlacementReason};
 use cluster::{SystemCommand, SystemState};
 use transport::ShardId;
 
@@ -87,6 +88,14 @@ fn split_without(world: &mut World, isolated: usize, at: ShardId) -> usize {
 fn recover_before_split(world: &mut World, child: bool) {
     let (at, parent, survivor) = next_split(world);
     let from = world.node_of(survivor);
+    // With a spare machine, the controller could move the survivor's replica away while it is isolated.
+    let pinned = Placement {
+        leader: None,
+        replicas: world.state(0).groups[&parent].replicas.clone(),
+        reason: PlacementReason::Transfer,
+    };
+    let pin = SystemCommand::SetPlacements(vec![(parent, Some(pinned))]);
+    world.propose_until_done(|_| vec![pin.clone()]);
     let other = split_without(world, survivor, at);
     let recovered = |shard: &ShardId| *shard == parent || child && *shard == at;
     let is_wanted = |command: &SystemCommand| match command {
