@@ -1,9 +1,11 @@
 //! Runs random async programs in QuickJS, in the VM, and as workers that are stored between all turns.
 //!
 //! A program's result is its log, which shows the order of all jobs. Outside a worker, `sleep` adds a callback to a
-//! queue, and the oldest one runs whenever no job is left.
+//! queue, and the oldest one runs whenever no job is left. QuickJS has bugs in async generators that the grammar cannot
+//! avoid, so Node decides when the two engines differ.
 
 use std::collections::BTreeSet;
+use std::process::Command;
 
 use compiler::functions::compile_standard;
 use rquickjs::{CatchResultExt, Context, Runtime};
@@ -82,6 +84,25 @@ fn quickjs(program: &str) -> Outcome {
         while context.execute_pending_job() || context.eval("fire()").unwrap() {}
         Outcome::Shown(context.eval("result()").unwrap())
     })
+}
+
+fn node(program: &str) -> Outcome {
+    let driver =
+        "const idle = () => setImmediate(() => fire() ? idle() : console.log(result())); idle();";
+    let text = format!("{PRELUDE}{TIMERS}start({program}); {driver}");
+    let mut command = Command::new("node");
+    command.args([
+        "--input-type=module",
+        "--unhandled-rejections=none",
+        "--eval",
+        &text,
+    ]);
+    let output = command.output().expect("Node decides between the engines");
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim_end().to_owned();
+    match output.status.success() {
+        true => Outcome::Shown(text(&output.stdout)),
+        false => Outcome::Rejected(text(&output.stderr)),
+    }
 }
 
 fn rejected(diagnostics: &[Diagnostic]) -> Outcome {
@@ -218,7 +239,10 @@ fn differs(ours: &Outcome, program: &str) -> bool {
     match ours {
         Outcome::OverLimit => false,
         Outcome::Rejected(why) if why.starts_with("E0104") => false,
-        _ => matches!(quickjs(program), theirs @ Outcome::Shown(_) if theirs != *ours),
+        _ => {
+            matches!(quickjs(program), theirs @ Outcome::Shown(_) if theirs != *ours)
+                && node(program) != *ours
+        }
     }
 }
 
@@ -259,4 +283,22 @@ fn async_programs_agree_with_quickjs() {
 #[test]
 fn stored_workers_agree_with_quickjs() {
     compare(in_workers);
+}
+
+#[test]
+fn node_overrules_quickjs_only_in_favour_of_the_right_log() {
+    let programs = [
+        // QuickJS never settles the third request to a generator that has finished.
+        "async () => { const g = (async function* () { return 0; })(); for (const k of 'abc') watch(k, g.next()); }",
+        // QuickJS takes a job too many to return through `yield*`.
+        "async () => { for await (const x of (async function* () {
+            yield* (async function* () { try { yield 1; } finally { ticks('k'); } })();
+        })()) break; }",
+    ];
+    for program in programs {
+        let ours = in_machine(&[program.to_owned()]).remove(0);
+        assert_ne!(quickjs(program), ours, "{program}");
+        assert!(!differs(&ours, program), "{program}");
+        assert!(differs(&Outcome::Shown("tick=0".to_owned()), program));
+    }
 }

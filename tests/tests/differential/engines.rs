@@ -67,7 +67,7 @@ const run = f => {
 }
 ";
 
-/// Makes QuickJS use UTC as local time, as Troupe does.
+/// Makes QuickJS use UTC as local time, and print a built-in function on one line, as Troupe does.
 const QUICKJS_PRELUDE: &str = r"
 for (const name of Object.getOwnPropertyNames(Date.prototype)) {
   const utc = name.replace(/^(get|set)(?!UTC)/, '$1UTC')
@@ -83,6 +83,9 @@ const time = parts => `${parts[5]} GMT+0000 (Coordinated Universal Time)`
 Date.prototype.toDateString = part(day)
 Date.prototype.toTimeString = part(time)
 Date.prototype.toString = part(parts => day(parts) + ' ' + time(parts))
+Function.prototype.toString = new Proxy(Function.prototype.toString, {
+  apply: (source, f) => source.call(f).replace(/\s+\[native code\]\s+/, ' [native code] '),
+})
 ";
 
 struct NoNames;

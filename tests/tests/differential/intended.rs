@@ -76,6 +76,22 @@ const DIFFERENCES: &[Difference] = &[
         quickjs: r#"["1"]"#,
     },
     Difference {
+        reason: "freezing a function has no effect in a restricted program",
+        shows: |program| {
+            program.contains("isSealed(Object.freeze(") && program.matches("=>").count() > 1
+        },
+        program: "Object.isSealed(Object.freeze(x => x))",
+        ours: "false",
+        quickjs: "true",
+    },
+    Difference {
+        reason: "`__proto__` is an ordinary key in a restricted program",
+        shows: |program| program.contains("Object.assign(") && program.contains("__proto__"),
+        program: r#"Object.assign({}, JSON.parse('{"__proto__":1}'))"#,
+        ours: r#"{"__proto__":1}"#,
+        quickjs: "{}",
+    },
+    Difference {
         reason: "an inconsistent comparator sorts by one specified algorithm",
         shows: NEVER,
         program: "[5, NaN, 0].sort((a, b) => a - b)",
