@@ -100,6 +100,14 @@ fn a_cluster_survives_the_loss_of_its_largest_zone() {
                 .then_some(())
         },
     );
+    // While a replica moves within the zone, the zone has two of the group's four voters.
+    until("the largest zone to be balanced", MOVE_TIMEOUT, || {
+        let status = last.http().get("/v1/cluster").body;
+        let mut nodes = status["nodes"].as_array()?.iter();
+        let mut shards = status["shards"].as_array()?.iter();
+        let is_balanced = nodes.all(|node| node["zone"] != "a" || node["replicas"] == 4);
+        (is_balanced && shards.all(|shard| shard["moving"].is_null())).then_some(())
+    });
     troupe(&["cluster", "status", "--url", &last.url()]).prints(&["ZONE"]);
     cluster.nodes[..2].iter_mut().for_each(Node::kill);
     // A deploy needs the system group and every shard.
