@@ -60,6 +60,16 @@ async function signOut(page: Page): Promise<void> {
   await page.getByRole("menuitem", { name: "Sign out" }).click();
 }
 
+/**
+ * Makes a change that causes a renewal, and loads the console again. The console is closed meanwhile: otherwise it
+ * could redeem its refresh token just before the reload, which would discard the response.
+ */
+async function reloadAfter(page: Page, change: () => Promise<void>): Promise<void> {
+  await page.goto("/healthz");
+  await change();
+  await page.goto(ADDRESS);
+}
+
 /** Returns a list that receives the URL of every request. */
 function recordUrls(page: Page): URL[] {
   const urls: URL[] = [];
@@ -122,8 +132,7 @@ test("an ID token is renewed, and never appears in a URL", async ({ page, addPro
   const first = await storedToken(page);
 
   // Forty seconds before the token expires.
-  await page.clock.setSystemTime(Date.now() + 560_000);
-  await page.reload();
+  await reloadAfter(page, () => page.clock.setSystemTime(Date.now() + 560_000));
   await expect.poll(() => storedToken(page)).not.toBe(first);
   expect(provider.renewals).toBe(1);
   await page.reload();
@@ -174,8 +183,7 @@ test("a session survives an outage of the provider, and a token that the node re
   await signInAt(page, ADDRESS);
   await expect(account(page)).toBeVisible();
 
-  await page.evaluate((key) => sessionStorage.setItem(key, "withdrawn"), TOKEN_KEY);
-  await page.reload();
+  await reloadAfter(page, () => page.evaluate((key) => sessionStorage.setItem(key, "withdrawn"), TOKEN_KEY));
   await expect(account(page)).toBeVisible();
   expect(provider.renewals).toBe(1);
 
