@@ -11,8 +11,8 @@ use crate::trace::{TraceContext, TraceState};
 fn addresses() -> impl Strategy<Value = Address> {
     let key = proptest::option::of("\\PC{1,40}");
     ("[a-z]{1,10}", "[^/\\p{Cc}]{1,20}", key).prop_map(|(namespace, name, key)| {
-        // The prefix avoids reserved names.
-        let namespace = Namespace::new(&format!("n{namespace}")).unwrap();
+        // No reserved name starts with this prefix.
+        let namespace = Namespace::new(&format!("x{namespace}")).unwrap();
         Address::new(namespace, name, key).unwrap()
     })
 }
