@@ -30,9 +30,6 @@ pub use migrate::{Migration, MigrationOptions};
 pub use replaced::{OutdatedInstances, Replaced};
 pub(crate) use rollback::with_children;
 
-/// How long an activation waits to be applied on this node.
-const APPLY_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
-
 /// Scripts to install, with the files that they import.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scripts {
@@ -151,13 +148,7 @@ impl Deployment {
             names,
             removed,
         });
-        self.propose_everywhere(&command).await?;
-        // The response is built from this node's copy of the system state, which may lag behind the leader's. The
-        // change is committed, so a timeout is not an error.
-        let mut states = self.gateway.groups().system();
-        let applied = states.wait_for(|state| state.version >= version);
-        let _ = tokio::time::timeout(APPLY_TIMEOUT, applied).await;
-        Ok(())
+        self.propose_everywhere(&command).await
     }
 
     /// Returns the names that the programs send to and that are neither workers nor built-in services.

@@ -19,6 +19,8 @@ use super::{Gateway, GatewayError, HANDOVER_DEADLINE};
 const BACKOFF_MIN: Duration = Duration::from_millis(2);
 /// The maximum delay between attempts, well below the duration of an election.
 const BACKOFF_MAX: Duration = Duration::from_millis(40);
+/// How long a committed system command waits to be applied on this node.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(crate) struct Backoff {
@@ -77,7 +79,8 @@ impl Gateway {
         split.map_err(|error| refusal(error, &context()))
     }
 
-    /// Proposes one command to the system group, wherever its leader is.
+    /// Proposes one command to the system group, wherever its leader is, and waits until [`Gateway::system`] shows its
+    /// effect. Responses are built from that copy of the state, which can lag behind the leader's.
     pub(crate) async fn propose_system(
         &self,
         command: SystemCommand,
@@ -87,7 +90,14 @@ impl Gateway {
             .propose_system(vec![command], HANDOVER_DEADLINE)
             .await;
         let context = || "the system group did not accept the request".to_owned();
-        Ok(only(submitted.map_err(|error| refusal(error, &context()))?))
+        let outcome = only(submitted.map_err(|error| refusal(error, &context()))?);
+        if let SystemOutcome::Done { version } = outcome {
+            let mut states = self.groups.system();
+            let applied = states.wait_for(|state| state.version >= version);
+            // The command is committed, so a timeout is not an error.
+            let _ = tokio::time::timeout(APPLY_TIMEOUT, applied).await;
+        }
+        Ok(outcome)
     }
 }
 

@@ -19,7 +19,7 @@ use tokio::task::{AbortHandle, JoinHandle, JoinSet};
 use transport::{MessageId, Namespace};
 
 use crate::deployment::Deployment;
-use crate::gateway::{Gateway, GatewayError, HANDOVER_DEADLINE};
+use crate::gateway::{Gateway, GatewayError};
 use checkpoint::{Checkpoints, Progress};
 
 /// How often a node checks whether it has become the leader, and so the delay before a job is retried.
@@ -89,15 +89,10 @@ impl Jobs {
         if !self.gateway.supports(vm::semantics::runs_jobs) {
             return Err(self.gateway.upgrade_in_progress());
         }
-        let version = match self.gateway.propose_system(command).await? {
-            SystemOutcome::Done { version } => version,
-            SystemOutcome::Rejected(rejection) => return Err(GatewayError::Refused(rejection)),
-        };
-        let mut states = self.gateway.groups().system();
-        let applied = states.wait_for(|state| state.version >= version);
-        match tokio::time::timeout(HANDOVER_DEADLINE, applied).await {
-            Ok(Ok(_)) => Ok(()),
-            _ => Err(GatewayError::Unavailable {
+        match self.gateway.propose_system(command).await? {
+            SystemOutcome::Rejected(rejection) => Err(GatewayError::Refused(rejection)),
+            SystemOutcome::Done { version } if self.gateway.system().version >= version => Ok(()),
+            SystemOutcome::Done { .. } => Err(GatewayError::Unavailable {
                 detail:
                     "this node lags behind the system group; check the job through another node"
                         .to_owned(),
