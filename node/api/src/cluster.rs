@@ -130,7 +130,8 @@ pub struct NodeView {
 /// A problem reported by a node.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct NodeProblem {
-    /// The affected part: `replica`, `disk`, `subscription`, `secrets` or `certificate`. Later releases may add kinds.
+    /// The affected part: `replica`, `disk`, `subscription`, `secrets`, `certificate` or `recovery`. Later releases may
+    /// add kinds.
     pub kind: String,
     /// A description of the problem.
     pub message: String,

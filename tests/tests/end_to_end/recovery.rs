@@ -1,11 +1,11 @@
-//! Tests recovery from the permanent loss of two of three nodes. The surviving node keeps every acknowledged message
-//! that it had stored, and new nodes replace the lost ones.
+//! Tests recovery from the permanent loss of a majority of the nodes. A survivor keeps every acknowledged message that
+//! it had stored, and new nodes replace the lost ones.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::json;
-use tests::cluster::{Cluster, CommandOutput, Options, troupe, view};
+use tests::cluster::{Cluster, CommandOutput, Node, Options, troupe, view};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
 use tests::wait::{TIMEOUT, assert_eventually, until};
 
@@ -89,6 +89,50 @@ fn a_cluster_that_lost_two_of_three_nodes_recovers_from_the_third() {
     cluster.await_equal_replicas(MOVE_TIMEOUT);
     verdict.assert_holds();
     drop(lost);
+}
+
+#[test]
+fn an_outdated_survivor_names_the_node_to_recover_from() {
+    const ADVICE: &str = "recover the system group from node-4";
+    let _guard = share_machine();
+    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
+        return;
+    };
+    cluster.grow(2);
+    let [current, outdated] = [3, 4].map(|at| cluster.nodes[at].url());
+    // Without the restart, the bus would buffer the entries for the paused node.
+    cluster.nodes[4].pause();
+    cluster.bus().restart();
+    let files = json!({ "files": [{ "name": "relay.js", "source": RELAY }] });
+    until("a deploy that node-5 misses", TIMEOUT, || {
+        let response = cluster.nodes[3].http().post("/v1/programs", &files);
+        (response.status == 200).then_some(())
+    });
+    cluster.nodes[..3].iter_mut().for_each(Node::kill);
+    cluster.nodes[4].resume();
+    until("the preview to warn", TIMEOUT, || {
+        let preview = run_recover(&outdated, &["--system", "--from", "node-5"]);
+        preview.stdout.contains(ADVICE).then_some(())
+    });
+
+    // A node that starts without a quorum has no preview, but shows its status.
+    cluster.nodes[4].kill();
+    cluster.nodes[4].start();
+    let status = |url: &str| troupe(&["cluster", "status", "--url", url]).stdout;
+    for url in [&outdated, &current] {
+        let shown = until("the status to warn", TIMEOUT, || {
+            Some(status(url)).filter(|shown| shown.contains(ADVICE))
+        });
+        assert!(shown.contains("warning on node-5"), "{shown}");
+        assert!(!shown.contains("warning on node-4"), "{shown}");
+    }
+
+    run_recover(&current, &["--system", "--from", "node-4", "--yes"]).expect_code(0);
+    until("node-5 to rejoin", TIMEOUT, || {
+        let shown = status(&outdated);
+        let has_rejoined = shown.contains("node-5") && !shown.contains("not ready");
+        (has_rejoined && !shown.contains(ADVICE)).then_some(())
+    });
 }
 
 /// Sends `add` messages to many counters, retrying each until it is acknowledged.

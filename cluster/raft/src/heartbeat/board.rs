@@ -362,6 +362,16 @@ impl HeartbeatBoard {
         last.map(|report| report.system.applied)
     }
 
+    /// Returns the recent report with the most applied entries in an incarnation of the system group.
+    pub(crate) fn newest_system_replica(&self, incarnation: Incarnation) -> Option<Report> {
+        let state = self.state();
+        let reports = state
+            .recent_member_reports(self.silent_after)
+            .map(|received| &received.message)
+            .filter(|report| report.system.incarnation == incarnation);
+        reports.max_by_key(|report| report.system.applied).cloned()
+    }
+
     /// Returns the leader of the system group according to recent reports.
     #[must_use]
     pub fn system_leader(&self) -> Option<Leader> {

@@ -458,7 +458,7 @@ impl Groups {
     /// Returns whether too few voters of the system group are reachable for a quorum.
     #[must_use]
     pub fn system_has_no_quorum(&self) -> bool {
-        system_recovery::has_no_quorum(self.router())
+        self.router().system_has_no_quorum()
     }
 
     /// Recovers the system group from the local replica, with this node as its only member. The caller must first check

@@ -65,16 +65,6 @@ pub(crate) async fn follow(system: Arc<SystemGroup>, router: Arc<Router>) {
     }
 }
 
-/// Returns whether too few voters of the system group are reachable for a quorum.
-pub(crate) fn has_no_quorum(router: &Router) -> bool {
-    let Some(system) = router.system() else {
-        return false;
-    };
-    let (voters, _) = system.group.members();
-    let reachable = voters.iter().filter(|node| router.is_reachable(**node));
-    reachable.count() * 2 <= voters.len()
-}
-
 /// Waits until this node leads the recovered system group.
 pub(crate) async fn await_leadership(router: &Router, at_most: Duration) -> Result<(), GroupError> {
     let leads = async {

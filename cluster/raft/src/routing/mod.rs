@@ -71,6 +71,16 @@ impl Router {
         node == self.endpoint.local || self.board.silence(node) < self.silent_after()
     }
 
+    /// Returns whether too few voters of the system group are reachable for a quorum.
+    pub(crate) fn system_has_no_quorum(&self) -> bool {
+        let Some(system) = self.system() else {
+            return false;
+        };
+        let (voters, _) = system.group.members();
+        let reachable = voters.iter().filter(|node| self.is_reachable(**node));
+        reachable.count() * 2 <= voters.len()
+    }
+
     /// Returns the local replica of `shard`.
     #[must_use]
     pub fn local(&self, shard: ShardId) -> Option<Arc<LocalGroup>> {

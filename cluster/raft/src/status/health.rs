@@ -38,6 +38,7 @@ impl Overview {
             let text = format!("{DIVERGED}: its replica of {name} differs from the majority");
             Problem::error("replica", text)
         }));
+        problems.extend(self.outdated_system_replica());
         problems.extend(
             self.other_problems
                 .get()
@@ -57,6 +58,23 @@ impl Overview {
             damaged: damaged.into_iter().map(|group| group.0).collect(),
             problems,
         }
+    }
+
+    /// Warns against recovering the system group from this node if another survivor has entries that it lacks. The
+    /// recovery would discard them, and a shard map that has missed moves can make intact groups unavailable.
+    fn outdated_system_replica(&self) -> Option<Problem> {
+        let router = &self.router;
+        let own = router.system().filter(|_| router.system_has_no_quorum())?;
+        let newest = router.board.newest_system_replica(own.incarnation)?;
+        let (held, committed) = (own.group.log_length(), newest.system.applied);
+        (held < committed).then(|| {
+            let name = newest.info.name;
+            let text = format!(
+                "its log of the system group has {held} entries, and {name} has {committed}; if the quorum is \
+                 permanently lost, recover the system group from {name}"
+            );
+            Problem::warning("recovery", text)
+        })
     }
 
     /// Returns a member's health, or `None` if it is silent or runs a release that does not report it.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::bail;
 use api::{ClusterView, RecoverRequest, RecoveryView, ReplicaView, ShardView};
 
-use super::names;
+use super::{names, status};
 use crate::arguments::{Output, RecoverArguments};
 use crate::client::Client;
 use crate::output;
@@ -44,6 +44,7 @@ fn system(client: &Client, arguments: &RecoverArguments) -> anyhow::Result<()> {
              shard placement that it has not received would be lost",
             arguments.from
         ));
+        status::problems(&view);
         bail!(NOTHING_DONE);
     }
     output::line(&format!(

@@ -118,7 +118,7 @@ fn backups(status: &BackupStatus) {
 }
 
 /// Prints the problems that the nodes report, if there are any.
-fn problems(view: &ClusterView) {
+pub(super) fn problems(view: &ClusterView) {
     if view.nodes.iter().any(|node| !node.problems.is_empty()) {
         output::line("");
     }

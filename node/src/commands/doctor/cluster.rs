@@ -148,6 +148,10 @@ fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
             "subscription",
             "fix the cause; the node retries automatically",
         ),
+        "recovery" => (
+            "recovery",
+            "restart the missing nodes if you can; that node then catches up automatically",
+        ),
         "secrets" => ("secrets", "correct the file on that node"),
         "certificate" => (
             "certificate",
