@@ -1,6 +1,17 @@
 //! `troupe history`: prints the steps of an instance, oldest first.
 
+pub(super) mod changes;
+pub(super) mod debug;
+pub(super) mod expression;
+pub(super) mod fork;
+pub(super) mod logs;
+pub(super) mod query;
+pub(super) mod record;
+pub(super) mod replay;
 pub(super) mod runs;
+pub(super) mod trace;
+pub(super) mod verify;
+pub(super) mod when;
 
 use api::HistoryPage;
 

@@ -6,54 +6,14 @@ use tokio::signal::unix::{SignalKind, signal as on_signal};
 
 use crate::arguments::{Arguments, Command};
 use crate::output;
-use isolation::{all_instances, quota};
 
-mod backup;
-mod bench;
-mod call;
-mod calls;
-mod cancel;
-mod check;
 mod cluster;
-mod completions;
-mod dead_letters;
-mod demo;
-mod deploy;
-mod dev;
-mod doctor;
-mod erase;
-mod get;
+mod deploys;
 mod history;
-mod isolation;
-mod jobs;
+mod instances;
 mod json;
-mod kill;
-mod list;
-mod live_logs;
-mod logs;
-mod man_pages;
-mod new;
-mod node;
-mod outbox;
-mod past;
-mod pause;
-mod remedies;
-mod restart;
-mod result;
-mod rollback;
-mod run;
-mod schedules;
-mod secrets;
-mod send;
+mod local;
 mod services;
-mod start;
-mod test;
-mod trace;
-mod types;
-mod undeploy;
-mod waiting;
-mod watch;
-mod whoami;
 
 /// Runs a command. The exit code is 0 on success, 1 on failure and 2 for invalid usage.
 #[must_use]
@@ -69,67 +29,69 @@ pub fn run(arguments: &Arguments) -> ExitCode {
 
 fn dispatch(command: &Command) -> anyhow::Result<ExitCode> {
     match command {
-        Command::Check(arguments) => return check::run(arguments),
-        Command::Run(arguments) => return run::run(arguments),
-        Command::Test(arguments) => return test::run(arguments),
-        Command::New(arguments) => new::run(arguments)?,
-        Command::Dev(arguments) => dev::run(arguments)?,
-        Command::Demo(arguments) => demo::run(arguments)?,
-        Command::Node(arguments) => node::run(arguments)?,
-        Command::Deploy(arguments) => return deploy::run(arguments),
-        Command::Undeploy(arguments) => undeploy::run(arguments)?,
-        Command::Rollback(arguments) => return rollback::run(arguments),
-        Command::Versions(arguments) => deploy::versions::run(arguments)?,
-        Command::Migrate(arguments) => return jobs::migrate(arguments),
-        Command::Batch(arguments) => return jobs::batch(arguments),
-        Command::Jobs(arguments) => return jobs::run(arguments),
+        Command::Check(arguments) => return local::check::run(arguments),
+        Command::Run(arguments) => return local::run::run(arguments),
+        Command::Test(arguments) => return local::test::run(arguments),
+        Command::New(arguments) => local::new::run(arguments)?,
+        Command::Dev(arguments) => local::dev::run(arguments)?,
+        Command::Demo(arguments) => local::demo::run(arguments)?,
+        Command::Node(arguments) => cluster::node::run(arguments)?,
+        Command::Deploy(arguments) => return deploys::deploy::run(arguments),
+        Command::Undeploy(arguments) => deploys::undeploy::run(arguments)?,
+        Command::Rollback(arguments) => return deploys::rollback::run(arguments),
+        Command::Versions(arguments) => deploys::versions::run(arguments)?,
+        Command::Migrate(arguments) => return deploys::jobs::migrate(arguments),
+        Command::Batch(arguments) => return deploys::jobs::batch(arguments),
+        Command::Jobs(arguments) => return deploys::jobs::run(arguments),
         Command::Runs(arguments) => history::runs::runs(arguments)?,
         Command::Mailbox(arguments) => history::runs::mailbox(arguments)?,
         Command::Openapi => output::json(&server::http::specification())?,
         Command::Services(arguments) => services::run(arguments)?,
-        Command::Schedules(arguments) => schedules::run(arguments)?,
-        Command::Start(arguments) => start::run(arguments)?,
-        Command::Send(arguments) => send::run(arguments)?,
-        Command::Call(arguments) => call::run(arguments)?,
-        Command::Kill(target) if target.all => all_instances::kill(&target.instance)?,
-        Command::Kill(target) => kill::run(&target.instance)?,
-        Command::Cancel(arguments) if arguments.all => all_instances::cancel(arguments)?,
-        Command::Cancel(arguments) => cancel::run(arguments)?,
-        Command::Pause(target) if target.all => all_instances::pause(&target.instance)?,
-        Command::Pause(target) => pause::run(&target.instance)?,
-        Command::Resume(target) if target.all => all_instances::resume(&target.instance)?,
-        Command::Resume(target) => pause::resume(&target.instance)?,
-        Command::Quota(command) => quota::run(command)?,
-        Command::Restart(arguments) => restart::run(arguments)?,
-        Command::Erase(arguments) => erase::run(arguments)?,
-        Command::Calls(command) => calls::run(command)?,
-        Command::Doctor(arguments) => return doctor::run(arguments),
-        Command::List(arguments) => list::run(arguments)?,
-        Command::Problems(arguments) => list::overview::problems(arguments)?,
-        Command::Activity(arguments) => list::overview::activity(arguments)?,
-        Command::Get(arguments) => get::run(arguments)?,
-        Command::Result(arguments) => result::run(arguments)?,
-        Command::Logs(arguments) => logs::run(arguments)?,
+        Command::Schedules(arguments) => deploys::schedules::run(arguments)?,
+        Command::Start(arguments) => instances::start::run(arguments)?,
+        Command::Send(arguments) => instances::send::run(arguments)?,
+        Command::Call(arguments) => instances::call::run(arguments)?,
+        Command::Kill(target) if target.all => instances::all_instances::kill(&target.instance)?,
+        Command::Kill(target) => instances::kill::run(&target.instance)?,
+        Command::Cancel(arguments) if arguments.all => instances::all_instances::cancel(arguments)?,
+        Command::Cancel(arguments) => instances::cancel::run(arguments)?,
+        Command::Pause(target) if target.all => instances::all_instances::pause(&target.instance)?,
+        Command::Pause(target) => instances::pause::run(&target.instance)?,
+        Command::Resume(target) if target.all => {
+            instances::all_instances::resume(&target.instance)?
+        }
+        Command::Resume(target) => instances::pause::resume(&target.instance)?,
+        Command::Quota(command) => cluster::quota::run(command)?,
+        Command::Restart(arguments) => instances::restart::run(arguments)?,
+        Command::Erase(arguments) => instances::erase::run(arguments)?,
+        Command::Calls(command) => services::calls::run(command)?,
+        Command::Doctor(arguments) => return cluster::doctor::run(arguments),
+        Command::List(arguments) => instances::list::run(arguments)?,
+        Command::Problems(arguments) => instances::list::overview::problems(arguments)?,
+        Command::Activity(arguments) => instances::list::overview::activity(arguments)?,
+        Command::Get(arguments) => instances::get::run(arguments)?,
+        Command::Result(arguments) => instances::result::run(arguments)?,
+        Command::Logs(arguments) => history::logs::run(arguments)?,
         Command::History(arguments) => history::run(arguments)?,
-        Command::Outbox(arguments) => outbox::run(arguments)?,
-        Command::Replay(arguments) => past::replay::run(arguments)?,
-        Command::Verify(arguments) => return past::verify::run(arguments),
-        Command::Debug(arguments) => past::debug::run(arguments)?,
-        Command::Fork(arguments) => past::fork::run(arguments)?,
-        Command::Query(arguments) => past::query::run(arguments)?,
-        Command::Record(arguments) => past::record::run(arguments)?,
-        Command::Trace(arguments) => trace::run(arguments)?,
-        Command::Watch(arguments) => watch::run(arguments)?,
+        Command::Outbox(arguments) => instances::outbox::run(arguments)?,
+        Command::Replay(arguments) => history::replay::run(arguments)?,
+        Command::Verify(arguments) => return history::verify::run(arguments),
+        Command::Debug(arguments) => history::debug::run(arguments)?,
+        Command::Fork(arguments) => history::fork::run(arguments)?,
+        Command::Query(arguments) => history::query::run(arguments)?,
+        Command::Record(arguments) => history::record::run(arguments)?,
+        Command::Trace(arguments) => history::trace::run(arguments)?,
+        Command::Watch(arguments) => instances::watch::run(arguments)?,
         Command::Cluster(command) => cluster::run(command)?,
-        Command::Secrets(command) => secrets::run(command)?,
-        Command::Whoami(arguments) => whoami::run(arguments)?,
-        Command::DeadLetters(command) => dead_letters::run(command)?,
-        Command::Backup(arguments) => backup::run(arguments)?,
-        Command::Restore(arguments) => backup::restore::run(arguments)?,
-        Command::Bench(arguments) => bench::run(arguments)?,
-        Command::Types { testing } => types::run(*testing),
-        Command::Completions { shell } => completions::run(*shell),
-        Command::ManPages { folder: directory } => man_pages::run(directory)?,
+        Command::Secrets(command) => cluster::secrets::run(command)?,
+        Command::Whoami(arguments) => cluster::whoami::run(arguments)?,
+        Command::DeadLetters(command) => instances::dead_letters::run(command)?,
+        Command::Backup(arguments) => cluster::backup::run(arguments)?,
+        Command::Restore(arguments) => cluster::backup::restore::run(arguments)?,
+        Command::Bench(arguments) => local::bench::run(arguments)?,
+        Command::Types { testing } => local::types::run(*testing),
+        Command::Completions { shell } => local::completions::run(*shell),
+        Command::ManPages { folder: directory } => local::man_pages::run(directory)?,
     }
     Ok(ExitCode::SUCCESS)
 }

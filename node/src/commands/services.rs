@@ -1,5 +1,7 @@
 //! `troupe services`: lists the services that deployed scripts use, or the open requests to one of them.
 
+pub(super) mod calls;
+
 use api::{ServicePage, ServiceRequestPage, ServiceView};
 
 use crate::arguments::{Output, ServicesArguments};

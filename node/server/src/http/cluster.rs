@@ -1,6 +1,11 @@
 //! `/v1/cluster`: cluster status, draining and removing members, leadership transfer, rebalancing and splits.
 
+pub(super) mod backup;
 pub(super) mod clock;
+pub(super) mod health;
+pub(super) mod metrics;
+pub(super) mod quotas;
+pub(super) mod recovery;
 
 use api::{
     ClusterView, GroupView, LaggingReplicaView, NodeProblem, NodeView, PlacementView,

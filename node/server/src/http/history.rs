@@ -3,6 +3,11 @@
 //! Event ids are `INCARNATION-STEP`, and a stream resumes after `Last-Event-ID`. A request for pruned steps gets `410`
 //! with the oldest retained id.
 
+pub(super) mod forks;
+pub(super) mod replay;
+pub(super) mod steps;
+pub(super) mod stories;
+
 use std::collections::BTreeMap;
 
 use api::HistoryPage;
@@ -17,8 +22,8 @@ use serde::Deserialize;
 use transport::{Address, Incarnation, ShardId};
 
 use super::instances::instance_address;
+use super::pages::{self, Items, Order, Until};
 use super::request::{PAGE_MAX, Parameters, PathParameters, page_default};
-use super::sse::pages::{self, Items, Order, Until};
 use super::{Context, sse, views};
 use crate::gateway::{Consistency, GatewayError, queries};
 

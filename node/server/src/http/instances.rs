@@ -1,9 +1,17 @@
 //! `…/instances`: reads, pauses, resumes, restarts and kills instances.
 
+pub(super) mod dead_letters;
 pub(super) mod erasure;
+pub(super) mod lists;
+pub(super) mod messages;
+pub(super) mod outbox;
+pub(super) mod query;
+pub(super) mod reactive;
 pub(super) mod results;
 pub(super) mod runs;
+pub(super) mod search;
 pub(super) mod start;
+pub(super) mod workers;
 
 use api::{Accepted, InstanceView, TerminationView};
 use axum::Json;
@@ -13,7 +21,7 @@ use serde::Deserialize;
 use transport::{Address, NodeId, ShardId};
 
 use super::request::{Parameters, PathParameters, WaitName, delivery};
-use super::{Context, messages, views};
+use super::{Context, views};
 use crate::gateway::{Consistency, GatewayError, KillCall};
 
 /// `?consistency=&details=`

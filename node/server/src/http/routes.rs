@@ -3,7 +3,7 @@
 //! Every route must state its permission and description. Query parameters and the response type come from the
 //! handler's signature; the `[…]` list after a route adds other OpenAPI details, such as the request body.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
 use api::{
     AdvanceClock, BackfillRequest, DeadLetterFilter, DeployRequest, FailCallRequest, ForkRequest,
@@ -18,22 +18,22 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::MethodRouter;
 use axum::{Extension, Router};
 
-use super::metrics::{RouteLatency, Timed};
+use super::cluster::metrics::{RouteLatency, Timed};
+use super::cluster::{backup, health, metrics, quotas, recovery};
+use super::deploys::{jobs, programs, schedules, versions};
+use super::history::{forks, replay, steps, stories};
+use super::instances::{dead_letters, lists, messages, outbox, query, reactive, search, workers};
 use super::openapi::describe::{
     Recording, also, binary, body, component, idempotent, message, optional_body, returns,
     signature, status, streams, text, traced, upgrades,
 };
 use super::openapi::{self, Operation};
-use super::{
-    Context, authorization, backup, calls, cluster, console, dead_letters, forks, health, history,
-    instance_query, instance_search, instances, jobs, lists, messages, metrics, outbox, problems,
-    programs, quotas, reactive, recovery, replay, schedules, services, steps, stories, webhooks,
-    workers,
-};
+use super::services::{calls, webhooks};
+use super::{Context, authorization, cluster, console, history, instances, problems, services};
 use crate::access::Permission;
 
 /// An operation, and a function that builds its handler.
-type Route = (Operation, fn(Arc<RouteLatency>) -> MethodRouter<Context>);
+type Route = (Operation, fn(RouteLatency) -> MethodRouter<Context>);
 
 macro_rules! routes {
     ($($tag:literal {
@@ -49,7 +49,7 @@ macro_rules! routes {
                 summary: $summary,
                 details: vec![signature(&$handler), $($($more),*)?],
             },
-            (|latency| axum::routing::$method(Timed { handler: $handler, latency })) as _,
+            (|latency| axum::routing::$method(Timed::new($handler, latency))) as _,
         ),)*)*]
     };
 }
@@ -123,9 +123,9 @@ fn instance_routes() -> Vec<Route> {
 fn inspection_routes() -> Vec<Route> {
     routes! {
         "Queries" {
-            get "/workers/{name}/{key}/query/{query}" Read => instance_query::run,
+            get "/workers/{name}/{key}/query/{query}" Read => query::run,
                 queryInstance "Runs one of the worker's queries on the state of an instance.";
-            post "/workers/{name}/query" Read => instance_search::find,
+            post "/workers/{name}/query" Read => search::find,
                 searchInstances "Filters, counts or ranks instances by an expression on their state."
                 [body::<QueryRequest>];
             get "/reactive/{name}" Read => reactive::read,
@@ -170,9 +170,9 @@ fn worker_routes() -> Vec<Route> {
                 deploy "Compiles and deploys scripts, either all or none." [body::<DeployRequest>];
             get "/programs/{name}" Read => programs::show,
                 getWorker "Returns a deployed worker.";
-            get "/programs/{name}/versions" Read => programs::versions::list,
+            get "/programs/{name}/versions" Read => versions::list,
                 listVersions "Lists the programs that were deployed for a worker, newest first.";
-            get "/programs/{name}/versions/{hash}" Read => programs::versions::show,
+            get "/programs/{name}/versions/{hash}" Read => versions::show,
                 getVersion "Returns the source, options, queries and handlers of one version of a worker.";
             delete "/programs/{name}" Deploy => programs::undeploy,
                 undeploy "Undeploys a worker. Running instances continue.";

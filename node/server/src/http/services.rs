@@ -1,7 +1,9 @@
 //! `/v1/services`: lists the services that scripts use, and their open requests.
 
+pub(super) mod calls;
 pub(super) mod deferred;
 pub(super) mod socket;
+pub(super) mod webhooks;
 
 use api::{ServicePage, ServiceRequestPage, ServiceRequestView};
 use axum::Json;

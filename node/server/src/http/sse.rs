@@ -4,8 +4,6 @@
 //! ends when the client disconnects or falls behind retention, when the node shuts down or, on request, when a run has
 //! ended.
 
-pub(super) mod pages;
-
 use std::convert::Infallible;
 use std::time::Duration;
 

@@ -1,14 +1,20 @@
 //! The subcommands of `troupe cluster`.
 
+pub(super) mod backup;
+pub(super) mod doctor;
 mod drain;
 mod names;
+pub(super) mod node;
+pub(super) mod quota;
 mod rebalance;
 mod recover;
 mod remove;
+pub(super) mod secrets;
 mod semantics;
 mod split;
 mod status;
 mod transfer;
+pub(super) mod whoami;
 
 use crate::arguments::ClusterCommand;
 

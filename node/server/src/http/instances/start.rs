@@ -9,9 +9,10 @@ use axum::http::{HeaderMap, StatusCode};
 use cluster::codes;
 use serde::Deserialize;
 
+use super::messages;
 use crate::gateway::{GatewayError, StartCall, WAIT_MAX, Wait};
+use crate::http::Context;
 use crate::http::request::{Body, Parameters, PathParameters, WaitName, delivery, message};
-use crate::http::{Context, messages};
 
 /// `?wait=&if_exists=`
 #[derive(Debug, Deserialize, utoipa::IntoParams)]

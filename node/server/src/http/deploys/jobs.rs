@@ -1,0 +1,108 @@
+//! `/v1/migrations` and `/v1/batches`: starts, reports and cancels background jobs.
+
+use api::{BatchPage, BatchView, MigrationPage, MigrationView};
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use transport::Namespace;
+
+use crate::gateway::GatewayError;
+use crate::http::Context;
+use crate::http::authorization::Caller;
+use crate::http::request::{Body, PathParameters};
+
+pub(in crate::http) async fn start_migration(
+    State(context): State<Context>,
+    path: PathParameters,
+    caller: Caller,
+    body: Body,
+) -> Result<(StatusCode, Json<MigrationView>), GatewayError> {
+    let namespace = Namespace::new(path.namespace())?;
+    let started = context
+        .jobs()?
+        .start_migration(&namespace, body.json()?, caller.name());
+    Ok((StatusCode::ACCEPTED, Json(started.await?)))
+}
+
+pub(in crate::http) async fn list_migrations(
+    State(context): State<Context>,
+    path: PathParameters,
+) -> Result<Json<MigrationPage>, GatewayError> {
+    let migrations = context
+        .jobs()?
+        .migrations(&Namespace::new(path.namespace())?);
+    Ok(Json(MigrationPage { migrations }))
+}
+
+pub(in crate::http) async fn show_migration(
+    State(context): State<Context>,
+    path: PathParameters,
+) -> Result<Json<MigrationView>, GatewayError> {
+    let namespace = Namespace::new(path.namespace())?;
+    Ok(Json(
+        context
+            .jobs()?
+            .migration(&namespace, path.get("job"))
+            .await?,
+    ))
+}
+
+pub(in crate::http) async fn cancel_migration(
+    State(context): State<Context>,
+    path: PathParameters,
+) -> Result<Json<MigrationView>, GatewayError> {
+    let (jobs, namespace, id) = (
+        context.jobs()?,
+        Namespace::new(path.namespace())?,
+        path.get("job"),
+    );
+    jobs.migration(&namespace, id).await?;
+    jobs.cancel(&namespace, id).await?;
+    Ok(Json(jobs.migration(&namespace, id).await?))
+}
+
+pub(in crate::http) async fn start_batch(
+    State(context): State<Context>,
+    path: PathParameters,
+    caller: Caller,
+    body: Body,
+) -> Result<(StatusCode, Json<BatchView>), GatewayError> {
+    let namespace = Namespace::new(path.namespace())?;
+    let started = context
+        .jobs()?
+        .start_batch(&namespace, body.json()?, caller.name());
+    Ok((StatusCode::ACCEPTED, Json(started.await?)))
+}
+
+pub(in crate::http) async fn list_batches(
+    State(context): State<Context>,
+    path: PathParameters,
+) -> Result<Json<BatchPage>, GatewayError> {
+    let batches = context.jobs()?.batches(&Namespace::new(path.namespace())?);
+    Ok(Json(BatchPage { batches }))
+}
+
+pub(in crate::http) async fn show_batch(
+    State(context): State<Context>,
+    path: PathParameters,
+) -> Result<Json<BatchView>, GatewayError> {
+    let namespace = Namespace::new(path.namespace())?;
+    Ok(Json(
+        context.jobs()?.batch(&namespace, path.get("job")).await?,
+    ))
+}
+
+pub(in crate::http) async fn cancel_batch(
+    State(context): State<Context>,
+    path: PathParameters,
+) -> Result<Json<BatchView>, GatewayError> {
+    let (jobs, namespace, id) = (
+        context.jobs()?,
+        Namespace::new(path.namespace())?,
+        path.get("job"),
+    );
+    // The permission for batches does not cover migrations, so check the kind of job first.
+    jobs.batch(&namespace, id).await?;
+    jobs.cancel(&namespace, id).await?;
+    Ok(Json(jobs.batch(&namespace, id).await?))
+}

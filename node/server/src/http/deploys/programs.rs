@@ -1,0 +1,268 @@
+//! `/v1/programs`: deploys, lists, rolls back and undeploys workers.
+
+use api::{
+    DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView, LintView,
+    MigrateRequest, OutdatedInstancesView, ProgramView, ReplacedView, RollbackResponse, WorkerView,
+};
+use axum::Json;
+use axum::extract::State;
+use cluster::message::ProgramId;
+use compiler::modules::normalize;
+use transport::{Address, Namespace};
+
+use crate::deployment::{Deployed, MigrationOptions, OutdatedInstances, Replaced, Scripts};
+use crate::gateway::{Gateway, GatewayError};
+use crate::http::Context;
+use crate::http::authorization::Caller;
+use crate::http::request::{Body, PathParameters, ScriptsBody};
+
+/// `POST /v1/programs`: compiles and deploys the files. If one does not compile, none is deployed.
+pub(in crate::http) async fn deploy(
+    State(context): State<Context>,
+    path: PathParameters,
+    caller: Caller,
+    ScriptsBody(body): ScriptsBody,
+) -> Result<Json<DeployResponse>, GatewayError> {
+    let mut request: DeployRequest = body.json()?;
+    let namespace = Namespace::new(path.namespace())?;
+    let migrate = request.migrate.take();
+    let scripts = scripts(request)?;
+    let gateway = context.gateway()?;
+    if let Some(migrate) = migrate.as_ref().filter(|migrate| migrate.dry_run) {
+        return dry_run(&context, &namespace, &scripts, migrate).await;
+    }
+    let deployed = context.deployment()?.deploy(&namespace, &scripts).await?;
+    let workers = deployed.workers.clone();
+    context
+        .deployment()?
+        .record_deployer(&namespace, workers, caller.name())
+        .await;
+    let migrated = match &migrate {
+        Some(migrate) => {
+            let options = MigrationOptions::parse(migrate)?;
+            let moves =
+                context
+                    .deployment()?
+                    .migrate(&namespace, &deployed.programs, &options, false);
+            moves.await?
+        }
+        None => Vec::new(),
+    };
+    let older = context
+        .deployment()?
+        .outdated_instances(&namespace, &deployed.replaced)
+        .await;
+    let named = context
+        .deployment()?
+        .unserved(&namespace, &deployed.programs);
+    let services = gateway.listening(&namespace, named).await;
+    let unknown = services
+        .iter()
+        .filter(|service| service.served != Some(true));
+    let unserved = unknown.map(|service| service.name.clone()).collect();
+    Ok(Json(DeployResponse {
+        programs: deployed.programs.iter().map(program).collect(),
+        unserved,
+        services,
+        replaced: deployed.replaced.into_iter().map(replaced_view).collect(),
+        older: older.into_iter().map(older_view).collect(),
+        migrated: migrated.into_iter().map(Into::into).collect(),
+    }))
+}
+
+/// Compiles the scripts and previews the migration without deploying.
+async fn dry_run(
+    context: &Context,
+    namespace: &Namespace,
+    scripts: &Scripts,
+    migrate: &MigrateRequest,
+) -> Result<Json<DeployResponse>, GatewayError> {
+    let programs = Deployed::compiled(scripts).await?;
+    let options = MigrationOptions::parse(migrate)?;
+    let moves = context
+        .deployment()?
+        .migrate(namespace, &programs, &options, true);
+    let migrated = moves.await?;
+    Ok(Json(DeployResponse {
+        programs: programs.iter().map(program).collect(),
+        unserved: Vec::new(),
+        services: Vec::new(),
+        replaced: Vec::new(),
+        older: Vec::new(),
+        migrated: migrated.into_iter().map(Into::into).collect(),
+    }))
+}
+
+/// `POST /v1/programs/{name}/rollback`: reactivates the worker's previous program.
+pub(in crate::http) async fn rollback(
+    State(context): State<Context>,
+    path: PathParameters,
+    caller: Caller,
+    body: Body,
+) -> Result<Json<RollbackResponse>, GatewayError> {
+    let request = match body.is_empty() {
+        true => MigrateRequest::default(),
+        false => body.json()?,
+    };
+    let gateway = context.gateway()?;
+    let name = gateway.address(path.namespace(), path.get("name"), None)?;
+    let options = MigrationOptions::parse(&request)?;
+    let done = context
+        .deployment()?
+        .rollback(&name, &options, request.dry_run, caller.name());
+    let (program, migrations) = done.await?;
+    let missing = || GatewayError::NotFound(format!("the program has no worker {name}"));
+    let worker = program.worker(name.name()).ok_or_else(missing)?;
+    Ok(Json(RollbackResponse {
+        served: DeployedWorkerView {
+            worker: worker_view(worker),
+            file: program.source().name.clone(),
+            program: program.hash().to_string(),
+        },
+        migrated: migrations.into_iter().map(Into::into).collect(),
+    }))
+}
+
+/// `GET /v1/programs`: lists the deployed workers.
+pub(in crate::http) async fn list(
+    State(context): State<Context>,
+    path: PathParameters,
+) -> Result<Json<DeployedWorkerPage>, GatewayError> {
+    let gateway = context.gateway()?;
+    let namespace = Namespace::new(path.namespace())?;
+    let mut workers = Vec::new();
+    for (name, id) in gateway.names(&namespace) {
+        let name = Address::bare(namespace.clone(), name.as_str())?;
+        workers.extend(served(gateway, &name, id).await?);
+    }
+    Ok(Json(DeployedWorkerPage { workers }))
+}
+
+/// `GET /v1/programs/{name}`: returns a deployed worker.
+pub(in crate::http) async fn show(
+    State(context): State<Context>,
+    path: PathParameters,
+) -> Result<Json<DeployedWorkerView>, GatewayError> {
+    let gateway = context.gateway()?;
+    let name = gateway.address(path.namespace(), path.get("name"), None)?;
+    let id = gateway.require_worker(&name).await?;
+    let found = served(gateway, &name, id).await?;
+    let missing = || GatewayError::NotFound(format!("the program {id} has no worker {name}"));
+    found.map(Json).ok_or_else(missing)
+}
+
+/// `DELETE /v1/programs/{name}`: undeploys a worker and returns it.
+pub(in crate::http) async fn undeploy(
+    State(context): State<Context>,
+    path: PathParameters,
+) -> Result<Json<DeployedWorkerView>, GatewayError> {
+    let shown = show(State(context.clone()), path.clone()).await?;
+    let gateway = context.gateway()?;
+    let name = gateway.address(path.namespace(), path.get("name"), None)?;
+    context.deployment()?.undeploy(&name).await?;
+    Ok(shown)
+}
+
+async fn served(
+    gateway: &Gateway,
+    name: &Address,
+    id: ProgramId,
+) -> Result<Option<DeployedWorkerView>, GatewayError> {
+    let program = gateway.program(id, name).await?;
+    let worker = program.worker(name.name());
+    Ok(worker.map(|found| DeployedWorkerView {
+        worker: worker_view(found),
+        file: program.source().name.clone(),
+        program: id.to_string(),
+    }))
+}
+
+fn worker_view(worker: &vm::WorkerDefinition) -> WorkerView {
+    WorkerView {
+        name: worker.name.clone(),
+        daemon: worker.options.daemon,
+        keyed: worker.options.keyed(),
+        reactive: worker.options.reactive,
+        next_run: crate::schedules::next_time(worker),
+    }
+}
+
+fn replaced_view(replaced: Replaced) -> ReplacedView {
+    ReplacedView {
+        name: replaced.name,
+        file: replaced.file,
+        program: replaced.program.to_string(),
+        lost: replaced.lost.into_iter().map(str::to_owned).collect(),
+    }
+}
+
+fn older_view(older: OutdatedInstances) -> OutdatedInstancesView {
+    OutdatedInstancesView {
+        name: older.name,
+        file: older.file,
+        program: older.program.to_string(),
+        instances: older.instances,
+        is_more: older.is_more,
+    }
+}
+
+/// Collects the files of a request by their normalized paths.
+pub(in crate::http) fn scripts(request: DeployRequest) -> Result<Scripts, GatewayError> {
+    if request.files.is_empty() {
+        return Err(GatewayError::BadRequest(
+            "the request has no files".to_owned(),
+        ));
+    }
+    let mut scripts = Scripts::default();
+    let entries = request.files.len();
+    for (at, file) in request.files.into_iter().chain(request.modules).enumerate() {
+        let name = normalize(&file.name);
+        if name.is_empty() {
+            return Err(GatewayError::BadRequest("a file has no name".to_owned()));
+        }
+        if at < entries {
+            scripts.entries.push(name.clone());
+        }
+        if scripts
+            .files
+            .texts
+            .insert(name.clone(), file.source)
+            .is_some()
+        {
+            let detail = format!("duplicate file name `{name}`; give each file its full path");
+            return Err(GatewayError::BadRequest(detail));
+        }
+    }
+    for link in request.packages {
+        let key = (normalize(&link.from), link.name);
+        scripts
+            .files
+            .packages
+            .insert(key, normalize(&link.directory));
+    }
+    Ok(scripts)
+}
+
+fn program(deployed: &Deployed) -> ProgramView {
+    let workers = deployed.program.workers().filter(|worker| worker.exported);
+    ProgramView {
+        hash: deployed.program.hash().to_string(),
+        file: deployed.file.clone(),
+        modules: deployed
+            .program
+            .own_sources()
+            .skip(1)
+            .map(|source| source.name.clone())
+            .collect(),
+        workers: workers.map(worker_view).collect(),
+        lints: deployed
+            .lints
+            .iter()
+            .map(|lint| LintView {
+                code: lint.code.code.to_owned(),
+                message: lint.message.clone(),
+                rendered: lint.render(&deployed.sources, false),
+            })
+            .collect(),
+    }
+}

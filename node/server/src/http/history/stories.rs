@@ -1,0 +1,170 @@
+//! `GET /v1/messages/{id}` and `…/trace`: the status of a message, and all messages caused by the same request.
+
+use api::{MessageView, Outcome, StoryMessage, StoryView};
+use axum::Json;
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use cluster::record::MessageFate;
+use transport::MessageId;
+
+use crate::gateway::{GatewayError, MessageInfo, Replied, outcomes};
+use crate::http::authorization::Caller;
+use crate::http::instances::leader_name;
+use crate::http::request::{Parameters, PathParameters, WaitName, WaitParameter};
+use crate::http::{Context, problems, views};
+use crate::inspection::Story;
+
+/// `GET /v1/messages/{id}`: returns the status of a message, optionally after waiting (`?wait=`).
+pub(in crate::http) async fn message(
+    State(context): State<Context>,
+    path: PathParameters,
+    caller: Caller,
+    Parameters(wait): Parameters<WaitParameter>,
+) -> Result<Response, GatewayError> {
+    let id = message_id(&path)?;
+    let known = context.inspection()?.message(id).await?;
+    let known = known.filter(|known| is_in(&path, known));
+    // Check permissions for the receiver, because a client can learn other workers' message ids from its own history.
+    if let Some(known) = &known
+        && let Err(problem) = caller.require_outcome(&known.record.to)
+    {
+        return Ok(problems::response(&problem));
+    }
+    Ok(outcome(&context, id, known, &wait).await?.into_response())
+}
+
+async fn outcome(
+    context: &Context,
+    id: MessageId,
+    known: Option<MessageInfo>,
+    wait: &WaitParameter,
+) -> Result<Json<MessageView>, GatewayError> {
+    let gateway = context.gateway()?;
+    let mut reply = None;
+    if wait.wait == WaitName::Reply
+        && let Some(known) = &known
+    {
+        let to = known.record.to.clone();
+        match gateway.reply_to(id, to, None).await? {
+            Some(Replied::Value(body)) => reply = Some(outcomes::value(&body)?),
+            Some(Replied::Threw(error)) => {
+                let outcome = Outcome {
+                    status: "failed".to_owned(),
+                    result: None,
+                    error: Some(error),
+                    dead_letter: None,
+                };
+                return Ok(Json(without_reply(id, outcome)));
+            }
+            // The outcome explains why there is no reply.
+            Some(Replied::Never(outcome)) => return Ok(Json(without_reply(id, outcome))),
+            None => {}
+        }
+    }
+    let (known, outcome) = match known {
+        // The reply was already awaited above.
+        Some(known) if wait.wait == WaitName::Reply => (Some(known), None),
+        Some(known) => match gateway.wait_for(wait.wait.into(), &known).await? {
+            Some(outcome) => (
+                context.inspection()?.message(id).await?.or(Some(known)),
+                Some(outcome),
+            ),
+            None => (Some(known), None),
+        },
+        None => (None, None),
+    };
+    let status = match known.as_ref().map(|known| &known.record.fate) {
+        None => "unknown",
+        Some(MessageFate::DeadLetter { .. }) => "dead-letter",
+        Some(MessageFate::Waiting | MessageFate::Routed { .. } | MessageFate::Service { .. }) => {
+            "accepted"
+        }
+        Some(_) => "applied",
+    };
+    let applied = known.as_ref().map(|known| story_message(context, known));
+    Ok(Json(MessageView {
+        id: id.to_string(),
+        status: status.to_owned(),
+        applied,
+        outcome,
+        reply,
+    }))
+}
+
+/// Returns the view of a message that will never get a reply.
+fn without_reply(id: MessageId, outcome: Outcome) -> MessageView {
+    MessageView {
+        id: id.to_string(),
+        status: "applied".to_owned(),
+        applied: None,
+        outcome: Some(outcome),
+        reply: None,
+    }
+}
+
+/// `?limit=&cursor=`
+#[derive(Debug, serde::Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http) struct TraceParameters {
+    /// The maximum number of messages on the page (default: all, up to 10,000).
+    limit: Option<usize>,
+    /// `next` of the previous page.
+    #[serde(default)]
+    cursor: usize,
+}
+
+/// `GET /v1/messages/{id}/trace`
+pub(in crate::http) async fn trace(
+    State(context): State<Context>,
+    path: PathParameters,
+    Parameters(page): Parameters<TraceParameters>,
+) -> Result<Json<StoryView>, GatewayError> {
+    let id = message_id(&path)?;
+    let story = context.inspection()?.story(id).await?;
+    let is_here = |story: &Story| story.messages.iter().any(|known| is_in(&path, known));
+    let story = story.filter(is_here).ok_or_else(|| {
+        GatewayError::NotFound(format!(
+            "message {id} is unknown or its history is no longer retained"
+        ))
+    })?;
+    let mut messages: Vec<StoryMessage> = Vec::new();
+    let mut ranks: Vec<u8> = Vec::new();
+    for known in story.messages.iter().filter(|known| is_in(&path, known)) {
+        let (message, rank) = (story_message(&context, known), known.rank());
+        match messages.iter().position(|known| known.id == message.id) {
+            Some(index) if ranks[index] < rank => (messages[index], ranks[index]) = (message, rank),
+            Some(_) => {}
+            None => {
+                messages.push(message);
+                ranks.push(rank);
+            }
+        }
+    }
+    let end = page
+        .cursor
+        .saturating_add(page.limit.unwrap_or(usize::MAX).max(1));
+    let next = (end < messages.len()).then(|| end.to_string());
+    let trace = story.trace.map(|trace| transport::hex(&trace.trace_id));
+    Ok(Json(StoryView {
+        root: story.root.to_string(),
+        trace: trace.unwrap_or_default(),
+        truncated: story.is_truncated,
+        messages: messages.into_iter().take(end).skip(page.cursor).collect(),
+        next,
+    }))
+}
+
+/// Returns whether a message belongs to the path's namespace. Knowing an id grants no access to other namespaces.
+fn is_in(path: &PathParameters, known: &MessageInfo) -> bool {
+    known.record.to.namespace().as_str() == path.namespace()
+}
+
+fn story_message(context: &Context, known: &MessageInfo) -> StoryMessage {
+    views::story_message(known, leader_name(context, known.shard))
+}
+
+fn message_id(path: &PathParameters) -> Result<MessageId, GatewayError> {
+    let text = path.get("id");
+    text.parse()
+        .map_err(|error| GatewayError::BadRequest(format!("invalid message id `{text}`: {error}")))
+}

@@ -1,0 +1,191 @@
+//! `GET …/{key}/outbox`: an instance's output for clients, as a page or (`Accept: text/event-stream`) a live stream.
+//!
+//! Ids are `INCARNATION-NUMBER`, and a stream resumes after `Last-Event-ID`. A request for pruned messages gets `410`
+//! with the oldest retained id.
+
+use std::time::Duration;
+
+use api::OutboxPage;
+use axum::Json;
+use axum::extract::State;
+use axum::http::HeaderMap;
+use axum::response::sse::Event;
+use axum::response::{IntoResponse, Response};
+use cluster::query::OutputPage;
+use cluster::record::OutputRecord;
+use cluster_raft::state_machine::events::Topic;
+use serde::Deserialize;
+use transport::{Address, Incarnation, ShardId};
+
+use super::instance_address;
+use crate::gateway::queries::Output;
+use crate::gateway::{Consistency, GatewayError};
+use crate::http::pages::{self, Items, Order, Until};
+use crate::http::request::{PAGE_MAX, Parameters, PathParameters, page_default, run_id};
+use crate::http::{Context, sse, views};
+
+/// `?limit=&after=&order=&run=&until=`
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http) struct OutboxParameters {
+    /// The maximum number of items on the page (default 100).
+    #[serde(default = "page_default")]
+    limit: usize,
+    /// The `id` of the last message already received.
+    after: Option<String>,
+    /// The order of a page (default `oldest`). A stream is always oldest first.
+    #[serde(default)]
+    #[param(inline)]
+    order: Order,
+    /// Returns only the output of the run with this id, and closes a stream at its end. A filtered page can be short or empty and still have `next`.
+    run: Option<String>,
+    /// With `end`, a stream closes with an event named `end` once the instance's run has ended.
+    #[param(inline)]
+    until: Option<Until>,
+}
+
+/// Returns a page of the outbox, or a stream if the client accepts one.
+pub(in crate::http) async fn page_or_stream(
+    State(context): State<Context>,
+    path: PathParameters,
+    Parameters(parameters): Parameters<OutboxParameters>,
+    headers: HeaderMap,
+) -> Result<Response, GatewayError> {
+    let address = instance_address(&context, &path).await?;
+    let shard = context.gateway()?.shard_of(&address)?;
+    let incarnation = sse::incarnation(&context, shard)?;
+    let (from_query, from_header) = (parameters.after.as_deref(), sse::last_id(&headers));
+    // A reconnecting stream reuses its original URL, so `Last-Event-ID` takes precedence over `?after=`.
+    let after = match sse::is_requested(&headers) {
+        true => from_header.or(from_query),
+        false => from_query.or(from_header),
+    };
+    let from = after.map_or(Ok(0), sse::number_after)?;
+    let reader = Reader {
+        context,
+        address,
+        shard,
+        incarnation,
+        run: parameters.run,
+    };
+    // Subscribe before the first read, so that no message is missed.
+    let topic = Topic::Output(reader.address.clone());
+    let listener = reader.context.gateway()?.listen(shard, topic);
+    let limit = parameters.limit.clamp(1, PAGE_MAX);
+    let mut page = reader.read_page(from, 1).await;
+    if matches!(page, Err(GatewayError::UnknownInstance { .. })) {
+        let gateway = reader.context.gateway()?;
+        if gateway.await_arrivals(&reader.address).await? {
+            page = reader.read_page(from, 1).await;
+        }
+    }
+    let page = page?;
+    sse::check_retained(from, page.first, incarnation)?;
+    if sse::is_requested(&headers) {
+        let (context, address) = (reader.context.clone(), reader.address.clone());
+        let run = reader.run.as_deref().map(run_id).transpose()?;
+        if run.is_some() {
+            // Reject an unknown run while the response can still be an error.
+            context
+                .inspection()?
+                .run_result(&address, run, Duration::ZERO)
+                .await?;
+        }
+        let ends = match run.is_some() || parameters.until.is_some() {
+            true => sse::Ends::Close(address, run),
+            false => sse::Ends::Announce(address),
+        };
+        return Ok(sse::respond(context, reader, listener, from, ends));
+    }
+    let range = match parameters.order {
+        Order::Oldest => from.max(page.first)..page.next,
+        Order::Newest => page.first..after.map_or(page.next, |_| (from - 1).min(page.next)),
+    };
+    let (items, rest) = pages::page(&reader, range, parameters.order, limit).await?;
+    let last_examined = match parameters.order {
+        // A full page always has a cursor, from which a client can poll for later messages.
+        Order::Oldest => (!rest.is_empty() || items.len() == limit).then(|| rest.start - 1),
+        Order::Newest => (!rest.is_empty()).then_some(rest.end),
+    };
+    let next = last_examined.map(|number| format!("{}-{number}", incarnation.0));
+    let messages = items
+        .iter()
+        .map(|(number, record)| views::output(*number, record, incarnation));
+    let messages = messages.collect::<Result<_, _>>()?;
+    Ok(Json(OutboxPage { messages, next }).into_response())
+}
+
+/// Reads the outbox of one instance.
+pub(in crate::http) struct Reader {
+    pub(in crate::http) context: Context,
+    pub(in crate::http) address: Address,
+    pub(in crate::http) shard: ShardId,
+    pub(in crate::http) incarnation: Incarnation,
+    /// The only run whose output is wanted.
+    pub(in crate::http) run: Option<String>,
+}
+
+impl Reader {
+    pub(super) async fn read_page(
+        &self,
+        from: u64,
+        limit: usize,
+    ) -> Result<OutputPage, GatewayError> {
+        let query = Output {
+            address: self.address.clone(),
+            from,
+            limit,
+        };
+        let gateway = self.context.gateway()?;
+        let response = gateway.query_shard(self.shard, query, Consistency::Linearisable);
+        match response.await? {
+            Some(page) => Ok(page),
+            None => Err(gateway.unknown_instance(&self.address).await),
+        }
+    }
+}
+
+impl Items for Reader {
+    type Item = OutputRecord;
+
+    async fn read(
+        &self,
+        from: u64,
+        limit: usize,
+    ) -> Result<Vec<(u64, OutputRecord)>, GatewayError> {
+        let items = self.read_page(from, limit).await?.items.into_iter();
+        Ok(items.map(|item| (item.number, item.record)).collect())
+    }
+
+    fn matches(&self, record: &OutputRecord) -> bool {
+        self.run
+            .as_ref()
+            .is_none_or(|run| *run == record.run.to_string())
+    }
+
+    fn bytes(record: &OutputRecord) -> usize {
+        record.body.bytes().len()
+    }
+}
+
+impl sse::Source for Reader {
+    async fn events(&self, from: u64) -> Result<Vec<(u64, Option<Event>)>, GatewayError> {
+        let event = |number: u64, record: &OutputRecord| {
+            let message = views::output(
+                number,
+                Some(record).filter(|record| self.matches(record))?,
+                self.incarnation,
+            )
+            .ok()?;
+            Event::default()
+                .id(message.id.clone())
+                .json_data(&message)
+                .ok()
+        };
+        let items = self.read(from, sse::EVENTS_MAX).await?;
+        Ok(items
+            .iter()
+            .map(|(number, record)| (*number, event(*number, record)))
+            .collect())
+    }
+}

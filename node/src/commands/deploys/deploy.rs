@@ -1,0 +1,277 @@
+//! `troupe deploy`: sends scripts to the cluster, and prints the deployed workers and any warnings.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::bail;
+use api::{
+    DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView, OutdatedInstancesView,
+    PackageLink, ProgramView, SourceFile,
+};
+use server::deployment::Scripts;
+
+use crate::arguments::{DeployArguments, Output};
+use crate::client::Client;
+use crate::output;
+use crate::sources::ScriptRoot;
+
+/// Deploys the scripts. If any of them does not compile, none is deployed.
+pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<ExitCode> {
+    let mut scripts = read(&arguments.files)?;
+    let wanted = arguments.migrate || arguments.dry_run || !arguments.migration.is_empty();
+    scripts.migrate = wanted.then(|| arguments.migration.request(arguments.dry_run));
+    let client = match wanted {
+        true => Client::for_migration(&arguments.client),
+        false => Client::new(&arguments.client),
+    };
+    let mut response: DeployResponse = client.post("/programs", &scripts, None)?;
+    let restart = arguments.migration.restart;
+    let code = match arguments.dry_run {
+        true => migration_report::exit_code(&response.migrated, restart),
+        false => ExitCode::SUCCESS,
+    };
+    if arguments.client.output == Output::Json {
+        output::json(&response)?;
+        return Ok(code);
+    }
+    if arguments.dry_run {
+        migration_report::dry_run(&response.migrated, restart);
+        return Ok(code);
+    }
+    for lint in response.programs.iter().flat_map(|program| &program.lints) {
+        eprintln!("{}", lint.rendered);
+    }
+    let rows = response.programs.iter().flat_map(|program| {
+        program.workers.iter().map(|worker| {
+            vec![
+                worker.name.clone(),
+                worker.kind().into(),
+                program.file.clone(),
+                program.hash[..12].to_owned(),
+            ]
+        })
+    });
+    output::table(&["worker", "kind", "file", "program"], rows);
+    if wanted {
+        migration_report::show(&response.migrated);
+        // The migration report already lists the instances that keep the old program.
+        response.older.clear();
+    }
+    crate::commands::services::show(&response.services);
+    omit_unknown_services(&mut response);
+    for remark in remarks(&client, &response)? {
+        eprintln!("{remark}");
+    }
+    Ok(code)
+}
+
+/// Removes a service from `response.unserved` if the node could not determine whether the service is connected.
+fn omit_unknown_services(response: &mut DeployResponse) {
+    let unknown = response.services.iter();
+    let unknown = unknown.filter(|service| service.served.is_none());
+    let unknown: Vec<&str> = unknown.map(|service| service.name.as_str()).collect();
+    let unserved = &mut response.unserved;
+    unserved.retain(|name| !unknown.contains(&name.as_str()));
+}
+
+/// Reads scripts and their imports into a deploy request.
+pub(in crate::commands) fn read(files: &[PathBuf]) -> anyhow::Result<DeployRequest> {
+    let (directory, entries) = ScriptRoot::of(files)?;
+    match directory.gather(&directory.programs(&entries)) {
+        Ok(scripts) => Ok(request(scripts)),
+        Err(rejected) => {
+            crate::commands::local::check::print(&rejected);
+            bail!("nothing was deployed because a script does not compile");
+        }
+    }
+}
+
+/// Collects the notes to print below the table.
+fn remarks(client: &Client, response: &DeployResponse) -> anyhow::Result<Vec<String>> {
+    let mut notes = Vec::new();
+    notes.extend(
+        response
+            .programs
+            .iter()
+            .flat_map(|deployed| replaced_workers(deployed, response)),
+    );
+    notes.extend(response.older.iter().map(older));
+    let deployed = response
+        .programs
+        .iter()
+        .flat_map(|deployed| &deployed.workers);
+    notes.extend(deployed.filter_map(|worker| {
+        let next = worker.next_run.as_ref()?;
+        Some(format!("the next run of {} is at {next}", worker.name))
+    }));
+    let served = client.get::<DeployedWorkerPage>("/programs")?;
+    notes.extend(
+        response
+            .programs
+            .iter()
+            .filter_map(|deployed| leftover_workers(deployed, &served)),
+    );
+    if !response.unserved.is_empty() {
+        let served = served.workers.iter();
+        let names: Vec<&str> = served.map(|served| served.worker.name.as_str()).collect();
+        notes.push(unserved(&response.unserved, &names));
+    }
+    Ok(notes)
+}
+
+/// Warns of workers that the file no longer defines but that are still deployed, as happens after renaming a worker.
+fn leftover_workers(deployed: &ProgramView, served: &DeployedWorkerPage) -> Option<String> {
+    let is_left = |served: &&DeployedWorkerView| {
+        served.file == deployed.file && served.program != deployed.hash
+    };
+    let leftover_workers = served.workers.iter().filter(is_left);
+    let names: Vec<&str> = leftover_workers
+        .map(|served| served.worker.name.as_str())
+        .collect();
+    let first = names.first()?;
+    Some(format!(
+        "{} no longer defines {}, which remains deployed; remove it with `troupe undeploy {first}`",
+        deployed.file,
+        names.join(", "),
+    ))
+}
+
+/// Warns if a deployed worker replaces a same-named worker from another file, or lacks an option that it had before.
+fn replaced_workers(deployed: &ProgramView, response: &DeployResponse) -> Vec<String> {
+    let own = |name: &str| deployed.workers.iter().any(|worker| worker.name == name);
+    let replaced = response.replaced.iter().filter(|before| own(&before.name));
+    let mut notes = Vec::new();
+    for before in replaced {
+        let (name, file) = (&before.name, &before.file);
+        if !is_same_file(file, &deployed.file) {
+            notes.push(format!(
+                "{name} from {file} was replaced by {name} from {}; rename one of them to keep both",
+                deployed.file
+            ));
+        }
+        for option in &before.lost {
+            let consequence = match option.as_str() {
+                "key" => ": messages to the bare name are no longer routed by key",
+                "schedule" => ": no more scheduled runs will start",
+                "subscribe" => ": it no longer receives messages from its bus subscriptions",
+                _ => "",
+            };
+            notes.push(format!(
+                "{name} no longer has the option `{option}`{consequence}"
+            ));
+        }
+    }
+    notes
+}
+
+/// Returns whether one path is a suffix of the other, as when a file is deployed from different directories.
+fn is_same_file(one: &str, other: &str) -> bool {
+    let (short, long) = if one.len() < other.len() {
+        (one, other)
+    } else {
+        (other, one)
+    };
+    long.strip_suffix(short)
+        .is_some_and(|rest| rest.is_empty() || rest.ends_with('/'))
+}
+
+/// Reports the running instances that stay on an older program.
+fn older(older: &OutdatedInstancesView) -> String {
+    let (name, file, count) = (&older.name, &older.file, older.instances);
+    let more = if older.is_more { "at least " } else { "" };
+    let (instances, stay) = match count {
+        1 => ("instance", "stays"),
+        _ => ("instances", "stay"),
+    };
+    format!(
+        "{more}{count} running {instances} of {name} {stay} on the older program {} from {file}; pass --migrate to \
+         upgrade running instances",
+        &older.program[..12.min(older.program.len())]
+    )
+}
+
+/// Formats a warning about message recipients that match no worker or service, with suggestions for likely typos.
+pub(in crate::commands) fn unserved(names: &[String], served: &[&str]) -> String {
+    let shown = names
+        .iter()
+        .map(|name| match vm::closest(name, served.iter().copied()) {
+            Some(guess) => format!("{name} (did you mean {guess}?)"),
+            None => name.clone(),
+        });
+    let shown: Vec<String> = shown.collect();
+    format!("no worker or service yet for: {}", shown.join(", "))
+}
+
+fn request(scripts: Scripts) -> DeployRequest {
+    let Scripts { entries, mut files } = scripts;
+    let file = |(name, source)| SourceFile { name, source };
+    let link = |((from, name), directory)| PackageLink {
+        from,
+        name,
+        directory,
+    };
+    let first = entries
+        .into_iter()
+        .filter_map(|entry| files.texts.remove_entry(&entry));
+    let first: Vec<SourceFile> = first.map(file).collect();
+    DeployRequest {
+        files: first,
+        modules: files.texts.into_iter().map(file).collect(),
+        migrate: None,
+        packages: files.packages.into_iter().map(link).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use api::{ReplacedView, WorkerView};
+
+    fn response(file: &str, before: &str, lost: &[&str]) -> DeployResponse {
+        let worker = WorkerView {
+            name: "Cart".to_owned(),
+            daemon: false,
+            keyed: false,
+            reactive: false,
+            next_run: None,
+        };
+        let deployed = ProgramView {
+            hash: "1".repeat(64),
+            file: file.to_owned(),
+            modules: Vec::new(),
+            workers: vec![worker],
+            lints: Vec::new(),
+        };
+        let replaced = ReplacedView {
+            name: "Cart".to_owned(),
+            file: before.to_owned(),
+            program: "0".repeat(64),
+            lost: lost.iter().map(|option| (*option).to_owned()).collect(),
+        };
+        DeployResponse {
+            programs: vec![deployed],
+            unserved: Vec::new(),
+            services: Vec::new(),
+            replaced: vec![replaced],
+            older: Vec::new(),
+            migrated: Vec::new(),
+        }
+    }
+
+    fn notes(file: &str, before: &str, lost: &[&str]) -> String {
+        let response = response(file, before, lost);
+        replaced_workers(&response.programs[0], &response).join("\n")
+    }
+
+    #[test]
+    fn warns_when_another_file_replaces_a_worker() {
+        let both = notes("offers.js", "baskets.js", &["key"]);
+        assert!(
+            both.contains("Cart from baskets.js was replaced by Cart from offers.js"),
+            "{both}"
+        );
+        assert!(both.contains("`key`"), "{both}");
+        assert_eq!(notes("shop/cart.js", "cart.js", &[]), "");
+        assert_ne!(notes("shop/cart.js", "art.js", &[]), "");
+    }
+}

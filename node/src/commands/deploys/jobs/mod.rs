@@ -1,0 +1,132 @@
+//! `troupe migrate`, `batch` and `jobs`: start, follow and cancel jobs, which run in the cluster.
+
+mod report;
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use api::{
+    BatchPage, BatchView, InstanceFilter, JobStatus, MigrationPage, MigrationView, StartBatch,
+    StartMigration,
+};
+
+use crate::arguments::{BatchArguments, JobsArguments, MigrateArguments, Output};
+use crate::client::{Client, segment};
+use crate::{output, timestamps};
+use report::Job;
+
+const POLL_MIN: Duration = Duration::from_millis(20);
+const POLL_MAX: Duration = Duration::from_secs(1);
+
+pub(in crate::commands) fn migrate(arguments: &MigrateArguments) -> anyhow::Result<ExitCode> {
+    let client = Client::new(&arguments.client);
+    let options = arguments.migration.request(arguments.dry_run);
+    let request = StartMigration {
+        worker: arguments.name.clone(),
+        program: arguments.to.clone(),
+        dry_run: options.dry_run,
+        accept: options.accept,
+        place: options.place,
+        restart: options.restart,
+    };
+    let started: MigrationView = client.post("/migrations", &request, None)?;
+    follow(&client, started, arguments.client.output)
+}
+
+pub(in crate::commands) fn batch(arguments: &BatchArguments) -> anyhow::Result<ExitCode> {
+    let client = Client::new(&arguments.client);
+    let time = |text: &Option<String>| {
+        text.as_deref()
+            .map(timestamps::parse_time_or_ago)
+            .transpose()
+    };
+    let labels = arguments
+        .labels
+        .iter()
+        .map(|(name, value)| format!("{}={}", segment(name), segment(value)));
+    let filter = InstanceFilter {
+        worker: arguments.worker.clone(),
+        status: arguments.status.clone(),
+        labels: labels.reduce(|all, label| format!("{all}&{label}")),
+        since_ms: time(&arguments.since)?,
+        before_ms: time(&arguments.before)?,
+        key_prefix: arguments.key_prefix.clone(),
+        program: arguments.program.clone(),
+        code: arguments.code.clone(),
+    };
+    let request = StartBatch {
+        action: arguments.action,
+        filter: arguments.instances.is_empty().then_some(filter),
+        instances: arguments.instances.clone(),
+        selection: None,
+        dry_run: arguments.dry_run,
+    };
+    let started: BatchView = client.post("/batches", &request, None)?;
+    follow(&client, started, arguments.client.output)
+}
+
+pub(in crate::commands) fn run(arguments: &JobsArguments) -> anyhow::Result<ExitCode> {
+    let client = Client::new(&arguments.client);
+    let MigrationPage { migrations } = client.get("/migrations")?;
+    let BatchPage { batches } = client.get("/batches")?;
+    match &arguments.id {
+        Some(id) if migrations.iter().any(|migration| migration.job.id == *id) => {
+            open::<MigrationView>(&client, id, arguments)
+        }
+        Some(id) => open::<BatchView>(&client, id, arguments),
+        None if arguments.client.output == Output::Json => {
+            output::json(&serde_json::json!({ "migrations": migrations, "batches": batches }))?;
+            Ok(ExitCode::SUCCESS)
+        }
+        None => {
+            report::list(&migrations, &batches);
+            Ok(ExitCode::SUCCESS)
+        }
+    }
+}
+
+fn open<J: Job>(client: &Client, id: &str, arguments: &JobsArguments) -> anyhow::Result<ExitCode> {
+    let path = format!("{}/{}", J::PATH, segment(id));
+    if !arguments.cancel {
+        return follow(client, client.get::<J>(&path)?, arguments.client.output);
+    }
+    let job: J = client.delete(&path)?;
+    match arguments.client.output {
+        Output::Json => output::json(&job)?,
+        Output::Table => output::line(&format!(
+            "job {id} is {}: {}",
+            report::status(job.common()),
+            job.progress()
+        )),
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Waits until the job has ended, and prints its result.
+fn follow<J: Job>(client: &Client, mut job: J, form: Output) -> anyhow::Result<ExitCode> {
+    let id = job.common().id.clone();
+    let (mut delay, mut shown) = (POLL_MIN, None);
+    while job.common().status == JobStatus::Running {
+        if delay == POLL_MAX && shown != Some(job.progress()) {
+            if shown.is_none() {
+                eprintln!(
+                    "the job runs in the cluster; if this command ends, follow it with `troupe jobs {id}`"
+                );
+            }
+            eprintln!("{}", shown.insert(job.progress()));
+        }
+        std::thread::sleep(delay);
+        delay = (delay * 2).min(POLL_MAX);
+        job = client.get(&format!("{}/{id}", J::PATH))?;
+    }
+    match form {
+        Output::Json => output::json(&job)?,
+        Output::Table if job.common().status == JobStatus::Completed => job.print_result(),
+        Output::Table => {}
+    }
+    match (job.common().status, &job.common().error) {
+        (JobStatus::Completed, _) => Ok(job.exit_code()),
+        (_, Some(error)) => anyhow::bail!("the job failed ({}): {error}", job.progress()),
+        (_, None) => anyhow::bail!("the job was cancelled ({})", job.progress()),
+    }
+}

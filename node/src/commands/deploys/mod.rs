@@ -1,0 +1,10 @@
+//! The commands that deploy workers, and manage their versions, schedules and jobs.
+
+pub(super) mod deploy;
+pub(super) mod jobs;
+pub(super) mod migration_report;
+pub(super) mod remedies;
+pub(super) mod rollback;
+pub(super) mod schedules;
+pub(super) mod undeploy;
+pub(super) mod versions;

@@ -1,0 +1,189 @@
+//! `troupe get`: prints the status and state of an instance. The read is linearizable unless `--local` is set.
+
+use api::{ErrorView, FrameView, InstanceView, QueryResultView, SizeView, StackView};
+
+use crate::arguments::{GetArguments, Output};
+use crate::client::{Client, instance, instance_path, segment};
+use crate::{output, timestamps};
+
+pub(in crate::commands) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
+    if let Some(name) = &arguments.query {
+        return query(arguments, name);
+    }
+    let mut path = instance_path(&arguments.instance.instance);
+    if arguments.local {
+        path.push_str("?consistency=local");
+    }
+    let client = &arguments.instance.client;
+    let view: InstanceView = Client::new(client).get(&path)?;
+    if client.output == Output::Json {
+        return output::json(&view);
+    }
+    output::line(&format!("instance  {}/{}", view.name, view.key));
+    output::line(&format!("status    {}", view.status));
+    print_wait(&view);
+    crate::commands::services::calls::listing::print(&view.calls);
+    if view.undoes {
+        output::line("undoing   the completed steps of a saga");
+    }
+    unresolved(&view.unresolved);
+    output::line(&format!("run       {}", view.run));
+    output::line(&format!("step      {}", view.step));
+    output::line(&format!("mailbox   {}", view.mailbox));
+    output::line(&format!("program   {}", view.program));
+    let node = view
+        .node
+        .map(|node| format!(" on {node}"))
+        .unwrap_or_default();
+    output::line(&format!("shard     {}{node}", view.shard));
+    for state in &view.state {
+        output::line(&format!("state     {state}"));
+    }
+    if let Some(size) = &view.size {
+        print_size(size);
+    }
+    if !view.labels.is_empty() {
+        let labels = view.labels.iter();
+        let labels: Vec<String> = labels
+            .map(|(name, value)| format!("{name}={value}"))
+            .collect();
+        output::line(&format!("labels    {}", labels.join("  ")));
+    }
+    if let Some(error) = &view.labels_error {
+        output::line(&format!("labels    none: {error}"));
+    }
+    if let Some(computed) = &view.computed {
+        output::line(&format!("value     {}", super::watch::describe(computed)));
+    }
+    for remark in &view.remarks {
+        output::line(&format!("note      {remark}"));
+    }
+    if let Some(result) = &view.result {
+        output::line(&format!("result    {result}"));
+    }
+    if let Some(error) = &view.error {
+        output::line(&format!("error     {}", failure(error)));
+    }
+    Ok(())
+}
+
+fn print_wait(view: &InstanceView) {
+    if let Some(deadlock) = &view.deadlock {
+        output::line(&format!("deadlock  {deadlock}"));
+    }
+    if view.size.is_some() {
+        return print_stacks(view);
+    }
+    if let Some(at) = &view.waits_at {
+        output::line(&format!("waits at  {}:{}  {}", at.file, at.line, at.text));
+    }
+    if view.waits_for == ["limit"] {
+        output::line(
+            "waits for a free slot: the worker's `limit` option allows no more runs right now",
+        );
+    } else if !view.waits_for.is_empty() {
+        output::line(&format!("waits for {}", view.waits_for.join(", ")));
+    }
+    if let Some(until_ms) = view.waits_until_ms {
+        output::line(&format!("until     {}", timestamps::iso(until_ms)));
+    }
+}
+
+fn print_stacks(view: &InstanceView) {
+    for (name, text) in view.stacks.iter().flat_map(stack_lines) {
+        output::line(&format!("{name:<9} {text}"));
+    }
+    // The timeouts of calls and the backoff after a failure are not part of any stack.
+    let is_listed = |ms: &u64| view.stacks.iter().any(|stack| stack.until_ms == Some(*ms));
+    if let Some(until_ms) = view.waits_until_ms.filter(|ms| !is_listed(ms)) {
+        output::line(&format!("until     {}", timestamps::iso(until_ms)));
+    }
+}
+
+/// Formats a waiting stack as rows of a name and a text.
+pub(in crate::commands) fn stack_lines(stack: &StackView) -> Vec<(&'static str, String)> {
+    let mut heading = stack.waits_for.clone();
+    heading.extend(
+        stack
+            .until_ms
+            .map(|ms| format!(", until {}", timestamps::iso(ms))),
+    );
+    heading.extend(
+        stack
+            .caller
+            .iter()
+            .map(|caller| format!(" (called by {caller})")),
+    );
+    let frames = stack.frames.iter().map(|FrameView { function, at }| {
+        let location = format!("{}:{}", at.file, at.line);
+        let text = &at.text;
+        match function.as_str() {
+            "" => ("", format!("at {location}  {text}")),
+            function => ("", format!("at {function} ({location})  {text}")),
+        }
+    });
+    std::iter::once(("waits for", heading))
+        .chain(frames)
+        .collect()
+}
+
+fn print_size(size: &SizeView) {
+    output::line(&format!(
+        "size      {} bytes stored; {} count towards `state_bytes`",
+        size.stored_bytes, size.state_bytes
+    ));
+    for (module, bytes) in &size.modules {
+        output::line(&format!(
+            "          {bytes} in modified objects of {module}"
+        ));
+    }
+}
+
+/// Prints a warning for each side effect that the run left unresolved, such as a saga step that was not undone.
+pub(super) fn unresolved(entries: &[api::UnresolvedView]) {
+    for entry in entries {
+        output::line(&format!("warning   {}", entry.message));
+    }
+}
+
+/// Calls a function of the worker's `query` option and prints the result.
+fn query(arguments: &GetArguments, query: &str) -> anyhow::Result<()> {
+    let (name, key) = instance(&arguments.instance.instance);
+    let values = crate::commands::json::argument("the argument list", &arguments.args)?;
+    let path = format!(
+        "/workers/{}/{}/query/{}?args={}{}",
+        segment(name),
+        segment(key.unwrap_or("default")),
+        segment(query),
+        segment(values.as_str()),
+        if arguments.local {
+            "&consistency=local"
+        } else {
+            ""
+        }
+    );
+    let client = &arguments.instance.client;
+    let view: QueryResultView = Client::new(client).get(&path)?;
+    if client.output == Output::Json {
+        return output::json(&view);
+    }
+    let value = view.value.map(|value| value.to_string());
+    output::line(value.as_deref().unwrap_or("undefined"));
+    Ok(())
+}
+
+/// Formats a script error with its stack trace.
+#[must_use]
+pub(in crate::commands) fn failure(error: &ErrorView) -> String {
+    let mut text = format!("[{}] {}", error.code, error.message);
+    for frame in &error.stack {
+        let location = format!("{}:{}:{}", frame.file, frame.line, frame.column);
+        text.push_str(&format!("\n          at {} ({location})", frame.function));
+    }
+    // Print the thrown value only if it adds to the message: not if it is a string or is itself the message.
+    let value = error.value.as_ref().map(api::JsonText::as_str);
+    if let Some(value) = value.filter(|value| !value.starts_with('"') && *value != error.message) {
+        text.push_str(&format!("\n          value {value}"));
+    }
+    text
+}

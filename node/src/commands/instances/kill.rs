@@ -1,0 +1,68 @@
+//! `troupe kill`: terminates an instance without undoing anything. Messages in its mailbox start the next run or become
+//! dead letters.
+
+use api::{Accepted, TerminationView};
+
+use super::all_instances;
+use crate::arguments::{InstanceArguments, Output};
+use crate::client::{Client, instance_path};
+use crate::output;
+
+pub(in crate::commands) fn run(arguments: &InstanceArguments) -> anyhow::Result<()> {
+    let path = instance_path(&arguments.instance);
+    let accepted = Client::new(&arguments.client).delete(&path);
+    let accepted: Accepted =
+        accepted.map_err(|error| all_instances::suggest(error, "kill", &arguments.instance))?;
+    super::send::print(&accepted, arguments.client.output)?;
+    if arguments.client.output == Output::Table {
+        for left in accepted.left.iter().flat_map(left) {
+            output::line(&format!("note      {left}"));
+        }
+        accepted
+            .left
+            .iter()
+            .for_each(|left| super::get::unresolved(&left.unresolved));
+        output::line(
+            "killed    messages in its mailbox start the next run or appear in `troupe dead-letters list`",
+        );
+    }
+    Ok(())
+}
+
+/// Describes the saga steps and children that a killed run left behind.
+fn left(left: &TerminationView) -> Vec<String> {
+    let mut notes = Vec::new();
+    if left.undos > 0 {
+        notes.push(format!(
+            "{} of its saga not undone; `troupe cancel` undoes steps, `troupe kill` does not",
+            steps(left.undos)
+        ));
+    }
+    notes.extend(children(left));
+    notes
+}
+
+/// Describes what happens to the children of an ended run.
+pub(in crate::commands) fn children(left: &TerminationView) -> Vec<String> {
+    let cancelled = left.cancelled.iter();
+    let cancelled = cancelled
+        .map(|child| format!("{child} was cancelled because the run was waiting for its result"));
+    let running = left.running.iter();
+    let running =
+        running.map(|child| format!("{child} keeps running; stop it with `troupe cancel {child}`"));
+    let mut notes: Vec<String> = cancelled.chain(running).collect();
+    if left.earlier > 0 {
+        notes.push(format!(
+            "{} earlier children keep running unless they have already ended",
+            left.earlier
+        ));
+    }
+    notes
+}
+
+pub(in crate::commands) fn steps(number: usize) -> String {
+    match number {
+        1 => "1 step".to_owned(),
+        more => format!("{more} steps"),
+    }
+}

@@ -1,0 +1,215 @@
+//! `troupe list`: lists instances, instance counts or deployed workers.
+
+pub(in crate::commands) mod overview;
+
+use api::{CountPage, DeployedWorkerPage, InstancePage};
+use cluster::record::DisplayStatus;
+
+use crate::arguments::{ListArguments, Output};
+use crate::client::{Client, segment, with_query};
+use crate::{output, timestamps};
+
+const INDEXING: &str =
+    "instances may be missing, because the cluster is still indexing them after an upgrade";
+
+pub(in crate::commands) fn run(arguments: &ListArguments) -> anyhow::Result<()> {
+    let client = Client::new(&arguments.client);
+    if arguments.deployed {
+        return deployed(&client, arguments.client.output);
+    }
+    if arguments.count {
+        return count(&client, arguments);
+    }
+    let base = path(arguments)?;
+    let mut all = InstancePage::default();
+    loop {
+        let left = arguments.limit - all.instances.len();
+        let path = with_query(
+            &base,
+            [("limit", Some(left.to_string())), ("cursor", all.next)],
+        );
+        let page: InstancePage = client.get(&path)?;
+        all.indexing |= page.indexing;
+        all.instances.extend(page.instances);
+        all.instances.truncate(arguments.limit);
+        all.next = page.next;
+        if all.next.is_none() || all.instances.len() == arguments.limit {
+            break;
+        }
+    }
+    if arguments.client.output == Output::Json {
+        return output::json(&all);
+    }
+    if all.instances.is_empty() {
+        if let Some(name) = arguments.name.as_ref().filter(|_| is_filtered(arguments)) {
+            // Report an unknown worker name as an error rather than as an empty result.
+            let any = format!("/workers/{}/instances?limit=1", segment(name));
+            client.get::<InstancePage>(&any)?;
+        }
+        eprintln!("{}", empty_message(arguments));
+    }
+    let rows = all.instances.iter().map(|instance| {
+        vec![
+            output::fitting(&format!("{}/{}", instance.name, instance.key), 60),
+            instance.status.clone(),
+            instance.step.to_string(),
+            instance.shard.to_string(),
+            timestamps::iso(instance.started_ms),
+        ]
+    });
+    // The default table keeps its four columns, which scripts may parse.
+    let columns = if arguments.order.is_some() { 5 } else { 4 };
+    let rows = rows.map(|row: Vec<String>| row[..columns].to_vec());
+    output::table(
+        &["instance", "status", "step", "shard", "started"][..columns],
+        rows,
+    );
+    if all.next.is_some() {
+        eprintln!("more results are available; raise --limit");
+    }
+    if all.indexing {
+        eprintln!("{INDEXING}");
+    }
+    Ok(())
+}
+
+/// Returns the path of the list, with its filter and order.
+fn path(arguments: &ListArguments) -> anyhow::Result<String> {
+    let base = match &arguments.name {
+        Some(name) => format!("/workers/{}/instances", segment(name)),
+        None => "/instances".to_owned(),
+    };
+    let time = |text: &Option<String>| {
+        let ms = text
+            .as_deref()
+            .map(timestamps::parse_time_or_ago)
+            .transpose();
+        ms.map(|ms| ms.map(|ms| ms.to_string()))
+    };
+    let labels = arguments.labels.iter();
+    let labels = labels.map(|(name, value)| format!("{}={}", segment(name), segment(value)));
+    let parameters = [
+        ("status", arguments.status.clone()),
+        (
+            "where",
+            labels.reduce(|all, label| format!("{all}&{label}")),
+        ),
+        ("since_ms", time(&arguments.since)?),
+        ("before_ms", time(&arguments.before)?),
+        ("key_prefix", arguments.key_prefix.clone()),
+        ("program", arguments.program.clone()),
+        ("code", arguments.code.clone()),
+        (
+            "order",
+            arguments.order.map(|order| order.as_str().to_owned()),
+        ),
+    ];
+    Ok(with_query(&base, parameters))
+}
+
+/// Describes each filter, as in "no instance is failed".
+fn conditions(arguments: &ListArguments) -> Vec<String> {
+    let status = arguments.status.iter().map(|status| format!("is {status}"));
+    let labels = arguments.labels.iter();
+    let labels = labels.map(|(name, value)| format!("has {name}={value}"));
+    let others = [
+        ("started since", &arguments.since),
+        ("started before", &arguments.before),
+        ("has a key that starts with", &arguments.key_prefix),
+        ("runs the program", &arguments.program),
+        ("has the error", &arguments.code),
+    ];
+    let others = others
+        .into_iter()
+        .filter_map(|(text, value)| Some(format!("{text} {}", value.as_ref()?)));
+    status.chain(labels).chain(others).collect()
+}
+
+fn is_filtered(arguments: &ListArguments) -> bool {
+    !conditions(arguments).is_empty()
+}
+
+fn empty_message(arguments: &ListArguments) -> String {
+    if !is_filtered(arguments) {
+        return "no instances found; `troupe list --deployed` lists the workers".to_owned();
+    }
+    let of = arguments.name.as_ref();
+    let of = of.map_or_else(String::new, |name| format!(" of {name}"));
+    format!("no instance{of} {}", conditions(arguments).join(" and "))
+}
+
+/// Prints the number of instances of each worker by status.
+fn count(client: &Client, arguments: &ListArguments) -> anyhow::Result<()> {
+    let mut page: CountPage = client.get("/instances/counts")?;
+    if let Some(name) = &arguments.name {
+        page.workers.retain(|worker| worker.name == *name);
+    }
+    if arguments.client.output == Output::Json {
+        return output::json(&page);
+    }
+    let statuses = DisplayStatus::ALL.map(DisplayStatus::as_str);
+    let rows = page.workers.iter().map(|worker| {
+        let count = |status: &str| worker.statuses.get(status).map_or(0, |count| *count);
+        let mut row = vec![worker.name.clone(), worker.instances.to_string()];
+        row.extend(statuses.map(|status| count(status).to_string()));
+        row
+    });
+    let heading: Vec<&str> = ["worker", "instances"]
+        .into_iter()
+        .chain(statuses)
+        .collect();
+    output::table(&heading, rows);
+    Ok(())
+}
+
+fn deployed(client: &Client, form: Output) -> anyhow::Result<()> {
+    let page: DeployedWorkerPage = client.get("/programs")?;
+    if form == Output::Json {
+        return output::json(&page);
+    }
+    if page.workers.is_empty() {
+        eprintln!("no workers are deployed; deploy one with `troupe deploy FILE`");
+    }
+    let rows = page.workers.iter().map(|served| {
+        vec![
+            served.worker.name.clone(),
+            served.worker.kind().to_owned(),
+            served.file.clone(),
+            served.program[..12].to_owned(),
+            served.worker.next_run.clone().unwrap_or_default(),
+        ]
+    });
+    output::table(&["worker", "kind", "file", "program", "next run"], rows);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct List {
+        #[command(flatten)]
+        arguments: ListArguments,
+    }
+
+    fn message_for(arguments: &[&str]) -> String {
+        let all = ["list"].iter().chain(arguments);
+        empty_message(&List::try_parse_from(all).unwrap().arguments)
+    }
+
+    #[test]
+    fn empty_list_message_names_the_filters() {
+        assert_eq!(
+            message_for(&["--status", "failed"]),
+            "no instance is failed"
+        );
+        assert_eq!(
+            message_for(&["Order", "--where", "status=paid", "--status", "waiting"]),
+            "no instance of Order is waiting and has status=paid"
+        );
+        assert!(message_for(&[]).contains("--deployed"));
+    }
+}

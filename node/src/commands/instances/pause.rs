@@ -1,0 +1,40 @@
+//! `troupe pause` and `troupe resume`. While an instance is paused, its messages and due timers are held back.
+
+use api::InstanceView;
+
+use super::all_instances;
+use crate::arguments::{InstanceArguments, Output};
+use crate::client::{Client, instance_path};
+use crate::output;
+
+pub(in crate::commands) fn run(arguments: &InstanceArguments) -> anyhow::Result<()> {
+    let view = post(arguments, "pause")?;
+    if arguments.client.output == Output::Table {
+        let (name, key) = (&view.name, &view.key);
+        output::line(&format!(
+            "paused    {name}/{key}: {} messages queued; resume with `troupe resume {name}/{key}`",
+            view.mailbox
+        ));
+    }
+    Ok(())
+}
+
+pub(in crate::commands) fn resume(arguments: &InstanceArguments) -> anyhow::Result<()> {
+    let view = post(arguments, "resume")?;
+    if arguments.client.output == Output::Table {
+        output::line(&format!("resumed   {}/{}", view.name, view.key));
+        output::line(&format!("status    {}", view.status));
+    }
+    Ok(())
+}
+
+fn post(arguments: &InstanceArguments, action: &str) -> anyhow::Result<InstanceView> {
+    let path = format!("{}/{action}", instance_path(&arguments.instance));
+    let view = Client::new(&arguments.client).post(&path, &(), None);
+    let view: InstanceView =
+        view.map_err(|error| all_instances::suggest(error, action, &arguments.instance))?;
+    if arguments.client.output == Output::Json {
+        output::json(&view)?;
+    }
+    Ok(view)
+}

@@ -1,0 +1,102 @@
+//! `troupe watch`: prints the value of a reactive function whenever it changes, and reconnects automatically.
+
+use std::time::Duration;
+
+use api::{JsonText, Problem, ReactiveView};
+use serde::Deserialize;
+
+use crate::arguments::{Output, WatchArguments};
+use crate::client::{Client, segment};
+use crate::{output, timestamps};
+
+const RESUME_AFTER: Duration = Duration::from_millis(500);
+
+pub(in crate::commands) fn run(arguments: &WatchArguments) -> anyhow::Result<()> {
+    let values = crate::commands::json::argument("the argument list", &arguments.args)?;
+    let is_list = values.as_str().starts_with('[');
+    anyhow::ensure!(
+        is_list,
+        "the arguments must be a JSON array, such as '[\"ann\"]'"
+    );
+    let args = segment(values.as_str());
+    let path = format!("/reactive/{}?args={args}", segment(&arguments.name));
+    let client = Client::new(&arguments.client);
+    let form = arguments.client.output;
+    if arguments.once {
+        let view: ReactiveView = client.get(&path)?;
+        if form == Output::Json {
+            return output::json(&view);
+        }
+        if view.error.is_some() {
+            anyhow::bail!("{}", describe(&view).trim_start_matches("error: "));
+        }
+        output::line(&describe(&view));
+        return Ok(());
+    }
+    let mut last: Option<String> = None;
+    let mut connected = false;
+    loop {
+        let after = last.clone();
+        let followed = client.follow(&path, after.as_deref(), |event| {
+            connected = true;
+            last = Some(event.id.clone());
+            print(&event.data, form)?;
+            Ok(true)
+        });
+        if let Err(error) = followed {
+            let refused = error.downcast_ref::<Problem>();
+            if refused.is_some_and(|problem| !problem.is_retryable()) || !connected {
+                return Err(error);
+            }
+            eprintln!("{error}; retrying");
+        }
+        std::thread::sleep(RESUME_AFTER);
+    }
+}
+
+/// The timestamp of a streamed value.
+#[derive(Deserialize)]
+struct Timestamp {
+    at_ms: u64,
+}
+
+fn print(data: &str, form: Output) -> anyhow::Result<()> {
+    match form {
+        Output::Json => output::line(data),
+        Output::Table => {
+            let (timestamp, view): (Timestamp, ReactiveView) =
+                (serde_json::from_str(data)?, serde_json::from_str(data)?);
+            let time = timestamps::iso(timestamp.at_ms);
+            output::line(&format!("{time}  {}", describe(&view)));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the `message` of a thrown value, or else the whole value.
+fn message_of(error: &JsonText) -> String {
+    #[derive(Deserialize)]
+    struct Thrown {
+        message: String,
+    }
+    let thrown = error.read::<Thrown>();
+    thrown.map_or_else(|_| error.to_string(), |thrown| thrown.message)
+}
+
+/// Formats a reactive function's value or error, followed by the inputs from which it was computed.
+pub(super) fn describe(view: &ReactiveView) -> String {
+    let describe = match (&view.value, &view.error) {
+        (_, Some(error)) => format!("error: {}", message_of(error)),
+        (Some(value), None) => value.to_string(),
+        (None, None) => "undefined".to_owned(),
+    };
+    let sources = view.sources.iter().map(|source| {
+        let version = source.version.map(|version| format!(" @{version}"));
+        format!("{}{}", source.source, version.unwrap_or_default())
+    });
+    let sources: Vec<String> = sources.collect();
+    match sources.is_empty() {
+        true => describe,
+        false => format!("{describe}  ({})", sources.join(", ")),
+    }
+}

@@ -1,0 +1,103 @@
+//! `troupe check`: compiles scripts without deploying them, and prints errors and lints.
+
+mod against;
+mod diff;
+mod fixing;
+mod report;
+
+use std::process::ExitCode;
+
+use compiler::{Files, Rejected};
+use server::schedules;
+use vm::{BuildLimits, Program};
+
+use crate::arguments::{CheckArguments, Emit, Output};
+use crate::output::{self, count};
+use crate::sources::ScriptRoot;
+use report::DiagnosticReport;
+
+/// The exit code if a script does not compile.
+const COMPILE_ERROR: u8 = 2;
+
+pub(in crate::commands) fn run(arguments: &CheckArguments) -> anyhow::Result<ExitCode> {
+    let (directory, entries) = ScriptRoot::of(&arguments.files)?;
+    let (found, programs) = if arguments.fix {
+        fixing::run(&directory, &entries, arguments)?
+    } else {
+        compile_all(&directory, &entries)
+    };
+    let waits = match &arguments.against {
+        Some(old) => Some(against::waits(old, &programs)?),
+        None => None,
+    };
+    match arguments.output {
+        Output::Json => {
+            let mut value = found.to_json(&programs);
+            if let Some(waits) = &waits {
+                value["waits"] = against::to_json(waits);
+            }
+            output::json(&value)?;
+        }
+        Output::Table => found.print(),
+    }
+    if found.errors() > 0 {
+        if arguments.output == Output::Table {
+            let (errors, lints) = (found.errors(), found.lints());
+            eprintln!("{} and {}", count(errors, "error"), count(lints, "lint"));
+        }
+        return Ok(ExitCode::from(COMPILE_ERROR));
+    }
+    if arguments.emit == Some(Emit::Ops) && arguments.output == Output::Table {
+        for program in &programs {
+            output::line(program.disassemble().trim_end());
+        }
+    }
+    if let Some(waits) = waits.filter(|_| arguments.output == Output::Table) {
+        against::print(&waits);
+    }
+    if arguments.output == Output::Table {
+        let workers = programs
+            .iter()
+            .map(|program| program.workers().count())
+            .sum();
+        eprintln!(
+            "{}, {}: no errors, {}",
+            count(entries.len(), "file"),
+            count(workers, "worker"),
+            count(found.lints(), "lint")
+        );
+        for line in schedules::next_runs(&programs) {
+            eprintln!("{line}");
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Compiles each script and collects its diagnostics.
+fn compile_all(files: &dyn Files, entries: &[String]) -> (DiagnosticReport, Vec<Program>) {
+    let (mut found, mut programs, mut modules) =
+        (DiagnosticReport::default(), Vec::new(), Vec::new());
+    for entry in entries {
+        match compiler::compile_files(entry, files, &BuildLimits::default()) {
+            Ok(compiled) => {
+                found.add(&compiled.sources, compiled.lints);
+                programs.push(compiled.program);
+            }
+            Err(rejected) if rejected.has_no_worker() => modules.push(rejected),
+            Err(rejected) => found.add(&rejected.sources, rejected.diagnostics),
+        }
+    }
+    // A file without workers is assumed to be an imported module, so it is an error only if no file defines a worker.
+    if programs.is_empty() {
+        for rejected in modules {
+            found.add(&rejected.sources, rejected.diagnostics);
+        }
+    }
+    (found, programs)
+}
+
+pub(in crate::commands) fn print(rejected: &Rejected) {
+    for diagnostic in rejected.rendered(output::colours()) {
+        eprintln!("{diagnostic}\n");
+    }
+}

@@ -1,0 +1,10 @@
+//! `troupe demo`: sets up logging and a runtime for the demo.
+
+use server::telemetry::{self, LogFormat};
+
+use crate::arguments::DemoArguments;
+
+pub(in crate::commands) fn run(arguments: &DemoArguments) -> anyhow::Result<()> {
+    telemetry::start_logs(LogFormat::Text, Some("error,openraft=off,async_nats=off"));
+    crate::commands::runtime()?.block_on(crate::demo::run(arguments, crate::commands::signal()))
+}

@@ -1,0 +1,285 @@
+//! `troupe dev`: runs one development node, and redeploys scripts when they or their imports change.
+//!
+//! If a script does not compile, the previous version keeps running.
+
+mod bus;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use api::MigratedView;
+use notify::{RecommendedWatcher, RecursiveMode, Watcher};
+use server::composition::Node;
+use server::config::Config;
+use server::deployment::{Deployed, MigrationOptions, Scripts};
+use server::gateway::GatewayError;
+use server::schedules;
+use server::telemetry::{self, LogFormat};
+use server::test_clock::TestClockMode;
+use tokio::sync::mpsc;
+use transport::Namespace;
+
+use crate::arguments::{DevArguments, DevClock, Output};
+use crate::output;
+use crate::sources::ScriptRoot;
+
+/// The debounce time for file changes. Editors write a file in several steps.
+const DEBOUNCE: Duration = Duration::from_millis(80);
+
+/// Runs the node until it is interrupted, and prints the console output and errors of workers.
+pub(in crate::commands) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
+    telemetry::start_logs(LogFormat::Text, Some("warn,openraft=off,async_nats=off"));
+    if arguments.output == Output::Json {
+        output::reserve_stdout();
+    }
+    let config = Config {
+        cluster: arguments.cluster.clone(),
+        bus: arguments.bus.clone(),
+        data: arguments.data.clone(),
+        http: arguments.http.clone(),
+        groups: arguments.groups,
+        split_after: arguments.split_after.clone(),
+        open: arguments.open,
+        secrets: arguments.secrets.clone(),
+        otlp: arguments.otlp.clone(),
+        trace_url: arguments.trace_url.clone(),
+        http_allow: arguments.http_allow.clone(),
+        public_url: arguments.public_url.clone(),
+        test_clock: match arguments.clock {
+            DevClock::Real => None,
+            DevClock::Skipping => Some(TestClockMode::Skipping),
+            DevClock::Manual => Some(TestClockMode::Manual),
+        },
+        // Check the host name even with `--open`, to prevent DNS rebinding.
+        http_hosts: vec!["localhost".to_owned()],
+        ..Config::default()
+    }
+    .normalized()?;
+    crate::commands::runtime()?.block_on(async {
+        let node = Node::start(&config, bus::connect(&config).await?).await?;
+        output::line(&format!(
+            "serving {}, data under {}",
+            node.url,
+            config.data.display()
+        ));
+        output::line(&format!("console at {}/console", node.url));
+        let (changed, mut changes) = mpsc::unbounded_channel();
+        let mut watched = ScriptWatcher::new(changed)?;
+        let reports = super::live_logs::follow(&node.components.gateway);
+        let mut before = deploy(&node, &arguments.files, &mut watched, None).await;
+        // Create the signal future outside the loop, so that a signal that arrives during a deploy is not missed.
+        let mut signal = std::pin::pin!(crate::commands::signal());
+        loop {
+            tokio::select! {
+                signal = &mut signal => {
+                    signal?;
+                    break;
+                }
+                Some(()) = changes.recv() => {
+                    tokio::time::sleep(DEBOUNCE).await;
+                    while changes.try_recv().is_ok() {}
+                    before = deploy(&node, &arguments.files, &mut watched, before).await;
+                }
+            }
+        }
+        drop(reports);
+        output::line("stopping");
+        node.stop().await;
+        Ok(())
+    })
+}
+
+/// Deploys the files, unless their contents still equal `before`. Returns the contents, for the next comparison.
+async fn deploy(
+    node: &Node,
+    files: &[PathBuf],
+    watched: &mut ScriptWatcher,
+    before: Option<Scripts>,
+) -> Option<Scripts> {
+    if files.is_empty() {
+        announce(node, Some(&[]));
+        return None;
+    }
+    let (directory, entries) = match ScriptRoot::of(files) {
+        Ok(found) => found,
+        Err(error) => {
+            // Keep watching, because a file is briefly missing while an editor replaces it.
+            watched.watch(files);
+            output::error(&error);
+            announce(node, None);
+            return None;
+        }
+    };
+    let gathered = directory.gather(&directory.programs(&entries));
+    let names: Vec<PathBuf> = match &gathered {
+        Ok(scripts) => scripts
+            .files
+            .texts
+            .keys()
+            .map(|name| directory.path(name))
+            .collect(),
+        Err(rejected) => rejected
+            .sources
+            .iter()
+            .map(|source| directory.path(&source.name))
+            .collect(),
+    };
+    watched.watch(&names);
+    watched.watch(files);
+    match gathered {
+        Ok(scripts) if before.as_ref() == Some(&scripts) => before,
+        Ok(scripts) => {
+            install(node, &scripts, before.is_some()).await;
+            Some(scripts)
+        }
+        Err(rejected) => {
+            super::check::print(&rejected);
+            output::line("not deployed; the previous version keeps running");
+            announce(node, None);
+            None
+        }
+    }
+}
+
+async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool) {
+    let namespace = Namespace::default();
+    match node.components.deployment.deploy(&namespace, scripts).await {
+        Ok(deployed) => {
+            let deployed = deployed.programs;
+            let migrated = match is_redeploy {
+                true => migrate(node, &namespace, &deployed).await,
+                false => Vec::new(),
+            };
+            for each in &deployed {
+                for lint in &each.lints {
+                    eprintln!("{}\n", lint.render(&each.sources, output::colours()));
+                }
+            }
+            let workers = deployed.iter().flat_map(|each| each.program.workers());
+            let names: Vec<&str> = workers.map(|worker| worker.name.as_str()).collect();
+            let served = node.components.gateway.names(&namespace);
+            let served: Vec<&str> = served.iter().map(|(name, _)| name.as_str()).collect();
+            if let Some(left) = left(&served, &names) {
+                output::line(&left);
+            }
+            output::line(&format!("deployed {}", names.join(", ")));
+            crate::commands::deploys::migration_report::show(&migrated);
+            for line in schedules::next_runs(deployed.iter().map(|each| &each.program)) {
+                output::line(&line);
+            }
+            let unserved = unserved(node, &namespace, &deployed).await;
+            if !unserved.is_empty() {
+                output::line(&crate::commands::deploys::deploy::unserved(
+                    &unserved, &served,
+                ));
+            }
+            return announce(node, Some(&names));
+        }
+        Err(GatewayError::Script(diagnostics)) => {
+            for diagnostic in diagnostics {
+                eprintln!("{diagnostic}\n");
+            }
+            output::line("not deployed; the previous version keeps running");
+        }
+        Err(error) => output::error(&anyhow::Error::new(error.problem())),
+    }
+    announce(node, None);
+}
+
+/// With `--output json`, reports the deployed workers, or that the deploy failed.
+fn announce(node: &Node, workers: Option<&[&str]>) {
+    let url = &node.url;
+    output::event(&match workers {
+        Some(workers) => serde_json::json!({ "event": "ready", "url": url, "workers": workers }),
+        None => serde_json::json!({ "event": "failed", "url": url }),
+    });
+}
+
+/// Warns of deployed workers that the files no longer define. They would get messages meant for a same-named service.
+fn left(served: &[&str], deployed: &[&str]) -> Option<String> {
+    let is_left = |name: &&str| !deployed.contains(name);
+    let left: Vec<&str> = served.iter().copied().filter(is_left).collect();
+    let first = left.first()?;
+    Some(format!(
+        "still deployed from an earlier version: {}; remove with `troupe undeploy {first}`",
+        left.join(", ")
+    ))
+}
+
+/// Returns the recipient names used by the scripts that match neither a deployed worker nor a connected service.
+async fn unserved(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> Vec<String> {
+    let named = node.components.deployment.unserved(namespace, deployed);
+    let mut services = node.components.gateway.listening(namespace, named).await;
+    services.retain(|service| service.served == Some(false));
+    services.into_iter().map(|service| service.name).collect()
+}
+
+/// Migrates running instances to the programs that were just deployed.
+async fn migrate(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> Vec<MigratedView> {
+    let options = MigrationOptions::default();
+    let migrated = node
+        .components
+        .deployment
+        .migrate(namespace, deployed, &options, false)
+        .await;
+    match migrated {
+        Ok(migrated) => migrated.into_iter().map(Into::into).collect(),
+        Err(error) => {
+            output::error(&anyhow::Error::new(error.problem()));
+            Vec::new()
+        }
+    }
+}
+
+/// Watches the directories that contain the scripts and their imports. Watching the files themselves would miss a file
+/// that an editor replaces, and an imported file that does not exist yet.
+struct ScriptWatcher {
+    watcher: RecommendedWatcher,
+    directories: BTreeSet<PathBuf>,
+}
+
+impl ScriptWatcher {
+    fn new(changed: mpsc::UnboundedSender<()>) -> anyhow::Result<ScriptWatcher> {
+        let watcher = notify::recommended_watcher(move |event: notify::Result<notify::Event>| {
+            let Ok(event) = event else { return };
+            if !event.kind.is_access() && event.paths.iter().any(|path| is_script(path)) {
+                // Sending fails only if the node is stopping.
+                let _ = changed.send(());
+            }
+        })?;
+        Ok(ScriptWatcher {
+            watcher,
+            directories: BTreeSet::new(),
+        })
+    }
+
+    /// Adds the parent directories of `files` to the watch list.
+    fn watch(&mut self, files: &[PathBuf]) {
+        for folder in files.iter().map(|file| directory(file)) {
+            if self.directories.contains(folder) {
+                continue;
+            }
+            match self.watcher.watch(folder, RecursiveMode::NonRecursive) {
+                Ok(()) => {
+                    self.directories.insert(folder.to_owned());
+                }
+                Err(error) => {
+                    let error = anyhow::Error::new(error);
+                    output::error(&error.context(format!("cannot watch `{}`", folder.display())));
+                }
+            }
+        }
+    }
+}
+
+fn is_script(path: &Path) -> bool {
+    let ending = path.extension().and_then(|ending| ending.to_str());
+    matches!(ending, Some("js" | "mjs" | "cjs" | "ts" | "mts" | "json"))
+}
+
+fn directory(file: &Path) -> &Path {
+    file.parent()
+        .filter(|parent| !parent.as_os_str().is_empty())
+        .unwrap_or(Path::new("."))
+}

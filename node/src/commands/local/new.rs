@@ -1,0 +1,168 @@
+//! `troupe new`: creates a project with a worker, a test and type declarations, or a whole application.
+
+mod app;
+
+use std::path::Path;
+
+use anyhow::{Context, bail};
+
+use crate::arguments::NewArguments;
+use crate::output;
+
+/// Pairs of file name and content.
+type Files = [(&'static str, &'static str)];
+
+/// The files common to both languages, except the README.
+const FILES: &Files = &[
+    (
+        "messages.jsonl",
+        include_str!("../../templates/messages.jsonl"),
+    ),
+    ("troupe.d.ts", compiler::TYPES),
+    ("troupe-testing.d.ts", compiler::TESTING_TYPES),
+    (".gitignore", include_str!("../../templates/gitignore")),
+];
+
+const JAVASCRIPT: &Files = &[
+    ("counter.js", include_str!("../../templates/counter.js")),
+    (
+        "counter.test.js",
+        include_str!("../../templates/counter.test.js"),
+    ),
+    (
+        "jsconfig.json",
+        include_str!("../../templates/jsconfig.json"),
+    ),
+];
+
+const TYPESCRIPT: &Files = &[
+    ("counter.ts", include_str!("../../templates/counter.ts")),
+    (
+        "counter.test.ts",
+        include_str!("../../templates/counter.test.ts"),
+    ),
+    (
+        "tsconfig.json",
+        include_str!("../../templates/tsconfig.json"),
+    ),
+];
+
+/// The README for JavaScript. `NAME` is replaced with the directory's name.
+const README: &str = include_str!("../../templates/README.md");
+
+pub(in crate::commands) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
+    let directory = &arguments.name;
+    let shown = directory.display();
+    if !is_empty_or_missing(directory).with_context(|| format!("cannot create `{shown}`"))? {
+        bail!("`{shown}` already exists and is not empty; choose another directory");
+    }
+    std::fs::create_dir_all(directory).with_context(|| format!("cannot create `{shown}`"))?;
+    let name = std::path::absolute(directory)?;
+    let name = name.file_name().unwrap_or_default().to_string_lossy();
+    let application = arguments.app.then_some(match arguments.python {
+        true => app::Language::Python,
+        false => app::Language::Typescript,
+    });
+    let files = match application {
+        Some(language) => app::files(language, &name),
+        None => worker_files(&name, arguments.typescript),
+    };
+    for (file, text) in files {
+        let path = directory.join(file);
+        let written = std::fs::create_dir_all(path.parent().unwrap_or(directory))
+            .and_then(|()| std::fs::write(&path, text));
+        written.with_context(|| format!("cannot write `{}`", path.display()))?;
+    }
+    let contents = match application {
+        Some(_) => "a worker, a service, a web backend and a test",
+        None => "a worker, a test and type declarations",
+    };
+    output::line(&format!("created {shown} with {contents}. Next steps:\n"));
+    output::line(&format!("  cd {}", quoted(&shown.to_string())));
+    let print = |command: &str, description: &str| {
+        output::line(format!("  {command:<50}{description}").trim_end());
+    };
+    if let Some(language) = application {
+        app::next_steps(language)
+            .iter()
+            .for_each(|(command, description)| print(command, description));
+        output::line("\nREADME.md explains how to run the application.");
+        return Ok(());
+    }
+    let extension = if arguments.typescript { "ts" } else { "js" };
+    print("troupe test", &format!("run counter.test.{extension}"));
+    print(
+        &format!("troupe run counter.{extension} --messages messages.jsonl"),
+        "run one instance locally",
+    );
+    print(
+        &format!("troupe dev counter.{extension}"),
+        "start a node on port 7070",
+    );
+    Ok(())
+}
+
+/// Returns the paths and contents of a project with only a worker.
+fn worker_files(name: &str, typescript: bool) -> Vec<(&'static str, String)> {
+    let files = FILES
+        .iter()
+        .chain(if typescript { TYPESCRIPT } else { JAVASCRIPT });
+    let files = files.map(|(path, text)| (*path, (*text).to_owned()));
+    files
+        .chain([("README.md", readme(name, typescript))])
+        .collect()
+}
+
+fn readme(name: &str, typescript: bool) -> String {
+    let text = match typescript {
+        true => README
+            .replace("counter.js", "counter.ts")
+            .replace("counter.test.js", "counter.test.ts")
+            .replace("jsconfig.json", "tsconfig.json"),
+        false => README.to_owned(),
+    };
+    text.replace("NAME", name)
+}
+
+/// Quotes a path for the shell if it contains special characters.
+fn quoted(path: &str) -> String {
+    let is_plain =
+        |character: char| character.is_alphanumeric() || "-_./+,@%:=".contains(character);
+    // A leading `-` would be parsed as an option.
+    let path = match path.starts_with('-') {
+        true => format!("./{path}"),
+        false => path.to_owned(),
+    };
+    match path.chars().all(is_plain) {
+        true => path,
+        false => format!("'{}'", path.replace('\'', r"'\''")),
+    }
+}
+
+/// Returns whether the directory is empty or does not exist.
+fn is_empty_or_missing(directory: &Path) -> std::io::Result<bool> {
+    match std::fs::read_dir(directory) {
+        Ok(mut entries) => Ok(entries.next().is_none()),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(true),
+        Err(error) => Err(error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths_are_quoted_for_the_shell() {
+        for (path, shown) in [
+            ("shop", "shop"),
+            ("läden/1", "läden/1"),
+            ("my shop", "'my shop'"),
+            ("ann's", r"'ann'\''s'"),
+            ("~x", "'~x'"),
+            ("-x", "./-x"),
+        ] {
+            assert_eq!(quoted(path), shown);
+        }
+    }
+}
