@@ -1,12 +1,13 @@
 //! Tests that an abandoned move to a node that receives no entries leaves no replica in the shard's group.
 
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::common::links::Fate;
 use crate::common::{Machine, TIMEOUT, config_apart, eventually, hashes, start_with};
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::{Config, Groups};
+use tokio::time::Instant;
 use transport::NodeId;
 use transport_memory::MemoryNetwork;
 
@@ -37,7 +38,7 @@ async fn moving_and_held(nodes: &[Groups], at: usize) -> (usize, usize) {
     (moving.count(), held.count())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn an_abandoned_move_leaves_nothing_in_the_group() {
     let network = MemoryNetwork::default();
     let cut_off: Arc<Mutex<Option<NodeId>>> = Arc::default();

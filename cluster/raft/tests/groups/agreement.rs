@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::common::faults::Fault;
 use crate::common::workers::{address, count, deploy, send};
@@ -17,6 +17,7 @@ use cluster_raft::errors::ProposeError;
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::types::group_of;
 use cluster_raft::{Config, Groups};
+use tokio::time::Instant;
 use transport::{Address, ShardId};
 use transport_memory::MemoryNetwork;
 
@@ -213,12 +214,12 @@ fn wrong_state_is_kept(machine: &Machine, group: cluster::store::GroupId) {
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_corrupted_follower_is_fenced_and_rebuilt_under_load() {
     heals(|leader| (leader + 1) % 3).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_corrupted_leader_is_fenced_and_rebuilt_under_load() {
     heals(|leader| leader).await;
 }
@@ -249,7 +250,7 @@ fn corrupt_store(machine: &Machine, of: &Address) {
     store.replace(unit, &mut pairs.into_iter().map(Ok)).unwrap();
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_replica_whose_disk_returned_something_wrong_is_found_and_heals() {
     let mut cluster = Cluster::start_with(eager_apart).await;
     let to = address("Counter", 0);
@@ -286,7 +287,7 @@ async fn a_replica_whose_disk_returned_something_wrong_is_found_and_heals() {
     assert_eq!(count(&*reader, &to), 2);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn three_different_states_stop_the_shard_and_nothing_else() {
     let mut cluster = Cluster::start_with(eager_apart).await;
     let to = address("Counter", 0);
@@ -343,7 +344,7 @@ async fn three_different_states_stop_the_shard_and_nothing_else() {
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_fence_holds_over_a_crash_and_the_replica_heals_after_it() {
     for seed in 0..3 {
         let mut cluster = Cluster::start().await;
@@ -376,7 +377,7 @@ async fn a_fence_holds_over_a_crash_and_the_replica_heals_after_it() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_returning_replica_resumes_a_halted_shard() {
     let hasty = |label: u64| {
         let mut config = eager(label);
@@ -428,7 +429,7 @@ async fn a_returning_replica_resumes_a_halted_shard() {
 }
 
 /// All three replicas differ. An operator chooses one, and the shard continues from it.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_shard_without_a_majority_recovers_from_the_chosen_replica() {
     let cluster = Cluster::start().await;
     let to = address("Counter", 0);

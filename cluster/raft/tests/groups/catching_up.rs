@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::common::workers::{address, count, deploy, send};
 use crate::common::{
@@ -13,6 +13,7 @@ use cluster::engine::model::Do;
 use cluster::shard_of;
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::{Config, Groups};
+use tokio::time::Instant;
 use transport_memory::MemoryNetwork;
 
 const SHARDS: u32 = 5;
@@ -72,7 +73,7 @@ async fn watch(nodes: Arc<Vec<Groups>>, is_over: Arc<AtomicBool>) -> Seen {
     seen
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_node_that_was_away_for_long_gets_few_snapshots_at_a_time() {
     let network = MemoryNetwork::default();
     let machines: Vec<Machine> = (1..=3).map(|label| Machine::new(&network, label)).collect();

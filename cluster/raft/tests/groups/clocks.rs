@@ -2,17 +2,18 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::common::workers::{address, count, deploy, send};
 use crate::common::{
-    Machine, TIMEOUT, await_leader, config_apart, eventually, read_shard, start_with,
+    Machine, TIMEOUT, await_leader, config_apart, eventually, read_shard, start_with, virtual_time,
 };
 use cluster::engine::model::Do;
 use cluster::shard_of;
 use cluster_raft::membership::discovery::Discovery;
-use cluster_raft::ports::{Clock, SystemClock};
+use cluster_raft::ports::Clock;
 use cluster_raft::{Config, Groups};
+use tokio::time::Instant;
 use transport::ShardId;
 use transport_memory::MemoryNetwork;
 
@@ -34,11 +35,13 @@ impl SetClock {
 impl Clock for SetClock {
     fn unix_nanos(&self) -> u64 {
         let ahead = self.ahead_ms.load(Ordering::SeqCst) * 1_000_000;
-        SystemClock.unix_nanos().saturating_add_signed(ahead)
+        virtual_time::clock()
+            .unix_nanos()
+            .saturating_add_signed(ahead)
     }
 
     fn monotonic_nanos(&self) -> u64 {
-        SystemClock.monotonic_nanos()
+        virtual_time::clock().monotonic_nanos()
     }
 }
 
@@ -124,7 +127,7 @@ async fn has_wrong_clock(seen_by: &Groups, node: &Groups) -> bool {
     found.is_some_and(|one| one.has_wrong_clock)
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_node_an_hour_ahead_fires_nothing_early_and_leads_nothing() {
     let (nodes, _clocks, _machines) = three([0, HOUR_MS, 0]).await;
     let workers = workers();
@@ -155,7 +158,7 @@ async fn a_node_an_hour_ahead_fires_nothing_early_and_leads_nothing() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_node_leads_again_after_its_clock_is_corrected() {
     let (nodes, clocks, _machines) = three([0, 0, 0]).await;
     let workers = workers();
@@ -183,7 +186,7 @@ async fn a_node_leads_again_after_its_clock_is_corrected() {
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn timers_of_a_single_node_survive_a_clock_step_and_a_restart() {
     let network = MemoryNetwork::default();
     let clock = Arc::new(SetClock::default());

@@ -54,7 +54,7 @@ async fn write_until_follower_lags(leader: &Groups, follower: &Groups) -> u64 {
     panic!("the follower learns of each commit immediately");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_follower_read_sees_delayed_commits() {
     let nodes = start().await;
     let (leader, follower) = leader_and_follower(&nodes);
@@ -63,7 +63,7 @@ async fn a_follower_read_sees_delayed_commits() {
     assert!(applied(follower).await >= units);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_subscriber_on_a_follower_gets_commits_immediately() {
     let nodes = start().await;
     let (leader, follower) = leader_and_follower(&nodes);

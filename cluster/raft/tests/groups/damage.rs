@@ -59,7 +59,7 @@ async fn await_repairs(node: &Groups, other: &Groups, count: usize) {
     assert!(node.holds(SHARD));
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_follower_restored_from_a_disk_snapshot_is_reported_and_catches_up() {
     // Long election timeouts: a new leader would not know which entries the follower had acknowledged.
     let patient = |label| steady(settings(label));
@@ -81,7 +81,7 @@ async fn a_follower_restored_from_a_disk_snapshot_is_reported_and_catches_up() {
     assert_eq!(restored.repairs().reversions, 2);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn damaged_leaders_step_down_and_are_rebuilt_from_a_snapshot() {
     let (machines, nodes) = three(short_log).await;
     write_until_purged(&nodes, 0).await;
@@ -98,7 +98,7 @@ async fn damaged_leaders_step_down_and_are_rebuilt_from_a_snapshot() {
     assert!(machines[at].spool().counters().written_bytes > 0);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn replicas_that_do_not_open_are_rebuilt_when_the_node_starts() {
     let (mut machines, mut nodes) = three(settings).await;
     write_both(&nodes[0], 1).await;
@@ -110,7 +110,7 @@ async fn replicas_that_do_not_open_are_rebuilt_when_the_node_starts() {
     await_repairs(&back, &nodes[0], 2).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn the_only_replica_is_reported_and_stays_in_service() {
     let machine = Machine::new(&MemoryNetwork::default(), 1);
     let node = machine

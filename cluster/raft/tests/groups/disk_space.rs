@@ -13,7 +13,7 @@ fn leads(node: &Groups) -> usize {
     led.count()
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_node_with_a_full_disk_transfers_its_leaderships() {
     let network = MemoryNetwork::default();
     let machines: Vec<Machine> = (1..=3).map(|label| Machine::new(&network, label)).collect();

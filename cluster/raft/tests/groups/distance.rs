@@ -16,7 +16,7 @@ const ROUND_TRIP_MS: u64 = 120;
 /// The number of heartbeats without other traffic, which spans several leases.
 const QUIET: u64 = 100;
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_quiet_shard_of_distant_nodes_keeps_its_leader() {
     let network = MemoryNetwork::default();
     let heartbeats = Arc::new(AtomicU64::new(0));

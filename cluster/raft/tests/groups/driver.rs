@@ -42,7 +42,7 @@ async fn submit(node: &Groups, sequence: u64, to: &Address, body: Body) {
     submitted.await.unwrap();
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn turns_and_outputs_are_published_and_timers_fire() {
     let network = MemoryNetwork::default();
     let machine = Machine::new(&network, 1);
@@ -75,7 +75,7 @@ async fn turns_and_outputs_are_published_and_timers_fire() {
     assert!(nothing.is_err());
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn an_external_service_is_retried_until_it_replies() {
     let network = MemoryNetwork::default();
     let machine = Machine::new(&network, 1);
@@ -147,7 +147,7 @@ fn value(json: &str) -> Body {
     Body::from_data(vm::Data::from_json(json, &vm::Limits::default()).unwrap())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn http_is_performed_with_the_id_of_the_message() {
     let network = MemoryNetwork::default();
     let mut machine = Machine::new(&network, 1);
@@ -175,7 +175,7 @@ async fn http_is_performed_with_the_id_of_the_message() {
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn bus_publishes_in_order_and_waits_for_a_connection() {
     let network = MemoryNetwork::default();
     let machine = Machine::new(&network, 1);
@@ -230,7 +230,7 @@ impl SpanSink for RecordingSink {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn one_story_is_one_trace() {
     let network = MemoryNetwork::default();
     let mut machine = Machine::new(&network, 1);
@@ -278,7 +278,7 @@ async fn one_story_is_one_trace() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn each_leg_of_a_routed_message_has_spans_of_its_own() {
     let network = MemoryNetwork::default();
     let mut machine = Machine::new(&network, 1);

@@ -41,7 +41,7 @@ async fn outlast_the_short_lease() {
     tokio::time::sleep(Duration::from_millis(2 * SHORT_LEASE_MS)).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_leader_that_left_the_bus_is_replaced_after_its_read_lease() {
     let network = MemoryNetwork::default();
     let machines = machines(&network, 3);
@@ -60,7 +60,7 @@ async fn a_leader_that_left_the_bus_is_replaced_after_its_read_lease() {
     write(&nodes[(old + 1) % 3], 0, 2).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn silence_alone_leaves_the_long_lease_in_force() {
     let network = MemoryNetwork::default();
     let machines = machines(&network, 3);
@@ -89,7 +89,7 @@ async fn silence_alone_leaves_the_long_lease_in_force() {
     assert_eq!(leaders(&nodes), before);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn probes_do_not_count_while_an_old_binary_may_lead() {
     let network = MemoryNetwork::default();
     let machines = machines(&network, 3);

@@ -25,7 +25,7 @@ fn refused(started: Result<Groups, StartError>, code: &str) {
     println!("{error}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_failed_flush_ends_the_node_and_loses_nothing() {
     let network = MemoryNetwork::default();
     let mut machines = machines(&network, 3);
@@ -51,7 +51,7 @@ async fn a_failed_flush_ends_the_node_and_loses_nothing() {
     agree(&[&nodes[0], &nodes[1], &back]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_failed_write_of_the_state_ends_the_node_and_loses_nothing() {
     let network = MemoryNetwork::default();
     let mut machines = machines(&network, 3);
@@ -73,7 +73,7 @@ async fn a_failed_write_of_the_state_ends_the_node_and_loses_nothing() {
     agree(&[&nodes[0], &nodes[1], &back]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_copy_of_a_node_that_runs_does_not_start() {
     let network = MemoryNetwork::default();
     let machines = machines(&network, 3);
@@ -93,7 +93,7 @@ async fn a_copy_of_a_node_that_runs_does_not_start() {
     assert!(failure.await.is_err(), "the node itself is not disturbed");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_node_whose_copy_began_while_it_was_cut_off_ends() {
     let network = MemoryNetwork::default();
     let machines = machines(&network, 3);
@@ -118,7 +118,7 @@ async fn a_node_whose_copy_began_while_it_was_cut_off_ends() {
     crate::common::agree_after_loss(&[&nodes[0], &nodes[2], &second]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn the_data_of_another_clusters_name_is_refused() {
     let network = MemoryNetwork::default();
     let machine = Machine::new(&network, 1);
@@ -147,7 +147,7 @@ async fn raise(node: &Groups, to: u32) -> SystemOutcome {
     raised.await.unwrap().remove(0)
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn the_semantics_version_rises_once_all_nodes_are_upgraded() {
     let network = MemoryNetwork::default();
     let machines = machines(&network, 4);
@@ -204,7 +204,7 @@ fn broadcast_unknown_version(network: &MemoryNetwork) -> tokio::task::JoinHandle
     })
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_node_beside_nodes_of_another_version_does_not_start() {
     let network = MemoryNetwork::default();
     let machines = machines(&network, 2);

@@ -12,7 +12,7 @@ use transport_memory::MemoryNetwork;
 const HOUR_MS: u64 = 3_600_000;
 const SHARD: ShardId = ShardId(0);
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_transferring_leader_serves_no_lease_reads() {
     let network = MemoryNetwork::default();
     let machines: Vec<Machine> = (1..=3).map(|label| Machine::new(&network, label)).collect();

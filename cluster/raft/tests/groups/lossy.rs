@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::common::workers::{address, deploy, send};
 use crate::common::{Machine, TIMEOUT, agree, await_leader, eventually, read_shard, start_all};
@@ -10,6 +10,7 @@ use cluster::engine::model::{Do, ModelRun};
 use cluster::{Command, Outcome, query, shard_of};
 use cluster_raft::Groups;
 use futures::future::join_all;
+use tokio::time::Instant;
 use transport::ShardId;
 use transport_memory::{LinkFaults, MemoryNetwork};
 
@@ -90,7 +91,7 @@ async fn counted(node: &Groups, name: &str, key: u64) -> i64 {
     run.map_or(0, |run| run.count)
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn acknowledged_messages_apply_once_if_half_are_dropped() {
     let network = MemoryNetwork::default();
     let machines: Vec<Machine> = (1..=3).map(|label| Machine::new(&network, label)).collect();
@@ -133,7 +134,7 @@ async fn acknowledged_messages_apply_once_if_half_are_dropped() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn every_message_is_applied_once_on_a_lossy_network() {
     let given = std::env::var("TROUPE_TEST_SEED");
     let seed = given.ok().and_then(|seed| seed.parse().ok()).unwrap_or(3);

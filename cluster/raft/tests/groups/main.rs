@@ -1,4 +1,6 @@
-//! Tests of whole nodes with openraft, real time, and an in-memory bus, disks and stores.
+//! Tests of whole nodes with openraft and an in-memory bus, disks and stores.
+//!
+//! Tests that wait for timers run on a virtual clock (`start_paused`). The others run on the production threads.
 //!
 //! They share one binary, because each binary would compile openraft's generic code again.
 #![allow(clippy::unwrap_used)]

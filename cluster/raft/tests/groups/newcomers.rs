@@ -24,7 +24,7 @@ async fn start_empty(machine: &Machine) -> Groups {
     started.unwrap()
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn an_empty_cluster_dissolves_and_joins_the_nodes_that_return() {
     let network = MemoryNetwork::default();
     let (machines, cluster) = outage(&network).await;
@@ -48,7 +48,7 @@ async fn an_empty_cluster_dissolves_and_joins_the_nodes_that_return() {
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn an_empty_node_founds_nothing_beside_a_member_that_waits_for_its_quorum() {
     let network = MemoryNetwork::default();
     let (machines, cluster) = outage(&network).await;

@@ -89,7 +89,7 @@ async fn all_whole(node: &Groups) {
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_cluster_recovers_from_one_node_and_new_nodes_join() {
     let network = MemoryNetwork::default();
     let mut work = Work::new();
@@ -127,7 +127,7 @@ async fn a_cluster_recovers_from_one_node_and_new_nodes_join() {
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn lost_nodes_that_return_are_rebuilt() {
     let network = MemoryNetwork::default();
     let mut work = Work::new();
@@ -153,7 +153,7 @@ async fn lost_nodes_that_return_are_rebuilt() {
     work.await_all(&back[0]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_node_recovers_the_system_group_at_startup() {
     let network = MemoryNetwork::default();
     let mut work = Work::new();
@@ -178,7 +178,7 @@ async fn a_node_recovers_the_system_group_at_startup() {
 }
 
 /// Two of five nodes are lost: some shards lose their quorum, and the system group keeps its own.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn shards_recover_while_the_system_group_has_its_quorum() {
     let network = MemoryNetwork::default();
     let mut machines: Vec<Machine> = (1..=5).map(|label| Machine::new(&network, label)).collect();

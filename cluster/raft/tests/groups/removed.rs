@@ -50,7 +50,7 @@ async fn is_refused(machine: &Machine) {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_node_that_was_removed_and_is_started_again_does_not_serve() {
     let network = MemoryNetwork::default();
     let (machines, mut nodes) = drained(&network).await;
@@ -63,7 +63,7 @@ async fn a_node_that_was_removed_and_is_started_again_does_not_serve() {
     is_refused(&machines[2]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_node_that_was_removed_after_a_recovery_does_not_serve() {
     let network = MemoryNetwork::default();
     let mut machines: Vec<Machine> = (1..=3).map(|label| Machine::new(&network, label)).collect();
@@ -92,7 +92,7 @@ async fn a_node_that_was_removed_after_a_recovery_does_not_serve() {
     is_refused(&machines[2]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_node_that_was_removed_while_it_was_cut_off_knows_it() {
     let network = MemoryNetwork::default();
     let (machines, nodes) = drained(&network).await;

@@ -42,17 +42,17 @@ async fn catch_up(keep_bytes: u64, disk_bytes: u64, needs_snapshot: bool) {
     assert_eq!(received > 0, needs_snapshot);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn an_absent_member_catches_up_from_the_log() {
     catch_up(256 << 20, 1 << 30, false).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_member_beyond_the_limit_gets_a_snapshot() {
     catch_up(32 << 10, 1 << 30, true).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_nearly_full_disk_keeps_no_log_for_others() {
     catch_up(256 << 20, 300 << 20, true).await;
 }

@@ -76,7 +76,7 @@ async fn leads(nodes: &[Groups], at: usize) {
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_returning_replica_ignores_its_old_membership() {
     let network = MemoryNetwork::default();
     let filter = Arc::new(AppendFilter::default());

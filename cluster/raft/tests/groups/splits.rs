@@ -1,7 +1,7 @@
 //! Tests of groups that split: under load, past absent replicas, with restarts, recoveries and backups.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cluster::SystemCommand;
 use cluster::placement::{Placement, PlacementReason};
@@ -10,6 +10,7 @@ use cluster_raft::Groups;
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::types::group_of;
 use futures::future::join_all;
+use tokio::time::Instant;
 use transport::{NodeId, ShardId};
 use transport_memory::MemoryNetwork;
 
@@ -67,7 +68,7 @@ async fn holds_all(node: &Groups, count: usize) {
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn groups_split_under_load_without_a_snapshot_and_reopen() {
     let network = MemoryNetwork::default();
     let (mut machines, nodes, mut work) = one_group(&network).await;
@@ -92,7 +93,7 @@ async fn groups_split_under_load_without_a_snapshot_and_reopen() {
     work.await_all(&nodes[2]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_replica_that_was_absent_makes_the_splits_from_its_log() {
     let network = MemoryNetwork::default();
     let (mut machines, mut nodes, mut work) = one_group(&network).await;
@@ -108,7 +109,7 @@ async fn a_replica_that_was_absent_makes_the_splits_from_its_log() {
     agree(&[&nodes[0], &nodes[1], &returned]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn new_nodes_make_groups_split_and_spread() {
     let network = MemoryNetwork::default();
     let (mut machines, mut nodes, mut work) = with_work(machines(&network, 3)).await;
@@ -135,7 +136,7 @@ async fn new_nodes_make_groups_split_and_spread() {
     restores_exactly(&file, 3, &work).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_replica_that_moves_away_while_its_node_is_down_is_deleted() {
     let network = MemoryNetwork::default();
     let (mut machines, mut nodes, work) = with_work(machines(&network, 3)).await;
@@ -177,7 +178,7 @@ async fn a_replica_that_moves_away_while_its_node_is_down_is_deleted() {
     work.await_all(&nodes[2]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_busy_group_splits_as_far_as_the_cores_allow() {
     let mut config = config(1, Discovery::Alone, SHARDS);
     let limits = &mut config.driver_limits;
@@ -219,7 +220,7 @@ async fn restores_exactly(file: &[u8], count: u32, work: &Work) {
     work.await_all(&node).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_restore_regroups_the_shards() {
     for (before, after) in [(SHARDS, 1), (1, SHARDS), (3, 2)] {
         let machines = machines(&MemoryNetwork::default(), 3);
@@ -232,7 +233,7 @@ async fn a_restore_regroups_the_shards() {
 }
 
 /// The survivor knows of the split from the shard map, but its log lacks it.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_recovery_repeats_a_split_that_the_survivor_lacks() {
     let network = MemoryNetwork::default();
     let (mut machines, mut nodes, mut work) = one_group(&network).await;

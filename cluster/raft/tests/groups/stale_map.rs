@@ -57,7 +57,7 @@ async fn with_stale_map(machines: &[Machine], replicas: u32) -> (Vec<Groups>, us
     (nodes, from)
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_listed_replica_that_is_not_in_its_group_is_replaced() {
     let machines = machines(&MemoryNetwork::default(), 3);
     let (nodes, _) = with_stale_map(&machines, 2).await;
@@ -79,7 +79,7 @@ async fn a_listed_replica_that_is_not_in_its_group_is_replaced() {
     agree(&holders()).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn the_last_copy_of_a_group_is_kept_although_the_map_does_not_list_it() {
     let machines = machines(&MemoryNetwork::default(), 3);
     let (nodes, from) = with_stale_map(&machines, 1).await;

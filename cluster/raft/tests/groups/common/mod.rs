@@ -4,13 +4,14 @@
 pub mod damage;
 pub mod faults;
 pub mod links;
+pub mod virtual_time;
 pub mod work;
 pub mod workers;
 
 use std::borrow::Borrow;
 use std::future::Future;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cluster::engine::Engine;
 use cluster::engine::model::ModelEngine;
@@ -23,13 +24,13 @@ use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::ports::bus_permissions::AllowAll;
 use cluster_raft::ports::disk::{Disk, Fill, MemoryDisk};
 use cluster_raft::ports::http::{HttpClient, NoHttp};
-use cluster_raft::ports::{Clock, SystemClock, SystemEntropy};
+use cluster_raft::ports::{Clock, SystemEntropy};
 use cluster_raft::rpc::Buses;
-use cluster_raft::state_machine::apply_threads::ThreadPool;
 use cluster_raft::types::NodeInfo;
 use cluster_raft::{Config, Groups, Ports, StartError};
 use damage::{DamageableStores, Damaged};
 use links::{Rule, RuledBus};
+use tokio::time::Instant;
 use tracing::level_filters::LevelFilter;
 use transport::span::{NoSpans, SpanSink};
 use transport::{Bus, ClusterName, NodeId, ShardId};
@@ -74,7 +75,7 @@ impl Machine {
             http: Arc::new(NoHttp),
             spans: Arc::new(NoSpans),
             engine: Arc::new(ModelEngine),
-            clock: Arc::new(SystemClock),
+            clock: virtual_time::clock(),
             rule: None,
         }
     }
@@ -105,7 +106,7 @@ impl Machine {
                 damaged: Arc::clone(&self.damaged),
             }),
             engine: Arc::clone(&self.engine),
-            apply: ThreadPool::start(2).unwrap(),
+            apply: virtual_time::apply_threads(),
             http: Arc::clone(&self.http),
             bus_permissions: Arc::new(AllowAll),
             spans: Arc::clone(&self.spans),
@@ -243,6 +244,7 @@ pub fn config(label: u64, discovery: Discovery, shards: u32) -> Config {
     };
     let name = ClusterName::new("test").unwrap();
     let mut config = Config::new(name, info, discovery);
+    config.validate_state = true;
     config.founding.shard_count = shards;
     config.log_limits.segment_bytes = 1 << 20;
     config.log_limits.write_bytes_max = 256 << 10;
