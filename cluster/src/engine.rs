@@ -238,6 +238,11 @@ pub trait Run: Send {
     /// lacks.
     fn labels(&mut self, limits: &vm::limits::Limits, semantics: u32) -> Option<LabelsRecord>;
 
+    /// Checks the run's invariants. The error states the one that does not hold.
+    fn validate(&self) -> Result<(), String> {
+        Ok(())
+    }
+
     /// Lets an engine downcast its own runs.
     fn as_any(&self) -> &dyn std::any::Any;
 }

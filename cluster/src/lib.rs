@@ -14,6 +14,7 @@ pub mod deadlock;
 pub mod engine;
 mod entries;
 mod hash;
+pub mod invariants;
 pub mod keys;
 mod large;
 pub mod limits;

@@ -36,6 +36,7 @@ use crate::engine::script::ScriptEngine;
 use crate::entries::action::{Action, ChannelBatch};
 use crate::entries::agreement::Agreement;
 use crate::entries::outcome::{Progress, Rejection, StateHash};
+use crate::invariants::{Violation, require};
 use crate::keys::{self, decode};
 use crate::limits::{CHANNEL_BATCH_BYTES, ShardLimits};
 use crate::message::{Message, Parcel};
@@ -506,6 +507,22 @@ impl Shard {
             hasher.update(&keys::encode_record(job));
         }
         StateHash(*hasher.finalize().as_bytes())
+    }
+
+    /// Checks the invariants of the channels, the dispatchers and the cached runs. Call it between entries.
+    ///
+    /// # Errors
+    ///
+    /// Returns the first invariant that does not hold.
+    pub fn validate(&self) -> Result<(), Violation> {
+        let workers = &self.workers;
+        require!(
+            workers.outbox.neighbours.parcels.is_empty(),
+            "parcels within a group must be delivered by the command that sends them"
+        );
+        workers.outbox.channels.validate(self.store())?;
+        workers.dispatchers.validate(self.store())?;
+        workers.cache.validate()
     }
 
     /// Returns the instructions charged to the last command.

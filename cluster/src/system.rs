@@ -3,6 +3,7 @@
 //! Only `apply` changes the state, and it is deterministic. Node liveness is not part of it.
 
 mod command;
+mod invariants;
 mod job;
 mod jobs;
 mod members;

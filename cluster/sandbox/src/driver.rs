@@ -53,6 +53,8 @@ pub struct Sandbox<O> {
     /// Turns since the last input or clock change.
     pub(crate) turns: u64,
     pub(crate) log: Log,
+    /// Whether the invariants are checked after every entry.
+    pub(crate) validate_state: bool,
 }
 
 impl<O: ExternalServices> Sandbox<O> {
@@ -93,6 +95,7 @@ impl<O: ExternalServices> Sandbox<O> {
             has_queued_work: false,
             turns: 0,
             log: Log::default(),
+            validate_state: false,
         };
         sandbox.apply_entry(vec![
             Command::SetSemantics(sandbox.settings.semantics),

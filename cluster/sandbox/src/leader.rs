@@ -35,6 +35,10 @@ impl<O: ExternalServices> Sandbox<O> {
         let applied = self.shard.apply(self.index, &Entry { stamp, commands })?;
         let committed = self.shard.store_mut().commit(self.index);
         committed.map_err(ShardError::from)?;
+        if self.validate_state {
+            let result = self.shard.validate();
+            result.expect("an entry preserves the invariants");
+        }
         for event in self.shard.take_events() {
             self.log.add(self.settings.now_ms, self.clock_ms, event);
         }

@@ -76,6 +76,11 @@ impl<O: ExternalServices> Sandbox<O> {
         self.shard.set_cache_budget(1);
     }
 
+    /// Checks the invariants of the state after every further entry. For tests of Troupe itself: a violation panics.
+    pub fn enable_validation(&mut self) {
+        self.validate_state = true;
+    }
+
     /// Replaces the leader with a replica that has only the stored state. Open requests are sent again.
     pub fn fail_over(mut self) -> Result<Sandbox<O>, SandboxError> {
         self.shard = Shard::open(SHARD, self.shard.into_store())?;

@@ -331,6 +331,10 @@ impl Run for ScriptRun {
         })
     }
 
+    fn validate(&self) -> Result<(), String> {
+        self.worker.validate()
+    }
+
     fn as_any(&self) -> &dyn std::any::Any {
         self
     }

@@ -18,6 +18,7 @@ use crate::entries::agreement::Agreement;
 use crate::entries::command::{Command, Slice, Split, Work};
 use crate::entries::entry::{Entry, EntryStamp};
 use crate::entries::outcome::{Outcome, Rejection, StateHash};
+use crate::invariants::{Violation, require};
 use crate::keys::{self, QueryError, decode};
 use crate::placement::Layout;
 use crate::shard::{Shard, ShardError, ShardIdentity};
@@ -285,6 +286,24 @@ impl ShardGroup {
     /// Iterates over the shards, ascending, to change their local settings.
     pub fn each_mut(&mut self) -> impl Iterator<Item = &mut Shard> {
         self.members.iter_mut().map(|member| &mut member.shard)
+    }
+
+    /// Checks the invariants of every shard, and that the shards agree on the group. Call it between entries.
+    ///
+    /// # Errors
+    ///
+    /// Returns the first invariant that does not hold.
+    pub fn validate(&self) -> Result<(), Violation> {
+        for shard in self.each() {
+            let id = shard.identity().shard;
+            require!(
+                shard.workers.outbox.neighbours.shards == self.shards(),
+                "shard {id} must know the range of its group"
+            );
+            let in_shard = |Violation(reason)| Violation(format!("shard {id}: {reason}"));
+            shard.validate().map_err(in_shard)?;
+        }
+        Ok(())
     }
 
     /// Returns the state hash, which is equal on all replicas that applied the same entries.

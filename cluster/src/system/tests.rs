@@ -66,6 +66,7 @@ impl Bench {
         );
         let outcomes = self.system.apply(&entry).unwrap();
         self.system.store_mut().commit(self.index).unwrap();
+        self.system.state().validate().unwrap();
         outcomes[0].clone()
     }
 
@@ -430,4 +431,19 @@ fn the_semantics_version_rises_once_all_members_support_it() {
     assert_eq!(code, "E-semantics");
     assert!(message.contains("n4"), "{message}");
     bench.done(upgraded(4));
+}
+
+#[test]
+fn validation_detects_a_damaged_shard_map() {
+    let violation = |damage: fn(&mut SystemState)| {
+        let mut state = Bench::new().system.state().clone();
+        damage(&mut state);
+        state.validate().unwrap_err().0
+    };
+    fn first(state: &mut SystemState) -> &mut ShardAssignment {
+        state.groups.get_mut(&ShardId(0)).unwrap()
+    }
+    assert!(violation(|state| drop(state.groups.pop_first())).contains("founding group"));
+    assert!(violation(|state| first(state).replicas.reverse()).contains("ascending"));
+    assert!(violation(|state| first(state).replicas.clear()).contains("preferred leader"));
 }

@@ -370,6 +370,7 @@ fn config(number: usize, discovery: Discovery) -> Config {
     };
     let name = ClusterName::new("simulated").unwrap();
     let mut config = Config::new(name, info, discovery);
+    config.validate_state = true;
     config.founding.shard_count = SHARDS;
     config.log_limits.segment_bytes = 64 << 10;
     config.log_limits.write_bytes_max = 16 << 10;

@@ -70,7 +70,7 @@ fn no_case_violates_a_guarantee() {
 
 #[test]
 fn no_async_worker_violates_a_guarantee() {
-    check_cases(4, |seed| {
+    check_cases(15, |seed| {
         [Form::UndoAfter, Form::UndoFirst][seed as usize % 2]
     });
 }

@@ -87,6 +87,7 @@ impl World {
             violations: Vec::new(),
             moved: 0,
         };
+        world.sandbox.enable_validation();
         world.deploy();
         for root in &world.roots {
             world

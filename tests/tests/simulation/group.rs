@@ -111,6 +111,7 @@ impl Replica {
         let index = self.applied as u64;
         let applied = shard.apply(index, &entry).unwrap();
         shard.store_mut().commit(index).unwrap();
+        shard.validate().unwrap();
         Some((index, entry, applied))
     }
 }

@@ -45,6 +45,8 @@ pub struct Config {
     pub cluster_limits: ClusterLimits,
     /// The clock that replaces shard time. Only a node that is alone in its cluster may have one.
     pub test_clock: Option<std::sync::Arc<crate::clock::test_clock::TestClock>>,
+    /// Whether to check the invariants of the state after every entry, and panic on a violation. For tests: it is slow.
+    pub validate_state: bool,
 }
 
 impl Config {
@@ -74,6 +76,7 @@ impl Config {
             driver_limits: DriverLimits::default(),
             cluster_limits: ClusterLimits::default(),
             test_clock: None,
+            validate_state: false,
         }
     }
 

@@ -105,6 +105,7 @@ impl Parts {
             incarnations: Arc::clone(&incarnations),
             time: Arc::clone(router.board.time()),
             states,
+            validate_state: config.validate_state,
         };
         let soon = ReportTrigger::default();
         let reporter = Reporter {
@@ -168,6 +169,7 @@ fn replica_opener(
         groups: Arc::clone(groups),
         stores: Arc::clone(&ports.stores),
         engine: Arc::clone(&ports.engine),
+        validate_state: config.validate_state,
         apply: Arc::clone(&ports.apply),
         http: Arc::clone(&ports.http),
         bus_permissions: Arc::clone(&ports.bus_permissions),

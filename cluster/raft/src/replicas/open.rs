@@ -38,6 +38,7 @@ pub(crate) struct ReplicaOpener {
     pub(crate) groups: Arc<Opener>,
     pub(crate) stores: Arc<dyn StoreProvider>,
     pub(crate) engine: Arc<dyn Engine>,
+    pub(crate) validate_state: bool,
     pub(crate) apply: Arc<dyn ApplyThreads>,
     /// The client for workers' HTTP requests.
     pub(crate) http: Arc<dyn HttpClient>,
@@ -122,6 +123,7 @@ impl ReplicaOpener {
             load: Load::new(),
             latencies: self.groups.latencies.clone(),
             engine: Arc::clone(&self.engine),
+            validate_state: self.validate_state,
             driver_events,
             events: EventBoard::new(self.limits.event_capacity),
             clock: Arc::clone(&self.groups.clock),

@@ -28,6 +28,7 @@ pub(crate) struct SystemGroup {
     pub(crate) incarnations: Arc<Incarnations>,
     pub(crate) time: Arc<NodeTime>,
     pub(crate) states: watch::Sender<Arc<SystemState>>,
+    pub(crate) validate_state: bool,
 }
 
 impl SystemGroup {
@@ -51,10 +52,12 @@ impl SystemGroup {
         let home = lane.clone();
         let time = ShardTime::new(Arc::clone(&self.time));
         let stamps = Arc::clone(&time);
+        let validate_state = self.validate_state;
         let opened = lane
             .run(move || -> Result<Arc<Host>, MachineError> {
-                let machine =
+                let mut machine =
                     SystemMachine::open(stores.open(SYSTEM)?, states, version_min, stamps)?;
+                machine.validate_state = validate_state;
                 Host::new(Box::new(machine), home, None)
             })
             .await;

@@ -63,6 +63,8 @@ pub struct MachineParts {
     pub latencies: Latencies,
     /// The engine that runs worker code.
     pub engine: Arc<dyn Engine>,
+    /// Whether to check the invariants after every entry.
+    pub validate_state: bool,
     /// The channel to the driver, which performs the group's side effects.
     pub driver_events: mpsc::UnboundedSender<DriverEvent>,
     /// The publisher of the group's events to local subscribers.
@@ -250,6 +252,9 @@ impl Machine for ShardMachine {
             instructions: applied.instructions,
             nanos: parts.clock.monotonic_nanos().saturating_sub(start_nanos),
         };
+        if parts.validate_state {
+            group.validate().expect("an entry preserves the invariants");
+        }
         for split in &applied.splits {
             let split = (*split, incarnation);
             parts.splits.record(group.store_mut(), split, position)?;

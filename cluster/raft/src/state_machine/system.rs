@@ -19,6 +19,8 @@ pub struct SystemMachine {
     states: watch::Sender<Arc<SystemState>>,
     version_min: u64,
     time: Arc<ShardTime>,
+    /// Whether to check the invariants after every entry.
+    pub(crate) validate_state: bool,
 }
 
 impl SystemMachine {
@@ -37,6 +39,7 @@ impl SystemMachine {
             states,
             version_min,
             time,
+            validate_state: false,
         };
         machine.publish();
         Ok(machine)
@@ -60,6 +63,10 @@ impl Machine for SystemMachine {
     fn apply(&mut self, _position: &Applied, data: &[u8]) -> Result<Vec<u8>, MachineError> {
         let entry = SystemEntry::decode(data).map_err(MachineError::broken)?;
         let outcomes = self.system().apply(&entry).map_err(MachineError::broken)?;
+        if self.validate_state {
+            let result = self.system().state().validate();
+            result.expect("an entry preserves the invariants");
+        }
         let now_ms = self.system().state().time_ms;
         self.time.observe(now_ms);
         postcard::to_stdvec(&outcomes).map_err(MachineError::broken)

@@ -16,6 +16,7 @@ mod groups;
 mod history;
 mod incarnations;
 mod indexes;
+mod invariants;
 mod isolation;
 mod large_runs;
 mod legacy_queues;
@@ -144,6 +145,7 @@ impl Bench {
         assert_eq!(Entry::decode(&entry.encode().unwrap()).unwrap(), entry);
         self.last = self.shard.apply(self.index, &entry).unwrap();
         self.shard.store_mut().commit(self.index).unwrap();
+        self.shard.validate().unwrap();
         self.last.outcomes.clone()
     }
 

@@ -11,6 +11,7 @@ mod adopt;
 mod dispatchers;
 mod host_reports;
 mod hosts;
+mod invariants;
 mod late_replies;
 mod operator;
 mod order;

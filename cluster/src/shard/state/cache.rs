@@ -11,6 +11,7 @@ use transport::Address;
 
 use crate::engine::Run;
 use crate::hash;
+use crate::invariants::{Violation, require};
 use crate::keys;
 use crate::record::InstanceRecord;
 use crate::shard::state::index::Facets;
@@ -246,6 +247,27 @@ impl InstanceCache {
             );
             instance.facets = facets;
         }
+    }
+
+    /// Checks the cache's accounting, and the invariants of the decoded runs.
+    pub(crate) fn validate(&self) -> Result<(), Violation> {
+        require!(
+            self.out == 0 && self.changed.is_empty(),
+            "every instance must be put back and written before its entry ends"
+        );
+        let mut bytes = 0;
+        for instance in self.slots.values() {
+            bytes += instance.weight;
+            if let Some(Err(reason)) = instance.run.as_deref().map(Run::validate) {
+                return Err(Violation(format!("{}: {reason}", instance.record.address)));
+            }
+        }
+        require!(
+            bytes == self.bytes,
+            "the cache must count the {bytes} bytes of its instances; it counts {}",
+            self.bytes
+        );
+        Ok(())
     }
 
     /// Evicts instances that were not used recently, until the rest take at most `bytes_max` bytes. The large instance

@@ -11,6 +11,7 @@ use transport::{Incarnation, ShardId};
 
 use crate::entries::action::{Action, ChannelBatch};
 use crate::hash::linked;
+use crate::invariants::{Violation, require};
 use crate::keys::{self, decode};
 use crate::message::Parcel;
 use crate::record::OutboundRecord;
@@ -238,6 +239,43 @@ impl Channels {
             .filter(|(remote, _)| !incarnations.is_suspended(remote.0))
             .filter(|(_, outbound)| outbound.record.acked + 1 < outbound.record.next);
         open.map(|(remote, outbound)| (*remote, outbound.record.acked + 1))
+    }
+
+    /// Checks that the store has the channels' records and exactly their unacknowledged parcels.
+    pub(crate) fn validate(&self, store: &dyn StateRead) -> Result<(), Violation> {
+        let mut unacknowledged = Vec::new();
+        for (&(target, incarnation), Outbound { record, fresh, .. }) in &self.outbound {
+            require!(
+                record.acked < record.next,
+                "the channel to shard {target} must not acknowledge a parcel that it has not numbered"
+            );
+            require!(
+                fresh.is_empty(),
+                "the channel to shard {target} must pass its new parcels to the leader"
+            );
+            require!(
+                store.get(&keys::outbound(target, incarnation))?
+                    == Some(keys::encode_record(record)),
+                "the channel to shard {target} must equal its stored record"
+            );
+            let numbers = record.acked + 1..record.next;
+            unacknowledged.extend(numbers.map(|number| keys::parcel(target, incarnation, number)));
+        }
+        let stored = crate::shard::scan_all(store, keys::PARCEL)?;
+        require!(
+            stored.iter().map(|(key, _)| key).eq(&unacknowledged),
+            "the store must have exactly the {} unacknowledged parcels; it has {}",
+            unacknowledged.len(),
+            stored.len()
+        );
+        for (&(source, incarnation), last) in &self.inbound {
+            let record = keys::encode_record(&(source, incarnation, last));
+            require!(
+                store.get(&keys::inbound(source, incarnation))? == Some(record),
+                "the watermark of the channel from shard {source} must be stored, or a restart would accept duplicates"
+            );
+        }
+        Ok(())
     }
 
     /// Adds the channels to the state hash.

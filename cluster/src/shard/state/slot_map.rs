@@ -38,6 +38,11 @@ impl<T> SlotMap<T> {
         self.slots.len()
     }
 
+    /// Iterates over the values that are not taken out.
+    pub(in crate::shard) fn values(&self) -> impl Iterator<Item = &T> {
+        self.slots.iter().filter_map(|slot| slot.content.as_ref())
+    }
+
     pub(in crate::shard) fn find(&self, hash: u64, address: &Address) -> Option<usize> {
         let mut at = self.first.get(&hash).copied();
         while let Some(index) = at {

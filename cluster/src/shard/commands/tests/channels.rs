@@ -13,7 +13,7 @@ fn key_in(shard: u32) -> String {
 }
 
 /// Returns a shard that has queued three parcels for shard 1, and the batch that contains them.
-fn source() -> (Bench, ChannelBatch) {
+pub(super) fn source() -> (Bench, ChannelBatch) {
     let mut bench = Bench::of(2);
     bench.deploy(&program());
     let (here, there) = (key_in(0), key_in(1));

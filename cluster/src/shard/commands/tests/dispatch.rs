@@ -13,7 +13,7 @@ use crate::entries::command::{EffectDone, EffectResult};
 use crate::entries::dispatch::{Dispatch, RequestEvent, ServiceError, ServiceReport};
 use crate::keys;
 
-const CALLER: &str = "
+pub(super) const CALLER: &str = "
 export const Caller = act((self, { outbox, complete }) => waitFor(m => m.item, m =>
   call(Prices, readState(m, m => m.item), r => complete(r),
     { timeout: 1000, retry: { attempts: 3, backoff: 100 }, otherwise: complete('no price') })));
@@ -26,7 +26,7 @@ export const Sender = act(self => whileLoop(() => waitFor(m => m.n, m => send(Ti
   { key: m => m.from });
 ";
 
-fn with_scripts(source: &str) -> Bench {
+pub(super) fn with_scripts(source: &str) -> Bench {
     let mut bench = bench(&[("a.js", source)]);
     bench.one(Command::SetSemantics(2));
     bench
@@ -54,7 +54,7 @@ pub(super) fn result(bench: &Bench, of: &str) -> String {
     result.unwrap_or_else(|| format!("{:?}", view.status))
 }
 
-fn call(bench: &mut Bench, name: &str) -> Dispatch {
+pub(super) fn call(bench: &mut Bench, name: &str) -> Dispatch {
     send_json(bench, name, r#"{ "item": "lamp" }"#);
     bench.dispatched().remove(0)
 }

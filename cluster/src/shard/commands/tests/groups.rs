@@ -34,6 +34,7 @@ fn apply(group: &mut ShardGroup, commands: Vec<Command>) -> GroupApplied {
         entropy: [3; 16],
     };
     let applied = group.apply(&Entry { stamp, commands }).unwrap();
+    group.validate().unwrap();
     let store = group.store_mut();
     store.commit(store.committed() + 1).unwrap();
     applied
