@@ -5,11 +5,13 @@ logs=${CARGO_TARGET_DIR:-target}/test-logs
 mkdir -p "$logs"
 passed=0
 failed=0
+timeouts=()
 flaky=()
 failures=()
 not_tested=()
 left_out=()
 times=()
+lanes=()
 
 section() { printf '\n== %s\n' "$1"; }
 
@@ -43,28 +45,43 @@ run() { # title, log name, command and arguments
   return "$code"
 }
 
-# Runs `cargo test`. If at most three tests fail and all of them only timed out, runs each once more on its own.
-# A test that then passes is counted as flaky, not as passed.
-run_retrying_timeouts() { # title, log name, arguments of cargo test
-  local title=$1 log=$logs/$2.log retry_log=$logs/$2-retry.log arguments=("${@:3}") timeouts name remaining
-  [[ " ${arguments[*]} " == *" -- "* ]] || arguments+=(--)
-  run "$title" "$2" cargo test --no-fail-fast "${@:3}" && return
-  mapfile -t timeouts < <(awk -f tests/checks/timeouts.awk "$log")
-  remaining=${#timeouts[@]}
-  ((remaining >= 1 && remaining <= 3)) || return 1
-  : >"$retry_log"
-  for name in "${timeouts[@]}"; do
-    section "retrying after a timeout: $name"
-    # Cargo also succeeds if the name matches no test, so require a result that counts one.
-    if cargo test "${arguments[@]}" --exact "$name" 2>&1 | tee -a "$retry_log" "$retry_log.last" | condense &&
-      grep -q '^test result: ok\. [1-9]' "$retry_log.last"; then
-      flaky+=("$name (log: $log)")
-      failed=$((failed - 1))
-      remaining=$((remaining - 1))
+# Runs nextest and prints its totals like `cargo test`, for `record`. The caller defines `nextest`, and sets `junit`
+# to the path of its report.
+nextest_with_totals() { # filter, options
+  local code
+  rm -f "${junit:?}"
+  nextest --filterset "$@"
+  code=$?
+  [ ! -f "$junit" ] || python3 tests/checks/junit.py totals "$junit"
+  return "$code"
+}
+
+# Runs Rust tests, and adds those that may be retried to `timeouts`: all that failed, if all only timed out.
+run_tests() { # title, log name, filter, options of nextest
+  local found=()
+  run "$1" "$2" nextest_with_totals "${@:3}" && return
+  [ ! -f "$junit" ] || mapfile -t found < <(python3 tests/checks/junit.py timeouts "$junit")
+  ((${#found[@]} >= 1 && ${#timeouts[@]} + ${#found[@]} <= 3)) || return 1
+  timeouts+=("${found[@]}")
+  failed=$((failed - ${#found[@]}))
+  unset 'failures[-1]'
+}
+
+# Runs each test that timed out once more, on its own. A test that then passes is counted as flaky, not as passed.
+retry_timeouts() {
+  local filter log=$logs/retries.log
+  : >"$log"
+  for filter in "${timeouts[@]}"; do
+    section "retrying after a timeout: $filter"
+    # Nextest also fails if the filter matches no test.
+    if nextest --filterset "$filter" 2>&1 | tee -a "$log" | condense; then
+      flaky+=("$filter")
+    else
+      failed=$((failed + 1))
+      failures+=("$filter timed out, then failed again (log: $log)")
     fi
-    rm "$retry_log.last"
   done
-  [ "$remaining" = 0 ] && unset 'failures[-1]'
+  timeouts=()
 }
 
 # Records something that this machine cannot test. In CI that is a failure.
@@ -97,6 +114,37 @@ report() { # title, log name, function that records an unavailable tool (default
   fi
 }
 
+# Runs a function in the background. It calls `step` for each of its checks, and `report_lanes` shows them.
+lane() { # function
+  local steps=$logs/$1.steps
+  : >"$steps"
+  { "$1"; echo >>"$steps"; } &
+  lanes+=("$! $1")
+}
+
+# Runs one check of a lane and returns its exit code.
+step() { # title, log name, command and arguments
+  local code
+  echo "$2 $1" >>"$steps"
+  capture "${@:2}"
+  read -r code _ <"$logs/$2.status"
+  return "$code"
+}
+
+# Waits for the lanes, then shows and records their checks. A lane that did not reach its end is a failure.
+report_lanes() {
+  local entry name title is_complete
+  for entry in "${lanes[@]}"; do
+    wait "${entry% *}"
+    is_complete=0
+    while read -r name title; do
+      if [ -n "$name" ]; then report "$title" "$name"; else is_complete=1; fi
+    done <"$logs/${entry#* }.steps"
+    [ $is_complete = 1 ] || { failed=$((failed + 1)) && failures+=("${entry#* } ended early"); }
+  done
+  lanes=()
+}
+
 leave_out() { left_out+=("$1 ($2)"); } # subject, reason or how to run it
 
 # Prints the summary, and fails if any step failed.
@@ -104,6 +152,7 @@ summary() {
   local line
   section "summary"
   printf '%s\n' "${times[@]}"
+  printf '%5d s  in total; several steps run at the same time\n' "$SECONDS"
   for line in "${left_out[@]}"; do printf 'left out: %s\n' "$line"; done
   for line in "${not_tested[@]}"; do printf 'not tested: %s\n' "$line"; done
   for line in "${flaky[@]}"; do printf 'FLAKY (timed out, then passed on its own): %s\n' "$line"; done

@@ -8,8 +8,6 @@ use tests::cluster::{Cluster, CommandOutput, Options, run, troupe_binary};
 use tests::nats_client::NatsClient;
 use tests::wait::{TIMEOUT, until};
 
-use crate::share_machine;
-
 const SHOP: &str = "let calls = 0;
 export const Counter = act(class {
   total = 0;
@@ -53,7 +51,6 @@ fn shop() -> tempfile::TempDir {
 
 #[test]
 fn a_class_replies_to_the_clients_that_wait() {
-    let _guard = share_machine();
     let (cluster, directory) = (Cluster::single(&Options::default()), shop());
     cluster.deploy(&[("shop.js", SHOP)]);
     let troupe = |words: &str| troupe(Some(&cluster), directory.path(), words);
@@ -136,7 +133,6 @@ fn check_deadlock(troupe: &dyn Fn(&str) -> CommandOutput) {
 
 #[test]
 fn a_class_replies_on_the_bus() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
         return;
     };
@@ -161,7 +157,6 @@ fn a_class_replies_on_the_bus() {
 
 #[test]
 fn a_suspended_function_is_inspected_debugged_forked_and_recorded() {
-    let _guard = share_machine();
     let (cluster, directory) = (Cluster::single(&Options::default()), shop());
     cluster.deploy(&[("shop.js", SHOP)]);
     let troupe = |words: &str| troupe(Some(&cluster), directory.path(), words);
@@ -225,7 +220,6 @@ test('forgets', () => new Counter({ key: 'a' }).call({ type: 'forget' }));
 
 #[test]
 fn classes_and_functions_run_and_are_tested_without_a_cluster() {
-    let _guard = share_machine();
     let directory = shop();
     let troupe = |words: &str| troupe(None, directory.path(), words);
     let write = |name: &str, text: &str| std::fs::write(directory.path().join(name), text).unwrap();

@@ -19,8 +19,6 @@ use tests::cluster::{
 use tests::services::Process;
 use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use crate::share_machine;
-
 const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
 /// The number of accounts, enough to cover all shards.
 const ACCOUNTS: u64 = 24;
@@ -177,7 +175,6 @@ fn node(name: &str, directory: &Path, cluster: &str, bus: &str) -> Node {
 
 #[test]
 fn a_backup_under_load_is_consistent_and_nodes_join_the_restored_cluster() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &options()) else {
         return;
     };
@@ -254,7 +251,6 @@ fn another_joins(first: &Node, directory: &Path, bus: &str) {
 
 #[test]
 fn a_killed_restore_can_be_repeated_and_keeps_timers_and_idempotency_keys() {
-    let _guard = share_machine();
     let mut cluster = Cluster::single(&options());
     cluster.deploy(&[("bank.js", BANK)]);
     let client = cluster.nodes[0].http();
@@ -319,7 +315,6 @@ fn kill_a_restore(file: &Path, data: &Path) {
 
 #[test]
 fn damaged_backups_and_non_empty_directories_are_rejected() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&options());
     cluster.deploy(&[("bank.js", BANK)]);
     let directory = tempfile::tempdir().unwrap();
@@ -398,7 +393,6 @@ fn start_flaky_proxy(url: &str, after: Vec<u64>) -> String {
 
 #[test]
 fn an_interrupted_backup_resumes() {
-    let _guard = share_machine();
     let mut cluster = Cluster::single(&options());
     cluster.deploy(&[("bank.js", BANK)]);
     let directory = tempfile::tempdir().unwrap();

@@ -9,8 +9,6 @@ use tests::machines::Host;
 use tests::services::{Process, nats_server};
 use tests::wait::{TIMEOUT, until};
 
-use crate::reserve_machine;
-
 /// Runs a benchmark with tiny parameters and returns its JSON results.
 fn bench(work: &[&str], more: &[&str]) -> Value {
     let mut arguments = vec!["bench"];
@@ -45,7 +43,6 @@ fn number(row: &Value, path: &str) -> f64 {
 
 #[test]
 fn adds_and_hops_are_measured_with_their_costs() {
-    let _guard = reserve_machine();
     let results = bench(&["adds", "ring"], &["--clients", "4", "--shards", "2"]);
     assert!(number(&results, "/machine/flush_ms") > 0.0);
     for work in ["durable add", "hop in a ring"] {
@@ -64,7 +61,6 @@ fn adds_and_hops_are_measured_with_their_costs() {
 
 #[test]
 fn work_of_every_kind_runs_at_a_rate_and_is_read_back() {
-    let _guard = reserve_machine();
     let work = [
         "fan-in",
         "workflow",
@@ -94,7 +90,6 @@ fn work_of_every_kind_runs_at_a_rate_and_is_read_back() {
 
 #[test]
 fn starts_restarts_and_idle_nodes_are_figures() {
-    let _guard = reserve_machine();
     let results = bench(&["start", "restart", "idle"], &["--shards", "2"]);
     assert!(figure(&results, "start to first durable add") > 0.0);
     let ready = figure(&results, "kill -9, 20 workers, to ready");
@@ -104,7 +99,6 @@ fn starts_restarts_and_idle_nodes_are_figures() {
 
 #[test]
 fn a_single_node_is_killed_and_drawn() {
-    let _guard = reserve_machine();
     let directory = tempfile::tempdir().unwrap();
     let picture = directory.path().join("failover.svg");
     let path = picture.display().to_string();
@@ -123,7 +117,6 @@ fn a_single_node_is_killed_and_drawn() {
 
 #[test]
 fn nodes_of_a_cluster_are_killed_paused_and_drained() {
-    let _guard = reserve_machine();
     let Some(nats) = nats_server() else { return };
     let nats = nats.display().to_string();
     let cluster = ["--nodes", "3", "--shards", "3", "--nats", &nats];
@@ -151,7 +144,6 @@ fn nodes_of_a_cluster_are_killed_paused_and_drained() {
 
 #[test]
 fn adds_are_measured_beside_backups_queries_and_large_values() {
-    let _guard = reserve_machine();
     let more = ["--rate", "20", "--clients", "4", "--shards", "2"];
     // After the large values, a query can take longer than this measurement, so it runs first.
     let results = bench(&["query", "backup", "large"], &more);
@@ -171,7 +163,6 @@ fn adds_are_measured_beside_backups_queries_and_large_values() {
 
 #[test]
 fn running_workers_take_a_new_program_beside_adds() {
-    let _guard = reserve_machine();
     let more = ["--rate", "20", "--clients", "4", "--shards", "2"];
     let results = bench(&["migrate"], &more);
     for when in ["add, before new code", "add beside new code"] {
@@ -194,7 +185,6 @@ fn running_workers_take_a_new_program_beside_adds() {
 
 #[test]
 fn adds_are_measured_beside_a_migration_and_runaway_workers() {
-    let _guard = reserve_machine();
     let more = ["--rate", "20", "--clients", "4", "--shards", "2"];
     let results = bench(&["isolation"], &more);
     for beside in ["a migration", "self-send loops", "multiplying children"] {
@@ -206,21 +196,18 @@ fn adds_are_measured_beside_a_migration_and_runaway_workers() {
 
 #[test]
 fn reading_past_states_is_measured() {
-    let _guard = reserve_machine();
     let results = bench(&["past"], &["--up-to", "600", "--shards", "2"]);
     assert!(figure(&results, "any past state of a worker with 600 steps: p50") > 0.0);
 }
 
 #[test]
 fn the_requests_of_the_console_are_measured() {
-    let _guard = reserve_machine();
     let results = bench(&["console"], &["--up-to", "100", "--shards", "2"]);
     assert!(figure(&results, "console with 100 instances: list, deep page") > 0.0);
 }
 
 #[test]
 fn bus_outages_and_partitions_are_measured() {
-    let _guard = reserve_machine();
     let (Some(nats), Some(probe)) = (nats_server(), Host::network(1)) else {
         return;
     };
@@ -246,7 +233,6 @@ fn bus_outages_and_partitions_are_measured() {
 
 #[test]
 fn a_signal_stops_the_benchmark_nodes() {
-    let _guard = reserve_machine();
     let directory = tempfile::tempdir().unwrap();
     let mut command = Command::new(troupe_binary());
     command.args(["bench", "adds", "--seconds", "60", "--data"]);
@@ -282,7 +268,6 @@ fn children(process: u32) -> Vec<String> {
 
 #[test]
 fn overload_reports_sent_and_completed_requests() {
-    let _guard = reserve_machine();
     let results = bench(&["overload"], &["--clients", "8", "--shards", "2"]);
     assert!(figure(&results, "overload: sent") > 0.0);
     assert!(figure(&results, "overload: throughput, relative to no overload") > 0.0);
@@ -291,7 +276,6 @@ fn overload_reports_sent_and_completed_requests() {
 
 #[test]
 fn curves_have_a_row_for_each_size() {
-    let _guard = reserve_machine();
     let results = bench(
         &["workers", "messages"],
         &["--up-to", "10", "--shards", "2"],
@@ -316,7 +300,6 @@ fn curves_have_a_row_for_each_size() {
 
 #[test]
 fn results_are_saved_and_compared() {
-    let _guard = reserve_machine();
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("before.json").display().to_string();
     let load = ["--clients", "4", "--shards", "2"];

@@ -9,7 +9,6 @@ use tests::services::NatsServer;
 use tests::wait::{TIMEOUT, assert_eventually, until};
 
 use crate::scripts::COUNTER;
-use crate::share_machine;
 
 /// Requests prices from a service and stores the replies.
 const ASKER: (&str, &str) = (
@@ -74,7 +73,6 @@ fn check_headers(message: &Message, receipt: &Value) {
 
 #[test]
 fn a_request_is_queued_until_its_service_subscribes() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
         return;
     };
@@ -104,7 +102,6 @@ fn a_request_is_queued_until_its_service_subscribes() {
 
 #[test]
 fn a_request_is_retried_until_the_service_acknowledges_it() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
         return;
     };
@@ -134,7 +131,6 @@ fn a_request_is_retried_until_the_service_acknowledges_it() {
 
 #[test]
 fn a_client_of_the_bus_sends_to_workers_and_follows_their_output() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
         return;
     };
@@ -184,7 +180,6 @@ fn a_client_of_the_bus_sends_to_workers_and_follows_their_output() {
 
 #[test]
 fn nodes_without_their_bus_are_not_ready() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -204,7 +199,6 @@ fn nodes_without_their_bus_are_not_ready() {
 
 #[test]
 fn a_password_in_the_bus_url_is_used_but_not_logged() {
-    let _guard = share_machine();
     let Some(server) = NatsServer::start_with(&["--user", "troupe", "--pass", "s3cret"]) else {
         return;
     };
@@ -220,7 +214,6 @@ fn a_password_in_the_bus_url_is_used_but_not_logged() {
 
 #[test]
 fn an_outbox_stream_resumes_after_the_last_event_id() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[COUNTER]);
     let node = cluster.any().http();
@@ -237,7 +230,6 @@ fn an_outbox_stream_resumes_after_the_last_event_id() {
 
 #[test]
 fn a_node_that_starts_before_nats_waits_for_it() {
-    let _guard = share_machine();
     let Some(mut nats) = NatsServer::start() else {
         return;
     };

@@ -7,8 +7,6 @@ use tests::cluster::{Cluster, Options};
 use tests::nats_client::NatsClient;
 use tests::wait::{TIMEOUT, assert_eventually};
 
-use crate::share_machine;
-
 /// `Shop` debits an account by calling `Ledger`, then calls a service. If the service call fails, the debit is undone.
 const SHOP: (&str, &str) = (
     "shop.js",
@@ -38,7 +36,6 @@ const COURIER: &str = "troupe.test.default.service.Courier";
 
 #[test]
 fn a_call_is_answered_by_workers_of_other_shards_and_by_a_service() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -76,7 +73,6 @@ fn a_call_is_answered_by_workers_of_other_shards_and_by_a_service() {
 
 #[test]
 fn a_saga_is_undone_if_a_service_times_out() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
         return;
     };

@@ -6,7 +6,6 @@ use tests::services::free_port;
 use tests::wait::{TIMEOUT, assert_eventually};
 
 use crate::scripts::{COUNTER, ERRAND};
-use crate::share_machine;
 
 fn directory(files: &[(&str, &str)]) -> tempfile::TempDir {
     let directory = tempfile::tempdir().unwrap();
@@ -43,7 +42,6 @@ const ADD: &str = r#"{ "type": "add", "name": "apples", "amount": 3 }"#;
 
 #[test]
 fn deploy_lists_workers_and_names_without_a_service() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let asks = (
         "asks.js",
@@ -88,7 +86,6 @@ fn deploy_lists_workers_and_names_without_a_service() {
 
 #[test]
 fn runs_are_started_sent_to_and_killed() {
-    let _guard = share_machine();
     let (_cluster, shell) = start_node();
     let started = shell
         .run(&["start", "Errand", "--key", "e1", "--config", "[1]"])
@@ -128,7 +125,6 @@ fn runs_are_started_sent_to_and_killed() {
 
 #[test]
 fn a_dead_letter_is_mentioned_only_if_there_is_one() {
-    let _guard = share_machine();
     let (cluster, shell) = start_node();
     let parents = "const Bad = act((self, { fail }) => fail('no money'));
 export const First = act(() => spawn(Bad, {}, { result: noop() }));
@@ -156,7 +152,6 @@ export const Later = act(() => waitFor(m => m.sum, m => spawn(Bad, m, { result: 
 
 #[test]
 fn inspection_commands_print_tables_and_json() {
-    let _guard = share_machine();
     let (_cluster, shell) = start_node();
     let sent = shell.run(&["send", "Counter", ADD, "--wait", "turn", "--output", "json"]);
     let message = sent.expect_code(0).json()["message"]
@@ -222,7 +217,6 @@ fn inspection_commands_print_tables_and_json() {
 
 #[test]
 fn errors_state_the_problem_and_the_fix() {
-    let _guard = share_machine();
     let nowhere = format!("http://127.0.0.1:{}", free_port());
     let failed = troupe(&["list", "--url", &nowhere]).expect_code(1);
     assert!(
@@ -272,7 +266,6 @@ fn errors_state_the_problem_and_the_fix() {
 
 #[test]
 fn dead_letters_are_listed_shown_retried_and_discarded() {
-    let _guard = share_machine();
     let (_cluster, shell) = start_node();
     let wrong = r#"{ "type": "add", "name": "apples", "amount": -3 }"#;
     shell
@@ -334,7 +327,6 @@ fn dead_letters_are_listed_shown_retried_and_discarded() {
 
 #[test]
 fn a_script_with_an_error_is_shown_with_its_line() {
-    let _guard = share_machine();
     let bad =
         "export const Bad = act((self) =>\n  sequence(() => [\n    send(outbox, 1),\n  ]));\n";
     let scripts = directory(&[
@@ -413,7 +405,6 @@ fn lines(ended: &CommandOutput) -> Vec<serde_json::Value> {
 
 #[test]
 fn a_local_run_prints_a_line_for_each_send_and_the_end() {
-    let _guard = share_machine();
     let messages = "{\"no\": 1}\n{\"$at\": 5000, \"$message\": {\"ok\": \"yes\"}}\n";
     let scripts = directory(&[TIMED, ("messages.jsonl", messages)]);
     let timed = path(&scripts, "timed.js");
@@ -443,7 +434,6 @@ fn a_local_run_prints_a_line_for_each_send_and_the_end() {
 
 #[test]
 fn the_exit_code_of_a_local_run_reflects_its_outcome() {
-    let _guard = share_machine();
     let fails = ("break.jsonl", "{\"type\":\"break\",\"by\":\"me\"}\n");
     let backwards = "{\"$at\": 5, \"$message\": 1}\n{\"$at\": 4, \"$message\": 1}\n";
     let scripts = directory(&[TIMED, ERRAND, fails, ("back.jsonl", backwards)]);

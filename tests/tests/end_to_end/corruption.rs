@@ -10,7 +10,6 @@ use tests::cluster::{Cluster, Node, Options, troupe, view};
 use tests::wait::{TIMEOUT, until};
 
 use crate::scripts::COUNTER;
-use crate::share_machine;
 
 /// Flips a bit in the written part of the node's first log segment, and returns the segment's path.
 fn flip_a_byte(node: &Node) -> PathBuf {
@@ -56,7 +55,6 @@ fn first_segment(directory: &Path) -> PathBuf {
 
 #[test]
 fn a_node_with_a_corrupt_log_does_not_start_and_the_others_continue() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };

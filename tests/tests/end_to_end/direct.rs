@@ -5,7 +5,6 @@ use tests::cluster::{Cluster, Options};
 use tests::wait::{TIMEOUT, until};
 
 use crate::scripts::COUNTER;
-use crate::share_machine;
 
 /// The number of instance keys: enough to cover all shards, so that every node leads some of the instances.
 const KEYS: usize = 48;
@@ -31,7 +30,6 @@ fn sums(cluster: &Cluster, node: usize) -> Vec<u64> {
 
 #[test]
 fn commits_continue_while_the_bus_is_down() {
-    let _guard = share_machine();
     let options = Options {
         settings: "direct = \"127.0.0.1:0\"\ngroups = 4\n".to_owned(),
         ..Options::default()

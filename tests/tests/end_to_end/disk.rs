@@ -5,7 +5,6 @@ use tests::cluster::{Cluster, Options};
 use tests::wait::{TIMEOUT, until};
 
 use crate::scripts::COUNTER;
-use crate::share_machine;
 
 /// A free-space reserve of one exbibyte, which makes any disk count as full.
 const HUGE_RESERVE_MIB: u64 = 1 << 40;
@@ -23,7 +22,6 @@ fn full(directory: &tempfile::TempDir) -> String {
 
 #[test]
 fn a_full_disk_refuses_work_and_loses_nothing() {
-    let _guard = share_machine();
     let mut cluster = Cluster::single(&Options::default());
     cluster.deploy(&[COUNTER]);
     let node = cluster.any().http();
@@ -69,7 +67,6 @@ fn a_full_disk_refuses_work_and_loses_nothing() {
 
 #[test]
 fn a_node_with_a_full_disk_reports_it_and_leads_no_shard() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::with_groups(4)) else {
         return;
     };

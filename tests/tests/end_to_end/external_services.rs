@@ -8,8 +8,6 @@ use tests::cluster::{Cluster, Options};
 use tests::nats_client::{Message, NatsClient};
 use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use crate::share_machine;
-
 const WORKERS: (&str, &str) = (
     "workers.js",
     r#"
@@ -58,7 +56,6 @@ fn key(message: &Message) -> &str {
 
 #[test]
 fn deploy_lists_services_even_if_a_script_uses_an_invalid_name() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("far.js", &with_long_name())]);
     let deployed = cluster.deploy(&[WORKERS]);
@@ -75,7 +72,6 @@ fn deploy_lists_services_even_if_a_script_uses_an_invalid_name() {
 
 #[test]
 fn sends_arrive_in_order_despite_retryable_errors() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -112,7 +108,6 @@ fn sends_arrive_in_order_despite_retryable_errors() {
 
 #[test]
 fn attempts_share_a_key_and_permanent_errors_are_not_retried() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
         return;
     };
@@ -145,7 +140,6 @@ fn attempts_share_a_key_and_permanent_errors_are_not_retried() {
 
 #[test]
 fn another_process_can_reply_to_long_work_after_a_failover() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };

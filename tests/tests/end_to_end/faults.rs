@@ -7,8 +7,6 @@ use tests::cluster::{Cluster, Options};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
 use tests::random::seed;
 
-use crate::reserve_machine;
-
 /// The number of acknowledged requests that shows that the cluster has recovered from a fault.
 const PROGRESS: u64 = 100;
 /// The time allowed for `PROGRESS` requests. It is generous because the machine may be busy.
@@ -20,7 +18,6 @@ const OUTAGE: Duration = Duration::from_secs(1);
 
 #[test]
 fn every_acknowledged_add_survives_faults_and_is_applied_once() {
-    let _guard = reserve_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::with_groups(4)) else {
         return;
     };

@@ -6,13 +6,11 @@ use tests::cluster::{Cluster, Options, run};
 use tests::services::typescript;
 
 use crate::scripts::COUNTER;
-use crate::share_machine;
 
 const CLIENT: &str = include_str!("generated_client/client.mts");
 
 #[test]
 fn a_generated_client_deploys_sends_and_reads() {
-    let _guard = share_machine();
     let Some(tsc) = typescript() else { return };
     // `tests/services/typescript.sh` installs the generator beside `typescript/bin/tsc`.
     let tsc = tsc.canonicalize().unwrap();

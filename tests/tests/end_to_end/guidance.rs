@@ -4,7 +4,6 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options, run, troupe};
 
 use crate::scripts::{COUNTER, ERRAND};
-use crate::share_machine;
 
 /// Daemons without `key`. For some, the only instance is on a different shard than the one that owns the worker name.
 const DAEMONS: (&str, &str) = (
@@ -57,7 +56,6 @@ fn has(text: &str, words: &[&str]) {
 
 #[test]
 fn a_running_daemon_cannot_be_started_again_on_any_shard() {
-    let _guard = share_machine();
     let (cluster, node) = start();
     for name in ["Ada", "Bea", "Cleo", "Dora", "Emma"] {
         let path = format!("/v1/workers/{name}/instances");
@@ -75,7 +73,6 @@ fn a_running_daemon_cannot_be_started_again_on_any_shard() {
 
 #[test]
 fn a_start_waits_for_the_turn_of_its_message() {
-    let _guard = share_machine();
     let (_cluster, node) = start();
     let path = "/v1/workers/Slow/instances?wait=turn";
     let message = |kind: &str, key: &str| json!({ "key": key, "message": { "type": kind } });
@@ -95,7 +92,6 @@ fn a_start_waits_for_the_turn_of_its_message() {
 
 #[test]
 fn a_start_takes_its_key_from_its_message() {
-    let _guard = share_machine();
     let (cluster, node) = start();
     let add = r#"{ "type": "add", "name": "k1", "amount": 2 }"#;
     let start = &["start", "Counter", "--message", add];
@@ -123,7 +119,6 @@ fn a_start_takes_its_key_from_its_message() {
 
 #[test]
 fn a_message_without_a_key_is_refused_and_nothing_is_left_behind() {
-    let _guard = share_machine();
     let (cluster, node) = start();
     let (_, errors) = shell(&cluster, &["send", "Deep", r#"{ "type": "a" }"#], 1);
     has(
@@ -142,7 +137,6 @@ fn a_message_without_a_key_is_refused_and_nothing_is_left_behind() {
 
 #[test]
 fn a_dead_letter_is_reported_to_its_sender() {
-    let _guard = share_machine();
     let (cluster, node) = start();
     let go = r#"{ "type": "go", "by": "me" }"#;
     let ended = &[
@@ -168,7 +162,6 @@ fn a_dead_letter_is_reported_to_its_sender() {
 
 #[test]
 fn a_repeated_request_returns_the_original_outcome() {
-    let _guard = share_machine();
     let (cluster, node) = start();
     let add = r#"{ "type": "add", "name": "a", "amount": 1 }"#;
     let send = &["send", "Counter", add, "--idempotency-key", "k"];
@@ -194,7 +187,6 @@ fn a_repeated_request_returns_the_original_outcome() {
 
 #[test]
 fn names_statuses_and_addresses_are_guessed() {
-    let _guard = share_machine();
     let (cluster, node) = start();
     let add = r#"{ "type": "add", "name": "apples", "amount": 1 }"#;
     shell(&cluster, &["send", "Counter", add, "--wait", "turn"], 0);
@@ -244,7 +236,6 @@ fn names_statuses_and_addresses_are_guessed() {
 
 #[test]
 fn waiting_for_a_daemon_to_end_prints_a_note() {
-    let _guard = share_machine();
     let (cluster, _node) = start();
     let url = cluster.any().url();
     let script = format!(
@@ -263,7 +254,6 @@ fn waiting_for_a_daemon_to_end_prints_a_note() {
 
 #[test]
 fn dev_prints_the_logs_and_failures_of_workers() {
-    let _guard = share_machine();
     let directory = tempfile::tempdir().unwrap();
     let script = "export const Says = act((self, { outbox }) => whileLoop(() => waitFor(() => true, m =>
   send(outbox, readState(m, m => { console.log('got', m.item.name); return 1; })))), { daemon: true })";
@@ -307,7 +297,6 @@ fn dev_prints_the_logs_and_failures_of_workers() {
 
 #[test]
 fn dev_reaches_services_on_a_real_bus_and_joins_no_cluster() {
-    let _guard = share_machine();
     let Some(nats) = tests::services::NatsServer::start() else {
         return;
     };
@@ -356,7 +345,6 @@ fn dev_reaches_services_on_a_real_bus_and_joins_no_cluster() {
 
 #[test]
 fn dev_lists_workers_that_its_files_no_longer_define() {
-    let _guard = share_machine();
     let directory = tempfile::tempdir().unwrap();
     for (file, worker) in [("shop.js", "Shop"), ("prices.js", "Prices")] {
         let script =
@@ -388,7 +376,6 @@ fn dev_lists_workers_that_its_files_no_longer_define() {
 
 #[test]
 fn an_undeployed_name_can_be_deployed_again() {
-    let _guard = share_machine();
     let (cluster, node) = start();
     let relay = "export const Relay = act(() => whileLoop(() => waitFor(() => true, m => send(Counter, m))), { daemon: true });";
     cluster.deploy(&[("relay.js", relay)]);
@@ -452,7 +439,6 @@ fn an_undeployed_name_can_be_deployed_again() {
 
 #[test]
 fn results_and_logs_are_printed() {
-    let _guard = share_machine();
     let (cluster, _node) = start();
     let noisy = "export const Noisy = act((self, { complete }) => withState(() => 0, n => sequence(() => [
   waitFor(() => true, m => modifyState(n, computeState([m], m => n => { console.log('got', m.a, '\\nsecond line'); return n + m.a; }))),
@@ -488,7 +474,6 @@ fn results_and_logs_are_printed() {
 
 #[test]
 fn non_finite_numbers_in_a_state_get_a_note() {
-    let _guard = share_machine();
     let (cluster, _node) = start();
     let average = "export const Average = act(() => withState(() => ({ sum: 0, average: 0 / 0 }), s => whileLoop(() => waitFor(() => true))), { daemon: true });
 export const Twice = reactive((get, n) => n * 2);";
@@ -512,7 +497,6 @@ export const Twice = reactive((get, n) => n * 2);";
 
 #[test]
 fn responses_conform_to_the_openapi_document() {
-    let _guard = share_machine();
     let (_cluster, node) = start();
     let add = json!({ "type": "add", "name": "a", "amount": 1 });
     let sent = node

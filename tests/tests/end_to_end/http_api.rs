@@ -5,7 +5,6 @@ use tests::cluster::{Cluster, HttpClient, Options};
 use tests::wait::{TIMEOUT, assert_eventually};
 
 use crate::scripts::{COUNTER, ERRAND};
-use crate::share_machine;
 
 fn start() -> Cluster {
     let cluster = Cluster::single(&Options::default());
@@ -22,7 +21,6 @@ fn add(node: &HttpClient, name: &str, amount: i64) -> Value {
 
 #[test]
 fn a_deploy_returns_its_workers() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let deployed = cluster.deploy(&[
         COUNTER,
@@ -43,7 +41,6 @@ fn a_deploy_returns_its_workers() {
 
 #[test]
 fn messages_reach_instances_by_name_and_by_key() {
-    let _guard = share_machine();
     let cluster = start();
     let node = cluster.any().http();
 
@@ -95,7 +92,6 @@ fn messages_reach_instances_by_name_and_by_key() {
 
 #[test]
 fn lists_come_in_pages() {
-    let _guard = share_machine();
     let cluster = start();
     let node = cluster.any().http();
     for number in 0..25 {
@@ -125,7 +121,6 @@ fn lists_come_in_pages() {
 
 #[test]
 fn runs_start_end_and_are_waited_for() {
-    let _guard = share_machine();
     let cluster = start();
     let node = cluster.any().http();
     let instances = "/v1/workers/Errand/instances";
@@ -186,7 +181,6 @@ fn runs_start_end_and_are_waited_for() {
 
 #[test]
 fn a_message_to_an_ended_run_is_a_dead_letter_with_its_cause() {
-    let _guard = share_machine();
     let cluster = start();
     let node = cluster.any().http();
     let instances = "/v1/workers/Errand/instances";
@@ -222,7 +216,6 @@ fn a_message_to_an_ended_run_is_a_dead_letter_with_its_cause() {
 
 #[test]
 fn a_failed_turn_is_rolled_back_and_becomes_a_dead_letter() {
-    let _guard = share_machine();
     let cluster = start();
     let node = cluster.any().http();
     add(&node, "a", 1);
@@ -256,7 +249,6 @@ fn a_failed_turn_is_rolled_back_and_becomes_a_dead_letter() {
 
 #[test]
 fn an_idempotency_key_applies_once_and_binds_its_body() {
-    let _guard = share_machine();
     let mut cluster = start();
     let node = cluster.any().http();
     let path = "/v1/workers/Counter/messages?wait=turn";
@@ -285,7 +277,6 @@ fn an_idempotency_key_applies_once_and_binds_its_body() {
 
 #[test]
 fn output_is_read_in_pages_and_as_a_stream_that_resumes() {
-    let _guard = share_machine();
     let cluster = start();
     let node = cluster.any().http();
     add(&node, "a", 1);
@@ -331,7 +322,6 @@ fn output_is_read_in_pages_and_as_a_stream_that_resumes() {
 
 #[test]
 fn nothing_is_lost_by_kill_9() {
-    let _guard = share_machine();
     let mut cluster = start();
     let node = cluster.any().http();
     for amount in 1..=20 {
@@ -398,7 +388,6 @@ fn nothing_is_lost_by_kill_9() {
 
 #[test]
 fn an_instance_that_was_named_is_found_at_once() {
-    let _guard = share_machine();
     let Some(cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -434,7 +423,6 @@ fn an_instance_that_was_named_is_found_at_once() {
 
 #[test]
 fn history_is_followed_as_a_stream_that_resumes() {
-    let _guard = share_machine();
     let cluster = start();
     let node = cluster.any().http();
     add(&node, "a", 1);

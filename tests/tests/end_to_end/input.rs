@@ -8,8 +8,6 @@ use serde_json::json;
 use tests::cluster::{Cluster, CommandOutput, HttpClient, Options, troupe};
 use tests::wait::TIMEOUT;
 
-use crate::share_machine;
-
 /// Stores and emits the first seven UTF-16 units of each string, which may end in a lone surrogate.
 const TITLE: (&str, &str) = (
     "title.js",
@@ -71,7 +69,6 @@ fn stream_until(cluster: &Cluster, path: &str, text: &str) -> String {
 
 #[test]
 fn every_accepted_value_can_be_displayed() {
-    let _guard = share_machine();
     let (cluster, node) = start(&[TITLE]);
     let deep = format!("{}{}", "[".repeat(128), "]".repeat(128));
     let send = |name: &str, body: &str| {
@@ -137,7 +134,6 @@ fn every_accepted_value_can_be_displayed() {
 
 #[test]
 fn numbers_and_strings_arrive_unchanged() {
-    let _guard = share_machine();
     let (cluster, node) = start(&[TITLE]);
     let path = "/v1/workers/Title/messages?wait=turn";
     node.post_with(path, &[], "\u{feff}{\"text\":\"marked\"}")
@@ -162,7 +158,6 @@ fn numbers_and_strings_arrive_unchanged() {
 
 #[test]
 fn idempotency_ignores_the_order_of_properties() {
-    let _guard = share_machine();
     let (_cluster, node) = start(&[PURSE]);
     let pay = |body: &str| {
         let key = [("Idempotency-Key", "pay-7")];
@@ -181,7 +176,6 @@ fn idempotency_ignores_the_order_of_properties() {
 
 #[test]
 fn a_namespace_is_taken_literally() {
-    let _guard = share_machine();
     let (cluster, node) = start(&[PURSE]);
     let scripts = directory(&[("purse.js", PURSE.1.as_bytes())]);
     let file = scripts.path().join("purse.js").display().to_string();
@@ -200,7 +194,6 @@ fn a_namespace_is_taken_literally() {
 
 #[test]
 fn message_files_are_read_in_common_formats() {
-    let _guard = share_machine();
     let utf16 = "\u{feff}{\"amount\":2}\r\n{\"amount\":3}\r\n".encode_utf16();
     let utf16: Vec<u8> = utf16.flat_map(u16::to_le_bytes).collect();
     let scripts = directory(&[
@@ -239,7 +232,6 @@ fn message_files_are_read_in_common_formats() {
 
 #[test]
 fn a_deploy_reports_replaced_workers_and_outdated_instances() {
-    let _guard = share_machine();
     let basket =
         "export const Cart = act(() => whileLoop(() => waitFor(() => true)), { key: m => m.id });";
     let offer = "export const Cart = act(() => whileLoop(() => waitFor(() => true)));";

@@ -6,7 +6,6 @@ use serde_json::json;
 use tests::cluster::{Cluster, HttpClient, Options};
 
 use crate::scripts::{COUNTER, ERRAND};
-use crate::share_machine;
 
 /// Invalid requests: method, path, body, expected status and expected code.
 #[rustfmt::skip]
@@ -57,7 +56,6 @@ fn seen(node: &HttpClient) -> serde_json::Value {
 
 #[test]
 fn wrong_requests_have_a_code_and_change_nothing() {
-    let _guard = share_machine();
     let (cluster, node) = start();
     let before = seen(&node);
     let mut wrong = Vec::new();
@@ -91,7 +89,6 @@ fn wrong_requests_have_a_code_and_change_nothing() {
 
 #[test]
 fn a_body_that_is_too_large_is_refused() {
-    let _guard = share_machine();
     let (_cluster, node) = start();
     let before = seen(&node);
     for mebibytes in [9, 20, 30] {
@@ -105,7 +102,6 @@ fn a_body_that_is_too_large_is_refused() {
 
 #[test]
 fn a_node_may_take_smaller_messages_than_its_cluster() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options {
         settings: "message_kib_max = 64\n".to_owned(),
         ..Options::default()
@@ -124,7 +120,6 @@ fn a_node_may_take_smaller_messages_than_its_cluster() {
 
 #[test]
 fn a_deep_body_is_refused() {
-    let _guard = share_machine();
     let (_cluster, node) = start();
     let before = seen(&node);
     let deep = format!("{}{}", "[".repeat(100_000), "]".repeat(100_000));
@@ -137,7 +132,6 @@ fn a_deep_body_is_refused() {
 
 #[test]
 fn an_idempotency_key_has_a_limit() {
-    let _guard = share_machine();
     let (_cluster, node) = start();
     let key = "k".repeat(1000);
     let add = json!({ "type": "add", "name": "a", "amount": 3 }).to_string();
@@ -154,7 +148,6 @@ fn an_idempotency_key_has_a_limit() {
 
 #[test]
 fn malformed_http_does_no_harm() {
-    let _guard = share_machine();
     let (cluster, node) = start();
     let address = cluster.any().url().trim_start_matches("http://").to_owned();
     for bytes in [
@@ -181,7 +174,6 @@ fn malformed_http_does_no_harm() {
 
 #[test]
 fn a_script_with_an_error_deploys_nothing() {
-    let _guard = share_machine();
     let (_cluster, node) = start();
     let good = "export const Good = act(() => noop());";
     let files = json!({ "files": [

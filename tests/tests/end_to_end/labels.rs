@@ -3,8 +3,6 @@
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options, troupe};
 
-use crate::share_machine;
-
 const ORDERS: &str = r#"
 export const Order = act(() => withState(() => ({ phase: "new" }), order => whileLoop(() =>
   waitFor(m => m.phase, m => modifyState(order, computeState([m], m => o => ({ ...o, ...m }))))), { as: "order" }),
@@ -13,7 +11,6 @@ export const Order = act(() => withState(() => ({ phase: "new" }), order => whil
 
 #[test]
 fn orders_are_found_by_labels() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("orders.js", ORDERS)]);
     let url = cluster.any().url();

@@ -1,6 +1,7 @@
 //! Black-box tests of `troupe` processes through HTTP, the command line and the bus, with real NATS and Jaeger servers.
 //!
-//! Each test has its own processes. Tests run in parallel, except those that measure time or partition the network.
+//! Each test has its own processes. Run them with `cargo nextest`, which gives the whole machine to those that measure
+//! time or partition the network (see `.config/nextest.toml`).
 #![allow(clippy::unwrap_used)]
 
 mod async_workers;
@@ -43,18 +44,3 @@ mod telemetry;
 mod testing;
 mod tracing;
 mod tutorial;
-
-use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
-
-static MACHINE: RwLock<()> = RwLock::new(());
-
-/// Lets a test run alongside others, but not alongside a `reserve_machine` test. Hold the guard until the test ends.
-fn share_machine() -> RwLockReadGuard<'static, ()> {
-    // A failed test poisons the lock. That is harmless, because the lock protects no data.
-    MACHINE.read().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Makes a test run alone, because it measures time or partitions the network. Hold the guard until the test ends.
-fn reserve_machine() -> RwLockWriteGuard<'static, ()> {
-    MACHINE.write().unwrap_or_else(PoisonError::into_inner)
-}

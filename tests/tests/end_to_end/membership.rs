@@ -6,8 +6,6 @@ use tests::cluster::{Cluster, Options, View, troupe, view};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
 use tests::wait::{TIMEOUT, until};
 
-use crate::share_machine;
-
 /// The number of acknowledged requests that shows that the cluster is making progress.
 const PROGRESS: u64 = 100;
 /// The timeout for shard moves and for progress during them.
@@ -15,7 +13,6 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
 
 #[test]
 fn a_node_joins_and_takes_shards_and_a_node_leaves_and_hands_over() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::with_groups(16)) else {
         return;
     };
@@ -64,7 +61,6 @@ fn a_node_joins_and_takes_shards_and_a_node_leaves_and_hands_over() {
 
 #[test]
 fn a_node_is_drained_stopped_and_removed_under_load() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::with_groups(4)) else {
         return;
     };

@@ -7,8 +7,6 @@ use tests::cluster::{Cluster, HttpClient, Options, run, troupe};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
 use tests::random::seed;
 
-use crate::{reserve_machine, share_machine};
-
 const PROGRESS: u64 = 50;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -21,7 +19,6 @@ fn migrate(node: &HttpClient, source: &str) -> Value {
 
 #[test]
 fn migration_under_load_loses_nothing() {
-    let _guard = reserve_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -64,7 +61,6 @@ export const Basket = act((self, { outbox }) => withState(() => ({ items: 0 }), 
 
 #[test]
 fn a_dry_run_reports_outcomes_and_remedies() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let directory = tempfile::tempdir().unwrap();
     let url = cluster.any().url();
@@ -132,7 +128,6 @@ export const NAME = act((self, { outbox }) => whileLoop(() =>
 
 #[test]
 fn children_migrate_only_with_their_own_script() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let node = cluster.any().http();
     let script = |name: &str, work: &str| STEPS.replace("NAME", name).replace("WORK", work);
@@ -173,7 +168,6 @@ fn children_migrate_only_with_their_own_script() {
 
 #[test]
 fn a_deploy_is_rolled_back_and_unmigratable_runs_restart() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let url = cluster.any().url();
     let node = cluster.any().http();
@@ -232,7 +226,6 @@ fn a_deploy_is_rolled_back_and_unmigratable_runs_restart() {
 
 #[test]
 fn queued_runs_start_when_a_migration_removes_the_limit() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let job = |options: &str| {
         format!(

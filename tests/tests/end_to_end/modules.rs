@@ -8,8 +8,6 @@ use tests::cluster::{Cluster, HttpClient, Options, troupe, troupe_binary};
 use tests::services::{Process, free_port};
 use tests::wait::{TIMEOUT, until};
 
-use crate::share_machine;
-
 const MAIN: &str = r#"
 import { amountOf } from "../lib/amounts.js";
 export { Clerk } from "./clerk.js";
@@ -49,7 +47,6 @@ fn troupe_in(directory: &Path, arguments: &[&str]) -> tests::cluster::CommandOut
 
 #[test]
 fn imported_files_are_deployed_too() {
-    let _guard = share_machine();
     let shop = shop();
     let cluster = Cluster::single(&Options::default());
     let url = cluster.any().url();
@@ -136,7 +133,6 @@ fn project_with_packages() -> tempfile::TempDir {
 
 #[test]
 fn packages_work_in_every_command() {
-    let _guard = share_machine();
     let project = project_with_packages();
     let app = project.path().join("app");
     troupe_in(&app, &["check", "price.js"]).expect_code(0);
@@ -215,7 +211,6 @@ fn the_typescript_example_runs() {
 
 #[test]
 fn a_pattern_may_name_files_that_others_import() {
-    let _guard = share_machine();
     let shop = shop();
     let files = ["flows/main.js", "lib/amounts.js"];
     let checked = troupe_in(shop.path(), &["check", files[0], files[1]]).expect_code(0);
@@ -262,7 +257,6 @@ test('both', async () => {
 
 #[test]
 fn an_entry_may_consist_of_reexports() {
-    let _guard = share_machine();
     let directory = tempfile::tempdir().unwrap();
     for (name, text) in REEXPORTS {
         write(directory.path(), name, text);
@@ -302,7 +296,6 @@ fn an_entry_may_consist_of_reexports() {
 
 #[test]
 fn http_takes_the_files_of_a_program() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let node = cluster.any().http();
     let file = |name: &str, source: &str| json!({ "name": name, "source": source });
@@ -338,7 +331,6 @@ fn http_takes_the_files_of_a_program() {
 
 #[test]
 fn dev_deploys_again_when_an_imported_file_changes() {
-    let _guard = share_machine();
     let shop = shop();
     let address = format!("127.0.0.1:{}", free_port());
     let mut dev = Command::new(troupe_binary());

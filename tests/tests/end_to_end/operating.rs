@@ -22,7 +22,6 @@ use tests::cluster::{Cluster, Options, run, troupe, view};
 use tests::wait::{TIMEOUT, until};
 
 use crate::scripts::{COUNTER, ERRAND};
-use crate::share_machine;
 
 const DOUBLE: (&str, &str) = (
     "double.js",
@@ -38,7 +37,6 @@ export const Double = act((self, { complete, fail }) =>
 
 #[test]
 fn an_instance_pauses_and_resumes() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[COUNTER, ERRAND]);
     let url = cluster.any().url();
@@ -75,7 +73,6 @@ fn an_instance_pauses_and_resumes() {
 
 #[test]
 fn instances_are_counted_and_listed_by_status() {
-    let _guard = share_machine();
     let mut cluster = Cluster::single(&Options::default());
     cluster.deploy(&[COUNTER, DOUBLE]);
     let url = cluster.any().url();
@@ -138,7 +135,6 @@ fn instances_are_counted_and_listed_by_status() {
 
 #[test]
 fn waiting_messages_service_errors_and_cancelled_runs_are_counted() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let asks = "export const Asks = act(() => waitFor(m => m.url, m =>
   call(Http, m, () => noop(), { otherwise: noop() })));";
@@ -173,7 +169,6 @@ fn waiting_messages_service_errors_and_cancelled_runs_are_counted() {
 
 #[test]
 fn get_shows_the_current_wait() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let order = "export const Order = act(() => waitFor(m => m.item, order =>
   call(Prices, order, price => noop(), { timeout: 3600000 })), { key: m => m.item });";
@@ -202,7 +197,6 @@ fn unix_ms() -> u64 {
 
 #[test]
 fn a_call_prints_the_result_and_nothing_else() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[DOUBLE]);
     let url = cluster.any().url();
@@ -216,7 +210,6 @@ fn a_call_prints_the_result_and_nothing_else() {
 
 #[test]
 fn doctor_reports_problems_and_remedies() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let node = cluster.any();
     let (data, http) = (
@@ -259,7 +252,6 @@ fn doctor_reports_problems_and_remedies() {
 
 #[test]
 fn a_node_that_starts_without_a_quorum_reports_it() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -303,7 +295,6 @@ fn a_node_that_starts_without_a_quorum_reports_it() {
 
 #[test]
 fn a_node_that_loses_its_quorum_reports_it() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -336,7 +327,6 @@ fn a_node_that_loses_its_quorum_reports_it() {
 
 #[test]
 fn a_gateway_with_one_slot_rejects_concurrent_requests() {
-    let _guard = share_machine();
     let options = Options {
         settings: "requests_max = 1\nrequests_waiting_max = 0\nunflushed_mib = 1\n".to_owned(),
         ..Options::default()

@@ -10,8 +10,6 @@ use tests::cluster::{Cluster, Options};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
 use tests::random::{Random, seed};
 
-use crate::reserve_machine;
-
 /// The number of acknowledged requests that shows that the cluster is making progress.
 const PROGRESS: u64 = 50;
 /// The time allowed for `PROGRESS` requests. It is generous because the machine may be busy.
@@ -54,7 +52,6 @@ struct Chaos {
 
 #[test]
 fn leaders_that_are_cut_off_lose_nothing_that_was_acknowledged() {
-    let _guard = reserve_machine();
     let Some(mut chaos) = Chaos::start(false) else {
         return;
     };
@@ -73,7 +70,6 @@ fn leaders_that_are_cut_off_lose_nothing_that_was_acknowledged() {
 
 #[test]
 fn direct_connections_that_are_cut_lose_nothing_that_was_acknowledged() {
-    let _guard = reserve_machine();
     let Some(mut chaos) = Chaos::start(true) else {
         return;
     };

@@ -9,8 +9,6 @@ mod seeded_bugs;
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
 
-use crate::share_machine;
-
 const PURSE: &str = "
 export const Purse = act(() => withState(() => ({ coins: 0 }), purse => whileLoop(() => waitFor(m => m.n, m =>
   modifyState(purse, computeState([m], m => s => ({ coins: s.coins + m.n })))))), { daemon: true, key: m => m.owner });
@@ -45,7 +43,6 @@ fn states(cluster: &Cluster, query: &str) -> Value {
 
 #[test]
 fn the_state_at_any_step_is_computed() {
-    let _guard = share_machine();
     let cluster = purse(300, "");
     let coins = |query: &str| states(&cluster, query)["steps"][0]["state"][0]["coins"].clone();
     // In the history, step 1 is the start of the run, so message number `n` is step `n + 1`.

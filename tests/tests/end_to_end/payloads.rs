@@ -5,8 +5,6 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
 use tests::wait::{TIMEOUT, assert_eventually};
 
-use crate::share_machine;
-
 /// `Shelf` stores the last message per key, `Porter` forwards to `Shelf`, and `Clerk` forwards to a bus service.
 const SHELF: (&str, &str) = (
     "shelf.js",
@@ -53,7 +51,6 @@ fn metric(node: &HttpClient, name: &str) -> u64 {
 
 #[test]
 fn a_large_message_survives_its_leader_and_passes_between_shards() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -99,7 +96,6 @@ fn a_large_message_survives_its_leader_and_passes_between_shards() {
 
 #[test]
 fn oversized_messages_are_rejected_before_they_are_logged() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[SHELF]);
     let node = cluster.any().http();

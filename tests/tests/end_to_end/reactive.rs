@@ -6,8 +6,6 @@ use tests::cluster::{Cluster, HttpClient, Options, troupe};
 use tests::nats_client::NatsClient;
 use tests::wait::{TIMEOUT, assert_eventually};
 
-use crate::share_machine;
-
 const EXPOSURE: (&str, &str) = (
     "exposure.js",
     include_str!("../../../examples/exposure/exposure.js"),
@@ -40,7 +38,6 @@ fn exposure_of(node: &HttpClient, path: &str, value: &Value) -> Value {
 
 #[test]
 fn a_function_is_kept_up_to_date_on_one_node() {
-    let _guard = share_machine();
     let mut cluster = Cluster::single(&Options::default());
     cluster.deploy(&[EXPOSURE]);
     let node = cluster.any().http();
@@ -73,7 +70,6 @@ fn a_function_is_kept_up_to_date_on_one_node() {
 
 #[test]
 fn a_stream_a_worker_and_a_program_on_the_bus_see_each_value_through_the_loss_of_a_leader() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };

@@ -7,8 +7,6 @@ use tests::cluster::{HttpClient, Node, repository, run, troupe, troupe_binary};
 use tests::services::{Process, free_port};
 use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use crate::share_machine;
-
 /// Returns the README's code blocks in one language.
 fn blocks(language: &str) -> Vec<String> {
     let text = std::fs::read_to_string(repository().join("README.md")).unwrap();
@@ -30,7 +28,6 @@ fn commands(word: &str) -> Vec<String> {
 
 #[test]
 fn the_first_worker_behaves_as_documented() {
-    let _guard = share_machine();
     let directory = tempfile::tempdir().unwrap();
     let worker = blocks("ts")
         .into_iter()
@@ -109,7 +106,6 @@ fn shell(line: &str, directory: &std::path::Path, url: &str) -> Command {
 
 #[test]
 fn a_node_takes_the_settings_that_readme_names() {
-    let _guard = share_machine();
     let command = commands("node")
         .into_iter()
         .next()

@@ -9,8 +9,6 @@ use tests::cluster::{Cluster, CommandOutput, Node, Options, troupe, view};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
 use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use crate::share_machine;
-
 /// The timeout for a recovery and for shard moves.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
 const SHARDS: usize = 4;
@@ -33,7 +31,6 @@ export const Ledger = act(() =>
 
 #[test]
 fn a_cluster_that_lost_two_of_three_nodes_recovers_from_the_third() {
-    let _guard = share_machine();
     // Use few shards to keep the test fast, because each shard is later copied to two new nodes.
     let options = Options {
         settings: format!("shards = {SHARDS}"),
@@ -94,7 +91,6 @@ fn a_cluster_that_lost_two_of_three_nodes_recovers_from_the_third() {
 #[test]
 fn an_outdated_survivor_names_the_node_to_recover_from() {
     const ADVICE: &str = "recover the system group from node-4";
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };

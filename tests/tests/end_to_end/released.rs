@@ -9,8 +9,6 @@ use serde_json::{Value, json};
 use tests::cluster::{HttpClient, Node, repository};
 use tests::wait::{TIMEOUT, assert_eventually};
 
-use crate::share_machine;
-
 /// Returns the subdirectories of `tests/released`, one for each on-disk format version.
 fn formats() -> Vec<PathBuf> {
     let entries = std::fs::read_dir(repository().join("tests/released")).unwrap();
@@ -59,7 +57,6 @@ fn compare(http: &HttpClient, format: &Path) {
 
 #[test]
 fn data_of_earlier_versions_opens_and_accepts_messages() {
-    let _guard = share_machine();
     for format in formats() {
         let directory = tempfile::tempdir().unwrap();
         let node = opened(&format, directory.path());

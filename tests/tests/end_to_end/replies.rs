@@ -5,8 +5,6 @@ use tests::cluster::{Cluster, Options, troupe};
 use tests::nats_client::NatsClient;
 use tests::wait::{TIMEOUT, until};
 
-use crate::share_machine;
-
 const SHOP: (&str, &str) = (
     "shop.js",
     r#"
@@ -25,7 +23,6 @@ export const Folder = act(() => spawn(Folder, 1, { result: noop() }), { limit: {
 
 #[test]
 fn any_node_gives_a_client_the_reply_of_a_worker() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -103,7 +100,6 @@ fn check_replies_on_the_bus(port: u16) {
 
 #[test]
 fn clients_get_the_value_of_a_failure_and_the_reason_for_a_deadlock() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[SHOP]);
     let (http, url) = (cluster.any().http(), cluster.any().url());
@@ -145,7 +141,6 @@ fn clients_get_the_value_of_a_failure_and_the_reason_for_a_deadlock() {
 
 #[test]
 fn the_command_line_prints_a_reply_and_nothing_else() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[SHOP]);
     let url = cluster.any().url();

@@ -10,8 +10,6 @@ use tests::nats_client::NatsClient;
 use tests::services::{HttpServer, RecordedRequest};
 use tests::wait::{TIMEOUT, assert_eventually};
 
-use crate::share_machine;
-
 /// Forwards each request to the service that the message names, and stores the replies.
 const GATE: (&str, &str) = (
     "gate.js",
@@ -67,7 +65,6 @@ fn respond(request: &RecordedRequest) -> Option<String> {
 
 #[test]
 fn http_answers_with_a_response_or_an_error_that_survives_the_node() {
-    let _guard = share_machine();
     let server = HttpServer::start(respond);
     let mut cluster = Cluster::single(&allowing(&server));
     assert_eq!(cluster.deploy(&[GATE])["unserved"], json!([]));
@@ -124,7 +121,6 @@ fn http_answers_with_a_response_or_an_error_that_survives_the_node() {
 
 #[test]
 fn no_host_is_allowed_by_default() {
-    let _guard = share_machine();
     let server = HttpServer::start(respond);
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[GATE]);
@@ -146,7 +142,6 @@ fn no_host_is_allowed_by_default() {
 
 #[test]
 fn bus_publishes_to_real_subscribers() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
         return;
     };
@@ -184,7 +179,6 @@ fn bus_publishes_to_real_subscribers() {
 
 #[test]
 fn log_writes_a_record_that_names_its_turn() {
-    let _guard = share_machine();
     let options = Options {
         settings: "log_format = \"json\"\n".to_owned(),
         ..Options::default()
@@ -245,7 +239,6 @@ export const Order = act((self, { outbox, complete }) => waitFor(m => m.url, m =
 
 #[test]
 fn an_answer_is_posted_later_at_any_node() {
-    let _guard = share_machine();
     let server = HttpServer::start(respond);
     let Some(mut cluster) = Cluster::start(3, &allowing(&server)) else {
         return;
@@ -316,7 +309,6 @@ fn an_answer_is_posted_later_at_any_node() {
 
 #[test]
 fn a_call_of_a_service_gets_its_answer_as_reply() {
-    let _guard = share_machine();
     let server = HttpServer::start(respond);
     let cluster = Cluster::single(&allowing(&server));
     cluster.deploy(&[CALLER]);

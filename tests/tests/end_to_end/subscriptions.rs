@@ -6,8 +6,6 @@ use tests::cluster::{Cluster, HttpClient, Options};
 use tests::nats_client::NatsClient;
 use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use crate::share_machine;
-
 /// Returns a script that stores the received orders by customer.
 fn listener(subscribe: &str) -> String {
     format!(
@@ -37,7 +35,6 @@ fn await_listener(client: &mut NatsClient, node: &HttpClient, subject: &str) {
 
 #[test]
 fn a_subject_message_reaches_the_instance_of_its_key_once() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
@@ -73,7 +70,6 @@ fn a_subject_message_reaches_the_instance_of_its_key_once() {
 
 #[test]
 fn a_worker_receives_messages_published_on_the_embedded_bus() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let publisher = r#"
 export const Shop = act(() => whileLoop(() => waitFor(() => true, order =>
@@ -92,7 +88,6 @@ export const Shop = act(() => whileLoop(() => waitFor(() => true, order =>
 
 #[test]
 fn a_stream_is_processed_once_across_the_failure_of_each_node() {
-    let _guard = share_machine();
     let options = Options {
         jetstream: true,
         ..Options::default()
@@ -204,7 +199,6 @@ fn await_subscription_error(node: &HttpClient) -> String {
 
 #[test]
 fn a_recreated_stream_is_consumed_from_its_start() {
-    let _guard = share_machine();
     let Some((cluster, mut client)) = start_with_three_orders("limits") else {
         return;
     };
@@ -236,7 +230,6 @@ fn consumer(client: &mut NatsClient) -> Value {
 
 #[test]
 fn a_deleted_consumer_is_recreated_without_duplicates() {
-    let _guard = share_machine();
     // A work-queue stream accepts only consumers that start at its first message.
     for (retention, deliver_policy) in [("limits", "by_start_sequence"), ("workqueue", "all")] {
         let Some((mut cluster, mut client)) = start_with_three_orders(retention) else {
@@ -261,7 +254,6 @@ fn a_deleted_consumer_is_recreated_without_duplicates() {
 
 #[test]
 fn a_stream_is_consumed_from_its_start_after_nats_loses_its_data() {
-    let _guard = share_machine();
     let Some((mut cluster, _)) = start_with_three_orders("limits") else {
         return;
     };
@@ -274,7 +266,6 @@ fn a_stream_is_consumed_from_its_start_after_nats_loses_its_data() {
 
 #[test]
 fn unusual_subjects_and_headers_do_not_stall_a_stream() {
-    let _guard = share_machine();
     let Some((cluster, mut client)) = start_with_three_orders("limits") else {
         return;
     };

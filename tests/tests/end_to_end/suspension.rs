@@ -8,7 +8,6 @@ use serde_json::json;
 use tests::cluster::{Cluster, HttpClient, Options};
 use tests::wait::{TIMEOUT, until};
 
-use crate::reserve_machine;
 use crate::scripts::COUNTER;
 
 /// How long the leader is suspended: long enough for its read lease to expire and a new leader to be elected.
@@ -30,7 +29,6 @@ fn sum(client: &HttpClient) -> Option<u64> {
 
 #[test]
 fn a_suspended_leader_serves_no_stale_reads() {
-    let _guard = reserve_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };

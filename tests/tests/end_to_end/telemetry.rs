@@ -5,8 +5,6 @@ use tests::cluster::{Cluster, Node, Options, troupe};
 use tests::services::{HttpServer, Jaeger, Span, Trace};
 use tests::wait::{TIMEOUT, until};
 
-use crate::share_machine;
-
 const COUNTER: &str = r"
 export const Counter = act(() => withState(() => 0, count => whileLoop(() =>
   waitFor(m => true, m => modifyState(count, n => n + 1)))), { daemon: true });
@@ -30,7 +28,6 @@ fn operation(jaeger: &Jaeger, name: &str) -> (String, Span) {
 
 #[test]
 fn the_nodes_own_work_is_traced() {
-    let _guard = share_machine();
     let Some(jaeger) = Jaeger::start() else {
         return;
     };
@@ -166,7 +163,6 @@ fn ok(_: &tests::services::RecordedRequest) -> Option<String> {
 
 #[test]
 fn the_standard_variables_select_endpoint_name_and_sampler() {
-    let _guard = share_machine();
     let Some(jaeger) = Jaeger::start() else {
         return;
     };
@@ -222,7 +218,6 @@ fn the_standard_variables_select_endpoint_name_and_sampler() {
 
 #[test]
 fn histograms_count_requests_commits_flushes_turns_and_service_calls() {
-    let _guard = share_machine();
     let (directory, server) = (tempfile::tempdir().unwrap(), HttpServer::start(ok));
     // An invalid endpoint in the environment must not stop the node.
     let node = start_fetcher(

@@ -8,8 +8,6 @@ use tests::nats_client::NatsClient;
 use tests::services::{Jaeger, Trace};
 use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use crate::share_machine;
-
 const ARRIVAL: Duration = Duration::from_secs(20);
 
 /// `Patient` waits four seconds between two sends, so that a test can kill the shard leader in between.
@@ -109,7 +107,6 @@ fn print(trace: &Trace) {
 
 #[test]
 fn a_transfer_is_one_trace_over_workers_and_nodes() {
-    let _guard = share_machine();
     let Some((jaeger, cluster)) = start() else {
         return;
     };
@@ -179,7 +176,6 @@ fn node_ids(cluster: &Cluster) -> Vec<String> {
 
 #[test]
 fn every_parent_is_in_its_trace_whatever_a_story_passes() {
-    let _guard = share_machine();
     let Some((jaeger, mut cluster)) = start() else {
         return;
     };
@@ -227,7 +223,6 @@ fn every_parent_is_in_its_trace_whatever_a_story_passes() {
 
 #[test]
 fn a_trace_of_a_client_is_continued() {
-    let _guard = share_machine();
     let Some((jaeger, cluster)) = start() else {
         return;
     };
@@ -249,7 +244,6 @@ fn a_trace_of_a_client_is_continued() {
 
 #[test]
 fn a_trace_continues_after_its_leader_is_killed() {
-    let _guard = share_machine();
     let Some((jaeger, mut cluster)) = start() else {
         return;
     };
@@ -332,7 +326,6 @@ export const Sink = act(() =>
 
 #[test]
 fn the_story_of_a_late_message_has_it_with_its_causes() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[BURST]);
     let node = cluster.any().http();

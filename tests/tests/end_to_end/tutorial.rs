@@ -12,8 +12,6 @@ use tests::cluster::{HttpClient, repository, run, troupe_binary};
 use tests::services::{Process, free_port};
 use tests::wait::{TIMEOUT, until};
 
-use crate::share_machine;
-
 /// The port of the price service in the tutorial. The test substitutes a free one.
 const PRICES_PORT: &str = "8000";
 
@@ -104,7 +102,6 @@ fn output_matches(output: &str, expected: &str) -> bool {
 
 #[test]
 fn the_commands_of_the_tutorial_print_the_output_shown() {
-    let _guard = share_machine();
     let root = tempfile::tempdir().unwrap();
     let mut shell = Shell::new(root.path());
     let page = std::fs::read_to_string(repository().join("docs/tutorial.md")).unwrap();

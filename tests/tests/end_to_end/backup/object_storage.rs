@@ -112,7 +112,6 @@ fn await_backup(node: &Node) {
 
 #[test]
 fn a_destroyed_cluster_is_restored_from_its_scheduled_backup() {
-    let _guard = share_machine();
     let (Some(storage), Some(nats)) = (Storage::start(), NatsServer::start()) else {
         return;
     };
@@ -182,7 +181,6 @@ fn restore_and_compare(storage: &Storage, mut new: [Node; 3], before: &[Value]) 
 
 #[test]
 fn backups_are_encrypted_and_piped_and_failures_name_their_cause() {
-    let _guard = share_machine();
     let Some(mut storage) = Storage::start() else {
         return;
     };
@@ -303,7 +301,6 @@ fn peak_kib(storage: &Storage, line: &str) -> u64 {
 #[cfg(target_os = "linux")]
 fn uploads_and_downloads_take_the_same_memory_for_ten_times_the_data() {
     const MIB: usize = 40;
-    let _guard = share_machine();
     let Some(storage) = Storage::start() else {
         return;
     };

@@ -6,8 +6,6 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, CommandOutput, HttpClient, Options, troupe};
 use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use crate::share_machine;
-
 const SCRIPT: (&str, &str) = (
     "runaway.js",
     "export const Tree = act(() => sequence(() => [spawn(Tree, {}), spawn(Tree, {})]));
@@ -35,7 +33,6 @@ fn backlog_of_tree(http: &HttpClient) -> Option<Value> {
 
 #[test]
 fn multiplying_children_are_paused_and_killed_across_a_failover() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &four_shards()) else {
         return;
     };
@@ -72,7 +69,6 @@ fn multiplying_children_are_paused_and_killed_across_a_failover() {
 
 #[test]
 fn the_quota_of_instances_counts_all_shards_of_one_namespace() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&four_shards());
     cluster.deploy(&[SCRIPT]);
     let http = cluster.any().http();

@@ -8,8 +8,6 @@ use serde_json::json;
 use tests::cluster::{Cluster, Options};
 use tests::wait::TIMEOUT;
 
-use crate::reserve_machine;
-
 /// Emits each message twenty times.
 const EMITTER: (&str, &str) = (
     "emitter.js",
@@ -46,7 +44,6 @@ fn follow(address: &str, emitter: usize) -> TcpStream {
 
 #[test]
 fn readers_that_do_not_read_cost_little_and_miss_nothing() {
-    let _guard = reserve_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[EMITTER]);
     let node = cluster.any();
@@ -100,7 +97,6 @@ export const Emitter = act(class {
   emit(count, bytes) { for (let n = 0; n < count; n++) send(this.#outbox, "x".repeat(bytes)); }
 });
 "#;
-    let _guard = crate::share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("emitter.js", FLOOD)]);
     let (client, path) = (cluster.any().http(), "/v1/workers/Emitter/instances/e0");

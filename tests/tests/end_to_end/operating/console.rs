@@ -14,7 +14,6 @@ fn with_settings(settings: &str) -> Cluster {
 
 #[test]
 fn other_sites_can_link_to_the_console_but_cannot_frame_or_read_it() {
-    let _guard = share_machine();
     let cluster = with_settings("trace_url = \"http://localhost:16686/trace/{trace}\"");
     let node = cluster.any().http();
     let from_other_site = |path: &str, mode: &str| {
@@ -56,7 +55,6 @@ fn other_sites_can_link_to_the_console_but_cannot_frame_or_read_it() {
 
 #[test]
 fn the_console_can_be_turned_off_and_a_trace_url_must_have_its_placeholder() {
-    let _guard = share_machine();
     let cluster = with_settings("console = false");
     for path in ["/", "/console/"] {
         cluster
@@ -80,7 +78,6 @@ fn the_console_can_be_turned_off_and_a_trace_url_must_have_its_placeholder() {
 
 #[test]
 fn the_kept_demo_has_failing_orders_and_stops_cleanly() {
-    let _guard = share_machine();
     let directory = tempfile::tempdir().unwrap();
     let log = directory.path().join("demo.log");
     let mut command = std::process::Command::new(troupe_binary());

@@ -39,7 +39,6 @@ fn column(items: &Value, field: &str) -> Value {
 
 #[test]
 fn an_instance_shows_its_waits_relatives_mailbox_and_calls() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[FAMILY]);
     let (node, path) = (cluster.any().http(), "/v1/workers/Parent/instances/p");
@@ -94,7 +93,6 @@ fn an_instance_shows_its_waits_relatives_mailbox_and_calls() {
 
 #[test]
 fn history_and_output_can_be_read_by_run_newest_first_and_until_the_end() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[TREE]);
     let (node, path) = (cluster.any().http(), "/v1/workers/Tree/instances/t");

@@ -4,8 +4,6 @@ use serde_json::json;
 use tests::cluster::{Cluster, Options, troupe};
 use tests::wait::{TIMEOUT, until};
 
-use crate::share_machine;
-
 const SCRIPT: &str = "
 export const Person = act((self, { outbox }) => withState(() => null, last => whileLoop(() => waitFor(m => true, m => sequence([
   modifyState(last, computeState([m], m => () => m.throws ? m.not.there : m)),
@@ -16,7 +14,6 @@ export const Person = act((self, { outbox }) => withState(() => null, last => wh
 
 #[test]
 fn an_erased_instance_is_in_no_later_backup() {
-    let _guard = share_machine();
     let mut cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("person.js", SCRIPT)]);
     let (http, url) = (cluster.nodes[0].http(), cluster.nodes[0].url());

@@ -42,7 +42,6 @@ fn finished(node: &HttpClient, kind: &str, id: &str) -> Value {
 
 #[test]
 fn instances_migrate_to_any_listed_version() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&few_shards());
     let (node, url) = (cluster.any().http(), cluster.any().url());
     let cli = |arguments: &[&str]| troupe(&[arguments, &["--url", &url]].concat());
@@ -111,7 +110,6 @@ fn instances_migrate_to_any_listed_version() {
 
 #[test]
 fn a_batch_acts_on_exactly_the_set_of_its_dry_run_and_reports_each_failure() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&few_shards());
     let (node, url) = (cluster.any().http(), cluster.any().url());
     cluster.deploy(&[("waiter.js", WAITER)]);
@@ -167,7 +165,6 @@ fn a_batch_acts_on_exactly_the_set_of_its_dry_run_and_reports_each_failure() {
 #[test]
 fn a_batch_survives_the_loss_of_each_node_and_restarts_no_instance_twice() {
     const INSTANCES: usize = 300;
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &few_shards()) else {
         return;
     };
@@ -210,7 +207,6 @@ fn a_batch_survives_the_loss_of_each_node_and_restarts_no_instance_twice() {
 
 #[test]
 fn a_cancelled_batch_counts_exactly_the_instances_that_it_changed() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&few_shards());
     let node = cluster.any().http();
     cluster.deploy(&[("waiter.js", WAITER)]);

@@ -6,8 +6,6 @@ use tests::cluster::{Cluster, HttpClient, Options, troupe};
 use tests::services::HttpServer;
 use tests::wait::{TIMEOUT, assert_eventually};
 
-use crate::share_machine;
-
 const ORDERS: &str = r#"
 export const Order = act((self, { complete }) => withState(() => ({}), order => whileLoop(() =>
   waitFor(m => m.city, m => sequence(() => [
@@ -156,7 +154,6 @@ fn check_dead_letters(node: &HttpClient, code: &str) {
 
 #[test]
 fn instances_are_listed_and_their_failures_are_grouped() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("orders.js", ORDERS)]);
     let (node, url) = (cluster.any().http(), cluster.any().url());
@@ -222,7 +219,6 @@ fn instances_are_listed_and_their_failures_are_grouped() {
 
 #[test]
 fn the_open_requests_of_services_are_counted_and_listed() {
-    let _guard = share_machine();
     let server =
         HttpServer::start(|_| Some("HTTP/1.1 503 Busy\r\ncontent-length: 0\r\n\r\n".to_owned()));
     let cluster = Cluster::single(&Options {

@@ -3,8 +3,6 @@
 use serde_json::json;
 use tests::cluster::{Cluster, Options, troupe};
 
-use crate::share_machine;
-
 const ITEM: (&str, &str) = (
     "item.js",
     "export const Item = act(() => whileLoop(() => waitFor(m => m.item.id)), { key: m => m.key })",
@@ -12,7 +10,6 @@ const ITEM: (&str, &str) = (
 
 #[test]
 fn verify_reports_sampling() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[ITEM]);
     let (node, url) = (cluster.any().http(), cluster.any().url());
@@ -32,7 +29,6 @@ fn verify_reports_sampling() {
 #[test]
 fn dead_letters_beyond_the_size_of_a_page_are_listed() {
     const LETTERS: usize = 32;
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[ITEM]);
     let node = cluster.any().http();

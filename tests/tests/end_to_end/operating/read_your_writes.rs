@@ -3,8 +3,6 @@
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Node, Options};
 
-use crate::share_machine;
-
 /// A follower lags most when changes follow each other closely, because the leader then delays the commit index.
 const ROUNDS: usize = 5;
 
@@ -31,7 +29,6 @@ fn drain_and_undrain(node: &Node) {
 
 #[test]
 fn every_node_responds_with_the_change_that_it_made() {
-    let _guard = share_machine();
     let Some(cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };

@@ -7,8 +7,6 @@ use tests::cluster::{Cluster, MemberView, Options, View, troupe, view};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
 use tests::wait::{TIMEOUT, until};
 
-use crate::share_machine;
-
 /// The number of acknowledged requests that shows that the cluster is making progress.
 const PROGRESS: u64 = 100;
 /// The timeout for shard moves and for progress during them.
@@ -18,7 +16,6 @@ const TRANSFERRED: u32 = 9;
 
 #[test]
 fn leadership_is_transferred_and_rebalanced() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::with_groups(16)) else {
         return;
     };

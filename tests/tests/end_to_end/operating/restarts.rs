@@ -3,8 +3,6 @@
 use serde_json::json;
 use tests::cluster::{Cluster, Options, troupe};
 
-use crate::share_machine;
-
 const PURSE: (&str, &str) = (
     "purse.js",
     "export const Purse = act(() => withState(() => 0, sum => whileLoop(() => waitFor(() => true, m =>
@@ -14,7 +12,6 @@ const PURSE: (&str, &str) = (
 
 #[test]
 fn a_bad_message_that_waited_does_not_make_a_restart_fail() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[PURSE]);
     let url = cluster.any().url();
@@ -29,7 +26,6 @@ fn a_bad_message_that_waited_does_not_make_a_restart_fail() {
 
 #[test]
 fn a_request_that_is_repeated_with_its_key_restarts_once() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[PURSE]);
     let node = cluster.any().http();

@@ -3,8 +3,6 @@
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options, troupe};
 
-use crate::share_machine;
-
 const ORDER: (&str, &str) = (
     "order.js",
     r#"
@@ -39,7 +37,6 @@ fn finish(node: &HttpClient, fails: bool) {
 
 #[test]
 fn repeated_starts_attach_to_one_run() {
-    let _guard = share_machine();
     let mut cluster = Cluster::single(&Options::default());
     cluster.deploy(&[ORDER]);
     let node = cluster.any().http();
@@ -99,7 +96,6 @@ fn repeated_starts_attach_to_one_run() {
 
 #[test]
 fn each_run_keeps_its_result_and_ends_its_stream() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[ORDER]);
     let node = cluster.any().http();

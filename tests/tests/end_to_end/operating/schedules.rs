@@ -4,8 +4,6 @@ use serde_json::json;
 use tests::cluster::{Cluster, Options, troupe};
 use tests::wait::{TIMEOUT, assert_eventually};
 
-use crate::share_machine;
-
 const REPORT: (&str, &str) = (
     "report.js",
     "export const Report = act((self, { complete }) => complete('done'), { schedule: '0 6 1 * *', overlap: 'skip' })
@@ -15,7 +13,6 @@ export const Plain = act(() => noop())
 
 #[test]
 fn a_schedule_is_paused_resumed_and_triggered() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[REPORT]);
     let url = cluster.any().url();
@@ -46,7 +43,6 @@ fn a_schedule_is_paused_resumed_and_triggered() {
 
 #[test]
 fn runs_for_past_times_are_started_once() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[REPORT]);
     let url = cluster.any().url();

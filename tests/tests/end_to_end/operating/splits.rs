@@ -4,8 +4,6 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, CommandOutput, Node, Options, troupe, view};
 use tests::wait::{TIMEOUT, until};
 
-use crate::share_machine;
-
 const TALLY: (&str, &str) = (
     "tally.js",
     "export const Tally = act(class { total = 0; add(amount) { return this.total += amount; } });",
@@ -56,7 +54,6 @@ fn add_to_all(node: &Node, expected: u64) {
 
 #[test]
 fn groups_are_split_by_command_and_route_and_merged_by_a_restore() {
-    let _guard = share_machine();
     let mut cluster = Cluster::single(&options("shards = 8"));
     cluster.deploy(&[TALLY]);
     let node = &mut cluster.nodes[0];
@@ -134,7 +131,6 @@ fn assert_restore_regroups(node: &Node) {
 
 #[test]
 fn transfer_and_recover_take_any_shard_and_act_on_its_group() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &options("shards = 6\ngroups = 3")) else {
         return;
     };
@@ -170,7 +166,6 @@ fn transfer_and_recover_take_any_shard_and_act_on_its_group() {
 
 #[test]
 fn both_halves_are_recovered_from_a_node_that_missed_the_split() {
-    let _guard = share_machine();
     // With five nodes, the system group keeps its quorum when a group loses two of its three replicas.
     let Some(mut cluster) = Cluster::start(5, &options("shards = 4\ngroups = 1")) else {
         return;

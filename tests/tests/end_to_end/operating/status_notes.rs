@@ -3,8 +3,6 @@
 use tests::cluster::{Cluster, Options, troupe};
 use tests::wait::{TIMEOUT, until};
 
-use crate::share_machine;
-
 const SHOP: &str = "
 export const Slow = act(() => saga(() => sequence(() => [
   compensate(noop(), delay('1h')),
@@ -19,7 +17,6 @@ export const Job = act(() => sequence(() => [waitFor(m => m.id), delay('1h')]), 
 
 #[test]
 fn kill_and_cancel_report_unfinished_undos_and_children() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("shop.js", SHOP)]);
     let url = cluster.any().url();
@@ -51,7 +48,6 @@ fn kill_and_cancel_report_unfinished_undos_and_children() {
 
 #[test]
 fn queued_and_undeliverable_messages_are_reported() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("shop.js", SHOP)]);
     let url = cluster.any().url();

@@ -7,8 +7,6 @@ use tests::cluster::{Cluster, Node, Options, troupe, view};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
 use tests::wait::until;
 
-use crate::share_machine;
-
 const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
 
 fn options() -> Options {
@@ -36,7 +34,6 @@ fn await_metric(node: &Node, line: &str) {
 
 #[test]
 fn all_nodes_are_replaced_in_turn_as_soon_as_each_is_redundant() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &options()) else {
         return;
     };
@@ -67,7 +64,6 @@ fn all_nodes_are_replaced_in_turn_as_soon_as_each_is_redundant() {
 
 #[test]
 fn a_cluster_survives_the_loss_of_its_largest_zone() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &options()) else {
         return;
     };

@@ -8,7 +8,6 @@ use tests::cluster::{Cluster, Options, troupe};
 use tests::wait::{TIMEOUT, assert_eventually};
 
 use super::forks::BANK;
-use crate::share_machine;
 
 const ACCOUNTS: [&str; 3] = ["ann", "bob", "carl"];
 const TRANSFERS: usize = 12;
@@ -35,7 +34,6 @@ fn paid(cluster: &Cluster) -> BTreeMap<String, (String, i64)> {
 
 #[test]
 fn money_is_conserved_at_every_point_in_time() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("bank.js", BANK)]);
     let node = cluster.any().http();

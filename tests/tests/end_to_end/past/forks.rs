@@ -5,8 +5,6 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
 use tests::wait::{TIMEOUT, assert_eventually};
 
-use crate::share_machine;
-
 /// Transfers between accounts, with delays and random ids.
 pub(super) const BANK: &str = "
 export const Account = act(() => withState(() => ({ balance: 100, seen: [] }), account =>
@@ -43,7 +41,6 @@ fn sum(forked: &Value, side: &str) -> i64 {
 
 #[test]
 fn an_unchanged_fork_matches_history_from_every_step() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("bank.js", BANK)]);
     let node = cluster.any().http();
@@ -102,7 +99,6 @@ fn an_unchanged_fork_matches_history_from_every_step() {
 
 #[test]
 fn invalid_forks_and_unanswered_calls_are_reported() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let endless = "export const Clock = act(() => whileLoop(() => delay(1)), { daemon: true });
 export const Asks = act(() => waitFor(m => true, m => call(Nobody, m)));";
@@ -133,7 +129,6 @@ export const Asks = act(() => waitFor(m => true, m => call(Nobody, m)));";
 
 #[test]
 fn subscriptions_limits_and_cancels_are_reproduced_and_a_restart_is_reported() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let script = "
 export const Stock = act(() => withState(() => 0, n => whileLoop(() => waitFor(m => true, () => modifyState(n, x => x + 1))), { as: 'n' }), { daemon: true });

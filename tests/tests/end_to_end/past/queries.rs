@@ -7,8 +7,6 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, CommandOutput, Options, run, troupe_binary};
 use tests::wait::{TIMEOUT, until};
 
-use crate::share_machine;
-
 const PURSE: &str = "
 export const Purse = act((self, { complete }) => withState(() => ({ coins: 0 }), purse => whileLoop(() => waitFor(m => m.owner, m =>
   whenState(readState(m, m => m.n === 0), complete('empty'),
@@ -43,7 +41,6 @@ fn query_all_pages(cluster: &Cluster, mut body: Value) -> Value {
 
 #[test]
 fn instances_are_found_counted_and_ranked_now_and_then() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("purse.js", PURSE)]);
     let node = cluster.any().http();

@@ -7,8 +7,6 @@ use std::process::Command;
 use serde_json::json;
 use tests::cluster::{Cluster, CommandOutput, Options, run, troupe_binary};
 
-use crate::share_machine;
-
 /// An account worker with a bug: it allows an overdraft.
 const BANK: &str = "
 export const Account = act((self, { config }) => withState(() => ({ balance: 100 }), account =>
@@ -45,7 +43,6 @@ fn troupe(cluster: &Cluster, directory: &Path, arguments: &[&str]) -> CommandOut
 
 #[test]
 fn a_payment_that_went_wrong_becomes_a_test() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("bank.js", BANK)]);
     let directory = tempfile::tempdir().unwrap();
@@ -115,7 +112,6 @@ test('an account is not overdrawn', async () => {
 
 #[test]
 fn the_cause_of_a_wrong_payment_is_found_in_another_worker() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("bank.js", BANK)]);
     let node = cluster.any().http();
@@ -157,7 +153,6 @@ fn the_cause_of_a_wrong_payment_is_found_in_another_worker() {
 
 #[test]
 fn invalid_recording_requests_are_rejected() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("bank.js", BANK)]);
     let node = cluster.any().http();
@@ -194,7 +189,6 @@ export const Order = act((self, { complete }) => withState(() => ({ sum: 0 }), o
 
 #[test]
 fn to_survive_predicts_whether_a_running_order_can_migrate() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[("orders.js", ORDER)]);
     let directory = tempfile::tempdir().unwrap();

@@ -10,7 +10,6 @@ use tests::wait;
 
 use crate::scripts::COUNTER;
 use crate::services::socket::Host;
-use crate::share_machine;
 
 /// Routes that need no authentication.
 const PUBLIC: [&str; 4] = ["/healthz", "/readyz", "/openapi.json", "/v1/sign-in"];
@@ -50,7 +49,6 @@ fn call(node: &HttpClient, method: &str, path: &str, token: Option<&str>) -> (u1
 
 #[test]
 fn every_route_rejects_unauthorized_clients() {
-    let _guard = share_machine();
     let (cluster, directory, admin) = start_secured();
     let other = token(directory.path(), "other", &["deploy elsewhere"]);
     let node = cluster.any().http();
@@ -106,7 +104,6 @@ fn every_route_rejects_unauthorized_clients() {
 
 #[test]
 fn rules_reload_without_interrupting_requests() {
-    let _guard = share_machine();
     let (cluster, directory, admin) = start_secured();
     let node = cluster.any().http();
     let bearer = format!("Bearer {admin}");
@@ -162,7 +159,6 @@ fn rules_reload_without_interrupting_requests() {
 
 #[test]
 fn a_node_without_rules_is_not_open_to_others() {
-    let _guard = share_machine();
     let directory = tempfile::tempdir().unwrap();
     let start = |arguments: &[&str]| {
         let mut command = Command::new(troupe_binary());
@@ -180,7 +176,6 @@ fn a_node_without_rules_is_not_open_to_others() {
 
 #[test]
 fn a_service_socket_needs_the_serve_permission_for_as_long_as_it_is_open() {
-    let _guard = share_machine();
     let (cluster, directory, _) = start_secured();
     let path = directory.path().join("access.toml");
     let operator = token(directory.path(), "ops", &["operate default"]);

@@ -11,8 +11,6 @@ use tests::cluster::{Cluster, Options};
 use tests::services::HttpServer;
 use tests::wait::{self, TIMEOUT};
 
-use crate::share_machine;
-
 fn key() -> Ed25519KeyPair {
     Ed25519KeyPair::from_seed_unchecked(&[7; 32]).unwrap()
 }
@@ -88,7 +86,6 @@ may = ["send shop"]
 
 #[test]
 fn a_token_gets_the_permissions_of_all_its_entries_or_a_logged_reason() {
-    let _guard = share_machine();
     let provider = start_provider();
     let issuer = format!("http://{}", provider.host());
     let (cluster, _directory) = start_node(&issuer);
@@ -145,7 +142,6 @@ fn a_token_gets_the_permissions_of_all_its_entries_or_a_logged_reason() {
 
 #[test]
 fn the_console_learns_where_to_sign_in() {
-    let _guard = share_machine();
     let provider = start_provider();
     let issuer = format!("http://{}", provider.host());
     let (cluster, _directory) = start_node(&issuer);

@@ -4,13 +4,11 @@ use serde_json::json;
 use tests::cluster::{Cluster, Options};
 
 use crate::scripts::COUNTER;
-use crate::share_machine;
 
 const PICKY: &str = "export const Picky = act(() => waitFor(m => m.item.id, () => noop()));";
 
 #[test]
 fn web_pages_neither_deploy_nor_read() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let node = cluster.any().http();
     let files = json!({ "files": [{ "name": COUNTER.0, "source": COUNTER.1 }] }).to_string();
@@ -30,7 +28,6 @@ fn web_pages_neither_deploy_nor_read() {
 
 #[test]
 fn an_id_reveals_nothing_in_another_namespace() {
-    let _guard = share_machine();
     let cluster = Cluster::single(&Options::default());
     let node = cluster.any().http();
     let files = json!({ "files": [{ "name": "picky.js", "source": PICKY }] });

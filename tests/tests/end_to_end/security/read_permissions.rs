@@ -8,7 +8,6 @@ use tests::cluster::{Cluster, Response};
 use tests::wait::{TIMEOUT, assert_eventually, until};
 
 use super::access::{start_secured, token};
-use crate::share_machine;
 
 /// A value that must not leak. It appears in the state and replies of `Account/private`, and in the state of `Audit`.
 const SECRET: &str = "CH93-PRIVATE";
@@ -90,7 +89,6 @@ fn open_bank(admin: &Client<'_>) -> String {
 
 #[test]
 fn no_route_returns_data_of_a_worker_that_the_client_may_not_read() {
-    let _guard = share_machine();
     let (cluster, directory, admin) = start_secured();
     let admin = Client(&cluster, admin);
     let permissions = ["read default/Payment", "read other"];
@@ -161,7 +159,6 @@ fn no_route_returns_data_of_a_worker_that_the_client_may_not_read() {
 
 #[test]
 fn streams_and_long_polls_end_when_their_permission_is_revoked() {
-    let _guard = share_machine();
     let (cluster, directory, admin) = start_secured();
     let admin = Client(&cluster, admin);
     let permissions = ["operate default/Payment", "read default/Account"];

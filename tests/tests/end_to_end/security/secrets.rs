@@ -8,8 +8,6 @@ use tests::cluster::{Cluster, Options, run, troupe_binary};
 use tests::services::{HttpServer, RecordedRequest};
 use tests::wait::{TIMEOUT, assert_eventually};
 
-use crate::share_machine;
-
 const SECRET: &str = "sk_live_0b5e7c9d2f4a6183";
 
 const PAY: &str = r#"
@@ -49,7 +47,6 @@ fn with_secret(directory: &Path) -> Vec<String> {
 
 #[test]
 fn a_secret_appears_in_no_state_log_or_backup() {
-    let _guard = share_machine();
     let server = HttpServer::start(repeat);
     let directory = tempfile::tempdir().unwrap();
     let own = directory.path().join("secrets");

@@ -11,8 +11,6 @@ use tests::nats_client::NatsClient;
 use tests::services::NatsServer;
 use tests::wait::{self, TIMEOUT};
 
-use crate::share_machine;
-
 const SHOP: &str = r#"
 export const Shop = act(() => waitFor(m => m.item, order =>
   call(Prices, readState(order, m => m.item), price => reply(order, price))));
@@ -34,7 +32,6 @@ fn receives(client: &mut NatsClient, subject: &str) -> bool {
 
 #[test]
 fn bus_clients_are_limited_to_their_permissions() {
-    let _guard = share_machine();
     let directory = tempfile::tempdir().unwrap();
     let own = directory.path().join("secrets");
     let admin = secrets(&["new", "--admin", "ann"], &own);
@@ -111,7 +108,6 @@ fn assert_cannot_reach_nodes(port: u16, who: &str, seed: &str) {
 
 #[test]
 fn a_node_logs_a_rejected_bus_key_and_connects_with_a_new_one() {
-    let _guard = share_machine();
     let directory = tempfile::tempdir().unwrap();
     let own = directory.path().join("secrets");
     secrets(&["new", "--admin", "ann"], &own);
@@ -138,7 +134,6 @@ fn a_node_logs_a_rejected_bus_key_and_connects_with_a_new_one() {
 
 #[test]
 fn a_remote_bus_requires_credentials() {
-    let _guard = share_machine();
     let directory = tempfile::tempdir().unwrap();
     let mut command = Command::new(troupe_binary());
     // This address is reserved for documentation. Nothing is sent to it, because the node exits before it connects.

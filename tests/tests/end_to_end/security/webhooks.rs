@@ -11,7 +11,6 @@ use tests::cluster::{Cluster, HttpClient, Options};
 use tests::wait::{TIMEOUT, assert_eventually};
 
 use super::access::token;
-use crate::share_machine;
 
 const INBOX: &str = r#"
 export const Inbox = act(class {
@@ -97,7 +96,6 @@ fn stripe_signature(secret: &str, at_s: u64, body: &str) -> String {
 
 #[test]
 fn signed_deliveries_arrive_once_and_others_never() {
-    let _guard = share_machine();
     let directory = tempfile::tempdir().unwrap();
     let (options, admin) = configure(directory.path());
     let mut cluster = Cluster::single(&options);
@@ -235,7 +233,6 @@ fn standard_deliveries(node: &HttpClient, admin: &str, directory: &Path) {
 
 #[test]
 fn a_token_is_a_password_for_senders_but_not_for_browsers() {
-    let _guard = share_machine();
     let directory = tempfile::tempdir().unwrap();
     let (options, admin) = configure(directory.path());
     let basic = |token: &str| format!("Basic {}", BASE64.encode(format!("any:{token}")));

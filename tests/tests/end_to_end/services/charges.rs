@@ -10,8 +10,6 @@ use tests::cluster::{Cluster, Options, run, troupe, troupe_binary};
 use tests::services::{HttpServer, RecordedRequest};
 use tests::wait::{TIMEOUT, assert_eventually, until};
 
-use crate::{reserve_machine, share_machine};
-
 const ORDERS: usize = 1000;
 const CLIENTS: usize = 8;
 /// The number of orders whose responses are dropped until the node is killed.
@@ -104,7 +102,6 @@ fn provider() -> (Arc<Mutex<Books>>, HttpServer, Options) {
 
 #[test]
 fn an_order_is_charged_once_whatever_fails() {
-    let _guard = share_machine();
     let (books, server, options) = provider();
     let mut cluster = Cluster::single(&options);
     cluster.deploy(&[ORDER]);
@@ -220,7 +217,6 @@ fn async_order_count() -> usize {
 
 #[test]
 fn async_orders_are_charged_once_across_failovers_and_a_migration() {
-    let _guard = reserve_machine();
     let (books, server, options) = provider();
     let (Some(packages), Some(mut cluster)) =
         (tests::services::packages(), Cluster::start(3, &options))

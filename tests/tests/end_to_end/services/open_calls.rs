@@ -12,7 +12,6 @@ export const Order = act((self, { config, complete }) =>
 
 #[test]
 fn a_stuck_call_is_shown_and_can_be_retried_answered_or_failed() {
-    let _guard = share_machine();
     let server = HttpServer::start(|_| {
         Some("HTTP/1.1 503 Busy\r\ncontent-length: 11\r\n\r\nmaintenance".to_owned())
     });

@@ -10,8 +10,6 @@ use tests::wait::TIMEOUT;
 use tungstenite::client::IntoClientRequest;
 use tungstenite::{HandshakeError, Message, WebSocket};
 
-use crate::share_machine;
-
 pub(crate) const READER: (&str, &str) = (
     "reader.js",
     r#"
@@ -142,7 +140,6 @@ fn single() -> (Cluster, HttpClient, String) {
 
 #[test]
 fn requests_move_from_busy_draining_and_lost_hosts_to_idle_ones() {
-    let _guard = share_machine();
     let (_cluster, node, url) = single();
     let mut busy = Host::connect(&url, 1);
     start(&node, "a");
@@ -179,7 +176,6 @@ fn requests_move_from_busy_draining_and_lost_hosts_to_idle_ones() {
 
 #[test]
 fn a_paused_worker_withholds_the_acknowledgement_of_chunks() {
-    let _guard = share_machine();
     let (mut cluster, node, url) = single();
     let mut host = Host::connect(&url, 1);
     start(&node, "a");
@@ -211,7 +207,6 @@ fn a_paused_worker_withholds_the_acknowledgement_of_chunks() {
 
 #[test]
 fn bad_frames_close_the_socket_and_bad_values_fail_the_call() {
-    let _guard = share_machine();
     let (_cluster, node, url) = single();
     node.get("/v1/services/Model/connect")
         .expect_problem(400, "E-bad-request");
@@ -274,7 +269,6 @@ fn bad_frames_close_the_socket_and_bad_values_fail_the_call() {
 
 #[test]
 fn a_handler_outlives_its_node_and_a_deferred_request_its_host() {
-    let _guard = share_machine();
     let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };

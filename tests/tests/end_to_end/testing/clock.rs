@@ -9,7 +9,6 @@ use tests::services::Process;
 use tests::wait::{TIMEOUT, until};
 
 use crate::services::socket::Host;
-use crate::share_machine;
 
 /// Each tick passes through another shard and a service before the next timer is set.
 const SCRIPT: &str = r#"
@@ -52,7 +51,6 @@ fn dev(directory: &Path, log: &str) -> (Process, String) {
 
 #[test]
 fn the_clock_fires_timers_in_order_waits_for_services_and_survives_a_kill() {
-    let _guard = share_machine();
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("a.js"), SCRIPT).unwrap();
     let (mut process, url) = dev(directory.path(), "first.log");
