@@ -6,6 +6,7 @@
 mod cases;
 mod fixes;
 mod pages;
+mod remedies;
 mod rules;
 mod snapshots;
 mod stored_tasks;

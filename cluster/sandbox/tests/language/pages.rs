@@ -243,7 +243,7 @@ fn with_blocks(document: &Document, original: &str) -> String {
 }
 
 /// Returns the actual text for each expectation of a case.
-fn run_case(case: &Case) -> Vec<(usize, String)> {
+pub(crate) fn run_case(case: &Case) -> Vec<(usize, String)> {
     let Some(script) = &case.script else {
         return Vec::new();
     };
