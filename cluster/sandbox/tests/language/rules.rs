@@ -1,4 +1,4 @@
-//! Checks that every rule of `docs/language.md` is covered by a case or a test.
+//! Checks that every rule of `docs/language.md` and `docs/tree-language.md` is covered by a case or a test.
 //!
 //! A rule is defined by its number in bold, in the section with that number. A case covers the rules in its `Rules:`
 //! line. The table in `docs/language-tests.md` names tests for the rules that a single script cannot cover.
@@ -119,13 +119,14 @@ fn covered_by_cases() -> BTreeMap<String, String> {
 #[test]
 fn every_language_rule_is_covered() {
     let read = |page: &str| std::fs::read_to_string(root().join(page)).unwrap();
-    let manual = read("docs/language.md") + &read("docs/language-tests.md");
+    let rules = read("docs/language.md") + &read("docs/tree-language.md");
+    let manual = rules + &read("docs/language-tests.md");
     let has = |(_, file, function): &RuleTest| {
         let text = std::fs::read_to_string(root().join(file)).unwrap_or_default();
         text.contains(&format!("fn {function}("))
     };
     let wrong = problems(&manual, &covered_by_cases(), has);
-    assert!(wrong.is_empty(), "docs/language.md:\n{}", wrong.join("\n"));
+    assert!(wrong.is_empty(), "language rules:\n{}", wrong.join("\n"));
 }
 
 #[test]
