@@ -5,6 +5,7 @@
 #
 # The type checkers (mypy, tsc) skip tests and their fixtures. They also skip the console, the SDKs and the applications
 # that use them, which need their own dependencies; ./test type-checks those after the build.
+# All tools skip the subdirectories of tests/released, whose files are frozen data.
 # Exit code: 0 if the files pass, 1 if not, 2 for invalid usage, 3 if the tool is not available.
 
 set -euo pipefail
@@ -27,6 +28,7 @@ if ! all=$(git ls-files --cached --others --exclude-standard); then
   echo "$linter: not available: listing the files requires a Git checkout" >&2
   exit 3
 fi
+all=$(grep -vE '^tests/released/[^/]+/' <<<"$all" || true)
 
 # Sets `files` to the existing files among the given lines that are not exempt. Fails if there are none.
 select_files() { # paths, one per line

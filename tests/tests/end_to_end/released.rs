@@ -1,23 +1,14 @@
-//! Tests that this version opens the data directories that earlier versions wrote (in `tests/released`), reads the same
-//! state from them, and continues running their instances.
+//! Tests of old data that the compatibility check in `tests/released` does not cover: semantics version 2, which no
+//! release wrote, and building the instance index for data that predates it.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use serde_json::{Value, json};
 use tests::cluster::{HttpClient, Node, repository};
 use tests::wait::{TIMEOUT, assert_eventually};
 
-/// Returns the subdirectories of `tests/released`, one for each on-disk format version.
-fn formats() -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(repository().join("tests/released")).unwrap();
-    let mut formats: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
-    formats.retain(|path| path.is_dir());
-    formats.sort();
-    assert!(!formats.is_empty(), "tests/released has no data");
-    formats
-}
 
 /// Unpacks the node data archived in the `format` directory and starts a node on it.
 fn opened(format: &Path, directory: &Path) -> Node {
@@ -55,30 +46,42 @@ fn compare(http: &HttpClient, format: &Path) {
     }
 }
 
+fn await_index(http: &HttpClient) {
+    let listed = |order: &str| {
+        let page = http.get(&format!("/v1/instances?limit=1000&order={order}"));
+        Some(page.body["instances"].as_array()?.len()).filter(|_| page.body["indexing"].is_null())
+    };
+    assert_eventually("the instances to be indexed", TIMEOUT, || {
+        listed("newest").filter(|count| *count > 0 && Some(*count) == listed("address"))
+    });
+}
+
 #[test]
-fn data_of_earlier_versions_opens_and_accepts_messages() {
-    for format in formats() {
+fn data_of_semantics_version_2_opens_and_accepts_messages() {
+    let format = repository().join("tests/formats/format-5-semantics-2");
+    let directory = tempfile::tempdir().unwrap();
+    let node = opened(&format, directory.path());
+    let http = node.http();
+    compare(&http, &format);
+    await_index(&http);
+    let counted = || http.get(&path("Tally/counting")).expect(200).body["state"][0].as_u64();
+    let before = counted().expect("the counter has a state");
+    let add = http.post(
+        &format!("{}/messages?wait=turn", path("Tally/counting")),
+        &json!({ "amount": 1 }),
+    );
+    add.expect(200);
+    assert_eventually("the counter to increase", TIMEOUT, || {
+        (counted() == Some(before + 1)).then_some(())
+    });
+}
+
+#[test]
+fn instances_of_releases_without_an_index_are_indexed() {
+    for name in ["format-5", "format-5-semantics-3"] {
+        let format = repository().join("tests/released").join(name);
         let directory = tempfile::tempdir().unwrap();
         let node = opened(&format, directory.path());
-        let http = node.http();
-        compare(&http, &format);
-        let listed = |query: &str| {
-            let page = http.get(&format!("/v1/instances?{query}")).body;
-            Some(page["instances"].as_array()?.len()).filter(|_| page["indexing"].is_null())
-        };
-        assert_eventually("the instances to be indexed", TIMEOUT, || {
-            listed("order=newest")
-                .filter(|count| *count > 0 && Some(*count) == listed("order=address"))
-        });
-        let counted = || http.get(&path("Tally/counting")).expect(200).body["state"][0].as_u64();
-        let before = counted().expect("the counter has a state");
-        let add = http.post(
-            &format!("{}/messages?wait=turn", path("Tally/counting")),
-            &json!({ "amount": 1 }),
-        );
-        add.expect(200);
-        assert_eventually("the counter to increase", TIMEOUT, || {
-            (counted() == Some(before + 1)).then_some(())
-        });
+        await_index(&node.http());
     }
 }

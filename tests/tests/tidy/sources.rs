@@ -17,10 +17,12 @@ pub(crate) fn root() -> PathBuf {
         .to_path_buf()
 }
 
-/// Returns every text file that git does not ignore. Outside a git checkout, skips only build output.
+/// Returns every text file that git does not ignore, except the frozen data of released versions. Outside a git
+/// checkout, skips build output instead of ignored files.
 pub(crate) fn all() -> Vec<Source> {
     let root = root();
     let mut paths = from_git(&root).unwrap_or_else(|| from_disk(&root));
+    paths.retain(|path| !is_released_data(path));
     paths.sort();
     paths.dedup();
     let read = |path: String| {
@@ -45,6 +47,12 @@ pub(crate) fn rust() -> Vec<Source> {
 /// Panics with a list of the findings, if there are any.
 pub(crate) fn report(description: &str, found: &[String]) {
     assert!(found.is_empty(), "{description}:\n  {}", found.join("\n  "));
+}
+
+/// Returns whether a file is in a subdirectory of `tests/released`. Such files must never be edited.
+fn is_released_data(path: &str) -> bool {
+    path.strip_prefix("tests/released/")
+        .is_some_and(|inside| inside.contains('/'))
 }
 
 fn from_git(root: &Path) -> Option<Vec<String>> {
@@ -96,4 +104,13 @@ fn the_listing_has_this_file_from_git_and_from_disk() {
     let own = "tests/tests/tidy/sources.rs".to_owned();
     assert!(from_disk(&root()).contains(&own));
     assert!(all().iter().any(|source| source.path == own));
+}
+
+#[test]
+fn the_listing_has_the_compatibility_check_without_its_data() {
+    let sources = all();
+    let has = |path: &str| sources.iter().any(|source| source.path == path);
+    let data = "tests/released/surface/help.txt";
+    assert!(has("tests/released/check.py"));
+    assert!(root().join(data).is_file() && !has(data));
 }
