@@ -7,7 +7,7 @@
 #
 # Default sections: one-node three-nodes one-shard secured start idle failover overload curves million.
 # Other sections: `machine` benchmarks the VM (`cargo bench -p troupe-compiler`); `peer` requires TROUPE_BENCH_PEER and root.
-# `scale` (root) measures 3, 6 and 9 nodes with equal CPU quotas, and draws docs/images/scale.svg.
+# `scale` (root) measures 3, 6 and 9 nodes with equal CPU quotas.
 # `elections` counts spurious elections on a busy machine, also for the binary in TROUPE_BENCH_OLD if that is set.
 # `services` compares the service socket with NATS, and `services-restate` (root) a workflow of service calls with
 # Restate; both require wrk, Node.js and access to the npm and Python package registries.
@@ -84,8 +84,7 @@ scale() {
   local options=(--seconds $((seconds * 2)) --rounds "$rounds")
   # shellcheck disable=SC2016 # The backticks are Markdown.
   printf '\n`troupe bench scale %s`\n\n' "${options[*]}"
-  "$TROUPE" bench scale "${options[@]}" --output markdown --save "$scratch/scale.json"
-  "$here/plot_scale.py" "$scratch/scale.json" docs/images/scale.svg
+  "$TROUPE" bench scale "${options[@]}" --output markdown
 }
 
 elections() {
