@@ -5,6 +5,7 @@
 
 mod calls;
 pub(crate) mod inspect;
+mod invariants;
 mod kept_states;
 mod key;
 mod open_calls;
@@ -36,6 +37,7 @@ pub use calls::{
 };
 pub(crate) use calls::{is_outbox_of, limiter_of};
 pub use inspect::{HeapSize, WaitingCall, WaitingStack};
+pub(crate) use invariants::{are_distinct, require};
 pub use kept_states::KeptState;
 pub use key::key_text;
 pub(crate) use key::{child_key, key_text_for};

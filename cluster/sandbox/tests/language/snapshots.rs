@@ -243,6 +243,7 @@ fn storing_between_turns_changes_nothing() {
                     let actual = run(&decoded, &mut stored, input, step * 10, &limits);
                     assert_eq!(expected, actual, "{}: {name}", example.title);
                     assert_eq!(kept, stored, "{}: {name}", example.title);
+                    assert_eq!(kept.validate(), Ok(()), "{}: {name}", example.title);
                     if !matches!(
                         expected.outcome,
                         Outcome::Waiting | Outcome::Deferred | Outcome::Trapped { .. }

@@ -75,6 +75,7 @@ impl TestRun {
         self.now_ms += 1;
         let context = context(self.now_ms, &limits);
         let turn = turn(&self.program, &mut self.worker, input, &context);
+        assert_eq!(self.worker.validate(), Ok(()));
         self.perform(turn.effects);
         turn.outcome
     }

@@ -1,6 +1,7 @@
 //! The state of an async or class worker between turns: its heap, and the scheduler's table.
 
 pub(crate) mod carried;
+mod invariants;
 pub(crate) mod names;
 mod status;
 pub(crate) mod table;

@@ -127,6 +127,7 @@ impl Run {
     fn deliver(&mut self, program: &Program, input: Input) {
         let limits = Limits::default();
         let turn = vm::turn(program, &mut self.worker, input, &context(&limits));
+        assert_eq!(self.worker.validate(), Ok(()));
         for effect in turn.effects {
             match effect {
                 Effect::Send {
