@@ -2,11 +2,11 @@
 
 use crate::commands::code::ControlCode;
 use crate::commands::instruction::{BlockKind, Instruction};
-use crate::image::layout::wait;
 use crate::program::Program;
 use crate::worker::tasks::Tasks;
 use crate::worker::tasks::table::Call;
 use crate::worker::{Branch, Wait, Worker};
+use js::image::layout::wait;
 
 /// A summary of the waits of all branches of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,4 +1,5 @@
-//! The virtual machine that runs workers: values, bytecode, built-ins, turns, snapshots and limits.
+//! The virtual machine that runs workers: programs, turns, snapshots and migration. It re-exports the JavaScript engine
+//! from the `js` crate.
 //!
 //! It takes a program from the `compiler` crate and returns the outcome and effects of a turn as plain data. It is
 //! deterministic: the same program, worker state and input give the same outcome on every platform. No script can hang
@@ -9,41 +10,36 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod activity;
-pub mod builtins;
-pub mod bytecode;
-pub mod codes;
 pub mod commands;
-pub mod data;
-pub mod error;
-pub mod heap;
-pub mod image;
-mod legacy_messages;
-pub mod limits;
-pub mod machine;
 pub mod migration;
 pub mod program;
 pub mod reactive;
-pub mod regex;
-mod segments;
-pub mod semantics;
 pub mod snapshot;
-pub mod source;
-pub mod text;
 pub mod turn;
 pub mod worker;
 
-pub use codes::{CANCELLED, NO_REPLY};
+pub use js::{
+    bytecode, codes, data, error, heap, image, limits, machine, regex, semantics, source, text,
+};
+
+/// The JavaScript built-ins of both object models.
+pub mod builtins {
+    pub use js::builtins::*;
+    pub use js::restricted::NATIVES;
+}
+
 pub use commands::options::duration_ms;
 pub use commands::{options, schedule};
-pub use data::{Address, Data};
-pub use error::ScriptError;
-pub use limits::{BuildLimits, Limits};
+pub use js::codes::{CANCELLED, NO_REPLY};
+pub use js::data::{Address, Data};
+pub use js::error::ScriptError;
+pub use js::limits::{BuildLimits, Limits};
+pub use js::segments::SegmentCache;
+pub use js::source::diagnostic::{Diagnostic, Fix, Severity};
+pub use js::source::{Source, Sources};
+pub use js::text::closest;
 pub use program::{Program, ProgramError, ProgramHash, WorkerDefinition};
-pub use segments::SegmentCache;
 pub use snapshot::SnapshotError;
-pub use source::diagnostic::{Diagnostic, Fix, Severity};
-pub use source::{Source, Sources};
-pub use text::closest;
 pub use turn::{
     Command, Effect, Input, Labels, Note, Notes, Outcome, TracedTurn, Turn, TurnContext, Used,
     turn, turn_stepped, turn_traced,

@@ -9,13 +9,14 @@ use serde::Deserialize;
 use crate::sources::{report, root};
 
 /// Each product crate, with the workspace crates that it may depend on.
-const EDGES: [(&str, &[&str]); 17] = [
+const EDGES: [(&str, &[&str]); 18] = [
     ("base2histogram", &[]),
     ("api", &[]),
     ("console", &[]),
     ("namespaces", &[]),
     ("bench", &["api", "namespaces"]),
-    ("vm", &[]),
+    ("js", &[]),
+    ("vm", &["js"]),
     ("compiler", &["vm"]),
     ("transport", &[]),
     ("transport-memory", &["transport"]),
@@ -81,7 +82,8 @@ const TEST_EDGES: [(&str, &[&str]); 7] = [
 ];
 
 /// The deterministic crates and their directories. A `clippy.toml` applies to everything below it.
-const PURE: [(&str, &str); 5] = [
+const PURE: [(&str, &str); 6] = [
+    ("js", "vm/js"),
     ("vm", "vm"),
     ("compiler", "vm/compiler"),
     ("transport", "transport"),

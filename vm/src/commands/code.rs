@@ -3,7 +3,7 @@
 //! The compiler produces it and `turn::control` runs it. The verifier derives the [`Layout`], which is not stored.
 
 use crate::commands::instruction::{Block, BlockIndex, Handle, Instruction, Operand, OperandIndex};
-use crate::source::Span;
+use js::source::Span;
 use serde::{Deserialize, Serialize};
 
 /// The control code of one worker.

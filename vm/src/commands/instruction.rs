@@ -3,8 +3,8 @@
 //! A run can be suspended and resumed at any instruction. Script functions are compiled separately, to `bytecode`.
 
 use crate::commands::options::Backoff;
-use crate::data::Data;
-use crate::text::Text;
+use js::data::Data;
+use js::text::Text;
 use serde::{Deserialize, Serialize};
 
 /// The index of a block in its worker's code.

@@ -4,8 +4,8 @@
 //! all hosts agree on it.
 
 use crate::commands::schedule::Schedule;
-use crate::data::Data;
-use crate::text::distance;
+use js::data::Data;
+use js::text::distance;
 use serde::{Deserialize, Serialize};
 
 /// The options of a worker, with defaults filled in.
@@ -235,7 +235,7 @@ pub fn duration_ms(text: &str) -> Option<u64> {
         _ => return None,
     };
     let time_ms = number.parse::<u64>().ok()?.checked_mul(unit_ms)?;
-    (time_ms <= crate::limits::DELAY_MAX_MS as u64).then_some(time_ms)
+    (time_ms <= js::limits::DELAY_MAX_MS as u64).then_some(time_ms)
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::code::ControlCode;
 use super::instruction::{BlockIndex, BlockKind, Handle, Instruction, Operand, OperandIndex};
-use crate::source::Sources;
+use js::source::Sources;
 
 impl ControlCode {
     /// Returns the instructions of the step whose undo is recorded at `record`.

@@ -5,12 +5,12 @@
 use super::commands::state_named;
 use super::{Blocker, Destination, Migrated, Origin, Plan, Rule, step_ids};
 use crate::commands::instruction::{BlockIndex, BlockKind, Instruction};
-use crate::error::ScriptError;
 use crate::program::{Program, WorkerDefinition};
 use crate::turn::control::{End, PendingBlock, Run};
 use crate::turn::functions::RunHost;
 use crate::turn::{Effect, TurnContext, Used};
 use crate::worker::{Branch, Shared, Slot, Undo, Worker};
+use js::error::ScriptError;
 
 /// Migrates a run that waits in its commands.
 pub(super) fn migrate(
@@ -33,12 +33,12 @@ pub(super) fn migrate(
         old,
         before,
         after: definition,
-        shares_undos: crate::semantics::guards_migrations(context.semantics),
+        shares_undos: js::semantics::guards_migrations(context.semantics),
         unconverted: unconverted.map_or(&[], |worker| worker.branches.as_slice()),
     };
     // Older replicas ignore a plan's per-run conditions, so check them only from semantics version 4.
     let loses_keys =
-        crate::semantics::guards_migrations(context.semantics) && migrator.check_guards(worker)?;
+        js::semantics::guards_migrations(context.semantics) && migrator.check_guards(worker)?;
     let (branches, unsettled) = migrator.branches(worker)?;
     let is_converted = unsettled.iter().any(|state| state.version.is_some());
     let mut moved = Worker {
@@ -47,8 +47,7 @@ pub(super) fn migrate(
         step_ids: step_ids::compose(&plan.steps, &worker.step_ids, context.semantics),
         ..worker.clone()
     };
-    if crate::semantics::guards_migrations(context.semantics)
-        && outlives_deadline(&moved, definition)
+    if js::semantics::guards_migrations(context.semantics) && outlives_deadline(&moved, definition)
     {
         return Err(Blocker::Deadline);
     }
@@ -335,7 +334,7 @@ fn block_values<'a>(
 /// Returns the initial value of a block. A state gets a placeholder and is computed later.
 fn initial_slot(kind: &BlockKind) -> Option<Slot> {
     match kind {
-        BlockKind::State { .. } => Some(Slot::State(crate::data::Data::Undefined)),
+        BlockKind::State { .. } => Some(Slot::State(js::data::Data::Undefined)),
         BlockKind::Attempt { .. } => Some(Slot::Attempt { failures: 0 }),
         BlockKind::Saga { .. } => Some(Slot::Saga { failure: None }),
         _ => None,

@@ -6,9 +6,9 @@ use std::str::FromStr;
 
 use super::PlanError;
 use super::commands::{Command, Kind, commands};
-use crate::bytecode::standard::FileOrigin;
 use crate::program::{Program, WorkerDefinition};
 use crate::worker::tasks::table::Location;
+use js::bytecode::standard::FileOrigin;
 
 type Side<'a> = (&'a Program, &'a WorkerDefinition);
 

@@ -236,7 +236,7 @@ impl Plan {
     /// Returns the plan in a form that every node can decode under the given semantics version.
     #[must_use]
     pub fn for_semantics(mut self, semantics: u32) -> Plan {
-        if crate::semantics::guards_migrations(semantics) {
+        if js::semantics::guards_migrations(semantics) {
             return self;
         }
         self.guards.clear();

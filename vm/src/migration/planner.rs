@@ -11,9 +11,9 @@ use super::proof::{self, Comparison, View};
 use super::similarity::Similarity;
 use super::{AcceptedRisks, Blocker, Destination, Guard, ManualPair, Origin, PlanError, step_ids};
 use crate::commands::instruction::{Block, BlockIndex, BlockKind, Instruction};
-use crate::data::Data;
-use crate::limits::Limits;
 use crate::program::{Program, WorkerDefinition};
+use js::data::Data;
+use js::limits::Limits;
 
 type Side<'a> = (&'a Program, &'a WorkerDefinition);
 

@@ -47,7 +47,7 @@ pub(super) fn compose(steps: &StepIds, before: &StepIds, semantics: u32) -> Step
     let known = |instruction: u32| step_id_of(before, instruction);
     // A step that an earlier migration added may already have this id.
     let mut taken: BTreeSet<u32> = before.iter().map(|(_, number)| *number).collect();
-    let mut unused = |number: u32| match crate::semantics::guards_migrations(semantics) {
+    let mut unused = |number: u32| match js::semantics::guards_migrations(semantics) {
         true => (number..u32::MAX).find(|number| taken.insert(*number)),
         false => None,
     };

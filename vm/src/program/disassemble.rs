@@ -7,9 +7,9 @@ use crate::commands::instruction::{
     BlockIndex, BlockKind, Handle, Instruction, Operand, OperandIndex, Retry, Timeout, WorkerIndex,
 };
 use crate::commands::options::Backoff;
-use crate::data::Data;
 use crate::program::{Program, WorkerDefinition};
-use crate::source::Span;
+use js::data::Data;
+use js::source::Span;
 
 impl Program {
     /// Lists the control instructions of all workers, followed by those of the functions in the script's own files.

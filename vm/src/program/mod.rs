@@ -6,17 +6,17 @@ pub(crate) mod disassemble;
 
 use std::sync::OnceLock;
 
-use crate::bytecode::Code;
-use crate::bytecode::standard::Standard;
-use crate::bytecode::verify::VerifyError;
 use crate::commands::code::{ControlCode, Layout};
 use crate::commands::instruction::{BlockIndex, Handle, Instruction, Operand, WorkerIndex};
 use crate::commands::options::WorkerOptions;
 use crate::commands::verify;
-use crate::data::Data;
-use crate::limits::{Limit, Limits};
-use crate::machine::memory::MemoryPool;
-use crate::source::{Source, Sources, Span};
+use js::bytecode::Code;
+use js::bytecode::standard::Standard;
+use js::bytecode::verify::VerifyError;
+use js::data::Data;
+use js::limits::{Limit, Limits};
+use js::machine::memory::MemoryPool;
+use js::source::{Source, Sources, Span};
 use serde::{Deserialize, Serialize};
 
 /// The format version, which is the first byte of an encoded program.
@@ -129,7 +129,7 @@ pub enum ProgramError {
 impl Program {
     /// Verifies a program and computes its hash.
     pub fn new(mut content: Content, limits: &Limits) -> Result<Program, ProgramError> {
-        crate::bytecode::verify::verify(&mut content.code)?;
+        js::bytecode::verify::verify(&mut content.code)?;
         let bytes = encode(&content)?;
         Program::checked(content, &bytes, limits)
     }
@@ -172,7 +172,7 @@ impl Program {
                 "it has no sources or no functions".to_owned(),
             ));
         }
-        crate::bytecode::verify::verify(&mut content.code)?;
+        js::bytecode::verify::verify(&mut content.code)?;
         content.code.link().map_err(ProgramError::UnknownBuiltIn)?;
         if content
             .code
@@ -188,7 +188,7 @@ impl Program {
             ))
         })?;
         for constant in content.workers.iter().flat_map(constants) {
-            crate::bytecode::verify::verify_data(&content.code, constant)?;
+            js::bytecode::verify::verify_data(&content.code, constant)?;
         }
         Ok(Program {
             content,

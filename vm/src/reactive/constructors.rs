@@ -1,11 +1,11 @@
 //! Creates the source objects that `stateOf`, `effect`, `clock` and calls to reactive functions return.
 
 use super::source::{ARGUMENTS, KIND, OF};
-use crate::data::PropertyTable;
-use crate::data::value::Value;
-use crate::error::Trap;
-use crate::machine::Machine;
-use crate::text::Text;
+use js::data::PropertyTable;
+use js::data::value::Value;
+use js::error::Trap;
+use js::machine::Machine;
+use js::text::Text;
 
 /// Creates a source for a named state of an instance.
 pub fn state_source<'p>(

@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::codes;
-use crate::data::{Address, Data};
-use crate::error::ScriptError;
+use js::codes;
+use js::data::{Address, Data};
+use js::error::ScriptError;
 
 /// The property that holds the kind of a source object.
 pub const KIND: &str = "source";
@@ -138,13 +138,13 @@ impl Source {
 
 /// Returns whether a clock period is valid.
 pub fn is_period(period_ms: f64) -> bool {
-    (CLOCK_MIN_MS..=crate::limits::DELAY_MAX_MS).contains(&period_ms) && period_ms.fract() == 0.0
+    (CLOCK_MIN_MS..=js::limits::DELAY_MAX_MS).contains(&period_ms) && period_ms.fract() == 0.0
 }
 
 fn not_a_source(value: &Data) -> ScriptError {
     let message = format!(
         "{} is not a source: write `Name(…)` for a reactive function, `stateOf(worker(\"Name\", key), \"state\")`, `effect(Service, request)` or `clock(ms)`",
-        crate::data::describe(value)
+        js::data::describe(value)
     );
     ScriptError::new(codes::NOT_A_SOURCE, message)
 }
@@ -152,7 +152,7 @@ fn not_a_source(value: &Data) -> ScriptError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::limits::Limits;
+    use js::limits::Limits;
 
     #[test]
     fn keys_show_short_arguments_and_hash_long_ones() {

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use super::source::{Source, instance_key};
 use super::update::{SourceUpdate, SourceValue, error_of};
-use crate::codes;
-use crate::data::{Address, Data};
+use js::codes;
+use js::data::{Address, Data};
 
 /// The maximum number of sources listed with a result.
 const SHOWN_SOURCES_MAX: usize = 100;

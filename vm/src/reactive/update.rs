@@ -5,11 +5,11 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::codes::ErrorCode;
-use crate::data::{Data, ErrorKind, PropertyTable};
-use crate::error::ScriptError;
-use crate::legacy_messages::revised;
-use crate::semantics;
+use js::codes::ErrorCode;
+use js::data::{Data, ErrorKind, PropertyTable};
+use js::error::ScriptError;
+use js::legacy_messages::revised;
+use js::semantics;
 
 /// The current value of a source.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -60,7 +60,7 @@ impl SourceUpdate {
         let encoded = Data::object(properties.map(|(key, value)| (key.into(), value)).collect());
         // Wrapping the value in an update adds a nesting level, which can exceed the depth limit.
         encoded.unwrap_or_else(|_| {
-            let code = crate::codes::LIMIT_VALUE_DEPTH;
+            let code = js::codes::LIMIT_VALUE_DEPTH;
             let message = revised!(
                 semantics,
                 update_too_deep(),

@@ -3,13 +3,13 @@
 
 use super::SnapshotError;
 use crate::commands::instruction::{Block, BlockIndex, BlockKind, Instruction};
-use crate::data::Data;
-use crate::limits::{Limit, Limits};
 use crate::program::{Program, WorkerDefinition};
 use crate::reactive::{ReactiveState, SourceValue};
 use crate::worker::{
     Branch, CallId, PendingCall, PendingExit, Phase, Slot, Undo, Wait, Worker, item_of,
 };
+use js::data::Data;
+use js::limits::{Limit, Limits};
 
 type Checked = Result<(), SnapshotError>;
 

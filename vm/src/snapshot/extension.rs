@@ -4,8 +4,8 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
-use crate::data::Address;
 use crate::worker::{Branch, SagaRecords, Shared, StepKey};
+use js::data::Address;
 
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Extension<'a> {

@@ -12,13 +12,13 @@ pub(crate) use extension::Extension;
 use std::borrow::Cow;
 
 use crate::commands::instruction::WorkerIndex;
-use crate::data::{Address, Data};
-use crate::limits::Limits;
 use crate::program::{Program, ProgramHash};
-use crate::segments::{Output, SegmentCache};
 use crate::worker::RequestTracker;
 use crate::worker::{Branch, Identity, Phase, Shared, Worker};
 use bytes::Bytes;
+use js::data::{Address, Data};
+use js::limits::Limits;
+use js::segments::{Output, SegmentCache};
 use serde::{Deserialize, Serialize};
 
 /// The first byte of a snapshot in the base format.

@@ -1,12 +1,12 @@
-//! Writes the parts of a snapshot that may be large in [segments](crate::segments).
+//! Writes the parts of a snapshot that may be large in [segments](js::segments).
 //!
 //! Each function appends the same bytes as the `Serialize` implementation of its argument, so it lists the fields in
 //! their order, and variants by their number.
 
 use super::Stored;
-use crate::segments::Output;
 use crate::worker::tasks::Table;
 use crate::worker::{Branch, Slot};
+use js::segments::Output;
 
 pub(super) fn write_stored(stored: &Stored<'_>, out: &mut Output<'_>) {
     let Stored {

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use super::SnapshotError;
-use crate::data::value::NodeId;
-use crate::image::Image;
 use crate::program::Program;
-use crate::segments::Output;
 use crate::worker::tasks::{Table, Tasks};
 use crate::worker::{CallId, Phase, Worker};
+use js::data::value::NodeId;
+use js::image::Image;
+use js::segments::Output;
 
 pub(super) fn write(tasks: &Tasks, program: &Program, out: &mut Output<'_>) {
     match tasks.table.as_deref() {

@@ -1,6 +1,6 @@
 //! The record of a command or statement that a traced turn has executed.
 
-use crate::data::Data;
+use js::data::Data;
 
 /// The maximum number of commands recorded per turn. A loop may execute millions.
 pub(super) const COMMANDS_MAX: usize = 1000;

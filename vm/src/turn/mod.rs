@@ -10,16 +10,16 @@ pub(crate) mod functions;
 mod tasks;
 mod trace;
 
-use crate::codes::CANCELLED;
 use crate::commands::options::RestartPolicy;
-use crate::data::{Address, Data};
-use crate::error::ScriptError;
-use crate::legacy_messages::Corruption;
-use crate::limits::Limits;
 use crate::program::{Program, WorkerDefinition};
 #[cfg(doc)]
 use crate::reactive::Part;
 use crate::worker::{Branch, CallId, Intent, KeptState, Phase, Shared, Target, Worker, awaited};
+use js::codes::CANCELLED;
+use js::data::{Address, Data};
+use js::error::ScriptError;
+use js::legacy_messages::Corruption;
+use js::limits::Limits;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
@@ -109,7 +109,7 @@ pub struct TurnContext<'a> {
     pub limits: &'a Limits,
     /// The id of the input, from which idempotency keys derive. `None` under semantics version 1, which has no keys.
     pub input: Option<[u8; 16]>,
-    /// The [semantics version](crate::semantics) in effect.
+    /// The [semantics version](js::semantics) in effect.
     pub semantics: u32,
 }
 
@@ -395,8 +395,8 @@ fn run_commands(
     }
     if let End::Failed(error) = &end {
         // Before semantics version 3, a cancelled run did not withdraw its pending calls.
-        let is_over = crate::semantics::undoes_abandoned_branches(context.semantics)
-            && error.code == CANCELLED;
+        let is_over =
+            js::semantics::undoes_abandoned_branches(context.semantics) && error.code == CANCELLED;
         let restarts = definition.options.restart.policy == RestartPolicy::OnFailure && !is_over;
         let withdrawn = effects.extract_if(.., |effect| is_over && effect.withdraws());
         let withdrawn: Vec<Effect> = withdrawn.collect();

@@ -7,9 +7,9 @@ use std::cell::RefCell;
 use super::executed::{COMMANDS_MAX, Command};
 use super::tasks::{self, Tracer};
 use super::{Effect, Input, Outcome, Turn, TurnContext, run_commands, turn_by};
-use crate::data::Data;
 use crate::program::Program;
 use crate::worker::{Worker, open_states};
+use js::data::Data;
 
 /// A turn with the commands that it executed.
 #[derive(Clone, Debug, PartialEq)]

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::commands::options::Backoff;
-use crate::data::Address;
+use js::data::Address;
 
 /// The cluster-wide id of a call, which its reply carries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

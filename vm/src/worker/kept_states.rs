@@ -3,8 +3,8 @@
 use super::tasks::carried::Carried;
 use super::{Slot, Worker};
 use crate::commands::instruction::BlockKind;
-use crate::data::Data;
 use crate::program::Program;
+use js::data::Data;
 
 /// The value of a state that the next run inherits.
 #[derive(Clone, Debug, PartialEq)]

@@ -1,8 +1,8 @@
 //! Creates instance keys, either from script values or for spawned children.
 
-use crate::data::{Data, describe};
-use crate::error::ScriptError;
-use crate::semantics;
+use js::data::{Data, describe};
+use js::error::ScriptError;
+use js::semantics;
 
 /// Converts a non-empty string or a safe integer to an instance key.
 pub fn key_text(value: &Data) -> Result<String, ScriptError> {
@@ -32,4 +32,24 @@ pub(crate) fn child_key(run: &[u8; 16], spawn: u64) -> String {
     hasher.update(&spawn.to_le_bytes());
     let hash = hasher.finalize().to_hex();
     format!("{CHILD_KEY_PREFIX}{}", &hash.as_str()[..32])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_error_for_a_bad_key_follows_the_semantics_version() {
+        let message = |version| key_text_for(&Data::Null, version).unwrap_err().message;
+        for version in 1..=3 {
+            assert_eq!(
+                message(version),
+                "a key has to be a string that is not empty or an integer, got null"
+            );
+        }
+        assert_eq!(
+            message(4),
+            "a key must be a non-empty string or an integer, got null"
+        );
+    }
 }

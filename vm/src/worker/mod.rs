@@ -20,14 +20,14 @@ mod unresolved;
 
 use std::collections::BTreeSet;
 
-use crate::codes;
 use crate::commands::instruction::{BlockIndex, Instruction, Operand, WorkerIndex};
-use crate::data::{Address, Data};
-use crate::error::ScriptError;
-use crate::limits::{Limit, Limits};
 use crate::program::Program;
 use crate::reactive::{Part, ReactiveState, SourceUpdate, error_update};
-use crate::source::{Position, Source};
+use js::codes;
+use js::data::{Address, Data};
+use js::error::ScriptError;
+use js::limits::{Limit, Limits};
+use js::source::{Position, Source};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 

@@ -3,9 +3,9 @@
 use super::tasks::table::Call;
 use super::{Branch, CallId, Slot, Wait, Worker, awaited};
 use crate::commands::instruction::{Instruction, Operand};
-use crate::data::{Address, Data};
 use crate::program::Program;
 use crate::reactive::Source as Read;
+use js::data::{Address, Data};
 
 impl Worker {
     /// Returns the workers from which the run awaits a reply, if their names are constant in the script.

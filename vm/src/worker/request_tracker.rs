@@ -6,7 +6,7 @@
 
 use super::{RequestOptions, StepKey, Wait};
 use crate::commands::instruction::BlockIndex;
-use crate::data::Address;
+use js::data::Address;
 use serde::{Deserialize, Serialize};
 
 /// The maximum number of distinct requests counted per epoch, far more than a turn can send. On overflow, the counts

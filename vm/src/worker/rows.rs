@@ -9,8 +9,8 @@ use std::sync::{Arc, OnceLock};
 use serde::ser::SerializeSeq;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::data::Data;
-use crate::segments::Output;
+use js::data::Data;
+use js::segments::Output;
 
 /// The maximum number of rows in a chunk.
 const CHUNK_ROWS: usize = 64;

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Slot, StepKey};
 use crate::commands::instruction::BlockIndex;
-use crate::data::Data;
+use js::data::Data;
 
 /// The minimum size at which a value is shared with an earlier undo instead of being copied.
 const SHARED_BYTES_MIN: u64 = 32;

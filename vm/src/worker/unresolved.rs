@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{Branch, StepKey, Wait, Worker};
 use crate::commands::instruction::{Block, BlockKind, Instruction, Operand};
-use crate::data::Data;
 use crate::program::{Program, WorkerDefinition};
+use js::data::Data;
 
 /// The maximum number of individual entries. Further ones are merged by kind and line.
 const ENTRIES_MAX: usize = 64;

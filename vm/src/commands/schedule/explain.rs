@@ -5,7 +5,7 @@
 use chrono_tz::Tz;
 
 use super::parse;
-use crate::text::closest;
+use js::text::closest;
 
 pub(super) struct Field {
     name: &'static str,

@@ -6,7 +6,7 @@
 use chrono::{NaiveDate, NaiveDateTime, Offset, TimeZone};
 use chrono_tz::{TZ_VARIANTS, Tz};
 
-use crate::text::distance;
+use js::text::distance;
 
 /// The maximum edit distance between a misspelt name and a suggested zone.
 const DISTANCE_MAX: usize = 2;

@@ -5,8 +5,8 @@ use crate::commands::instruction::{
     Block, BlockIndex, BlockKind, Handle, Instruction, Operand, OperandIndex,
 };
 use crate::commands::verify::verify;
-use crate::data::Data;
-use crate::source::Span;
+use js::data::Data;
+use js::source::Span;
 
 const B0: BlockIndex = BlockIndex(0);
 const UNDEFINED: OperandIndex = OperandIndex(0);

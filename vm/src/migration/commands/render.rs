@@ -7,10 +7,10 @@ use std::cell::RefCell;
 use std::fmt::Write;
 
 use crate::commands::instruction::{BlockKind, Handle, Operand, OperandIndex};
-use crate::data::{Capture, Data, FunctionData};
 use crate::program::{Program, WorkerDefinition};
-use crate::source::Span;
 use captures::{Outer, outer_variables};
+use js::data::{Capture, Data, FunctionData};
+use js::source::Span;
 use nodes::NodeCache;
 
 /// The depth to which captured functions are followed. A function may capture itself.
@@ -109,7 +109,7 @@ impl Renderer<'_> {
         };
         let functions = &self.program.code().functions;
         let end = functions.get(function.function.0 as usize)?.span.end;
-        let (source, base) = crate::source::Lookup::file_at(self.program.sources(), end)?;
+        let (source, base) = js::source::Lookup::file_at(self.program.sources(), end)?;
         let following = source.text.get((end - base) as usize..)?.trim_start();
         let following = following.strip_prefix(',')?.trim_start();
         let following = following

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use super::terms::{Kind, Term, Terms, call_label, hash, is_pure};
-use crate::bytecode::standard::{Details, Variable};
-use crate::bytecode::verify::{self, Heights};
-use crate::bytecode::{Code, Function, Instruction};
-use crate::data::Data;
+use js::bytecode::standard::{Details, Variable};
+use js::bytecode::verify::{self, Heights};
+use js::bytecode::{Code, Function, Instruction};
+use js::data::Data;
 
 /// Maps old names of variables and fields to new ones.
 pub(super) type Renames = BTreeMap<String, String>;

@@ -6,9 +6,9 @@ use super::bodies::{key, variable_at};
 use super::functions::{Outline, is_identical};
 use super::plan::{Capture, CaptureOrigin, FunctionMove, Sharing};
 use super::script::Script;
-use crate::bytecode::standard::{FileOrigin, Variable};
-use crate::bytecode::{CaptureSource, Instruction};
 use crate::migration::Blocker;
+use js::bytecode::standard::{FileOrigin, Variable};
+use js::bytecode::{CaptureSource, Instruction};
 
 /// Plans the move of the closures of one function. `main` is the worker's new function if a run has only one call of it.
 pub(super) fn plan(

@@ -3,8 +3,8 @@
 use super::bodies::{Renames, key};
 use super::plan::{ClassMove, Field, Link};
 use super::script::Script;
-use crate::data::value::NodeId;
-use crate::image::{Intrinsic, Key};
+use js::data::value::NodeId;
+use js::image::{Intrinsic, Key};
 
 /// The maximum number of parents of a class that are examined.
 const PARENTS_MAX: usize = 64;

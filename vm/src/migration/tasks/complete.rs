@@ -5,19 +5,19 @@
 use super::plan::{BRAND, ClassMove, Converter, Field, FrameMove, Source, TaskPlan};
 use super::relink::{Heap, Instance, missing_capture};
 use super::script::{Script, Unit};
-use crate::bytecode::CaptureSource;
-use crate::data::Symbolic;
-use crate::data::value::{NodeId, Value};
-use crate::error::Trap;
-use crate::image::layout::coroutine;
-use crate::image::{Attributes, Class, Intrinsic, Key, Node, Nodes, Slot};
-use crate::machine::Machine;
-use crate::machine::host::{Host, PureHost};
 use crate::migration::{AcceptedRisks, Blocker};
 use crate::turn::functions::RunHost;
 use crate::turn::{TurnContext, Used};
 use crate::worker::Worker;
 use crate::worker::tasks::table::State;
+use js::bytecode::CaptureSource;
+use js::data::Symbolic;
+use js::data::value::{NodeId, Value};
+use js::error::Trap;
+use js::image::layout::coroutine;
+use js::image::{Attributes, Class, Intrinsic, Key, Node, Nodes, Slot};
+use js::machine::Machine;
+use js::machine::host::{Host, PureHost};
 
 enum Failure {
     Trap(Trap),
@@ -305,9 +305,7 @@ impl<'p> Completer<'_, 'p> {
         let Some(initialiser) = field.initialiser.filter(|_| !self.has(object, field)) else {
             return Ok(());
         };
-        let name = self
-            .machine
-            .text(crate::text::Text::from(field.name.as_str()));
+        let name = self.machine.text(js::text::Text::from(field.name.as_str()));
         self.machine
             .call_with_receiver(&Value::Node(initialiser), &Value::Node(object), &[name])
             .map(drop)

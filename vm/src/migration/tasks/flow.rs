@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::bodies::Body;
 use super::terms::Term;
-use crate::bytecode::{CaptureSource, Code, Function, Instruction};
+use js::bytecode::{CaptureSource, Code, Function, Instruction};
 
 pub(super) struct Flow<'a> {
     code: &'a Code,

@@ -205,7 +205,7 @@ impl FramePlanner<'_> {
             found.map(|(at, _)| at).collect()
         };
         let is_own = self.old.unit.function(from).is_some_and(|(_, details)| {
-            details.origin == crate::bytecode::standard::FileOrigin::Script
+            details.origin == js::bytecode::standard::FileOrigin::Script
         });
         for pair in self
             .manual

@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::bodies::{StepKind, key, token};
 use super::script::{Script, Unit};
-use crate::bytecode::standard::FileOrigin;
 use crate::migration::ManualPair;
 use crate::migration::alignment::align;
 use crate::migration::manual_pairs::is_at;
 use crate::worker::inspect::module_of;
+use js::bytecode::standard::FileOrigin;
 
 /// The container of a function.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

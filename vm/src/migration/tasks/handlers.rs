@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::data::value::NodeId;
-use crate::image::layout::{coroutine, promise, scope, wait};
 use crate::migration::Blocker;
 use crate::program::WorkerDefinition;
 use crate::worker::tasks::Tasks;
+use js::data::value::NodeId;
+use js::image::layout::{coroutine, promise, scope, wait};
 
 /// The maximum number of nested scopes that are searched for a handler.
 const SCOPES_MAX: usize = 256;

@@ -9,10 +9,10 @@ use super::bodies::key;
 use super::functions::changed_packages;
 use super::plan::Link;
 use super::script::Unit;
-use crate::bytecode::standard::Statement;
-use crate::data::value::NodeId;
-use crate::image::{Class, Intrinsic, Node, Slot};
 use crate::worker::inspect::module_of;
+use js::bytecode::standard::Statement;
+use js::data::value::NodeId;
+use js::image::{Class, Intrinsic, Node, Slot};
 
 type VariableKey<'a> = (&'a str, String);
 

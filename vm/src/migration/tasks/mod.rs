@@ -26,9 +26,7 @@ mod terms;
 use std::sync::Arc;
 
 use super::{AcceptedRisks, Blocker, ManualPair, Migrated, PlanError};
-use crate::bytecode::standard::FileOrigin;
 use crate::commands::instruction::Instruction;
-use crate::data::value::NodeId;
 use crate::program::{Program, WorkerDefinition};
 use crate::turn::{TurnContext, Used};
 use crate::worker::Worker;
@@ -36,6 +34,8 @@ use crate::worker::tasks::Tasks;
 use bodies::Renames;
 use frames::FramePlanner;
 use functions::Outline;
+use js::bytecode::standard::FileOrigin;
+use js::data::value::NodeId;
 use plan::{FunctionMove, check_order};
 use script::{Script, Unit};
 
@@ -155,7 +155,7 @@ fn is_called_once(script: &Script<'_>) -> bool {
         && function.is_some_and(|(function, _)| {
             !function
                 .instructions
-                .contains(&crate::bytecode::Instruction::Callee)
+                .contains(&js::bytecode::Instruction::Callee)
         })
 }
 

@@ -1,6 +1,6 @@
 //! Carries an instance's changes to a module object over to its counterpart in the new base.
 
-use crate::image::{Class, Flags, Node, Table};
+use js::image::{Class, Flags, Node, Table};
 
 /// Applies the differences between `original` and `modified` to `new`. All three refer to the new base. Returns `None`
 /// if the instance and the new script have changed the same part.

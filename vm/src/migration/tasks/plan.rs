@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::data::Data;
-use crate::data::value::NodeId;
 use crate::migration::{AcceptedRisks, Blocker};
+use js::data::Data;
+use js::data::value::NodeId;
 
 /// The hidden field that marks the objects that have a class's private methods.
 pub(super) const BRAND: &str = "#instance brand";

@@ -9,10 +9,10 @@ use super::plan::{Register, Source};
 use super::script::Script;
 use super::states;
 use super::terms::{Kind, Term};
-use crate::bytecode::standard::{Details, Variable};
-use crate::bytecode::{Function, Instruction};
-use crate::data::Data;
 use crate::migration::{AcceptedRisks, Blocker};
+use js::bytecode::standard::{Details, Variable};
+use js::bytecode::{Function, Instruction};
+use js::data::Data;
 
 /// A function at one of its waits.
 #[derive(Clone, Copy)]

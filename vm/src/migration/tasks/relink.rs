@@ -11,15 +11,15 @@ use super::plan::{
     Source, StateMove, TaskPlan, check_order,
 };
 use super::script::Unit;
-use crate::bytecode::Instruction;
-use crate::bytecode::standard::FileOrigin;
-use crate::data::value::NodeId;
-use crate::image::layout::{coroutine, cursor};
-use crate::image::{Class, Image, Node, Slot};
 use crate::migration::Blocker;
 use crate::worker::inspect::module_of;
 use crate::worker::tasks::table::Location;
 use crate::worker::tasks::{Table, Tasks};
+use js::bytecode::Instruction;
+use js::bytecode::standard::FileOrigin;
+use js::data::value::NodeId;
+use js::image::layout::{coroutine, cursor};
+use js::image::{Class, Image, Node, Slot};
 
 /// The maximum length of a prototype chain that is searched for a class.
 const PROTOTYPES_MAX: usize = 64;
@@ -220,7 +220,7 @@ impl<'a, 'p> Relinker<'a, 'p> {
         let mut removed = Vec::new();
         for (name, private_name) in &class.removed {
             let key = private_name.map_or_else(
-                || crate::image::Key::from(name.as_str()).slot().clone(),
+                || js::image::Key::from(name.as_str()).slot().clone(),
                 Slot::Symbol,
             );
             if let Some(value) = node.properties.get(&key).map(|entry| entry.value.clone()) {

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::bodies::{Body, Renames, StepKind, key};
-use crate::bytecode::standard::{Details, FileOrigin, Standard, Statement};
-use crate::bytecode::{Code, Function, Instruction};
 use crate::commands::instruction::{self, OperandIndex};
-use crate::data::value::NodeId;
-use crate::data::{Capture, Data};
-use crate::image::{Base, Class, Node, Slot};
 use crate::program::{Program, WorkerDefinition};
 use crate::worker::tasks::table::Location;
+use js::bytecode::standard::{Details, FileOrigin, Standard, Statement};
+use js::bytecode::{Code, Function, Instruction};
+use js::data::value::NodeId;
+use js::data::{Capture, Data};
+use js::image::{Base, Class, Node, Slot};
 
 /// A standard program.
 #[derive(Clone, Copy)]
@@ -274,7 +274,7 @@ impl<'a> Script<'a> {
             value,
             Slot::Null | Slot::Boolean(_) | Slot::Number(_) | Slot::Text(_)
         );
-        is_plain.then(|| crate::image::view(&|_| None, value))
+        is_plain.then(|| js::image::view(&|_| None, value))
     }
 
     /// Returns whether the compiler has removed a function's code, because no worker of the program can reach it.

@@ -6,8 +6,8 @@ use super::bodies::variable_at;
 use super::plan::{Converter, StateMove};
 use super::script::Script;
 use super::terms::{Kind, Term};
-use crate::data::Data;
 use crate::migration::{AcceptedRisks, Blocker};
+use js::data::Data;
 
 /// The arguments of a call of `state`. An option is `None` if it is computed at run time.
 pub(super) struct Declaration<'a> {

@@ -5,7 +5,7 @@
 
 use std::rc::Rc;
 
-use crate::data::{Data, PropertyTable};
+use js::data::{Data, PropertyTable};
 
 /// The length in bytes at which labels are truncated.
 const LABEL_BYTES_MAX: usize = 160;

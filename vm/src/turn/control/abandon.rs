@@ -9,10 +9,10 @@ use std::mem;
 
 use super::{End, Flow, Run};
 use crate::commands::instruction::BlockIndex;
-use crate::error::ScriptError;
-use crate::legacy_messages::Corruption;
 use crate::turn::Note;
 use crate::worker::{Branch, PendingExit, Slot, Wait};
+use js::error::ScriptError;
+use js::legacy_messages::Corruption;
 
 /// Returns the failure for which a saga of the branch is running its undos, if any.
 fn failure_in(branch: &mut Branch) -> Option<&mut Option<Box<ScriptError>>> {
@@ -32,7 +32,7 @@ impl Run<'_> {
     /// Returns whether abandoning the descendants of the branch `owner` would require undoing saga steps. The sagas of
     /// the current branch and its ancestors do not count.
     pub(super) fn abandons_undos(&self, owner: usize) -> bool {
-        if !crate::semantics::undoes_abandoned_branches(self.semantics) {
+        if !js::semantics::undoes_abandoned_branches(self.semantics) {
             return false;
         }
         let leaving = self.chain();
@@ -182,7 +182,7 @@ impl Run<'_> {
 
     /// Cancels the run after undoing its open sagas. Has no effect if the run is already ending.
     pub(super) fn cancel(&mut self) -> Result<Option<End>, ScriptError> {
-        if !crate::semantics::undoes_abandoned_branches(self.semantics) {
+        if !js::semantics::undoes_abandoned_branches(self.semantics) {
             return self.cancel_innermost();
         }
         self.switch(0)?;

@@ -5,16 +5,16 @@
 //! error reverts the turn and `fail` ends the run.
 
 use super::{End, Flow, Run};
-use crate::codes;
-use crate::codes::CANCELLED;
 use crate::commands::instruction::{BlockIndex, BlockKind, OperandIndex};
 use crate::commands::options::RestartPolicy;
-use crate::data::Data;
-use crate::error::ScriptError;
-use crate::legacy_messages::Corruption;
-use crate::machine::is_truthy;
 use crate::turn::Note;
 use crate::worker::{PendingExit, Slot, Wait};
+use js::codes;
+use js::codes::CANCELLED;
+use js::data::Data;
+use js::error::ScriptError;
+use js::legacy_messages::Corruption;
+use js::machine::is_truthy;
 
 #[derive(Clone, Copy)]
 enum Handling {

@@ -6,10 +6,10 @@
 use super::branches::address_in;
 use super::{Flow, Run};
 use crate::commands::instruction::{BlockIndex, OperandIndex};
-use crate::error::ScriptError;
-use crate::legacy_messages::Corruption;
-use crate::machine::is_truthy;
 use crate::worker::{PendingExit, Slot};
+use js::error::ScriptError;
+use js::legacy_messages::Corruption;
+use js::machine::is_truthy;
 
 impl Run<'_> {
     /// Enters a block, with its value if it has one.

@@ -7,11 +7,11 @@ use smallvec::{SmallVec, smallvec};
 
 use super::{Flow, Run};
 use crate::commands::instruction::BlockIndex;
-use crate::data::Data;
-use crate::error::ScriptError;
-use crate::legacy_messages::Corruption;
 use crate::turn::Effect;
 use crate::worker::{Branch, Slot, Wait};
+use js::data::Data;
+use js::error::ScriptError;
+use js::legacy_messages::Corruption;
 
 /// Returns the address associated with a stack value: a spawned child, or the sender of a received message.
 pub(super) fn address_in(slot: &Slot) -> Data {

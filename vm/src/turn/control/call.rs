@@ -5,13 +5,13 @@
 //! ended is dropped and noted in history.
 
 use super::{End, Flow, Run};
-use crate::legacy_messages::Corruption;
+use js::legacy_messages::Corruption;
 
 use crate::commands::instruction::{Handle, Instruction, OperandIndex, Retry, Timeout};
-use crate::data::{Address, Data};
-use crate::error::ScriptError;
 use crate::turn::{Effect, Note};
 use crate::worker::{CallId, CallRequest, Intent, PendingCall, RequestOptions, Slot, Target, Wait};
+use js::data::{Address, Data};
+use js::error::ScriptError;
 
 impl Run<'_> {
     /// Sends a request and waits for the reply.
@@ -49,7 +49,7 @@ impl Run<'_> {
     /// Returns the next call number, flagged with whether the call has `retry` and whether the script handles errors.
     /// Without a handler, a call outlasts a failure of the callee, since an operator may fix it and resend the request.
     fn number_of_call(&self, timeout: Option<Timeout>, retry: Option<Retry>) -> u64 {
-        if !crate::semantics::deduplicates_calls(self.semantics) {
+        if !js::semantics::deduplicates_calls(self.semantics) {
             return self.next.calls;
         }
         let has_otherwise = timeout.is_some_and(|timeout| timeout.otherwise.is_some());
@@ -123,7 +123,7 @@ impl Run<'_> {
 
     /// Marks a request as replied to, so that the caller is not notified of a missing reply.
     fn mark_replied(&mut self, position: usize, intent: Intent) -> Result<(), ScriptError> {
-        let is_reply = crate::semantics::reports_missing_replies(self.semantics)
+        let is_reply = js::semantics::reports_missing_replies(self.semantics)
             && matches!(intent, Intent::Answer(_));
         if is_reply && let Some(Slot::Message { call, .. }) = self.slot_mut(position)? {
             *call = call.map(CallId::answered);

@@ -6,13 +6,13 @@
 use std::mem;
 
 use super::{End, Run, cancelled};
-use crate::codes::CANCELLED;
 use crate::commands::options::RestartPolicy;
-use crate::data::{Address, Data};
-use crate::error::ScriptError;
-use crate::legacy_messages::Corruption;
 use crate::turn::Effect;
 use crate::worker::{PendingExit, Unresolved, UnresolvedKind, Wait, awaited};
+use js::codes::CANCELLED;
+use js::data::{Address, Data};
+use js::error::ScriptError;
+use js::legacy_messages::Corruption;
 
 /// Ends the error message of a cancelled run that left steps unresolved. Its parent detects that case by this suffix.
 pub(crate) const INCOMPLETE: &str = ", and some of its steps were not undone";

@@ -4,13 +4,13 @@
 //! awaited is cancelled by withdrawing the call.
 
 use super::{Flow, Run};
-use crate::codes;
 use crate::commands::instruction::{BlockIndex, Handle, OperandIndex, WorkerIndex};
-use crate::data::{Address, Data, ErrorData};
-use crate::error::ScriptError;
-use crate::legacy_messages::Corruption;
 use crate::turn::Effect;
 use crate::worker::{CallId, Intent, PendingCall, Slot, Target, Wait};
+use js::codes;
+use js::data::{Address, Data, ErrorData};
+use js::error::ScriptError;
+use js::legacy_messages::Corruption;
 
 impl Run<'_> {
     /// Starts a child, and enters the block that holds its address and its result.

@@ -4,13 +4,13 @@
 //! stay in the mailbox during a delay.
 
 use super::{End, Flow, Run};
-use crate::codes;
 use crate::commands::instruction::{Instruction, OperandIndex};
-use crate::error::ScriptError;
-use crate::legacy_messages::{Corruption, revised};
-use crate::limits::DELAY_MAX_MS;
 use crate::turn::{Effect, Note};
 use crate::worker::Wait;
+use js::codes;
+use js::error::ScriptError;
+use js::legacy_messages::{Corruption, revised};
+use js::limits::DELAY_MAX_MS;
 
 impl Run<'_> {
     /// Sets a timer and waits for it.

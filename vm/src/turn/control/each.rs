@@ -3,13 +3,13 @@
 //! The array is evaluated once and stored while the loop is open, so later state changes do not affect the loop.
 
 use super::{Flow, Run};
-use crate::codes;
 use crate::commands::instruction::{BlockIndex, OperandIndex};
-use crate::data::Data;
-use crate::error::ScriptError;
-use crate::legacy_messages::Corruption;
-use crate::machine::freeze::Purpose;
 use crate::worker::{Slot, item_of};
+use js::codes;
+use js::data::Data;
+use js::error::ScriptError;
+use js::legacy_messages::Corruption;
+use js::machine::freeze::Purpose;
 
 impl Run<'_> {
     /// Enters a loop over an array, or skips it if the array is empty.

@@ -1,12 +1,12 @@
 //! `complete` and `fail`, which end a run from any position and keep the effects of the turn.
 
 use super::{End, Flow, Run};
-use crate::codes;
 use crate::commands::instruction::OperandIndex;
-use crate::data::Data;
-use crate::error::ScriptError;
-use crate::machine::freeze::Purpose;
 use crate::worker::PendingExit;
+use js::codes;
+use js::data::Data;
+use js::error::ScriptError;
+use js::machine::freeze::Purpose;
 
 impl Run<'_> {
     /// Ends the run with a result, which is normalised like a message.

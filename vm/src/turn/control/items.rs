@@ -9,12 +9,12 @@ use smallvec::smallvec;
 
 use super::{Flow, Run};
 use crate::commands::instruction::{BlockIndex, BlockKind, OperandIndex};
-use crate::data::Data;
-use crate::error::ScriptError;
-use crate::legacy_messages::Corruption;
-use crate::limits::Limit;
-use crate::machine::freeze::Purpose;
 use crate::worker::{Branch, PendingExit, RequestTracker, Slot, Wait};
+use js::data::Data;
+use js::error::ScriptError;
+use js::legacy_messages::Corruption;
+use js::limits::Limit;
+use js::machine::freeze::Purpose;
 
 impl Run<'_> {
     /// Enters the block of a concurrent `forEach`. The `ItemsJoin` instruction that follows starts the items.

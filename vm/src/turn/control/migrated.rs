@@ -3,17 +3,17 @@
 //! Running timers and pending calls continue. A timeout that the new program adds to a wait starts now.
 
 use super::Run;
-use crate::codes;
 use crate::commands::instruction::{
     BlockIndex, BlockKind, Instruction, Operand, OperandIndex, Timeout,
 };
-use crate::data::Data;
-use crate::error::ScriptError;
-use crate::legacy_messages::Corruption;
-use crate::machine::freeze::Purpose;
 use crate::turn::Effect;
 use crate::turn::functions::compute;
 use crate::worker::{CallRequest, Intent, Slot, Wait};
+use js::codes;
+use js::data::Data;
+use js::error::ScriptError;
+use js::legacy_messages::Corruption;
+use js::machine::freeze::Purpose;
 
 /// An open block whose value must be initialised or converted to complete a migration.
 #[derive(Clone, Copy, Debug)]

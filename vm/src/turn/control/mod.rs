@@ -36,11 +36,6 @@ use std::borrow::Cow;
 use std::mem;
 
 use crate::commands::instruction::{BlockIndex, Instruction};
-use crate::data::{Address, Data};
-use crate::error::ScriptError;
-use crate::legacy_messages::Corruption;
-use crate::limits::Limit;
-use crate::machine::memory::Memory;
 use crate::program::{Program, WorkerDefinition};
 use crate::turn::functions::{Functions, RunHost};
 use crate::turn::{Effect, Input, Note, Notes, TurnContext, Used};
@@ -49,6 +44,11 @@ use crate::worker::{
 };
 pub(crate) use cancelled::{INCOMPLETE, child_not_undone};
 pub(crate) use child::cancelled;
+use js::data::{Address, Data};
+use js::error::ScriptError;
+use js::legacy_messages::Corruption;
+use js::limits::Limit;
+use js::machine::memory::Memory;
 pub(crate) use migrated::PendingBlock;
 pub(crate) use reports::is_definite;
 pub(crate) use requests::{HTTP_FIELDS, request_of};

@@ -4,18 +4,18 @@
 
 use super::Run;
 use crate::commands::instruction::{Handle, Operand, OperandIndex};
-use crate::legacy_messages::{Corruption, revised};
+use js::legacy_messages::{Corruption, revised};
 use smallvec::SmallVec;
 
-use crate::codes;
 use crate::commands::options::{DURATION_FORMS, duration_ms};
-use crate::data::value::Value;
-use crate::data::{Address, Data, PropertyTable, Symbolic, describe};
-use crate::error::ScriptError;
-use crate::limits::Limit;
-use crate::machine::freeze::Purpose;
-use crate::machine::host::Host;
 use crate::worker::{Slot, item_of, key_text_for, limiter_of};
+use js::codes;
+use js::data::value::Value;
+use js::data::{Address, Data, PropertyTable, Symbolic, describe};
+use js::error::ScriptError;
+use js::limits::Limit;
+use js::machine::freeze::Purpose;
+use js::machine::host::Host;
 
 /// Returns whether a constant is usable as it is, without replacing placeholders such as `self` with addresses. A
 /// function always is, because it replaces the placeholders in its captures when it runs.

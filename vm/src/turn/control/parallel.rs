@@ -8,9 +8,9 @@ use smallvec::smallvec;
 
 use super::{Flow, Run};
 use crate::commands::instruction::{BlockIndex, BlockKind};
-use crate::error::ScriptError;
-use crate::legacy_messages::Corruption;
 use crate::worker::{Branch, PendingExit, Shared, Wait};
+use js::error::ScriptError;
+use js::legacy_messages::Corruption;
 
 impl Run<'_> {
     /// Opens a branch for each block, and waits for them.

@@ -5,10 +5,10 @@
 use std::borrow::Cow;
 
 use super::{End, Run};
-use crate::error::ScriptError;
 use crate::snapshot::Extension;
 use crate::worker::RequestTracker;
 use crate::worker::{Branch, Shared};
+use js::error::ScriptError;
 
 impl Run<'_> {
     /// Like `run`, but round-trips the branches through their encoding before each instruction.

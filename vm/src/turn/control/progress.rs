@@ -7,10 +7,10 @@ use std::mem;
 
 use super::{End, Flow, Run};
 use crate::commands::instruction::Instruction;
-use crate::data::{Address, Data};
-use crate::error::ScriptError;
 use crate::turn::Note;
 use crate::worker::{Branch, CallId, Slot, Wait};
+use js::data::{Address, Data};
+use js::error::ScriptError;
 
 impl Run<'_> {
     /// Delivers a progress report to the call that it belongs to.

@@ -7,18 +7,18 @@
 use super::value::subscription;
 use super::{End, Flow, Run};
 use crate::commands::instruction::{Instruction, OperandIndex};
-use crate::data::Data;
-use crate::data::value::Value;
-use crate::error::ScriptError;
-use crate::legacy_messages::Corruption;
-use crate::limits::Limit;
-use crate::machine::freeze::Purpose;
 use crate::reactive::{
     Computed, Dependency, ReactiveState, Source, SourceUpdate, SourceValue, error_data,
 };
 use crate::turn::Effect;
 use crate::turn::functions::Reading;
 use crate::worker::{CallId, Intent, Target, Wait};
+use js::data::Data;
+use js::data::value::Value;
+use js::error::ScriptError;
+use js::legacy_messages::Corruption;
+use js::limits::Limit;
+use js::machine::freeze::Purpose;
 
 impl<'a> Run<'a> {
     /// Computes the function for the first time.

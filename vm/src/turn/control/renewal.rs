@@ -2,10 +2,10 @@
 
 use super::Run;
 use crate::commands::instruction::BlockIndex;
-use crate::error::ScriptError;
 use crate::worker::{
     Renewals, SagaRecords, Scope, Slot, StepKey, item_of, renewed_key, scope_of, step_id_of,
 };
+use js::error::ScriptError;
 
 impl Run<'_> {
     pub(super) fn sagas_mut(&mut self) -> &mut SagaRecords {

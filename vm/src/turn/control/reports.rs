@@ -2,15 +2,15 @@
 
 use super::Run;
 use crate::commands::instruction::BlockIndex;
-use crate::data::{Data, ErrorData};
-use crate::error::ScriptError;
 use crate::turn::Note;
 use crate::worker::{Site, StepKey, Unresolved, UnresolvedKind, Wait};
+use js::data::{Data, ErrorData};
+use js::error::ScriptError;
 
 impl<'a> Run<'a> {
     /// Returns whether the saga rules of semantics version 4 apply.
     pub(super) const fn tracks_sagas(&self) -> bool {
-        crate::semantics::tracks_sagas(self.semantics)
+        js::semantics::tracks_sagas(self.semantics)
     }
 
     pub(super) fn position(&self, at: u32) -> Site<'a> {

@@ -4,14 +4,14 @@
 //! it runs again.
 
 use super::{End, Run};
-use crate::codes;
 use crate::commands::instruction::{BlockIndex, BlockKind, OperandIndex, Retry, Timeout};
-use crate::data::{Data, ErrorData};
-use crate::error::ScriptError;
-use crate::legacy_messages::revised;
 use crate::turn::Effect;
 use crate::worker::{CallId, Intent, RequestOptions, Slot, StepKey, Target};
 use crate::worker::{OpenCall, explicit_key, step_id_of};
+use js::codes;
+use js::data::{Data, ErrorData};
+use js::error::ScriptError;
+use js::legacy_messages::revised;
 
 /// The maximum number of backoffs that count towards the deadline of a call.
 const BACKOFFS_MAX: u32 = 1_000;

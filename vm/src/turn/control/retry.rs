@@ -8,13 +8,13 @@ use std::mem;
 
 use super::wait::timed_out;
 use super::{End, Run};
-use crate::codes;
 use crate::commands::instruction::{Instruction, OperandIndex, Retry, Timeout};
 use crate::commands::options::Backoff;
-use crate::data::{Data, ErrorData};
-use crate::error::ScriptError;
-use crate::legacy_messages::revised;
 use crate::worker::{CallRequest, PendingCall, RequestOptions, Wait};
+use js::codes;
+use js::data::{Data, ErrorData};
+use js::error::ScriptError;
+use js::legacy_messages::revised;
 
 /// A backoff that disables the host's retries, so that every error reaches the run.
 pub(crate) const NEVER: Backoff = Backoff {

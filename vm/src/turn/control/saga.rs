@@ -6,10 +6,10 @@
 
 use super::{End, Flow, Run};
 use crate::commands::instruction::{BlockIndex, BlockKind};
-use crate::error::ScriptError;
-use crate::legacy_messages::Corruption;
 use crate::turn::Note;
 use crate::worker::{Slot, StepKey, Undo, Unresolved, UnresolvedKind};
+use js::error::ScriptError;
+use js::legacy_messages::Corruption;
 
 impl Run<'_> {
     pub(super) fn enter_saga(&mut self, block: BlockIndex) -> Result<Flow, ScriptError> {

@@ -3,15 +3,15 @@
 //! Targets are always addresses, because the build stage has replaced workers with their names.
 
 use super::{Flow, Run};
-use crate::codes;
 use crate::commands::instruction::OperandIndex;
-use crate::data::value::Value;
-use crate::data::{Address, Data};
-use crate::error::ScriptError;
-use crate::limits::Limit;
-use crate::machine::freeze::Purpose;
 use crate::turn::Effect;
 use crate::worker::{Intent, Target, is_outbox_of};
+use js::codes;
+use js::data::value::Value;
+use js::data::{Address, Data};
+use js::error::ScriptError;
+use js::limits::Limit;
+use js::machine::freeze::Purpose;
 
 impl<'a> Run<'a> {
     pub(super) fn send(

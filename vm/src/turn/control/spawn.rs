@@ -4,12 +4,12 @@
 
 use super::{End, Flow, Run};
 use crate::commands::instruction::{BlockIndex, OperandIndex, WorkerIndex};
-use crate::data::value::Value;
-use crate::data::{Address, Data};
-use crate::error::ScriptError;
-use crate::legacy_messages::Corruption;
 use crate::turn::Effect;
 use crate::worker::{CallId, Identity, Slot, child_key};
+use js::data::value::Value;
+use js::data::{Address, Data};
+use js::error::ScriptError;
+use js::legacy_messages::Corruption;
 
 impl Run<'_> {
     /// Starts a child, and enters the block that holds its address.

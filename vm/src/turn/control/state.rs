@@ -5,12 +5,12 @@
 
 use super::{Flow, Run};
 use crate::commands::instruction::{BlockIndex, BlockKind, Handle, OperandIndex};
-use crate::data::Data;
-use crate::error::ScriptError;
-use crate::legacy_messages::Corruption;
-use crate::limits::Limit;
-use crate::machine::freeze::Purpose;
 use crate::worker::Slot;
+use js::data::Data;
+use js::error::ScriptError;
+use js::legacy_messages::Corruption;
+use js::limits::Limit;
+use js::machine::freeze::Purpose;
 
 impl Run<'_> {
     /// Enters a state block with the value inherited from the previous run, or else with the initialiser's result.

@@ -4,17 +4,17 @@
 //! from the source fails the command.
 
 use super::{End, Flow, Run};
-use crate::codes;
 use crate::commands::instruction::{Instruction, OperandIndex, Timeout};
-use crate::data::{Address, Data};
-use crate::error::ScriptError;
-use crate::legacy_messages::{Corruption, revised};
-use crate::machine::is_truthy;
 use crate::reactive::{
     Source, SourceUpdate, SourceValue, instance_key, result_request, state_request,
 };
 use crate::turn::{Effect, Note};
 use crate::worker::{CallId, Slot, Wait};
+use js::codes;
+use js::data::{Address, Data};
+use js::error::ScriptError;
+use js::legacy_messages::{Corruption, revised};
+use js::machine::is_truthy;
 
 /// Returns the instance and the subscription request for a source. Clocks and effects have none.
 pub(crate) fn subscription(source: Source) -> Option<(Address, Data)> {

@@ -8,17 +8,17 @@ use smallvec::SmallVec;
 
 use super::branches::address_in;
 use super::{End, Flow, Run};
-use crate::codes;
 use crate::commands::code::ControlCode;
 use crate::commands::instruction::{
     BlockIndex, Handle, Instruction, Operand, OperandIndex, Timeout,
 };
-use crate::data::{Address, Data};
-use crate::error::ScriptError;
-use crate::legacy_messages::Corruption;
-use crate::machine::is_truthy;
 use crate::turn::Note;
 use crate::worker::{Branch, CallId, Shared, Slot, Wait};
+use js::codes;
+use js::data::{Address, Data};
+use js::error::ScriptError;
+use js::legacy_messages::Corruption;
+use js::machine::is_truthy;
 
 /// Returns whether a branch is waiting for a message.
 fn listens(branch: &Branch) -> bool {

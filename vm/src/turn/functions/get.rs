@@ -4,14 +4,14 @@
 
 use super::host::RunHost;
 use super::reading::Reading;
-use crate::codes::{self, ErrorCode};
-use crate::data::Data;
-use crate::data::value::Value;
-use crate::error::Trap;
-use crate::legacy_messages::revised;
-use crate::machine::Machine;
-use crate::machine::freeze::Purpose;
 use crate::reactive::{Source, SourceValue};
+use js::codes::{self, ErrorCode};
+use js::data::Data;
+use js::data::value::Value;
+use js::error::Trap;
+use js::legacy_messages::revised;
+use js::machine::Machine;
+use js::machine::freeze::Purpose;
 
 impl RunHost<'_> {
     /// Starts tracking which sources a reactive function reads.

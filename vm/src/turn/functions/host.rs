@@ -9,18 +9,18 @@ use std::cell::{Cell, RefCell};
 use smallvec::SmallVec;
 
 use super::reading::{self, Reading};
-use crate::codes;
 use crate::commands::instruction::Handle;
-use crate::data::value::{HostRef, Value};
-use crate::data::{Address, Data, Symbolic};
-use crate::error::Trap;
-use crate::legacy_messages::revised;
-use crate::limits::{Limit, Limits};
-use crate::machine::Machine;
-use crate::machine::host::{Host, Misuse};
-use crate::text::Text;
 use crate::turn::TurnContext;
 use crate::worker::{Identity, Worker, key_text_for, outbox_of};
+use js::codes;
+use js::data::value::{HostRef, Value};
+use js::data::{Address, Data, Symbolic};
+use js::error::Trap;
+use js::legacy_messages::revised;
+use js::limits::{Limit, Limits};
+use js::machine::Machine;
+use js::machine::host::{Host, Misuse};
+use js::text::Text;
 
 /// The script API functions that are available during a turn, in `HostRef::index` order.
 pub const RUN_STAGE_NAMES: [&str; 4] = ["worker", "stateOf", "effect", "clock"];

@@ -5,15 +5,15 @@
 use std::collections::BTreeMap;
 
 use super::compute;
-use crate::codes;
 use crate::commands::instruction::Instruction;
-use crate::data::{Data, describe};
-use crate::error::ScriptError;
-use crate::legacy_messages::revised;
-use crate::limits::Limits;
-use crate::machine::freeze::Purpose;
 use crate::program::{Program, WorkerDefinition};
 use crate::worker::Worker;
+use js::codes;
+use js::data::{Data, describe};
+use js::error::ScriptError;
+use js::legacy_messages::revised;
+use js::limits::Limits;
+use js::machine::freeze::Purpose;
 
 /// The labels of an instance, by name.
 pub type Labels = BTreeMap<String, String>;

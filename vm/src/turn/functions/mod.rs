@@ -10,17 +10,17 @@ mod options;
 mod reading;
 
 use crate::commands::instruction::{Operand, OperandIndex};
-use crate::data::value::Value;
-use crate::data::{Data, PropertyTable};
-use crate::error::ScriptError;
-use crate::limits::Limits;
-use crate::machine::Machine;
-use crate::machine::freeze::Purpose;
-use crate::machine::host::PureHost;
-use crate::machine::memory::Memory;
 use crate::program::{Program, WorkerDefinition};
-use crate::semantics;
 use crate::turn::{TurnContext, Used};
+use js::data::value::Value;
+use js::data::{Data, PropertyTable};
+use js::error::ScriptError;
+use js::limits::Limits;
+use js::machine::Machine;
+use js::machine::freeze::Purpose;
+use js::machine::host::PureHost;
+use js::machine::memory::Memory;
+use js::semantics;
 
 pub use host::RUN_STAGE_NAMES;
 pub(crate) use host::RunHost;
@@ -149,7 +149,7 @@ fn call_isolated<'p>(
     machine: &mut Machine<'p>,
     function: &Value<'p>,
     arguments: &[Value<'p>],
-) -> Result<Value<'p>, crate::error::Trap> {
+) -> Result<Value<'p>, js::error::Trap> {
     machine.begin_isolated_call();
     let result = machine.call(function, arguments);
     machine.check_modules_unchanged().and(result)

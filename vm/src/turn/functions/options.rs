@@ -2,18 +2,18 @@
 //! the same result.
 
 use super::compute;
-use crate::codes;
 use crate::commands::instruction::{Instruction, Operand, OperandIndex};
-use crate::data::Data;
-use crate::data::value::Value;
-use crate::error::ScriptError;
-use crate::limits::Limits;
-use crate::machine::freeze::Purpose;
-use crate::machine::is_truthy;
 use crate::program::{Program, WorkerDefinition};
-use crate::semantics;
-use crate::text::Text;
 use crate::worker::key_text_for;
+use js::codes;
+use js::data::Data;
+use js::data::value::Value;
+use js::error::ScriptError;
+use js::limits::Limits;
+use js::machine::freeze::Purpose;
+use js::machine::is_truthy;
+use js::semantics;
+use js::text::Text;
 
 impl Program {
     /// Returns the key of the instance that receives a message, using the worker's `key` function.

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use crate::data::value::Value;
-use crate::data::{Address, Data};
-use crate::error::Trap;
-use crate::legacy_messages::revised;
-use crate::machine::Machine;
 use crate::reactive::{
     self, ReactiveState, SourceValue, clock_source, effect_source, result_source, state_source,
 };
-use crate::text::Text;
+use js::data::value::Value;
+use js::data::{Address, Data};
+use js::error::Trap;
+use js::legacy_messages::revised;
+use js::machine::Machine;
+use js::text::Text;
 
 /// The sources that are available to one evaluation of a reactive function, and which of them it has read.
 #[derive(Debug, Default)]

@@ -1,13 +1,13 @@
 //! The records behind `attempt`, whose loop is in the runtime's `tasks.ts`.
 
 use super::Scheduler;
-use crate::data::value::{NodeId, Value};
-use crate::error::Trap;
-use crate::image::layout::scope;
-use crate::image::{Slot, data_property};
-use crate::machine::is_truthy;
-use crate::machine::standard::Completion;
 use crate::worker::tasks::table::{Attempt, KeyLog, Try};
+use js::data::value::{NodeId, Value};
+use js::error::Trap;
+use js::image::layout::scope;
+use js::image::{Slot, data_property};
+use js::machine::is_truthy;
+use js::machine::standard::Completion;
 
 impl<'p> Scheduler<'_, 'p> {
     pub(super) fn begin_attempt(&mut self, options: Value<'p>) -> Completion<'p> {

@@ -3,16 +3,16 @@
 use super::Scheduler;
 use crate::commands::instruction::Retry;
 use crate::commands::options::DEFAULT_CALL_TIMEOUT_MS;
-use crate::data::value::{NodeId, Value};
-use crate::data::{Address, Data};
-use crate::error::Trap;
-use crate::image::layout::{promise, wait};
-use crate::image::{Class, Slot};
-use crate::machine::standard::Completion;
 use crate::turn::Effect;
 use crate::turn::control::NEVER;
 use crate::worker::tasks::table::{Call, Location, Request, Retries};
 use crate::worker::{CallId, Intent, RequestOptions, Target, child_key};
+use js::data::value::{NodeId, Value};
+use js::data::{Address, Data};
+use js::error::Trap;
+use js::image::layout::{promise, wait};
+use js::image::{Class, Slot};
+use js::machine::standard::Completion;
 
 impl<'p> Scheduler<'_, 'p> {
     pub(super) fn call(
@@ -149,7 +149,7 @@ impl<'p> Scheduler<'_, 'p> {
         let timeout_ms = self.timeout(&options)?;
         if (watch && is_awaited) || (timeout_ms.is_some() && !is_awaited) {
             let message = "`spawn` takes either `watch`, or `result` with an optional `timeout`";
-            return Err(self.machine.coded_error(crate::codes::BAD_OPTION, message));
+            return Err(self.machine.coded_error(js::codes::BAD_OPTION, message));
         }
         let (config, outbox) = match config {
             Value::Frozen(Data::Address(outbox)) => (Data::Undefined, &**outbox),

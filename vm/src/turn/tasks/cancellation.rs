@@ -5,13 +5,13 @@
 //! has ended. Undos, and scopes whose own cancellation is in progress, are awaited but not interrupted.
 
 use super::{Scheduler, Step};
-use crate::codes::CANCELLED;
-use crate::data::value::{NodeId, Value};
-use crate::error::Trap;
-use crate::image::layout::{coroutine, scope, wait};
-use crate::machine::standard::Event;
 use crate::worker::PendingExit;
 use crate::worker::tasks::table::Cancellation;
+use js::codes::CANCELLED;
+use js::data::value::{NodeId, Value};
+use js::error::Trap;
+use js::image::layout::{coroutine, scope, wait};
+use js::machine::standard::Event;
 
 impl<'p> Scheduler<'_, 'p> {
     /// Cancels all that the run has begun, and then ends it.

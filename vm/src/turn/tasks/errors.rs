@@ -1,12 +1,12 @@
 //! Creates the errors with which waits reject, and converts errors to and from replies.
 
 use super::Scheduler;
-use crate::codes;
-use crate::data::value::{NodeId, Value};
-use crate::data::{Data, ErrorData, ErrorKind, PropertyTable};
-use crate::error::Trap;
-use crate::image::Attributes;
-use crate::text::Text;
+use js::codes;
+use js::data::value::{NodeId, Value};
+use js::data::{Data, ErrorData, ErrorKind, PropertyTable};
+use js::error::Trap;
+use js::image::Attributes;
+use js::text::Text;
 
 impl<'p> Scheduler<'_, 'p> {
     pub(super) fn coded(&mut self, code: &str, message: &str) -> NodeId {

@@ -1,18 +1,18 @@
 //! Passes the messages of a class worker to its methods, and replies with their results.
 
 use super::{Abort, Scheduler, Step};
-use crate::codes;
 use crate::commands::instruction::ClassOptions;
-use crate::data::value::{NodeId, Value};
-use crate::data::{Address, Data};
-use crate::error::Trap;
-use crate::image::layout::scope;
-use crate::image::{Class, Flags};
-use crate::machine::Machine;
-use crate::text::{Text, closest};
 use crate::turn::control::End;
 use crate::worker::CallId;
 use crate::worker::tasks::table::{Caller, Handler};
+use js::codes;
+use js::data::value::{NodeId, Value};
+use js::data::{Address, Data};
+use js::error::Trap;
+use js::image::layout::scope;
+use js::image::{Class, Flags};
+use js::machine::Machine;
+use js::text::{Text, closest};
 
 type Outcome<'p> = Result<Value<'p>, Value<'p>>;
 
@@ -142,7 +142,7 @@ impl<'p> Scheduler<'_, 'p> {
                 self.check_wait_count()?;
                 // A promise of its own makes the handler a listener, and keeps it apart from others with this result.
                 let own = self.machine.new_promise()?;
-                let capability = crate::machine::standard::Capability {
+                let capability = js::machine::standard::Capability {
                     promise: own,
                     functions: None,
                 };

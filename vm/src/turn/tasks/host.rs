@@ -3,16 +3,16 @@
 use std::cell::RefCell;
 
 use super::{Changes, Scheduler, Setting};
-use crate::codes;
-use crate::data::value::{HostRef, Value};
-use crate::data::{Address, Data, Symbolic};
-use crate::error::Trap;
-use crate::image::Intrinsic;
-use crate::machine::Machine;
-use crate::machine::host::{Host, Misuse};
-use crate::machine::standard::Completion;
-use crate::text::Text;
 use crate::turn::functions::RunHost;
+use js::codes;
+use js::data::value::{HostRef, Value};
+use js::data::{Address, Data, Symbolic};
+use js::error::Trap;
+use js::image::Intrinsic;
+use js::machine::Machine;
+use js::machine::host::{Host, Misuse};
+use js::machine::standard::Completion;
+use js::text::Text;
 
 pub(super) struct TaskHost<'a> {
     pub(super) setting: Setting<'a>,
@@ -172,7 +172,7 @@ impl<'p> Scheduler<'_, 'p> {
             "abortCall" => self.abort_call(first, second).map(nothing),
             "linkCall" => Ok(self.link_call(first, second)),
             "newScope" => self
-                .new_scope(crate::image::layout::scope::PLAIN)
+                .new_scope(js::image::layout::scope::PLAIN)
                 .map(Value::Node),
             "cancelScope" => self.cancel_scope(first.as_node()).map(Value::Node),
             "beginSaga" => self.begin_saga(),

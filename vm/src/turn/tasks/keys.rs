@@ -7,16 +7,16 @@ use std::collections::BTreeSet;
 
 use super::Scheduler;
 use super::options::Options;
-use crate::codes;
-use crate::data::Data;
-use crate::data::value::NodeId;
-use crate::error::Trap;
-use crate::image::layout::{coroutine, scope, wait};
-use crate::limits::WAITS_MAX;
 use crate::turn::Note;
 use crate::turn::control::request_of;
 use crate::worker::tasks::table::{Call, Doubt, LoggedKey, RequestHash};
 use crate::worker::{StepKey, Target, explicit_key, key_text, step_hash};
+use js::codes;
+use js::data::Data;
+use js::data::value::NodeId;
+use js::error::Trap;
+use js::image::layout::{coroutine, scope, wait};
+use js::limits::WAITS_MAX;
 
 pub(super) struct RequestKey {
     pub(super) key: StepKey,

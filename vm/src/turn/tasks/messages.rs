@@ -5,18 +5,18 @@
 use std::sync::Arc;
 
 use super::Scheduler;
-use crate::codes;
-use crate::data::value::{NodeId, Value};
-use crate::data::{Address, Data};
-use crate::error::{ScriptError, Trap};
-use crate::image::{Attributes, Class, Intrinsic, Key, Node, Payload, Slot};
-use crate::limits::{Limit, WAITS_MAX};
-use crate::machine::Machine;
-use crate::machine::freeze::Purpose;
-use crate::machine::standard::Completion;
 use crate::turn::Effect;
 use crate::worker::tasks::table::Caller;
 use crate::worker::{CallId, Intent, PendingExit, Target, is_outbox_of};
+use js::codes;
+use js::data::value::{NodeId, Value};
+use js::data::{Address, Data};
+use js::error::{ScriptError, Trap};
+use js::image::{Attributes, Class, Intrinsic, Key, Node, Payload, Slot};
+use js::limits::{Limit, WAITS_MAX};
+use js::machine::Machine;
+use js::machine::freeze::Purpose;
+use js::machine::standard::Completion;
 
 impl CallId {
     fn to_payload(self) -> Payload {

@@ -30,18 +30,18 @@ use std::sync::Arc;
 use super::control::End;
 use super::{Effect, Input, Note, Notes, Outcome, Turn, TurnContext, Used, without_effects};
 use crate::commands::instruction::{ClassOptions, Instruction};
-use crate::data::Data;
-use crate::data::value::{NodeId, Value};
-use crate::error::{ScriptError, Trap};
-use crate::image::{Flags, Image, Intrinsic, Nodes};
-use crate::legacy_messages::Corruption;
-use crate::limits::Limit;
-use crate::machine::Machine;
-use crate::machine::host::Host;
 use crate::program::{Program, WorkerDefinition};
 use crate::worker::tasks::table::Caller;
 use crate::worker::tasks::{Kind, Table, Tasks};
 use crate::worker::{Phase, Unresolved, Wait, Worker};
+use js::data::Data;
+use js::data::value::{NodeId, Value};
+use js::error::{ScriptError, Trap};
+use js::image::{Flags, Image, Intrinsic, Nodes};
+use js::legacy_messages::Corruption;
+use js::limits::Limit;
+use js::machine::Machine;
+use js::machine::host::Host;
 
 use host::TaskHost;
 use scheduler::Scheduler;
@@ -347,7 +347,7 @@ fn start<'p>(
             _ => None,
         });
     let body = machine.thaw(body.unwrap_or(&Data::Undefined))?;
-    let [itself, outbox] = [crate::data::Symbolic::Itself, crate::data::Symbolic::Outbox]
+    let [itself, outbox] = [js::data::Symbolic::Itself, js::data::Symbolic::Outbox]
         .map(|name| machine.value(host.resolve(name).unwrap_or_default()));
     let config = machine.thaw(&worker.config)?;
     let context = machine.object_of([("config", config), ("outbox", outbox)])?;

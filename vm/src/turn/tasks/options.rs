@@ -3,16 +3,16 @@
 use smallvec::SmallVec;
 
 use super::Scheduler;
-use crate::codes;
 use crate::commands::instruction::Retry;
 use crate::commands::options::{
     Backoff, DEFAULT_ATTEMPTS, DEFAULT_BACKOFF, DURATION_FORMS, duration_ms,
 };
-use crate::data::value::{NodeId, Value};
-use crate::error::Trap;
-use crate::image::Slot;
-use crate::limits::DELAY_MAX_MS;
-use crate::text::closest;
+use js::codes;
+use js::data::value::{NodeId, Value};
+use js::error::Trap;
+use js::image::Slot;
+use js::limits::DELAY_MAX_MS;
+use js::text::closest;
 
 /// The properties of an options object.
 #[derive(Default)]

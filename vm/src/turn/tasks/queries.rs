@@ -1,17 +1,17 @@
 //! Runs queries, which read a run without changing it. The getters of a class are its queries.
 
-use crate::data::Data;
-use crate::data::value::Value;
-use crate::error::ScriptError;
-use crate::image::Nodes;
-use crate::limits::Limits;
-use crate::machine::Machine;
-use crate::machine::freeze::Purpose;
-use crate::machine::host::PureHost;
 use crate::program::Program;
-use crate::semantics::LATEST;
 use crate::worker::Worker;
 use crate::worker::tasks::Tasks;
+use js::data::Data;
+use js::data::value::Value;
+use js::error::ScriptError;
+use js::image::Nodes;
+use js::limits::Limits;
+use js::machine::Machine;
+use js::machine::freeze::Purpose;
+use js::machine::host::PureHost;
+use js::semantics::LATEST;
 
 impl Worker {
     /// Runs a getter of the worker's class, or a function of its `query` option on the outermost state. Returns `None`

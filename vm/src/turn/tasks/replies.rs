@@ -1,14 +1,14 @@
 //! Delivers the replies, progress reports and timeouts of calls, and retries them by the rules of `control::retry`.
 
 use super::{Abort, Scheduler, Step};
-use crate::codes;
-use crate::data::value::Value;
-use crate::data::{Data, ErrorData};
-use crate::image::layout::wait;
 use crate::turn::Note;
 use crate::turn::control::{child_not_undone, is_definite, is_no_reply, retry_after_ms};
 use crate::worker::tasks::table::Call;
 use crate::worker::{CallId, Unresolved, UnresolvedKind, is_retryable};
+use js::codes;
+use js::data::value::Value;
+use js::data::{Data, ErrorData};
+use js::image::layout::wait;
 
 /// Returns whether a reply leaves open if the request has taken effect, or asks for the request to be repeated.
 fn is_in_doubt(call: &Call, reply: &Data) -> bool {

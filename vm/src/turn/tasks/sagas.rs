@@ -6,17 +6,17 @@
 
 use super::Scheduler;
 use super::keys::RequestKey;
-use crate::codes;
-use crate::data::Data;
-use crate::data::value::{NodeId, Value};
-use crate::error::Trap;
-use crate::image::layout::scope;
-use crate::machine::standard::Completion;
 use crate::turn::Note;
 use crate::worker::tasks::table::{
     Call, KeyLog, LoggedKey, Saga, SagaTarget, StepInDoubt, Try, Undo,
 };
 use crate::worker::{CallId, StepKey, Target, Unresolved, UnresolvedKind};
+use js::codes;
+use js::data::Data;
+use js::data::value::{NodeId, Value};
+use js::error::Trap;
+use js::image::layout::scope;
+use js::machine::standard::Completion;
 
 /// The number of steps in doubt that a saga remembers. Further ones are reported at once.
 const IN_DOUBT_MAX: usize = 1000;

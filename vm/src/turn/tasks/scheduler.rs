@@ -3,19 +3,19 @@
 use std::mem;
 
 use super::{Abort, Changes, Setting, Step};
-use crate::codes::{self, CANCELLED};
 use crate::commands::options::RestartPolicy;
-use crate::data::Data;
-use crate::data::value::{NodeId, Value};
-use crate::error::{ScriptError, Trap};
-use crate::image::layout::{coroutine, promise, scope, wait};
-use crate::image::{Class, Flags, Node};
-use crate::machine::Machine;
-use crate::machine::standard::Event;
 use crate::turn::control::{End, INCOMPLETE};
 use crate::turn::{Input, Note};
 use crate::worker::tasks::{Table, describe_reason};
 use crate::worker::{PendingExit, Phase, Unresolved, UnresolvedKind};
+use js::codes::{self, CANCELLED};
+use js::data::Data;
+use js::data::value::{NodeId, Value};
+use js::error::{ScriptError, Trap};
+use js::image::layout::{coroutine, promise, scope, wait};
+use js::image::{Class, Flags, Node};
+use js::machine::Machine;
+use js::machine::standard::Event;
 
 /// The number of unhandled rejections that a run remembers, and that one turn notes.
 const REJECTIONS_MAX: usize = 16;

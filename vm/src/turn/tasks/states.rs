@@ -5,19 +5,19 @@ mod objects;
 mod resolve;
 
 use super::Scheduler;
-use crate::codes;
 use crate::commands::instruction::Instruction;
-use crate::data::Data;
-use crate::data::value::{NodeId, Value};
-use crate::error::Trap;
-use crate::image::Key;
-use crate::machine::Machine;
-use crate::machine::standard::Completion;
 use crate::turn::Input;
 use crate::worker::KeptState;
 use crate::worker::tasks::carried::Carried;
 use crate::worker::tasks::names::private_names;
 use crate::worker::tasks::table::State;
+use js::codes;
+use js::data::Data;
+use js::data::value::{NodeId, Value};
+use js::error::Trap;
+use js::image::Key;
+use js::machine::Machine;
+use js::machine::standard::Completion;
 use objects::{Missing, Objects};
 use resolve::Resolver;
 

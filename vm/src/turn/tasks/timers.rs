@@ -1,13 +1,13 @@
 //! `setTimeout` and `setInterval`, and the timers of all waits.
 
 use super::{Abort, Scheduler, Step};
-use crate::data::value::Value;
-use crate::image::layout::wait;
-use crate::image::{Class, Node, Slot};
-use crate::limits::DELAY_MAX_MS;
-use crate::machine::standard::Completion;
 use crate::turn::{Effect, Note};
 use crate::worker::tasks::table::Timer;
+use js::data::value::Value;
+use js::image::layout::wait;
+use js::image::{Class, Node, Slot};
+use js::limits::DELAY_MAX_MS;
+use js::machine::standard::Completion;
 
 impl<'p> Scheduler<'_, 'p> {
     pub(super) fn set_timer(&mut self, delay_ms: u64) -> u64 {

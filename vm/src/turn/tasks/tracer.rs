@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::{Changes, Setting};
-use crate::data::Data;
-use crate::data::value::Value;
-use crate::machine::Machine;
 use crate::turn::Effect;
 use crate::turn::executed::{COMMANDS_MAX, Command};
 use crate::worker::inspect::Variables;
+use js::data::Data;
+use js::data::value::Value;
+use js::machine::Machine;
 
 /// The total size after which the states are no longer copied for each statement.
 const STATES_BYTES_MAX: u64 = 16 << 20;

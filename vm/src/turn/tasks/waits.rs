@@ -7,21 +7,21 @@ use std::mem;
 
 use super::options::Options;
 use super::{Abort, Scheduler, Step};
-use crate::codes;
 use crate::commands::instruction::Instruction;
-use crate::data::value::{NodeId, Value};
-use crate::data::{Address, Data};
-use crate::error::{ScriptError, Trap};
-use crate::image::layout::{promise, wait};
-use crate::image::{Class, Node, Slot};
-use crate::limits::WAITS_MAX;
-use crate::machine::is_truthy;
-use crate::machine::standard::Completion;
 use crate::reactive::{Source, SourceUpdate, SourceValue};
 use crate::turn::control::{source_failure, subscription};
 use crate::turn::{Effect, Note};
 use crate::worker::CallId;
 use crate::worker::tasks::table::OpenWait;
+use js::codes;
+use js::data::value::{NodeId, Value};
+use js::data::{Address, Data};
+use js::error::{ScriptError, Trap};
+use js::image::layout::{promise, wait};
+use js::image::{Class, Node, Slot};
+use js::limits::WAITS_MAX;
+use js::machine::is_truthy;
+use js::machine::standard::Completion;
 
 impl<'p> Scheduler<'_, 'p> {
     pub(super) fn receive(&mut self, predicate: Value<'p>, options: Value<'p>) -> Completion<'p> {

@@ -4,11 +4,6 @@ use std::sync::Arc;
 
 use crate::commands::instruction::{Retry, WorkerIndex};
 use crate::commands::options::DEFAULT_BACKOFF;
-use crate::data::value::NodeId;
-use crate::data::{Address, Data};
-use crate::image::layout::wait;
-use crate::image::{Base, Class, Image, Node};
-use crate::limits::WAITS_MAX;
 use crate::worker::tasks::table::{
     Attempt, Call, Cancellation, Doubt, Handler, KeyLog, Location, LoggedKey, OpenWait, Retries,
     Saga, SagaTarget, StepInDoubt, Table, Timer, Try,
@@ -17,6 +12,11 @@ use crate::worker::tasks::{Kind, Tasks};
 use crate::worker::{
     Branch, CallId, Identity, PendingExit, Phase, Shared, StepKey, Target, Wait, Worker,
 };
+use js::data::value::NodeId;
+use js::data::{Address, Data};
+use js::image::layout::wait;
+use js::image::{Base, Class, Image, Node};
+use js::limits::WAITS_MAX;
 
 const NODES: u32 = 10;
 const KEY: StepKey = StepKey([1; 16]);

@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 
 use super::Tasks;
 use super::names::{Name, Names};
-use crate::data::Data;
-use crate::data::value::{HostRef, NodeId};
-use crate::image::layout::{promise, symbol};
-use crate::image::{Attributes, Base, Class, INTRINSICS_MAX, Image, Intrinsic, Key, Node, Slot};
 use crate::program::{Program, ProgramHash, WorkerDefinition};
+use js::data::Data;
+use js::data::value::{HostRef, NodeId};
+use js::image::layout::{promise, symbol};
+use js::image::{Attributes, Base, Class, INTRINSICS_MAX, Image, Intrinsic, Key, Node, Slot};
 
 /// Stands for a value that cannot be carried.
 const DROPPED: Slot = Slot::Host(HostRef::EXPIRED);

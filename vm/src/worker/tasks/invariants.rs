@@ -2,9 +2,9 @@
 
 use super::table::{Call, Table};
 use super::{Kind, Tasks};
-use crate::image::layout::wait;
-use crate::limits::WAITS_MAX;
 use crate::worker::{CallId, Phase, are_distinct, require};
+use js::image::layout::wait;
+use js::limits::WAITS_MAX;
 
 impl Tasks {
     /// Returns the first invariant that the table violates.

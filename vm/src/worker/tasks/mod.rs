@@ -9,10 +9,10 @@ pub(crate) mod table;
 use std::sync::Arc;
 
 use crate::commands::instruction::Instruction;
-use crate::data::value::NodeId;
-use crate::data::{Capture, Data};
-use crate::image::{Base, Image, Node, Slot, view};
 use crate::program::WorkerDefinition;
+use js::data::value::NodeId;
+use js::data::{Capture, Data};
+use js::image::{Base, Image, Node, Slot, view};
 
 pub(crate) use status::describe_reason;
 pub(crate) use table::Table;

@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, VecDeque};
 use serde::{Deserialize, Serialize};
 
 use super::Tasks;
-use crate::bytecode::Code;
-use crate::bytecode::standard::FunctionKind;
-use crate::data::FunctionIndex;
-use crate::data::value::NodeId;
-use crate::image::layout::symbol;
-use crate::image::{Class, Flags, Intrinsic, Key, Node, Slot};
 use crate::program::WorkerDefinition;
-use crate::source::Lookup;
+use js::bytecode::Code;
+use js::bytecode::standard::FunctionKind;
+use js::data::FunctionIndex;
+use js::data::value::NodeId;
+use js::image::layout::symbol;
+use js::image::{Class, Flags, Intrinsic, Key, Node, Slot};
+use js::source::Lookup;
 
 /// The maximum number of steps in a name.
 const STEPS_MAX: usize = 16;

@@ -2,13 +2,13 @@
 
 use super::table::{Call, Caller, StepInDoubt};
 use super::{Kind, Tasks};
-use crate::bytecode::standard::FileOrigin;
-use crate::data::value::NodeId;
-use crate::data::{Address, Data, FunctionIndex};
-use crate::image::layout::{coroutine, promise, wait};
-use crate::image::{Class, Slot};
 use crate::program::Program;
 use crate::worker::{CallId, Unresolved, UnresolvedKind, Worker};
+use js::bytecode::standard::FileOrigin;
+use js::data::value::NodeId;
+use js::data::{Address, Data, FunctionIndex};
+use js::image::layout::{coroutine, promise, wait};
+use js::image::{Class, Slot};
 
 impl Tasks {
     pub(crate) fn accepts_messages(&self) -> bool {

@@ -7,10 +7,10 @@ use std::collections::VecDeque;
 use serde::{Deserialize, Serialize};
 
 use crate::commands::instruction::Retry;
-use crate::data::value::NodeId;
-use crate::data::{Address, Data};
 use crate::program::Program;
 use crate::worker::{CallId, PendingExit, RequestOptions, Row, Rows, StepKey, Target};
+use js::data::value::NodeId;
+use js::data::{Address, Data};
 
 /// The size at which a record counts towards the state size limit.
 const RECORD_BYTES: u64 = 48;
@@ -69,7 +69,7 @@ impl Location {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct OpenWait {
     pub(crate) promise: NodeId,
-    /// One of the kinds in [`crate::image::layout::wait`].
+    /// One of the kinds in [`js::image::layout::wait`].
     pub(crate) kind: u32,
     pub(crate) timer: Option<u64>,
     /// The subscription of `waitForValue`.

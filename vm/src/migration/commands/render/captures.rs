@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::bytecode::{CaptureSource, Code, Instruction};
+use js::bytecode::{CaptureSource, Code, Instruction};
 
 /// A variable that is declared outside a function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

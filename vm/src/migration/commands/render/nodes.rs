@@ -8,10 +8,10 @@ use std::fmt::Write;
 
 use super::captures::{Outer, outer_variables};
 use super::{CAPTURE_DEPTH_MAX, Renderer, minified};
-use crate::bytecode::standard::FileOrigin;
-use crate::data::value::NodeId;
-use crate::data::{Data, FunctionIndex, PropertyTable};
-use crate::image::{
+use js::bytecode::standard::FileOrigin;
+use js::data::value::NodeId;
+use js::data::{Data, FunctionIndex, PropertyTable};
+use js::image::{
     Attributes, Class, Flags, INTRINSICS_MAX, Intrinsic, Item, Key, Node, Payload, Slot, view,
 };
 
@@ -239,7 +239,7 @@ fn is_intrinsic(id: NodeId) -> bool {
 
 /// Returns the values in an object, or `None` if [`view`] would omit something.
 fn data_parts(node: &Node) -> Option<Vec<&Slot>> {
-    let is_visible = |entry: &crate::image::Entry| {
+    let is_visible = |entry: &js::image::Entry| {
         entry.key.reference().is_none() && entry.attributes().has(Attributes::ENUMERABLE)
     };
     let values = node.properties.iter().map(|entry| &entry.value);

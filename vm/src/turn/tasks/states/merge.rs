@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::declared_private_names;
 use super::objects::Objects;
-use crate::data::value::NodeId;
-use crate::error::Trap;
-use crate::image::{Attributes, INTRINSICS_MAX, Key, Slot};
-use crate::machine::Machine;
+use js::data::value::NodeId;
+use js::error::Trap;
+use js::image::{Attributes, INTRINSICS_MAX, Key, Slot};
+use js::machine::Machine;
 
 impl Objects {
     /// Replaces the values that were dropped with those at the same property path of the initial object.

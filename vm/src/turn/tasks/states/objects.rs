@@ -7,13 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::declared_private_names;
 use super::resolve::Resolver;
-use crate::data::value::NodeId;
-use crate::error::Trap;
-use crate::image::layout::symbol;
-use crate::image::{Attributes, Class, Entries, Intrinsic, Key, Node, Payload, Slot};
-use crate::machine::Machine;
 use crate::worker::tasks::carried::{Carried, Link};
 use crate::worker::tasks::names::{Name, Step};
+use js::data::value::NodeId;
+use js::error::Trap;
+use js::image::layout::symbol;
+use js::image::{Attributes, Class, Entries, Intrinsic, Key, Node, Payload, Slot};
+use js::machine::Machine;
 
 /// The number of passes after which all constants count as changed.
 const PASSES_MAX: usize = 32;

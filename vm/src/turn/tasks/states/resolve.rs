@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::data::value::NodeId;
-use crate::error::Trap;
-use crate::image::{Class, Flags, Intrinsic, Key};
-use crate::machine::Machine;
 use crate::program::WorkerDefinition;
 use crate::worker::tasks::carried::Link;
 use crate::worker::tasks::names::{self, Anchor, Step};
+use js::data::value::NodeId;
+use js::error::Trap;
+use js::image::{Class, Flags, Intrinsic, Key};
+use js::machine::Machine;
 
 /// The files and nodes that have each name.
 type Index<'p> = BTreeMap<String, Vec<(&'p str, NodeId)>>;

@@ -1,0 +1,278 @@
+//! [`Nodes`]: the heap as one turn sees it. It reads the base and the image in place, and copies the nodes that it
+//! writes, so dropping it undoes the turn.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::collector::Marker;
+use super::{Base, Class, INTRINSICS_MAX, Image, Node, Origin, Slot};
+use crate::data::value::NodeId;
+
+static EMPTY_BASE: Base = Base::new();
+static EMPTY_IMAGE: Image = Image::new();
+/// Stands in for a node that does not exist, which only a reference that outlived a rollback can name.
+static MISSING: Node = Node::new(Class::Record, None);
+
+/// The nodes of a running turn.
+#[derive(Debug)]
+pub struct Nodes<'p> {
+    base: &'p Base,
+    image: &'p Image,
+    /// The index of the first node that this turn created.
+    first_created: u32,
+    created: Vec<Node>,
+    /// The copies of the base and image nodes that this turn modified.
+    written: BTreeMap<u32, Node>,
+    /// One bit for each index in `written`, modulo 64, which spares most reads the lookup.
+    filter: u64,
+    checkpoint: Option<Box<Checkpoint>>,
+}
+
+/// The information that `roll_back` needs.
+#[derive(Debug)]
+struct Checkpoint {
+    created: usize,
+    /// The earlier contents of each node modified since, or `None` if it had not been copied yet.
+    saved: BTreeMap<u32, Option<Node>>,
+}
+
+impl Default for Nodes<'_> {
+    #[inline]
+    fn default() -> Self {
+        Nodes::new(&EMPTY_BASE, &EMPTY_IMAGE)
+    }
+}
+
+impl<'p> Nodes<'p> {
+    /// Starts a turn on an image.
+    #[inline]
+    pub fn new(base: &'p Base, image: &'p Image) -> Nodes<'p> {
+        Nodes {
+            base,
+            image,
+            first_created: (base.nodes.len() + image.nodes.len()) as u32,
+            created: Vec::new(),
+            written: BTreeMap::new(),
+            filter: 0,
+            checkpoint: None,
+        }
+    }
+
+    /// Starts a turn that has no image.
+    pub fn of_base(base: &'p Base) -> Nodes<'p> {
+        Nodes::new(base, &EMPTY_IMAGE)
+    }
+
+    /// Returns the program's base.
+    #[inline]
+    pub fn base(&self) -> &'p Base {
+        self.base
+    }
+
+    /// Returns the index that the next node gets.
+    pub fn next_index(&self) -> u32 {
+        self.first_created + self.created.len() as u32
+    }
+
+    /// Returns the index of the first node that this turn created.
+    pub fn first_created(&self) -> u32 {
+        self.first_created
+    }
+
+    /// Iterates over the indices of the earlier nodes that this turn has modified, in ascending order.
+    pub fn written_indices(&self) -> impl Iterator<Item = u32> {
+        self.written.keys().copied()
+    }
+
+    /// Returns a node.
+    #[inline]
+    pub fn get(&self, id: NodeId) -> &Node {
+        self.local(id).unwrap_or_else(|| self.shared(id))
+    }
+
+    /// Returns a node if this turn has created or modified it.
+    #[inline]
+    pub(crate) fn local(&self, id: NodeId) -> Option<&Node> {
+        match id.index().checked_sub(self.first_created) {
+            Some(at) => self.created.get(at as usize),
+            None if self.filter & 1 << (id.index() % 64) == 0 => None,
+            None => self.written.get(&id.index()),
+        }
+    }
+
+    /// Returns a node as it was at the start of the turn.
+    #[inline]
+    pub(crate) fn shared(&self, id: NodeId) -> &'p Node {
+        self.image.node(self.base, id).unwrap_or(&MISSING)
+    }
+
+    /// Returns a node for modification.
+    #[inline]
+    pub fn get_mut(&mut self, id: NodeId) -> &mut Node {
+        if self.checkpoint.is_some() {
+            self.save(id);
+        }
+        let at = id.index().wrapping_sub(self.first_created) as usize;
+        if at < self.created.len() {
+            return &mut self.created[at];
+        }
+        let shared = self.shared(id);
+        self.filter |= 1 << (id.index() % 64);
+        self.written
+            .entry(id.index())
+            .or_insert_with(|| shared.clone())
+    }
+
+    #[cold]
+    fn save(&mut self, id: NodeId) {
+        let Some(mut checkpoint) = self.checkpoint.take() else {
+            return;
+        };
+        if id.index() < self.first_created + checkpoint.created as u32 {
+            checkpoint
+                .saved
+                .entry(id.index())
+                .or_insert_with(|| self.local(id).cloned());
+        }
+        self.checkpoint = Some(checkpoint);
+    }
+
+    /// Adds a node. `is_marked` is set for a callable object or a private name.
+    #[inline]
+    pub fn add(&mut self, node: Node, is_marked: bool) -> NodeId {
+        let id = NodeId::new(self.next_index(), is_marked);
+        self.created.push(node);
+        id
+    }
+
+    /// Starts recording changes for `roll_back`. Checkpoints do not nest.
+    pub(crate) fn set_checkpoint(&mut self) {
+        let (created, saved) = (self.created.len(), BTreeMap::new());
+        self.checkpoint = Some(Box::new(Checkpoint { created, saved }));
+    }
+
+    /// Undoes all changes since `set_checkpoint`, and drops the nodes created since.
+    pub(crate) fn roll_back(&mut self) {
+        let Some(checkpoint) = self.checkpoint.take() else {
+            return;
+        };
+        self.created.truncate(checkpoint.created);
+        for (index, saved) in checkpoint.saved {
+            match saved {
+                Some(node) => *self.get_mut(NodeId::new(index, false)) = node,
+                None => drop(self.written.remove(&index)),
+            }
+        }
+    }
+
+    /// Undoes all changes to the base and the image, but keeps the created nodes.
+    pub(crate) fn discard_writes(&mut self) {
+        self.written.clear();
+        self.filter = 0;
+    }
+
+    /// Returns the image after the turn, without the created nodes that are unreachable, and updates the roots. It runs
+    /// the collector if that is due or the image exceeds `bytes_max`.
+    pub fn commit(self, roots: &mut [&mut NodeId], bytes_max: u64) -> Image {
+        let base = self.base;
+        let (mut image, is_due) = self.commit_uncollected(roots, bytes_max);
+        if is_due {
+            image.collect(base, roots);
+        }
+        image
+    }
+
+    /// Like `commit`, but leaves the collection to the caller, and returns whether it is due. `roots` may therefore
+    /// omit the nodes that this turn did not create.
+    pub fn commit_uncollected(
+        mut self,
+        roots: &mut [&mut NodeId],
+        bytes_max: u64,
+    ) -> (Image, bool) {
+        self.written.split_off(&self.first_created);
+        let mut marker = Marker::new(self.first_created, self.created.len());
+        roots.iter().for_each(|root| marker.mark(**root));
+        for node in self.written.values() {
+            node.visit_slots(false, &mut |slot| marker.mark_slot(slot));
+        }
+        let mut has_grown = false;
+        while let Some(index) = marker.next() {
+            has_grown = true;
+            let node = &self.created[(index - self.first_created) as usize];
+            node.visit_slots(true, &mut |slot| marker.mark_slot(slot));
+        }
+        let numbering = has_grown.then(|| marker.numbering());
+        let stored = |mut node: Node| {
+            if let Some(numbering) = &numbering {
+                node.visit_slots_mut(false, &mut |slot| {
+                    if let Some(id) = slot.reference_mut() {
+                        *id = id.moved_to(numbering.index(*id));
+                    }
+                });
+            }
+            node.seal();
+            Arc::new(node)
+        };
+        let mut image = self.image.clone();
+        for (index, node) in self.written {
+            image.replace(self.base, index, stored(node));
+        }
+        if let Some(numbering) = &numbering {
+            let created = self.created.into_iter().zip(&numbering.indices);
+            for (node, _) in created.filter(|(_, index)| index.is_some()) {
+                image.push(stored(node));
+            }
+            for root in roots.iter_mut() {
+                **root = root.moved_to(numbering.index(**root));
+            }
+        }
+        let is_due = image.finish_turn(has_grown) || image.bytes > bytes_max;
+        (image, is_due)
+    }
+
+    /// Builds the base of a program from the heap of its build stage, keeping only the nodes that `roots` or the
+    /// intrinsics reach. `variables_of` lists the module variables that a function uses.
+    pub(crate) fn to_base(
+        &self,
+        roots: &[Slot],
+        mut variables_of: impl FnMut(u32) -> Vec<u32>,
+        origin_of: impl Fn(u32) -> Origin,
+    ) -> Base {
+        let mut marker = Marker::new(0, self.next_index() as usize);
+        (0..INTRINSICS_MAX as u32).for_each(|index| marker.mark(NodeId::new(index, false)));
+        roots.iter().for_each(|root| marker.mark_slot(root));
+        while let Some(index) = marker.next() {
+            let node = self.get(NodeId::new(index, false));
+            marker.scan(node);
+            if node.class == Class::Closure {
+                let used = variables_of(node.word).into_iter();
+                used.filter_map(|variable| self.base.variables.get(variable as usize))
+                    .for_each(|variable| marker.mark_slot(variable));
+            }
+        }
+        let numbering = marker.numbering();
+        let moved = |slot: &Slot| {
+            let mut slot = slot.clone();
+            match slot.reference_mut() {
+                Some(id) if !marker.is_live(*id) => return Slot::Empty,
+                Some(id) => *id = id.moved_to(numbering.index(*id)),
+                None => {}
+            }
+            slot
+        };
+        let live =
+            (0..self.next_index()).filter(|index| marker.is_live(NodeId::new(*index, false)));
+        let nodes = live.clone().map(|index| {
+            let mut node = self.get(NodeId::new(index, false)).clone();
+            marker.sweep(&mut node);
+            node.relocate(|id| id.moved_to(numbering.index(id)));
+            node
+        });
+        Base {
+            nodes: nodes.collect(),
+            roots: roots.iter().map(moved).collect(),
+            variables: self.base.variables.iter().map(moved).collect(),
+            origins: live.map(origin_of).collect(),
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! The interface between the function interpreter and its embedder: the build stage or a turn.
+//!
+//! The interpreter gets time and randomness from the [`Host`]. The host also owns the *build-stage values*, such as
+//! commands, which a script can only call or read properties of. [`Host::misuse`] creates the error for any other use.
+
+use crate::codes;
+use crate::data::value::{HostRef, Value};
+use crate::data::{Address, Data, Symbolic};
+use crate::error::Trap;
+use crate::legacy_messages::revised;
+use crate::machine::Machine;
+use crate::semantics;
+use crate::text::Text;
+
+/// An invalid use of a build-stage value, such as a command or a ref.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Misuse {
+    /// A call.
+    Call,
+    /// A read of the named property.
+    Property(Text),
+    /// A read with a computed key.
+    Element,
+    /// A write to a property or element.
+    Write,
+    /// The deletion of a property.
+    Delete,
+    /// Use as an operand of this operator.
+    Operator(&'static str),
+    /// Use as a condition (`if`, `?:`, `&&`, `||`, `!`, `while`).
+    Condition,
+    /// Use in a template literal, or conversion to a string.
+    Template,
+    /// Spreading, iteration or destructuring.
+    Spread,
+    /// Use as an argument of this built-in.
+    Argument(&'static str),
+    /// Use in state, in a message, or as a capture of a run-stage function.
+    Kept,
+}
+
+/// The services that the interpreter needs from its embedder. By default, all script API names and commands are errors.
+pub trait Host<'p> {
+    /// Returns the value of a script API name, such as `sequence`.
+    fn ambient(&self, _: &mut Machine<'p>, name: &Text) -> Result<Value<'p>, Trap> {
+        Err(Trap::fatal(
+            codes::STAGE,
+            format!("`{name}` belongs to the build stage and cannot be used here"),
+        ))
+    }
+
+    /// Calls a function of the script API from a standard program.
+    fn api(
+        &self,
+        machine: &mut Machine<'p>,
+        name: &Text,
+        arguments: &[Value<'p>],
+    ) -> Result<Value<'p>, Trap> {
+        let function = self.ambient(machine, name)?;
+        machine.call(&function, arguments)
+    }
+
+    /// Fills a buffer with unpredictable bytes that the turn's history determines. Fails outside a turn.
+    fn secure_bytes(&self, _: &mut [u8]) -> Result<(), Trap> {
+        Err(Trap::fatal(
+            codes::STAGE,
+            "`crypto` gives random values only in a running worker",
+        ))
+    }
+
+    /// Observes the interpreter before a statement. Only a program that was prepared for tracing calls it.
+    fn statement(&self, _: &Machine<'p>) {}
+
+    /// Returns the value of an undeclared identifier that ends in `Handle`.
+    fn shorthand(&self, _: &mut Machine<'p>, name: &Text) -> Result<Value<'p>, Trap> {
+        Err(Trap::fatal(
+            codes::STAGE,
+            format!("`{name}` is a handle of the build stage and cannot be used here"),
+        ))
+    }
+
+    /// Calls a build-stage value.
+    fn call(&self, _: &mut Machine<'p>, _: HostRef, _: &[Value<'p>]) -> Result<Value<'p>, Trap> {
+        Err(Trap::fatal(codes::STAGE, "a command cannot be made here"))
+    }
+
+    /// Calls an address without a key, which applies a reactive function to arguments.
+    fn call_address(
+        &self,
+        machine: &mut Machine<'p>,
+        address: &Address,
+        _: &[Value<'p>],
+    ) -> Result<Value<'p>, Trap> {
+        Err(machine.type_error(format!("the address {address} is not a function")))
+    }
+
+    /// Reads a property of a build-stage value, for example `loop.break`.
+    fn property(&self, _: &mut Machine<'p>, _: HostRef, key: &Text) -> Result<Value<'p>, Trap> {
+        Err(Trap::fatal(
+            codes::STAGE,
+            format!("`{key}` of a command cannot be read here"),
+        ))
+    }
+
+    /// Returns the error for any other use of a build-stage value.
+    fn misuse(&self, _: &mut Machine<'p>, _: HostRef, _: Misuse) -> Trap {
+        Trap::fatal(
+            codes::HOST_MISUSE,
+            "a command or ref cannot be used as a value",
+        )
+    }
+
+    /// Converts a build-stage value to data, for a capture or a constant. Workers, `self`, `outbox`, children and
+    /// senders become addresses. Returns `None` for values that exist only during the build stage, which results in
+    /// `Misuse::Kept`.
+    fn keep(&self, _: HostRef) -> Option<Data> {
+        None
+    }
+
+    /// Resolves a symbolic address for the running instance. `None` leaves it unresolved.
+    fn resolve(&self, _: Symbolic) -> Option<Data> {
+        None
+    }
+
+    /// Returns the time of the input in milliseconds since 1970. Fails at the build stage.
+    fn now_ms(&self) -> Result<f64, Trap>;
+
+    /// Returns the next 64 random bits. Fails at the build stage.
+    fn random_bits(&self) -> Result<u64, Trap>;
+
+    /// Receives a line from `console.log`.
+    fn print(&self, line: String);
+}
+
+/// A host without time, randomness or script API, for tests and tools.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct NoHost;
+
+impl<'p> Host<'p> for NoHost {
+    fn now_ms(&self) -> Result<f64, Trap> {
+        PureHost(semantics::LATEST).now_ms()
+    }
+
+    fn random_bits(&self) -> Result<u64, Trap> {
+        PureHost(semantics::LATEST).random_bits()
+    }
+
+    fn print(&self, _: String) {}
+}
+
+/// The host for functions that run outside a turn, such as `key`, under a semantics version.
+pub struct PureHost(pub u32);
+
+impl<'p> Host<'p> for PureHost {
+    fn now_ms(&self) -> Result<f64, Trap> {
+        let message = revised!(
+            self.0,
+            no_time(),
+            "the current time is not available here; the result must depend only on the arguments"
+        );
+        Err(Trap::fatal(codes::STAGE, message))
+    }
+
+    fn random_bits(&self) -> Result<u64, Trap> {
+        let message = revised!(
+            self.0,
+            no_randomness(),
+            "randomness is not available here; the result must depend only on the arguments"
+        );
+        Err(Trap::fatal(codes::STAGE, message))
+    }
+
+    fn print(&self, _: String) {}
+}

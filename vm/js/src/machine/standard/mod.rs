@@ -1,0 +1,218 @@
+//! The object model of standard JavaScript, which programs of format 4 use.
+//!
+//! The interpreter loop, frames, meter and arithmetic are the same for all programs. In a standard program every object
+//! is a [`Node`], and the steps that involve objects come here. Functions are named after the operations of ECMAScript.
+
+mod arrays;
+mod bigints;
+mod calls;
+mod conversion;
+mod coroutines;
+mod data;
+mod deployment;
+mod errors;
+mod functions;
+mod instructions;
+mod iteration;
+mod operations;
+mod private;
+mod promises;
+mod properties;
+mod proxies;
+
+use std::collections::VecDeque;
+
+use super::Machine;
+use crate::bytecode::standard::FileOrigin;
+use crate::data::Data;
+use crate::data::value::{NodeId, Value};
+use crate::error::{CallSites, Trap, TrapKind};
+use crate::image::{Class, Flags, Intrinsic, Node, Slot};
+
+pub use bigints::{BIGINT_BITS_MAX, bigint_to_number, parse_bigint};
+pub use coroutines::Resume;
+pub use promises::{Capability, Event};
+pub use properties::Descriptor;
+
+/// The result of evaluating script code.
+pub type Completion<'p> = Result<Value<'p>, Trap>;
+
+/// The memory that a node is charged in addition to its contents.
+const NODE_BYTES: usize = 64;
+
+/// The interpreter state that only standard programs use.
+#[derive(Debug)]
+pub struct State<'p> {
+    /// `this` and `new.target` of the call being entered. Its first instruction takes them.
+    receiver: (Value<'p>, Value<'p>),
+    /// The built-in function that was called last.
+    callee: NodeId,
+    /// The innermost unit of cancellation, or `None` for the run itself.
+    pub scope: Option<NodeId>,
+    /// The coroutine that the current job has resumed.
+    resumed: Option<NodeId>,
+    /// The promise of the combinator that is adding a reaction.
+    pub(crate) combinator: Option<NodeId>,
+    jobs: VecDeque<promises::Job>,
+    /// Changes that the run's scheduler has not seen yet.
+    pub events: Vec<Event>,
+    /// Whether the script's own functions must not modify module objects, as in a command tree.
+    pub(crate) protects_modules: bool,
+    rare: Option<Box<Rare>>,
+}
+
+/// The part of the state that most turns never need.
+#[derive(Debug, Default)]
+struct Rare {
+    /// The last thrown value that is not an error, and so has no stack of its own.
+    thrown: Option<(Slot, CallSites)>,
+    /// The location of the first write that `protects_modules` forbids.
+    violation: Option<CallSites>,
+    /// The values that worker definitions refer to.
+    roots: Vec<Slot>,
+    /// The first node and the index of each top-level statement that has run.
+    statements: Vec<(u32, u32)>,
+}
+
+impl State<'_> {
+    #[inline]
+    pub(super) fn new() -> Self {
+        State {
+            receiver: (Value::Undefined, Value::Undefined),
+            callee: Intrinsic::FunctionPrototype.id(),
+            scope: None,
+            resumed: None,
+            combinator: None,
+            jobs: VecDeque::new(),
+            events: Vec::new(),
+            protects_modules: false,
+            rare: None,
+        }
+    }
+
+    fn rare(&mut self) -> &mut Rare {
+        self.rare.get_or_insert_default()
+    }
+}
+
+impl<'p> Machine<'p> {
+    /// Returns whether the program uses the standard object model.
+    #[inline]
+    pub fn is_standard(&self) -> bool {
+        self.code.standard.is_some()
+    }
+
+    /// Returns a node.
+    #[inline]
+    pub fn node(&self, id: NodeId) -> &Node {
+        self.heap.nodes.get(id)
+    }
+
+    /// Returns a node for modification. The caller charges for any growth.
+    #[inline]
+    pub fn node_mut(&mut self, id: NodeId) -> &mut Node {
+        if self.state.protects_modules {
+            self.check_module_write(id);
+        }
+        self.heap.nodes.get_mut(id)
+    }
+
+    /// Records a write to a module object by the script's own code. Built-ins write to regular expressions and lazy
+    /// functions when a script merely reads them.
+    #[cold]
+    fn check_module_write(&mut self, id: NodeId) {
+        let node = self.node(id);
+        let is_shared = (id.index() as usize) < self.heap.nodes.base().nodes.len()
+            && node.class != Class::RegExp
+            && !node.has(Flags::LAZY);
+        let details = self.code.details(self.frame.code.index);
+        if is_shared && details.is_some_and(|details| details.origin == FileOrigin::Script) {
+            let sites = self.call_sites();
+            self.state.rare().violation.get_or_insert(sites);
+        }
+    }
+
+    /// Returns the node of a value if it is an object of this class.
+    #[inline]
+    pub fn node_of(&self, value: &Value<'p>, class: Class) -> Option<NodeId> {
+        value.as_node().filter(|id| self.node(*id).class == class)
+    }
+
+    /// Converts a stored value to a value.
+    #[inline]
+    pub fn load(&self, slot: &Slot) -> Value<'p> {
+        slot.as_scalar().unwrap_or_else(|| self.load_borrowed(slot))
+    }
+
+    fn load_borrowed(&self, slot: &Slot) -> Value<'p> {
+        match slot {
+            Slot::Text(text) => self.text(text.clone()),
+            Slot::BigInt(integer) => Value::BigInt(self.memory.keep_bigint(integer.clone())),
+            Slot::Address(address) => self.value(Data::Address(address.clone())),
+            Slot::Symbolic(symbolic) => self.value(
+                self.host
+                    .resolve(*symbolic)
+                    .unwrap_or(Data::Symbolic(*symbolic)),
+            ),
+            _ => Value::Undefined,
+        }
+    }
+
+    /// Returns the value in a slot of a node.
+    #[inline]
+    pub fn field(&self, id: NodeId, at: usize) -> Value<'p> {
+        self.load(self.node(id).slot(at))
+    }
+
+    /// Sets a slot of a node.
+    #[inline]
+    pub fn set_field(&mut self, id: NodeId, at: usize, value: impl Into<Slot>) {
+        self.node_mut(id).set_slot(at, value);
+    }
+
+    /// Returns the values in the slots of a node from position `from`, and charges for them.
+    pub fn fields(&mut self, id: NodeId, from: usize) -> Result<Vec<Value<'p>>, Trap> {
+        self.charge(self.node(id).slots.len() * 16)?;
+        Ok(self
+            .node(id)
+            .slots
+            .iter()
+            .skip(from)
+            .map(|slot| self.load(slot))
+            .collect())
+    }
+
+    /// Adds a node that is not a function, and charges for it, its slots and its properties, but not its payload.
+    #[inline]
+    pub fn allocate(&mut self, node: Node) -> Result<NodeId, Trap> {
+        self.allocate_marked(node, false)
+    }
+
+    /// Like `allocate`. `is_marked` is set for a callable object or a private name.
+    #[inline]
+    pub fn allocate_marked(&mut self, node: Node, is_marked: bool) -> Result<NodeId, Trap> {
+        self.charge(NODE_BYTES + node.slots.len() * 16 + node.properties.len() * 40)?;
+        Ok(self.heap.nodes.add(node, is_marked))
+    }
+
+    /// Separates a thrown value, which the caller handles, from a fatal error, which it must propagate.
+    pub fn caught<T>(&mut self, result: Result<T, Trap>) -> Result<Result<T, Value<'p>>, Trap> {
+        match result {
+            Ok(value) => Ok(Ok(value)),
+            Err(trap) if matches!(trap.0.kind, TrapKind::Throw) => Ok(Err(self.thrown)),
+            Err(trap) => Err(trap),
+        }
+    }
+
+    /// Runs a function and then undoes all that it has changed, including the jobs that it has queued. The function's
+    /// result must not refer to nodes.
+    pub fn without_effects<T>(&mut self, run: impl FnOnce(&mut Self) -> T) -> T {
+        let (jobs, events) = (self.state.jobs.len(), self.state.events.len());
+        self.heap.nodes.set_checkpoint();
+        let result = run(self);
+        self.heap.nodes.roll_back();
+        self.state.jobs.truncate(jobs);
+        self.state.events.truncate(events);
+        result
+    }
+}

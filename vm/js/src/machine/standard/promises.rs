@@ -1,0 +1,387 @@
+//! Promises and the job queue.
+//!
+//! The queue is empty between turns, so jobs are never stored. A promise's listeners are, and a run's scheduler follows
+//! them through [`Event`]s: a wait is active only while its promise has a listener.
+
+use super::{Completion, Machine};
+use crate::data::value::{NodeId, Value};
+use crate::error::Trap;
+use crate::image::layout::{promise, reaction};
+use crate::image::{Class, Flags, Intrinsic, Node, Slot};
+
+#[derive(Debug)]
+pub(super) enum Job {
+    /// Notifies a reaction or a coroutine that a promise has settled.
+    Notify { listener: NodeId, promise: NodeId },
+    /// Makes a promise follow a thenable.
+    Follow {
+        promise: NodeId,
+        thenable: NodeId,
+        then: NodeId,
+        scope: Option<NodeId>,
+    },
+    /// Runs the callback of `queueMicrotask`.
+    Call {
+        function: NodeId,
+        scope: Option<NodeId>,
+    },
+}
+
+/// A change that the scheduler of a run must see.
+#[derive(Clone, Copy, Debug)]
+pub enum Event {
+    /// The promise of a wait has gained or lost a listener.
+    Listeners(NodeId),
+    /// A coroutine that is not tracked yet has reached an `await`.
+    Suspended(NodeId),
+    /// A promise that has never had a listener was rejected.
+    Rejected(NodeId),
+    /// The promise of a handler has settled.
+    Settled(NodeId),
+    /// The script has requested the cancellation that has this error.
+    Cancelled(NodeId),
+}
+
+/// A promise and the means to settle it.
+#[derive(Clone, Copy, Debug)]
+pub struct Capability<'p> {
+    /// The promise.
+    pub promise: NodeId,
+    /// Its `resolve` and `reject` functions. A plain promise that no script can settle needs none.
+    pub functions: Option<(Value<'p>, Value<'p>)>,
+}
+
+impl<'p> Machine<'p> {
+    /// Creates a pending promise.
+    pub fn new_promise(&mut self) -> Result<NodeId, Trap> {
+        self.allocate(Node::new(
+            Class::Promise,
+            Some(Intrinsic::PromisePrototype.id()),
+        ))
+    }
+
+    /// Returns the value or the reason of a promise, or `None` while it is pending.
+    pub fn outcome(&self, id: NodeId) -> Option<Result<Value<'p>, Value<'p>>> {
+        match self.node(id).word {
+            promise::PENDING => None,
+            promise::FULFILLED => Some(Ok(self.field(id, promise::RESULT))),
+            _ => Some(Err(self.field(id, promise::RESULT))),
+        }
+    }
+
+    /// Fulfils or rejects a promise, unless it has settled.
+    pub fn settle(
+        &mut self,
+        id: NodeId,
+        outcome: Result<Value<'p>, Value<'p>>,
+    ) -> Result<(), Trap> {
+        if self.node(id).word != promise::PENDING {
+            return Ok(());
+        }
+        let node = self.heap.nodes.get_mut(id);
+        let inputs = node.slot(promise::RESULT).as_node();
+        let listeners = node
+            .slots
+            .iter()
+            .skip(promise::LISTENERS)
+            .filter_map(Slot::as_node);
+        self.state
+            .jobs
+            .extend(listeners.map(|listener| Job::Notify {
+                listener,
+                promise: id,
+            }));
+        node.slots.truncate(promise::LISTENERS);
+        node.word = if outcome.is_ok() {
+            promise::FULFILLED
+        } else {
+            promise::REJECTED
+        };
+        node.set_slot(promise::RESULT, outcome.unwrap_or_else(|reason| reason));
+        if node.has(Flags::TRACKED) {
+            self.state.events.push(Event::Settled(id));
+        } else if outcome.is_err() && !node.has(Flags::HANDLED) {
+            self.state.events.push(Event::Rejected(id));
+        }
+        let inputs = inputs.map_or(Ok(Vec::new()), |inputs| self.fields(inputs, 0))?;
+        for input in inputs.iter().filter_map(Value::as_node) {
+            self.remove_listeners(input, |_, listener| {
+                listener.class == Class::Reaction
+                    && listener.slot(reaction::COMBINATOR).as_node() == Some(id)
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Removes the matching listeners of a pending promise.
+    pub(super) fn remove_listeners(
+        &mut self,
+        id: NodeId,
+        matches: impl Fn(NodeId, &Node) -> bool,
+    ) -> Result<(), Trap> {
+        let node = self.node(id);
+        if node.word != promise::PENDING {
+            return Ok(());
+        }
+        let stays = |(at, slot): &(usize, &Slot)| {
+            *at < promise::LISTENERS
+                || !slot
+                    .as_node()
+                    .is_some_and(|listener| matches(listener, self.node(listener)))
+        };
+        let slots: Vec<Slot> = node
+            .slots
+            .iter()
+            .enumerate()
+            .filter(stays)
+            .map(|(_, slot)| slot.clone())
+            .collect();
+        self.spend(1 + slots.len() as u64 / 8)?;
+        self.node_mut(id).slots = slots.into();
+        self.report_listeners(id);
+        Ok(())
+    }
+
+    fn report_listeners(&mut self, id: NodeId) {
+        if self.node(id).slot(promise::WAIT).as_node().is_some() {
+            self.state.events.push(Event::Listeners(id));
+        }
+    }
+
+    /// Returns whether a promise is pending and has a listener.
+    pub fn has_listener(&self, id: NodeId) -> bool {
+        self.node(id).slots.len() > promise::LISTENERS
+    }
+
+    /// Resolves a promise with a value, which may be a thenable.
+    pub fn resolve_promise(&mut self, id: NodeId, value: Value<'p>) -> Result<(), Trap> {
+        let Some(thenable) = value.as_node() else {
+            return self.settle(id, Ok(value));
+        };
+        let then = match thenable == id {
+            true => Err(self.type_error("a promise cannot be resolved with itself")),
+            false => self.get(thenable, "then"),
+        };
+        match self.caught(then)? {
+            Ok(Value::Node(then)) if then.is_marked() => {
+                let scope = self.state.scope;
+                self.enqueue(Job::Follow {
+                    promise: id,
+                    thenable,
+                    then,
+                    scope,
+                })
+            }
+            outcome => self.settle(id, outcome.map(|_| value)),
+        }
+    }
+
+    fn enqueue(&mut self, job: Job) -> Result<(), Trap> {
+        self.state.jobs.push_back(job);
+        self.charge(32)
+    }
+
+    /// `queueMicrotask`
+    pub fn enqueue_call(&mut self, function: NodeId) -> Result<(), Trap> {
+        self.enqueue(Job::Call {
+            function,
+            scope: self.state.scope,
+        })
+    }
+
+    /// `CreateResolvingFunctions`
+    pub fn resolving_functions(&mut self, id: NodeId) -> Result<(Value<'p>, Value<'p>), Trap> {
+        let once = Slot::Node(self.allocate(Node::internal(Class::Record, [Slot::Node(id)]))?);
+        Ok((
+            self.new_native("#resolve", [once.clone()])?,
+            self.new_native("#reject", [once])?,
+        ))
+    }
+
+    /// `NewPromiseCapability`
+    pub fn capability(&mut self, constructor: &Value<'p>) -> Result<Capability<'p>, Trap> {
+        if constructor.as_node() == Some(Intrinsic::Promise.id()) {
+            return Ok(Capability {
+                promise: self.new_promise()?,
+                functions: None,
+            });
+        }
+        let record = self.allocate(Node::internal(Class::Record, []))?;
+        let executor = self.new_native("#capture", [Slot::Node(record)])?;
+        let promise = self.construct(constructor, &[executor])?;
+        let (resolve, reject) = (self.field(record, 0), self.field(record, 1));
+        self.require_function(&resolve)?;
+        self.require_function(&reject)?;
+        Ok(Capability {
+            promise,
+            functions: Some((resolve, reject)),
+        })
+    }
+
+    /// Resolves or rejects the promise of a capability.
+    pub fn complete(
+        &mut self,
+        capability: &Capability<'p>,
+        outcome: Result<Value<'p>, Value<'p>>,
+    ) -> Result<(), Trap> {
+        match (capability.functions, outcome) {
+            (None, Ok(value)) => self.resolve_promise(capability.promise, value),
+            (None, rejected) => self.settle(capability.promise, rejected),
+            (Some((function, _)), Ok(value)) | (Some((_, function)), Err(value)) => {
+                self.call(&function, &[value]).map(drop)
+            }
+        }
+    }
+
+    /// `PromiseResolve`
+    pub fn promise_of(
+        &mut self,
+        constructor: &Value<'p>,
+        value: Value<'p>,
+    ) -> Result<NodeId, Trap> {
+        if let Some(id) = self.node_of(&value, Class::Promise)
+            && self.get(id, "constructor")?.as_node() == constructor.as_node()
+        {
+            return Ok(id);
+        }
+        let capability = self.capability(constructor)?;
+        self.complete(&capability, Ok(value))
+            .map(|()| capability.promise)
+    }
+
+    /// `PerformPromiseThen`. A combinator's reaction is removed again when the combinator settles.
+    pub fn then(
+        &mut self,
+        id: NodeId,
+        callbacks: [Value<'p>; 2],
+        result: Option<&Capability<'p>>,
+    ) -> Result<(), Trap> {
+        let callbacks = callbacks.map(|callback| {
+            if callback.is_function() {
+                callback.into()
+            } else {
+                Slot::Undefined
+            }
+        });
+        let mut node = Node::internal(Class::Reaction, callbacks);
+        node.set_slot(reaction::PROMISE, result.map(|result| result.promise));
+        node.set_slot(reaction::SCOPE, self.state.scope);
+        if let Some(combinator) = self.state.combinator.take()
+            && self.node(combinator).word == promise::PENDING
+        {
+            node.set_slot(reaction::COMBINATOR, combinator);
+            self.add_input(combinator, id)?;
+        }
+        if let Some((resolve, reject)) = result.and_then(|result| result.functions) {
+            node.set_slot(reaction::RESOLVE, resolve);
+            node.set_slot(reaction::REJECT, reject);
+        }
+        let listener = self.allocate(node)?;
+        self.listen(id, listener)
+    }
+
+    fn add_input(&mut self, combinator: NodeId, input: NodeId) -> Result<(), Trap> {
+        let inputs = match self.node(combinator).slot(promise::RESULT).as_node() {
+            Some(inputs) => inputs,
+            None => self.allocate(Node::internal(Class::Record, []))?,
+        };
+        self.set_field(combinator, promise::RESULT, inputs);
+        self.append(inputs, input)
+    }
+
+    /// Adds a reaction or a coroutine as a listener.
+    pub(super) fn listen(&mut self, id: NodeId, listener: NodeId) -> Result<(), Trap> {
+        self.report_listeners(id);
+        if !self.node(id).has(Flags::HANDLED) {
+            self.node_mut(id).set_flag(Flags::HANDLED, true);
+        }
+        if self.node(id).word != promise::PENDING {
+            return self.enqueue(Job::Notify {
+                listener,
+                promise: id,
+            });
+        }
+        let node = self.node_mut(id);
+        node.set_slot(node.slots.len().max(promise::LISTENERS), listener);
+        self.charge(48)
+    }
+
+    /// Removes the queued job that would resume a coroutine.
+    pub(super) fn unschedule(&mut self, coroutine: NodeId) -> Result<(), Trap> {
+        self.state
+            .jobs
+            .retain(|job| !matches!(job, Job::Notify { listener, .. } if *listener == coroutine));
+        self.spend(self.state.jobs.len() as u64 / 16)
+    }
+
+    /// Runs the oldest job. Returns false if there is none. A value that the job throws has no handler.
+    pub fn run_job(&mut self) -> Result<bool, Trap> {
+        let Some(job) = self.state.jobs.pop_front() else {
+            return Ok(false);
+        };
+        self.spend(4)?;
+        match job {
+            Job::Notify { listener, promise } => {
+                let outcome = self.outcome(promise).unwrap_or(Ok(Value::Undefined));
+                match self.node(listener).class {
+                    Class::Reaction => self.react(listener, outcome)?,
+                    _ => self.wake(listener, outcome)?,
+                }
+            }
+            Job::Follow {
+                promise,
+                thenable,
+                then,
+                scope,
+            } => {
+                let (resolve, reject) = self.resolving_functions(promise)?;
+                let (then, thenable) = (Value::Node(then), Value::Node(thenable));
+                let called = self.in_scope(scope, |machine| {
+                    machine.call_with_receiver(&then, &thenable, &[resolve, reject])
+                });
+                if let Err(reason) = self.caught(called)? {
+                    self.call(&reject, &[reason])?;
+                }
+            }
+            Job::Call { function, scope } => {
+                self.in_scope(scope, |machine| machine.call(&Value::Node(function), &[]))?;
+            }
+        }
+        Ok(true)
+    }
+
+    /// Runs code in a scope. Everything that it begins belongs to that scope.
+    pub fn in_scope<T>(&mut self, scope: Option<NodeId>, run: impl FnOnce(&mut Self) -> T) -> T {
+        let outer = std::mem::replace(&mut self.state.scope, scope);
+        let result = run(self);
+        self.state.scope = outer;
+        result
+    }
+
+    fn react(&mut self, id: NodeId, outcome: Result<Value<'p>, Value<'p>>) -> Result<(), Trap> {
+        let at = if outcome.is_ok() {
+            reaction::ON_FULFILLED
+        } else {
+            reaction::ON_REJECTED
+        };
+        self.in_scope(self.node(id).slot(reaction::SCOPE).as_node(), |machine| {
+            let outcome = match machine.field(id, at) {
+                Value::Undefined => outcome,
+                callback => {
+                    let result: Completion<'p> =
+                        machine.call(&callback, &[outcome.unwrap_or_else(|reason| reason)]);
+                    machine.caught(result)?
+                }
+            };
+            let Some(promise) = machine.node(id).slot(reaction::PROMISE).as_node() else {
+                return Ok(());
+            };
+            let functions = (
+                machine.field(id, reaction::RESOLVE),
+                machine.field(id, reaction::REJECT),
+            );
+            let functions = functions.0.is_function().then_some(functions);
+            machine.complete(&Capability { promise, functions }, outcome)
+        })
+    }
+}
