@@ -9,7 +9,6 @@ use serde_json::{Value, json};
 use tests::cluster::{HttpClient, Node, repository};
 use tests::wait::{TIMEOUT, assert_eventually};
 
-
 /// Unpacks the node data archived in the `format` directory and starts a node on it.
 fn opened(format: &Path, directory: &Path) -> Node {
     let unpacked = Command::new("tar")

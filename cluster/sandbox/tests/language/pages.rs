@@ -143,6 +143,8 @@ fn the_workers_in_the_guides_compile() {
         "docs/incoming-webhooks.md",
         "docs/migration.md",
         "docs/options.md",
+        "docs/past.md",
+        "docs/reactive.md",
         "docs/schedules.md",
         "docs/services.md",
         "docs/temporal.md",

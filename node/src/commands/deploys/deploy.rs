@@ -10,6 +10,7 @@ use api::{
 };
 use server::deployment::Scripts;
 
+use super::migration_report;
 use crate::arguments::{DeployArguments, Output};
 use crate::client::Client;
 use crate::output;

@@ -28,7 +28,7 @@ use crate::gateway::Gateway;
 use crate::http::Context;
 use crate::subscriptions::Subscriptions;
 pub use latencies::RequestLatencies;
-pub(super) use latencies::{RouteLatency, Timed};
+pub(in crate::http) use latencies::{RouteLatency, Timed};
 
 /// `GET /metrics`
 pub(in crate::http) async fn show(State(context): State<Context>) -> Response {
