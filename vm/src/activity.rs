@@ -3,9 +3,10 @@
 use crate::commands::code::ControlCode;
 use crate::commands::instruction::{BlockKind, Instruction};
 use crate::program::Program;
-use crate::worker::tasks::Tasks;
-use crate::worker::tasks::table::Call;
-use crate::worker::{Branch, Wait, Worker};
+use crate::tasks::Tasks;
+use crate::tasks::table::Call;
+use crate::trees::{Branch, Wait};
+use crate::worker::Worker;
 use js::image::layout::wait;
 
 /// A summary of the waits of all branches of a run.
@@ -32,11 +33,11 @@ impl Worker {
                 || !self.awaited_children().is_empty(),
             ..Activity::default()
         };
-        let Some(definition) = program.definition(self.definition) else {
+        let Some(definition) = program.definition(self.core.definition) else {
             return activity;
         };
         let code = &definition.code;
-        for branch in &self.branches {
+        for branch in &self.tree.branches {
             match &branch.wait {
                 Wait::Time { timer } if self.is_loop_delay(code, branch) => {
                     activity.loop_timers.push(*timer);
@@ -68,7 +69,7 @@ impl Worker {
         if let Some(tasks) = &self.tasks {
             return tasks.waits_only_for_replies();
         }
-        let waits = self.branches.iter().map(|branch| &branch.wait);
+        let waits = self.tree.branches.iter().map(|branch| &branch.wait);
         let mut waits = waits.filter(|wait| wait.is_for_input()).peekable();
         waits.peek().is_some() && waits.all(|wait| matches!(wait, Wait::Reply { .. }))
     }
@@ -76,7 +77,7 @@ impl Worker {
     /// Returns whether a branch is in a `delay` that a loop repeats without receiving anything.
     fn is_loop_delay(&self, code: &ControlCode, branch: &Branch) -> bool {
         let instruction = code.instructions.get(branch.instruction as usize);
-        let parent = |branch: &&Branch| Some(&**self.branches.get(branch.parent? as usize)?);
+        let parent = |branch: &&Branch| Some(&**self.tree.branches.get(branch.parent? as usize)?);
         let innermost = std::iter::successors(Some(branch), parent)
             .flat_map(|branch| branch.frames.iter().rev())
             .filter_map(|frame| code.blocks.get(frame.0 as usize))

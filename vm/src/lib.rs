@@ -11,10 +11,14 @@
 
 pub mod activity;
 pub mod commands;
+mod functions;
 pub mod migration;
 pub mod program;
+mod protocol;
 pub mod reactive;
 pub mod snapshot;
+mod tasks;
+mod trees;
 pub mod turn;
 pub mod worker;
 

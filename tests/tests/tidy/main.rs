@@ -1,4 +1,4 @@
-//! Checks of the source tree: dependencies, import cycles, sizes, headers, error pages, links and forbidden strings.
+//! Checks of the source tree: dependencies, import cycles, layers, sizes, headers, error pages, links and forbidden strings.
 #![allow(clippy::unwrap_used)]
 
 mod cycles;
@@ -7,6 +7,7 @@ mod error_pages;
 mod forbidden_strings;
 mod headers;
 mod imports;
+mod layers;
 mod licences;
 mod links;
 mod scan;

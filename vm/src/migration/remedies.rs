@@ -1,8 +1,9 @@
 //! Suggests the deploy options that would let blocked runs migrate.
 
-use super::commands::{Command, commands};
-use super::{AcceptedRisks, Blocker, Plan};
+use super::Plan;
 use crate::program::Program;
+use crate::protocol::migration::{AcceptedRisks, Blocker};
+use crate::trees::migration::commands::{Command, commands};
 
 /// The maximum number of similar waits that a remedy lists.
 const LISTED_MAX: usize = 3;

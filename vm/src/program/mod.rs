@@ -6,8 +6,12 @@ pub(crate) mod disassemble;
 
 use std::sync::OnceLock;
 
+use serde::{Deserialize, Serialize};
+
 use crate::commands::code::{ControlCode, Layout};
-use crate::commands::instruction::{BlockIndex, Handle, Instruction, Operand, WorkerIndex};
+use crate::commands::instruction::{
+    BlockIndex, ClassOptions, Handle, Instruction, Operand, WorkerIndex,
+};
 use crate::commands::options::WorkerOptions;
 use crate::commands::verify;
 use js::bytecode::Code;
@@ -17,7 +21,6 @@ use js::data::Data;
 use js::limits::{Limit, Limits};
 use js::machine::memory::MemoryPool;
 use js::source::{Source, Sources, Span};
-use serde::{Deserialize, Serialize};
 
 /// The format version, which is the first byte of an encoded program.
 pub const PROGRAM_VERSION: u8 = 3;
@@ -383,4 +386,21 @@ fn constants(worker: &WorkerDefinition) -> impl Iterator<Item = &Data> {
             _ => None,
         });
     operands.chain(worker.options.key.as_ref())
+}
+
+impl WorkerDefinition {
+    /// Returns whether the worker is an async function or a class.
+    pub fn is_async(&self) -> bool {
+        let mut instructions = self.code.instructions.iter();
+        instructions.any(|instruction| matches!(instruction, Instruction::RunTasks { .. }))
+    }
+
+    /// Returns the handlers and options of a class worker.
+    pub fn class(&self) -> Option<&ClassOptions> {
+        let mut instructions = self.code.instructions.iter();
+        instructions.find_map(|instruction| match instruction {
+            Instruction::RunTasks { class, .. } => class.as_deref(),
+            _ => None,
+        })
+    }
 }

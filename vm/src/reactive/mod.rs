@@ -1,6 +1,6 @@
 //! Data types for reactive functions: sources, stored dependencies, and updates for subscribers.
 //!
-//! `turn::control::react` evaluates the functions. The host manages subscriptions, timers and delivery.
+//! `trees::turn::react` evaluates the functions. The host manages subscriptions, timers and delivery.
 
 mod constructors;
 mod source;
@@ -8,8 +8,8 @@ mod state;
 mod update;
 
 pub use constructors::{clock_source, effect_source, result_source, state_source};
-pub(crate) use source::state_request;
 pub use source::{KIND, Part, Source, instance_key, is_period, result_request};
+pub(crate) use source::{source_failure, subscription};
 pub(crate) use state::{Computed, Dependency, ReactiveState};
 pub(crate) use update::error_data;
 pub use update::{SourceUpdate, SourceValue, error_update, undefined_update};

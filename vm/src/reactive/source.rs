@@ -149,6 +149,30 @@ fn not_a_source(value: &Data) -> ScriptError {
     ScriptError::new(codes::NOT_A_SOURCE, message)
 }
 
+/// Returns the instance and the subscription request for a source. Clocks and effects have none.
+pub(crate) fn subscription(source: Source) -> Option<(Address, Data)> {
+    match source {
+        Source::State { of, name } => Some((of, state_request(&name))),
+        Source::Result { of, arguments } => {
+            let to = Address::keyed(of.name, instance_key(&arguments));
+            Some((to, result_request(&arguments)))
+        }
+        Source::Effect { .. } | Source::Clock { .. } => None,
+    }
+}
+
+/// Describes the error of a source.
+pub(crate) fn source_failure(error: &Data, source: Option<&Address>) -> String {
+    let message = match error {
+        Data::Error(error) => error.properties().get(&"message".into()).cloned(),
+        other => other.property("message").cloned(),
+    };
+    let message = message.as_ref().and_then(Data::as_text);
+    let message = message.map_or_else(|| error.to_json(), ToString::to_string);
+    let source = source.map_or_else(|| "the source".to_owned(), |of| format!("`{of}`"));
+    format!("{source} has an error instead of a value: {message}")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

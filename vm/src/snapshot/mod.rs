@@ -2,24 +2,23 @@
 //!
 //! Decoding is bounded and validates the run against its program, so corrupt bytes never reach the interpreter.
 
-mod check;
-mod extension;
 mod segmented;
 mod tasks;
-pub(crate) use check::check;
-pub(crate) use extension::Extension;
 
 use std::borrow::Cow;
 
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
 use crate::commands::instruction::WorkerIndex;
 use crate::program::{Program, ProgramHash};
-use crate::worker::RequestTracker;
-use crate::worker::{Branch, Identity, Phase, Shared, Worker};
-use bytes::Bytes;
+use crate::protocol::{Identity, Phase, RunCore};
+use crate::trees::check::{Inconsistency, RunParts};
+use crate::trees::{Branch, Extension, RequestTracker, Shared, Tree};
+use crate::worker::Worker;
 use js::data::{Address, Data};
 use js::limits::Limits;
 use js::segments::{Output, SegmentCache};
-use serde::{Deserialize, Serialize};
 
 /// The first byte of a snapshot in the base format.
 pub const SNAPSHOT_VERSION: u8 = 2;
@@ -99,18 +98,19 @@ impl Worker {
     fn write(&self, program: &Program, out: &mut Output<'_>) {
         let stored = Stored {
             program: program.hash(),
-            definition: self.definition.0,
-            identity: Cow::Borrowed(&self.identity),
-            phase: self.phase,
-            config: Cow::Borrowed(&self.config),
-            outbox: Cow::Borrowed(&self.outbox),
-            branches: Cow::Borrowed(&self.branches),
-            spawns: self.spawns,
-            timers: self.timers,
-            calls: self.calls,
-            step: self.step,
+            definition: self.core.definition.0,
+            identity: Cow::Borrowed(&self.core.identity),
+            phase: self.core.phase,
+            config: Cow::Borrowed(&self.core.config),
+            outbox: Cow::Borrowed(&self.core.outbox),
+            branches: Cow::Borrowed(&self.tree.branches),
+            spawns: self.core.spawns,
+            timers: self.core.timers,
+            calls: self.core.calls,
+            step: self.core.step,
         };
         let requests: Vec<&RequestTracker> = self
+            .tree
             .branches
             .iter()
             .map(|branch| &branch.requests)
@@ -118,8 +118,8 @@ impl Worker {
         let has_requests = requests
             .iter()
             .any(|requests| **requests != RequestTracker::default());
-        let extension = Extension::of(&self.branches, self.sagas.as_deref());
-        let version = match (has_requests, self.step_ids.is_empty()) {
+        let extension = Extension::of(&self.tree.branches, self.core.sagas.as_deref());
+        let version = match (has_requests, self.tree.step_ids.is_empty()) {
             _ if self.tasks.is_some() => WITH_TASKS,
             _ if !extension.is_empty() => WITH_EXTENSION,
             (_, false) => WITH_STEP_IDS,
@@ -132,8 +132,10 @@ impl Worker {
             false => out.serialize(&stored),
         }
         match version {
-            WITH_EXTENSION | WITH_TASKS => out.serialize(&(&requests, &self.step_ids, &extension)),
-            WITH_STEP_IDS => out.serialize(&(&requests, &self.step_ids)),
+            WITH_EXTENSION | WITH_TASKS => {
+                out.serialize(&(&requests, &self.tree.step_ids, &extension))
+            }
+            WITH_STEP_IDS => out.serialize(&(&requests, &self.tree.step_ids)),
             WITH_REQUESTS => out.serialize(&requests),
             _ => {}
         }
@@ -178,40 +180,65 @@ impl Worker {
             return Err(SnapshotError::OtherProgram(stored.program));
         }
         let mut worker = restore(stored);
-        worker.step_ids = step_ids;
-        if *version != SNAPSHOT_VERSION && requests.len() != worker.branches.len() {
+        worker.tree.step_ids = step_ids;
+        if *version != SNAPSHOT_VERSION && requests.len() != worker.tree.branches.len() {
             return Err(SnapshotError::Mismatch(
                 "the request trackers do not match the branches",
             ));
         }
-        for (branch, requests) in worker.branches.iter_mut().zip(requests) {
+        for (branch, requests) in worker.tree.branches.iter_mut().zip(requests) {
             branch.requests = requests;
         }
         let mismatch = SnapshotError::Mismatch("the extension refers to a missing branch");
-        extension.restore(&mut worker.branches).ok_or(mismatch)?;
-        worker.sagas = extension.sagas.map(|sagas| Box::new(sagas.into_owned()));
+        extension
+            .restore(&mut worker.tree.branches)
+            .ok_or(mismatch)?;
+        worker.core.sagas = extension.sagas.map(|sagas| Box::new(sagas.into_owned()));
         if *version == WITH_TASKS {
             worker.tasks = Some(Box::new(tasks::decode(rest, &worker, program)?));
         }
-        check::check(&worker, program, limits)?;
+        check(&worker, program, limits)?;
         Ok(worker)
     }
 }
 
+/// Checks that a run is consistent with its program.
+pub(crate) fn check(
+    worker: &Worker,
+    program: &Program,
+    limits: &Limits,
+) -> Result<(), SnapshotError> {
+    let parts = RunParts {
+        core: &worker.core,
+        tree: &worker.tree,
+        heap_bytes: (worker.tasks.as_ref()).map(|tasks| tasks.image.stored_bytes()),
+    };
+    crate::trees::check::check(&parts, program, limits).map_err(|error| match error {
+        Inconsistency::Mismatch(reason) => SnapshotError::Mismatch(reason),
+        Inconsistency::TooLarge(message) => SnapshotError::TooLarge(message),
+    })
+}
+
 fn restore(stored: Stored<'_>) -> Worker {
-    Worker {
+    let core = RunCore {
         definition: WorkerIndex(stored.definition),
         identity: stored.identity.into_owned(),
         phase: stored.phase,
         config: stored.config.into_owned(),
         outbox: stored.outbox.into_owned(),
-        branches: stored.branches.into_owned(),
         spawns: stored.spawns,
         timers: stored.timers,
         calls: stored.calls,
         step: stored.step,
-        step_ids: Vec::new(),
         sagas: None,
+    };
+    let tree = Tree {
+        branches: stored.branches.into_owned(),
+        step_ids: Vec::new(),
+    };
+    Worker {
+        core,
+        tree,
         tasks: None,
     }
 }

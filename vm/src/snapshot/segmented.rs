@@ -4,8 +4,8 @@
 //! their order, and variants by their number.
 
 use super::Stored;
-use crate::worker::tasks::Table;
-use crate::worker::{Branch, Slot};
+use crate::tasks::Table;
+use crate::trees::{Branch, Slot};
 use js::segments::Output;
 
 pub(super) fn write_stored(stored: &Stored<'_>, out: &mut Output<'_>) {

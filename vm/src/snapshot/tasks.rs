@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use super::SnapshotError;
 use crate::program::Program;
-use crate::worker::tasks::{Table, Tasks};
-use crate::worker::{CallId, Phase, Worker};
+use crate::protocol::{CallId, Phase};
+use crate::tasks::{Table, Tasks};
+use crate::worker::Worker;
 use js::data::value::NodeId;
 use js::image::Image;
 use js::segments::Output;
@@ -27,9 +28,9 @@ pub(super) fn decode(
     worker: &Worker,
     program: &Program,
 ) -> Result<Tasks, SnapshotError> {
-    let definition = program.definition(worker.definition);
+    let definition = program.definition(worker.core.definition);
     let definition =
-        definition.filter(|definition| definition.is_async() && worker.phase != Phase::New);
+        definition.filter(|definition| definition.is_async() && worker.core.phase != Phase::New);
     let definition = definition.ok_or(SnapshotError::Mismatch(
         "the worker is not a running async function or class",
     ))?;
@@ -64,9 +65,11 @@ pub(super) fn decode(
 }
 
 fn has_known_numbers(table: &Table, worker: &Worker) -> bool {
-    table.timer_numbers().all(|timer| timer < worker.timers)
+    table
+        .timer_numbers()
+        .all(|timer| timer < worker.core.timers)
         && table
             .calls
             .iter()
-            .all(|call| CallId::sequence(call.number) < worker.calls)
+            .all(|call| CallId::sequence(call.number) < worker.core.calls)
 }

@@ -4,11 +4,12 @@
 
 use std::cell::RefCell;
 
-use super::executed::{COMMANDS_MAX, Command};
-use super::tasks::{self, Tracer};
-use super::{Effect, Input, Outcome, Turn, TurnContext, run_commands, turn_by};
+use super::{turn_async, turn_by};
 use crate::program::Program;
-use crate::worker::{Worker, open_states};
+use crate::protocol::{COMMANDS_MAX, Command, Effect, Input, Outcome, Turn, TurnContext};
+use crate::tasks::turn::Tracer;
+use crate::trees::open_states;
+use crate::worker::Worker;
 use js::data::Data;
 
 /// A turn with the commands that it executed.
@@ -55,7 +56,7 @@ fn trace(
     mut tracer: Tracer,
 ) -> TracedTurn {
     let Some(definition) = program
-        .definition(worker.definition)
+        .definition(worker.core.definition)
         .filter(|worker| worker.is_async())
     else {
         return trace_commands(program, worker, input, context);
@@ -67,17 +68,13 @@ fn trace(
         .and_then(|tasks| tasks.wait_offset(program));
     tracer.offset = waits_at.unwrap_or(definition.span.start);
     let tracer = RefCell::new(tracer);
-    let turn = tasks::turn(
+    let turn = turn_async(
         (program, definition),
         worker,
         input,
         context,
         Some(&tracer),
-        |worker, input| {
-            run_commands((program, definition), worker, input, context, |run| {
-                run.run()
-            })
-        },
+        |run| run.run(),
     );
     let tracer = tracer.into_inner();
     TracedTurn {

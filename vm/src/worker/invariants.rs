@@ -1,6 +1,8 @@
 //! The structural invariants of a run between turns, which simulations check after every log entry.
 
-use super::{CallId, Phase, Wait, Worker};
+use super::Worker;
+use crate::protocol::{CallId, Phase, are_distinct, require};
+use crate::trees::Wait;
 
 impl Worker {
     /// Checks the invariants of the run's branches, timers, open calls and task table. It runs no script code and does
@@ -13,13 +15,13 @@ impl Worker {
         self.check_branches()?;
         self.check_numbers()?;
         match &self.tasks {
-            Some(tasks) => tasks.validate(self.phase),
+            Some(tasks) => tasks.validate(self.core.phase),
             None => Ok(()),
         }
     }
 
     fn check_branches(&self) -> Result<(), String> {
-        let Some((root, others)) = self.branches.split_first() else {
+        let Some((root, others)) = self.tree.branches.split_first() else {
             return require(false, "a run must have a root branch");
         };
         let mut others = (1..).zip(others);
@@ -30,12 +32,13 @@ impl Worker {
         )?;
         if self.tasks.is_none() {
             return require(
-                self.branches.iter().all(|one| one.wait != Wait::Tasks),
+                self.tree.branches.iter().all(|one| one.wait != Wait::Tasks),
                 "a branch that waits for tasks must have a task table",
             );
         }
         require(
-            self.branches.len() == 1 && (root.wait == Wait::Tasks || self.phase == Phase::Ended),
+            self.tree.branches.len() == 1
+                && (root.wait == Wait::Tasks || self.core.phase == Phase::Ended),
             "a run with a task table must have one branch, which waits for the tasks until the run ends",
         )
     }
@@ -43,7 +46,7 @@ impl Worker {
     /// A timer or reply is matched by its number alone, so a number must never be issued twice.
     fn check_numbers(&self) -> Result<(), String> {
         require(
-            self.timers().all(|timer| timer < self.timers),
+            self.timers().all(|timer| timer < self.core.timers),
             "every pending timer must have a number that the run has issued",
         )?;
         require(
@@ -55,7 +58,7 @@ impl Worker {
             open.map(|call| CallId::sequence(call.number))
         };
         require(
-            numbers().all(|number| number < self.calls),
+            numbers().all(|number| number < self.core.calls),
             "every open call and subscription must have a number that the run has issued",
         )?;
         // In a command tree, the block of an awaited child and the wait for its result have the same number.
@@ -64,21 +67,6 @@ impl Worker {
             "no two open calls or subscriptions may share a number",
         )
     }
-}
-
-/// Fails with the text of an invariant unless it holds.
-pub(crate) fn require(holds: bool, invariant: &str) -> Result<(), String> {
-    if holds {
-        Ok(())
-    } else {
-        Err(invariant.to_owned())
-    }
-}
-
-pub(crate) fn are_distinct<T: Ord>(items: impl Iterator<Item = T>) -> bool {
-    let mut items: Vec<T> = items.collect();
-    items.sort_unstable();
-    items.is_sorted_by(|a, b| a < b)
 }
 
 #[cfg(test)]

@@ -1,24 +1,11 @@
 //! The states of a run, as readers see them and as the next run inherits them.
 
-use super::tasks::carried::Carried;
-use super::{Slot, Worker};
+use super::Worker;
 use crate::commands::instruction::BlockKind;
 use crate::program::Program;
-use js::data::Data;
-
-/// The value of a state that the next run inherits.
-#[derive(Clone, Debug, PartialEq)]
-pub struct KeptState {
-    /// The state's `as` name, if any.
-    pub name: Option<String>,
-    /// Its value.
-    pub value: Data,
-}
-
-impl KeptState {
-    /// The name of the entry that [`Worker::carried_states`] adds. No state can have it.
-    pub const DETAILS: &str = "";
-}
+use crate::protocol::KeptState;
+use crate::tasks::carried::Carried;
+use crate::trees::Slot;
 
 impl Worker {
     /// Returns the states as plain data, outermost first. This is what a command tree inherits.
@@ -38,7 +25,7 @@ impl Worker {
     /// their versions and their encoded objects, unless the plain data says it all.
     pub fn carried_states(&self, program: &Program) -> Vec<KeptState> {
         let mut states = self.kept_states(program);
-        let carried = match (&self.tasks, program.definition(self.definition)) {
+        let carried = match (&self.tasks, program.definition(self.core.definition)) {
             (Some(tasks), Some(definition)) => tasks.carried(program, definition),
             _ => {
                 let versions = self.tree_states(program).into_iter();
@@ -56,11 +43,11 @@ impl Worker {
 
     /// Returns the open `withState` blocks with their versions.
     fn tree_states(&self, program: &Program) -> Vec<(KeptState, u32)> {
-        let Some(definition) = program.definition(self.definition) else {
+        let Some(definition) = program.definition(self.core.definition) else {
             return Vec::new();
         };
         let mut kept = Vec::new();
-        for branch in &self.branches {
+        for branch in &self.tree.branches {
             let mut values = branch.stack.iter();
             for frame in &branch.frames {
                 let block = definition.code.blocks.get(frame.0 as usize);

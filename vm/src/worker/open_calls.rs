@@ -1,10 +1,12 @@
 //! Lists the calls that a run has made or received and that still await a reply.
 
-use super::tasks::table::Call;
-use super::{Branch, CallId, Slot, Wait, Worker, awaited};
+use super::Worker;
 use crate::commands::instruction::{Instruction, Operand};
 use crate::program::Program;
+use crate::protocol::CallId;
 use crate::reactive::Source as Read;
+use crate::tasks::table::Call;
+use crate::trees::{Branch, Slot, Wait, awaited};
 use js::data::{Address, Data};
 
 impl Worker {
@@ -19,7 +21,7 @@ impl Worker {
                 .map(Call::target_name)
                 .collect();
         }
-        let calls = self.branches.iter().filter(|branch| {
+        let calls = self.tree.branches.iter().filter(|branch| {
             matches!(branch.wait, Wait::Reply { .. }) && branch.requests.call().is_none()
         });
         let names = calls.filter_map(|branch| self.called_worker(program, branch));
@@ -28,7 +30,7 @@ impl Worker {
 
     /// Returns the worker that a branch calls, if its name is constant in the script.
     pub(super) fn called_worker(&self, program: &Program, branch: &Branch) -> Option<String> {
-        let code = &program.definition(self.definition)?.code;
+        let code = &program.definition(self.core.definition)?.code;
         let Instruction::ActorCall { target, .. } =
             code.instructions.get(branch.instruction as usize)?
         else {
@@ -43,15 +45,16 @@ impl Worker {
 
     /// Iterates over the run's outgoing calls that have no reply yet, including calls that await a child's result.
     pub fn calls(&self) -> impl Iterator<Item = CallId> {
-        let run = self.identity.run;
+        let run = self.core.identity.run;
         let waits = self
+            .tree
             .branches
             .iter()
             .filter_map(|branch| match &branch.wait {
                 Wait::Reply { call, .. } => Some(call.number),
                 _ => None,
             });
-        let children = awaited(&self.branches).chain(self.cancelled_children());
+        let children = awaited(&self.tree.branches).chain(self.cancelled_children());
         let children = children.map(|(number, _)| number);
         let tasks = self.tasks.iter().flat_map(|tasks| tasks.calls());
         let numbers = waits.chain(children).chain(tasks.map(|call| call.number));
@@ -63,7 +66,7 @@ impl Worker {
         if let Some(tasks) = &self.tasks {
             return tasks.holds(call);
         }
-        let mut slots = self.branches.iter().flat_map(|branch| &branch.stack);
+        let mut slots = self.tree.branches.iter().flat_map(|branch| &branch.stack);
         slots.any(
             |slot| matches!(slot, Slot::Message { call: Some(held), .. } if held.original() == call),
         )
@@ -71,7 +74,7 @@ impl Worker {
 
     /// Iterates over the calls that the run has received from other workers and not replied to.
     pub fn unanswered(&self) -> impl Iterator<Item = (CallId, &Address)> {
-        let slots = self.branches.iter().flat_map(|branch| &branch.stack);
+        let slots = self.tree.branches.iter().flat_map(|branch| &branch.stack);
         let tasks = self.tasks.iter().flat_map(|tasks| tasks.unanswered());
         tasks.chain(slots.filter_map(|slot| match slot {
             Slot::Message {
@@ -83,16 +86,10 @@ impl Worker {
         }))
     }
 
-    /// Returns whether this call awaits the result of a child.
-    pub(crate) fn calls_child(&self, call: CallId) -> bool {
-        let mut awaited = awaited(&self.branches);
-        call.run == self.identity.run && awaited.any(|(number, _)| number == call.number)
-    }
-
     /// Returns the run's pending service requests (even after it has ended), including the `effect` requests of a
     /// reactive function, and the children that it waits for.
     pub fn requests(&self) -> Vec<(CallId, Address)> {
-        let run = self.identity.run;
+        let run = self.core.identity.run;
         if let Some(tasks) = &self.tasks {
             let calls = tasks
                 .calls()
@@ -109,7 +106,7 @@ impl Worker {
                 })
                 .collect();
         }
-        let calls = self.branches.iter();
+        let calls = self.tree.branches.iter();
         let calls = calls.filter_map(|branch| branch.requests.call());
         let calls = calls.map(|call| {
             let number = call.number;
@@ -120,7 +117,7 @@ impl Worker {
             Read::Effect { service, .. } if !is_answered => Some((call, service)),
             _ => None,
         });
-        let children = awaited(&self.branches).chain(self.cancelled_children());
+        let children = awaited(&self.tree.branches).chain(self.cancelled_children());
         let children = children.map(|(number, child)| {
             let call = CallId { run, number };
             (call, child.clone())
@@ -133,7 +130,7 @@ impl Worker {
         if let Some(tasks) = &self.tasks {
             return tasks.table().calls.has_flagged();
         }
-        let mut branches = self.branches.iter();
+        let mut branches = self.tree.branches.iter();
         branches.any(|branch| {
             branch.requests.call().is_some() || matches!(branch.wait, Wait::Sources(_))
         })
@@ -141,8 +138,8 @@ impl Worker {
 
     /// Returns the `effect` requests of a reactive function, and whether each has a reply.
     pub fn effects(&self) -> Vec<(CallId, Read, bool)> {
-        let run = self.identity.run;
-        let Some(Wait::Sources(knowledge)) = self.branches.first().map(|branch| &branch.wait)
+        let run = self.core.identity.run;
+        let Some(Wait::Sources(knowledge)) = self.tree.branches.first().map(|branch| &branch.wait)
         else {
             return Vec::new();
         };

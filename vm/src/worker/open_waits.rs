@@ -1,8 +1,9 @@
 //! Lists the open waits of a run with their source lines, in one form for all kinds of workers.
 
-use super::inspect::{STACKS_MAX, waiting_call};
-use super::{Branch, Wait, WaitingCall, Worker};
+use super::Worker;
 use crate::program::Program;
+use crate::tasks::inspect::{STACKS_MAX, WaitingCall, waiting_call};
+use crate::trees::{Branch, Wait};
 
 /// An open wait of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,11 +31,12 @@ impl Worker {
             return waits.collect();
         }
         let waiting = self
+            .tree
             .branches
             .iter()
             .filter(|branch| branch.wait.is_for_input());
         let waits = waiting.take(STACKS_MAX).map(|branch| {
-            let definition = program.definition(self.definition);
+            let definition = program.definition(self.core.definition);
             let span =
                 definition.and_then(|worker| worker.code.spans.get(branch.instruction as usize));
             WaitSummary {

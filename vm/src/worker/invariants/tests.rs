@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use crate::commands::instruction::{Retry, WorkerIndex};
 use crate::commands::options::DEFAULT_BACKOFF;
-use crate::worker::tasks::table::{
+use crate::protocol::{CallId, Identity, PendingExit, Phase, RunCore, StepKey, Target};
+use crate::tasks::table::{
     Attempt, Call, Cancellation, Doubt, Handler, KeyLog, Location, LoggedKey, OpenWait, Retries,
     Saga, SagaTarget, StepInDoubt, Table, Timer, Try,
 };
-use crate::worker::tasks::{Kind, Tasks};
-use crate::worker::{
-    Branch, CallId, Identity, PendingExit, Phase, Shared, StepKey, Target, Wait, Worker,
-};
+use crate::tasks::{Kind, Tasks};
+use crate::trees::{Branch, Shared, Tree, Wait};
+use crate::worker::Worker;
 use js::data::value::NodeId;
 use js::data::{Address, Data};
 use js::image::layout::wait;
@@ -154,22 +154,21 @@ fn run(kind: Kind, table: Table) -> Worker {
     let nodes = (0..NODES).map(|_| Node::new(Class::Scope, None));
     let mut root = Shared::<Branch>::default();
     root.wait = Wait::Tasks;
+    let identity = Identity {
+        address: Address::keyed("Test", "a"),
+        run: [7; 16],
+    };
     Worker {
-        definition: WorkerIndex(0),
-        identity: Identity {
-            address: Address::keyed("Test", "a"),
-            run: [7; 16],
+        core: RunCore {
+            phase: Phase::Waiting,
+            timers: 4,
+            calls: 3,
+            ..RunCore::new(WorkerIndex(0), identity)
         },
-        phase: Phase::Waiting,
-        config: Data::Undefined,
-        outbox: None,
-        branches: vec![root],
-        spawns: 0,
-        timers: 4,
-        calls: 3,
-        step: 1,
-        step_ids: Vec::new(),
-        sagas: None,
+        tree: Tree {
+            branches: vec![root],
+            step_ids: Vec::new(),
+        },
         tasks: Some(Box::new(Tasks {
             base: Arc::new(Base::default()),
             kind,
@@ -211,13 +210,15 @@ fn a_consistent_run_is_valid() {
 
 #[test]
 fn corrupt_branches_and_counters_are_reported() {
-    corrupt_run("a root branch", |run| run.branches.clear());
-    corrupt_run("follow its parent", |run| repeat_first(&mut run.branches));
+    corrupt_run("a root branch", |run| run.tree.branches.clear());
+    corrupt_run("follow its parent", |run| {
+        repeat_first(&mut run.tree.branches)
+    });
     corrupt_run("must have a task table", |run| run.tasks = None);
-    corrupt_run("one branch", |run| run.branches[0].wait = Wait::Ready);
-    corrupt_run("every pending timer", |run| run.timers = 3);
-    corrupt_run("every open call", |run| run.calls = 1);
-    corrupt_run("has ended", |run| run.phase = Phase::Ended);
+    corrupt_run("one branch", |run| run.tree.branches[0].wait = Wait::Ready);
+    corrupt_run("every pending timer", |run| run.core.timers = 3);
+    corrupt_run("every open call", |run| run.core.calls = 1);
+    corrupt_run("has ended", |run| run.core.phase = Phase::Ended);
 }
 
 #[test]

@@ -1,0 +1,82 @@
+//! The `labels` option of `act`, which derives searchable strings from an instance's state.
+//!
+//! The host evaluates it after a turn, without time or randomness. An error in the function does not fail the turn.
+
+use std::collections::BTreeMap;
+
+use crate::commands::instruction::Instruction;
+use crate::program::WorkerDefinition;
+use js::codes;
+use js::data::{Data, describe};
+use js::error::ScriptError;
+use js::legacy_messages::revised;
+
+/// The labels of an instance, by name.
+pub type Labels = BTreeMap<String, String>;
+
+/// The maximum number of labels per instance.
+const LABELS_MAX: usize = 16;
+
+/// The maximum length of a label's name or value.
+const LABEL_BYTES_MAX: usize = 256;
+
+/// Validates the result of a `labels` function.
+pub(crate) fn labels_of(result: &Data, semantics: u32) -> Result<Labels, ScriptError> {
+    let bad = |message: String| Err(ScriptError::new(codes::BAD_LABELS, message));
+    let Data::Object(object) = result else {
+        let got = describe(result);
+        return bad(revised!(
+            semantics,
+            labels_type(got),
+            "`labels` must return an object such as `{{ status: \"paid\" }}`, got {got}"
+        ));
+    };
+    let mut labels = Labels::new();
+    for (name, value) in object.properties().iter() {
+        let value = match value {
+            Data::Undefined | Data::Null => continue,
+            Data::Text(text) => text.to_string(),
+            Data::Number(_) | Data::Boolean(_) => value.to_json(),
+            other => {
+                let got = describe(other);
+                return bad(revised!(
+                    semantics,
+                    label_type(name, got),
+                    "the label `{name}` must be a string, number or boolean, got {got}"
+                ));
+            }
+        };
+        if name.is_empty() || name.len() > LABEL_BYTES_MAX || value.len() > LABEL_BYTES_MAX {
+            return bad(revised!(
+                semantics,
+                label_length(name, LABEL_BYTES_MAX),
+                "invalid label `{name}`; its name must not be empty, and its name and value can each have at most {LABEL_BYTES_MAX} bytes"
+            ));
+        }
+        labels.insert(name.to_string(), value);
+    }
+    match labels.len() <= LABELS_MAX {
+        true => Ok(labels),
+        false => bad(revised!(
+            semantics,
+            label_count(LABELS_MAX),
+            "an instance can have at most {LABELS_MAX} labels"
+        )),
+    }
+}
+
+impl WorkerDefinition {
+    /// Returns whether the worker has the `labels` option.
+    #[must_use]
+    pub fn has_labels(&self) -> bool {
+        self.labels().is_some()
+    }
+
+    pub(crate) fn labels(&self) -> Option<&Data> {
+        self.declarations()
+            .find_map(|instruction| match instruction {
+                Instruction::Labels { function } => self.constant(*function),
+                _ => None,
+            })
+    }
+}

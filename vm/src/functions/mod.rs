@@ -1,0 +1,207 @@
+//! The run stage: calls to script functions from commands and worker options.
+//!
+//! This module connects the function interpreter to the turn's time, randomness and addresses, and converts traps to
+//! errors with a script stack.
+
+mod get;
+mod host;
+mod labels;
+mod options;
+mod reading;
+
+use crate::commands::instruction::{Operand, OperandIndex};
+use crate::program::{Program, WorkerDefinition};
+use crate::protocol::{TurnContext, Used};
+use js::data::value::Value;
+use js::data::{Data, PropertyTable};
+use js::error::ScriptError;
+use js::limits::Limits;
+use js::machine::Machine;
+use js::machine::freeze::Purpose;
+use js::machine::host::PureHost;
+use js::machine::memory::Memory;
+use js::semantics;
+
+pub use host::RUN_STAGE_NAMES;
+pub(crate) use host::RunHost;
+pub use labels::Labels;
+pub(crate) use labels::labels_of;
+pub(crate) use reading::Reading;
+
+/// The function interpreter of one turn. All calls share its limits.
+pub(crate) struct Functions<'a> {
+    machine: Machine<'a>,
+    host: &'a RunHost<'a>,
+}
+
+impl<'a> Functions<'a> {
+    #[inline(always)]
+    pub(crate) fn new(
+        program: &'a Program,
+        host: &'a RunHost<'a>,
+        context: &TurnContext<'a>,
+        memory: &'a Memory,
+    ) -> Functions<'a> {
+        let (limits, semantics) = (context.limits, context.semantics);
+        Functions {
+            machine: Machine::with(
+                program.code().built_ins(),
+                program.code(),
+                host,
+                limits,
+                memory,
+                semantics,
+            ),
+            host,
+        }
+    }
+
+    pub(crate) fn host(&self) -> &'a RunHost<'a> {
+        self.host
+    }
+
+    pub(crate) fn limits(&self) -> &'a Limits {
+        self.machine.limits
+    }
+
+    /// Charges one control instruction.
+    pub(crate) fn charge_instruction(&mut self) -> Result<(), ScriptError> {
+        self.machine
+            .spend(1)
+            .map_err(|trap| self.machine.script_error(trap))
+    }
+
+    pub(crate) fn call(
+        &mut self,
+        function: &Value<'a>,
+        arguments: &[Value<'a>],
+    ) -> Result<Value<'a>, ScriptError> {
+        call_isolated(&mut self.machine, function, arguments)
+            .map_err(|trap| self.machine.script_error(trap))
+    }
+
+    pub(crate) fn value(&self, data: Data) -> Value<'a> {
+        self.machine.value(data)
+    }
+
+    /// Returns the `get` function for a reactive function.
+    pub(crate) fn get(&self) -> Value<'a> {
+        Value::Host(host::GET)
+    }
+
+    pub(crate) fn freeze(
+        &mut self,
+        value: &Value<'a>,
+        purpose: Purpose,
+    ) -> Result<Data, ScriptError> {
+        self.machine
+            .freeze(value, purpose)
+            .map_err(|trap| self.machine.script_error(trap))
+    }
+
+    /// Counts an outgoing message against the turn's memory limit. A value that is sent repeatedly counts each time.
+    pub(crate) fn charge_bytes(&mut self, bytes: u32) -> Result<(), ScriptError> {
+        self.machine
+            .charge(bytes as usize)
+            .map_err(|trap| self.machine.script_error(trap))
+    }
+
+    pub(crate) fn new_array(&mut self, items: Vec<Value<'a>>) -> Result<Value<'a>, ScriptError> {
+        self.machine
+            .new_array(items)
+            .map_err(|trap| self.machine.script_error(trap))
+    }
+
+    pub(crate) fn new_object(
+        &mut self,
+        properties: PropertyTable<Value<'a>>,
+    ) -> Result<Value<'a>, ScriptError> {
+        self.machine
+            .new_object(properties)
+            .map_err(|trap| self.machine.script_error(trap))
+    }
+
+    pub(crate) fn is_array(&mut self, value: &Value<'a>) -> Result<bool, ScriptError> {
+        if matches!(value, Value::Array(_) | Value::Frozen(Data::Array(_))) {
+            return Ok(true);
+        }
+        self.machine
+            .is_array(value)
+            .map_err(|trap| self.machine.script_error(trap))
+    }
+
+    pub(crate) fn describe(&self, value: &Value<'a>) -> String {
+        self.machine.describe(value)
+    }
+
+    /// Returns the resources used and the console output.
+    pub(crate) fn finish(&mut self) -> (Used, Vec<String>) {
+        let used = self.machine.used();
+        let used = Used {
+            instructions: used.instructions,
+            allocated_bytes: used.allocated_bytes,
+        };
+        (used, self.host.take_lines())
+    }
+}
+
+#[inline]
+fn call_isolated<'p>(
+    machine: &mut Machine<'p>,
+    function: &Value<'p>,
+    arguments: &[Value<'p>],
+) -> Result<Value<'p>, js::error::Trap> {
+    machine.begin_isolated_call();
+    let result = machine.call(function, arguments);
+    machine.check_modules_unchanged().and(result)
+}
+
+/// Calls a script function outside a turn, without time or randomness.
+pub(crate) fn compute(
+    program: &Program,
+    function: &Data,
+    arguments: &[Data],
+    purpose: Purpose,
+    limits: &Limits,
+    semantics: u32,
+) -> Result<Data, ScriptError> {
+    let memory = program.pool.take();
+    let value = {
+        let host = PureHost(semantics);
+        let mut machine = Machine::with(
+            program.code().built_ins(),
+            program.code(),
+            &host,
+            limits,
+            &memory,
+            semantics,
+        );
+        let arguments: Vec<Value<'_>> = arguments.iter().map(Value::of).collect();
+        let called = call_isolated(&mut machine, &Value::of(function), &arguments);
+        let value = called.and_then(|value| machine.freeze(&value, purpose));
+        value.map_err(|trap| machine.script_error(trap))
+    };
+    program.pool.give_back(memory);
+    value
+}
+
+/// Returns the initial value of a state, or `None` if its initialiser fails or needs a running instance.
+pub(crate) fn initial_state(
+    program: &Program,
+    worker: &WorkerDefinition,
+    initial: OperandIndex,
+    limits: &Limits,
+) -> Option<Data> {
+    let Some(Operand::Value(function)) = worker.code.operands.get(initial.0 as usize) else {
+        return None;
+    };
+    compute(
+        program,
+        function,
+        &[],
+        Purpose::State,
+        limits,
+        semantics::LATEST,
+    )
+    .ok()
+}

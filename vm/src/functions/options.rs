@@ -1,0 +1,170 @@
+//! Evaluates the functions in a worker's options outside a turn. They have no time or randomness, so every caller gets
+//! the same result.
+
+use super::compute;
+use crate::commands::instruction::{Instruction, Operand, OperandIndex};
+use crate::program::{Program, WorkerDefinition};
+use crate::protocol::key_text_for;
+use js::data::Data;
+use js::data::value::Value;
+use js::error::ScriptError;
+use js::limits::Limits;
+use js::machine::freeze::Purpose;
+use js::machine::is_truthy;
+use js::text::Text;
+use js::{codes, semantics};
+
+impl Program {
+    /// Returns the key of the instance that receives a message, using the worker's `key` function.
+    pub fn key_of(
+        &self,
+        worker: &str,
+        message: &Data,
+        limits: &Limits,
+    ) -> Result<String, ScriptError> {
+        self.key_for(worker, message, limits, semantics::LATEST)
+    }
+
+    /// Like [`Program::key_of`], under a given semantics version. Shards must use this.
+    pub fn key_for(
+        &self,
+        worker: &str,
+        message: &Data,
+        limits: &Limits,
+        semantics: u32,
+    ) -> Result<String, ScriptError> {
+        let function = self
+            .worker(worker)
+            .and_then(|definition| definition.options.key.as_ref());
+        let Some(function) = function else {
+            return Err(ScriptError::new(
+                codes::NO_KEY,
+                format!("the worker `{worker}` has no `key`"),
+            ));
+        };
+        let arguments = std::slice::from_ref(message);
+        let key = compute(
+            self,
+            function,
+            arguments,
+            Purpose::Capture,
+            limits,
+            semantics,
+        )?;
+        key_text_for(&key, semantics)
+    }
+
+    /// Returns whether the `unless` predicate of `restart` forbids a restart after an error. Returns false if the
+    /// predicate fails.
+    pub fn forbids_restart(
+        &self,
+        worker: &str,
+        error: &ScriptError,
+        limits: &Limits,
+        semantics: u32,
+    ) -> bool {
+        let Some(definition) = self.worker(worker) else {
+            return false;
+        };
+        let Some(Instruction::RestartUnless { predicate }) = definition.code.instructions.first()
+        else {
+            return false;
+        };
+        let Some(function) = definition.constant(*predicate) else {
+            return false;
+        };
+        let result = compute(
+            self,
+            function,
+            &[error.to_value()],
+            Purpose::Capture,
+            limits,
+            semantics,
+        );
+        result.is_ok_and(|result| is_truthy(&Value::of(&result)))
+    }
+
+    /// Returns the names of a worker's queries in declaration order.
+    pub fn queries(&self, worker: &str) -> Vec<String> {
+        let queries = self.worker(worker).into_iter().flat_map(queries);
+        let class = self.worker(worker).and_then(WorkerDefinition::class);
+        let getters = class
+            .into_iter()
+            .flat_map(|class| class.getters.iter().cloned());
+        getters
+            .chain(queries.map(|(name, _)| name.to_string_lossy()))
+            .collect()
+    }
+
+    /// Runs a query on a state with the given arguments. Returns `None` if the worker has no such query.
+    pub fn query(
+        &self,
+        (worker, name): (&str, &str),
+        state: Data,
+        query_arguments: &[Data],
+        limits: &Limits,
+    ) -> Option<Result<Data, ScriptError>> {
+        let mut known = queries(self.worker(worker)?);
+        let (_, function) = known.find(|(known, _)| known.to_string_lossy() == name)?;
+        let mut arguments = vec![state];
+        arguments.extend_from_slice(query_arguments);
+        let run = |purpose| {
+            compute(
+                self,
+                function,
+                &arguments,
+                purpose,
+                limits,
+                semantics::LATEST,
+            )
+        };
+        Some(match run(Purpose::Message) {
+            // `undefined` is not a valid message, so a query that finds nothing returns `null`.
+            Err(error) if error.code == codes::NOT_A_MESSAGE.code => match run(Purpose::State) {
+                Ok(Data::Undefined) => Ok(Data::Null),
+                _ => Err(error),
+            },
+            result => result,
+        })
+    }
+}
+
+impl WorkerDefinition {
+    /// Iterates over the leading instructions that declare options, such as queries and `labels`.
+    pub(super) fn declarations(&self) -> impl Iterator<Item = &Instruction> {
+        let instructions = self.code.instructions.iter();
+        instructions.take_while(|instruction| instruction.is_declaration())
+    }
+
+    /// Returns the `config` of a run that was started without one.
+    pub(crate) fn default_config(&self) -> Data {
+        let config = self
+            .declarations()
+            .find_map(|instruction| match instruction {
+                Instruction::UsualConfig { config } => self.constant(*config),
+                _ => None,
+            });
+        config.cloned().unwrap_or_default()
+    }
+
+    /// Returns an operand if it is a constant.
+    pub(crate) fn constant(&self, index: OperandIndex) -> Option<&Data> {
+        match self.code.operands.get(index.0 as usize) {
+            Some(Operand::Value(value)) => Some(value),
+            _ => None,
+        }
+    }
+}
+
+/// Iterates over the names and functions of a worker's queries.
+fn queries(worker: &WorkerDefinition) -> impl Iterator<Item = (&Text, &Data)> {
+    worker
+        .declarations()
+        .filter_map(|instruction| match instruction {
+            Instruction::Query { name, function } => Some((
+                worker.constant(*name)?.as_text()?,
+                worker.constant(*function)?,
+            )),
+            _ => None,
+        })
+}

@@ -1,0 +1,38 @@
+//! The types and rules that all workers share, whether they are async functions, classes or command trees.
+//!
+//! They describe what a run exchanges with its host: inputs, effects, calls and idempotency keys. Both `tasks` and `trees`
+//! build on this module, and it imports neither.
+
+mod calls;
+mod executed;
+mod invariants;
+mod key;
+pub(crate) mod migration;
+mod renewals;
+mod requests;
+mod retries;
+mod rows;
+mod run;
+mod turn;
+mod unresolved;
+
+pub use calls::{
+    CallId, Intent, LIMITER_PREFIX, OUTBOX_PREFIX, RequestOptions, StepKey, Target, is_retryable,
+    outbox_of,
+};
+pub(crate) use calls::{is_outbox_of, limiter_of};
+pub(crate) use executed::COMMANDS_MAX;
+pub use executed::Command;
+pub(crate) use invariants::{are_distinct, require};
+pub use key::key_text;
+pub(crate) use key::{child_key, key_text_for};
+pub(crate) use renewals::{Renewals, Scope};
+pub(crate) use requests::{HTTP_FIELDS, explicit_key, request_of, step_hash};
+pub(crate) use retries::{NEVER, is_definite, is_no_reply, retry_after_ms};
+pub(crate) use rows::{Row, Rows};
+pub use run::{Identity, KeptState, Phase};
+pub(crate) use run::{PendingExit, RunCore, SagaRecords};
+pub use turn::{Effect, Input, Note, Notes, Outcome, Turn, TurnContext, Used};
+pub(crate) use turn::{End, without_effects};
+pub(crate) use unresolved::{INCOMPLETE, child_not_undone};
+pub use unresolved::{Unresolved, UnresolvedKind};

@@ -1,0 +1,37 @@
+//! The hashes from which the idempotency keys of service requests derive. Keys are stored, so they never change.
+
+use super::StepKey;
+use js::data::{Address, Data};
+
+/// The fields that identify an `Http` request. Headers and `tag` are excluded because they may contain a timestamp.
+pub(crate) const HTTP_FIELDS: [&str; 4] = ["method", "url", "body", "base64"];
+
+/// Returns the parts of a request that its idempotency key depends on, as bytes.
+pub(crate) fn request_of(service: &str, message: &Data) -> Vec<u8> {
+    if service != "Http" {
+        return message.encode();
+    }
+    let fields = HTTP_FIELDS.iter().filter_map(|name| {
+        let value = message.property(name)?;
+        Some([name.as_bytes(), &value.encode()].concat())
+    });
+    fields.collect::<Vec<_>>().concat()
+}
+
+/// Returns the idempotency key for an explicit `key` option. It is the same in all runs of an instance, and unique to
+/// that instance.
+pub(crate) fn explicit_key(worker: &Address, key: &str) -> StepKey {
+    let worker = worker.to_string();
+    StepKey(step_hash(b"own", &[worker.as_bytes(), key.as_bytes()]))
+}
+
+pub(crate) fn step_hash(domain: &[u8], parts: &[&[u8]]) -> [u8; 16] {
+    let mut hasher = blake3::Hasher::new_derive_key("troupe steps 1");
+    for part in [domain].iter().chain(parts) {
+        hasher.update(&(part.len() as u64).to_le_bytes());
+        hasher.update(part);
+    }
+    let mut short = [0; 16];
+    short.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
+    short
+}

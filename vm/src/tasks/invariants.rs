@@ -1,0 +1,156 @@
+//! The invariants of the task [`Table`] between turns, on which the scheduler's searches and replies rely.
+
+use super::table::{Call, Table};
+use super::{Kind, Tasks};
+use crate::protocol::{CallId, Phase, are_distinct, require};
+use js::image::layout::wait;
+use js::limits::WAITS_MAX;
+
+impl Tasks {
+    /// Returns the first invariant that the table violates.
+    pub(crate) fn validate(&self, phase: Phase) -> Result<(), String> {
+        let mut table = self.table().clone();
+        let mut roots = table.roots().into_iter().map(|id| *id).chain([self.root]);
+        require(
+            roots.all(|id| self.node(id).is_some()),
+            "every node that the task table names must be in the heap",
+        )?;
+        let table = self.table();
+        check_waits(table, phase)?;
+        check_calls(table)?;
+        check_handlers(table, self.kind)?;
+        check_keys(table)?;
+        check_sagas(table)?;
+        check_cancellations(table)
+    }
+}
+
+fn check_waits(table: &Table, phase: Phase) -> Result<(), String> {
+    let mut waits = table.waits.iter();
+    require(
+        (table.waits).is_sorted_by(|a, b| a.promise.index() < b.promise.index()),
+        "waits must be sorted by promise, without duplicates",
+    )?;
+    require(
+        waits.all(|open| open.watch.is_none() || open.kind == wait::VALUE),
+        "only `waitForValue` may have a subscription",
+    )?;
+    require(
+        table.timers.is_sorted_by(|a, b| a.id < b.id),
+        "callback timers must be sorted by id, without duplicates",
+    )?;
+    require(
+        phase != Phase::Ended
+            || (table.waits.is_empty() && table.timers.is_empty() && table.sagas.is_empty()),
+        "a run that has ended must have no waits, callback timers or sagas",
+    )
+}
+
+fn check_calls(table: &Table) -> Result<(), String> {
+    let sequences = table.calls.iter().map(|call| CallId::sequence(call.number));
+    require(
+        sequences.is_sorted_by(|a, b| a < b),
+        "open calls must be sorted by sequence number, without duplicates",
+    )?;
+    table.calls.iter().try_for_each(check_call)?;
+    let mut cancelled = table.cancelled_children.iter();
+    require(
+        cancelled.all(|call| call.is_child && call.timer.is_none()),
+        "a cancelled child must be a child, and must have no timer",
+    )
+}
+
+fn check_call(call: &Call) -> Result<(), String> {
+    require(
+        !call.is_child || (call.request.is_none() && call.retries.is_none()),
+        "an awaited child must have no idempotency key and no retries",
+    )?;
+    let Some(retries) = &call.retries else {
+        return Ok(());
+    };
+    require(
+        call.timer.is_some(),
+        "a call with `retry` must have the timer of its timeout or backoff",
+    )?;
+    let attempts = retries.attempts + u32::from(retries.is_backing_off);
+    require(
+        retries.attempts > 0 && attempts <= retries.policy.attempts.max(1),
+        "a call must be sent at least once, and at most as often as `retry` allows",
+    )
+}
+
+fn check_handlers(table: &Table, kind: Kind) -> Result<(), String> {
+    let exclusive = table.handlers.iter().filter(|handler| handler.is_exclusive);
+    require(
+        exclusive.count() <= 1,
+        "at most one exclusive handler may be running",
+    )?;
+    require(
+        kind != Kind::Function || table.handlers.is_empty(),
+        "an async function must have no handlers",
+    )?;
+    require(
+        kind == Kind::Function || table.waits.iter().all(|open| open.kind != wait::RECEIVE),
+        "a class must not wait in `receive`",
+    )?;
+    require(
+        table.questions.len() <= WAITS_MAX,
+        "the unanswered calls must not exceed the wait limit",
+    )
+}
+
+fn check_keys(table: &Table) -> Result<(), String> {
+    require(
+        table.doubts.len() <= WAITS_MAX,
+        "the requests in doubt must not exceed the wait limit",
+    )?;
+    require(
+        are_distinct(table.doubts.iter().map(|doubt| doubt.key)),
+        "an idempotency key must be in doubt at most once",
+    )?;
+    let attempts = table.attempts.iter().map(|attempt| attempt.scope);
+    let undos = table.sagas.iter().filter_map(|saga| saga.undo_scope);
+    let mut owners: Vec<u32> = attempts.chain(undos).map(|scope| scope.index()).collect();
+    owners.sort_unstable();
+    for log in &table.key_logs {
+        require(
+            owners.binary_search(&log.scope.index()).is_ok(),
+            "a key log must belong to an open attempt or to the running undos of a saga",
+        )?;
+        require(
+            are_distinct(log.keys.iter().map(|logged| logged.key)),
+            "a key log must hold each idempotency key once",
+        )?;
+    }
+    Ok(())
+}
+
+fn check_sagas(table: &Table) -> Result<(), String> {
+    for saga in &table.sagas {
+        require(
+            saga.last_undo.is_none() || saga.undo_scope.is_some(),
+            "a saga must start an undo only after it has failed",
+        )?;
+        require(
+            are_distinct(saga.targets.iter().map(|target| &target.name)),
+            "a saga must count the messages to each target in one record",
+        )?;
+        require(
+            are_distinct(saga.in_doubt.iter().filter_map(|step| step.key)),
+            "a saga must record each step in doubt once",
+        )?;
+    }
+    Ok(())
+}
+
+fn check_cancellations(table: &Table) -> Result<(), String> {
+    let scopes = table.cancellations.iter().map(|known| known.scope);
+    require(
+        are_distinct(scopes.clone().map(|scope| scope.map(|id| id.index()))),
+        "a scope must have at most one cancellation",
+    )?;
+    require(
+        table.ending.is_none() || scopes.clone().any(|scope| scope.is_none()),
+        "a run that is ending must have a cancellation of the whole run",
+    )
+}

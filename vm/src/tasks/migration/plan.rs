@@ -1,0 +1,234 @@
+//! [`TaskPlan`]: the decisions of a migration. Plans are stored in the log, so fields and variants are only appended.
+
+use serde::{Deserialize, Serialize};
+
+use crate::protocol::migration::{AcceptedRisks, Blocker};
+use js::data::Data;
+use js::data::value::NodeId;
+
+/// The hidden field that marks the objects that have a class's private methods.
+pub(super) const BRAND: &str = "#instance brand";
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct TaskPlan {
+    pub(super) accepted: AcceptedRisks,
+    /// The reason why no run can migrate.
+    pub(crate) refusal: Option<Blocker>,
+    /// The counterpart of each node of the old base.
+    pub(super) links: Vec<Link>,
+    /// The counterpart of each old function.
+    pub(super) functions: Vec<FunctionMove>,
+    /// The counterpart of each `Suspend`, by function and instruction, sorted. Unchanged packages have no entries.
+    pub(super) frames: Vec<((u32, u32), Result<FrameMove, Blocker>)>,
+    /// The classes whose fields have changed, and the worker's class if it is converted.
+    pub(super) classes: Vec<ClassMove>,
+    /// The calls of `state` whose version or shape has changed.
+    pub(super) states: Vec<StateMove>,
+    /// The old function of the worker, if only the runtime calls it. A run then has one call of it.
+    pub(super) main: Option<u32>,
+    /// The `migrate` function of the worker's class and the old version, if the instance must be converted.
+    pub(super) conversion: Option<(NodeId, u32)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) enum Link {
+    Missing,
+    /// Unchanged code has created the node, so an instance keeps its changes to it.
+    Kept(NodeId),
+    /// The node has the same name, but is initialised again.
+    Renewed(NodeId),
+}
+
+impl Link {
+    pub(super) fn target(self) -> Option<NodeId> {
+        match self {
+            Link::Missing => None,
+            Link::Kept(id) | Link::Renewed(id) => Some(id),
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) enum FunctionMove {
+    Missing,
+    /// A function of a package or of the runtime whose code is identical.
+    Same(u32),
+    Paired(u32, Vec<Capture>),
+    Blocked(Box<Blocker>),
+}
+
+/// The source of one capture of a new function.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Capture {
+    pub(super) source: CaptureOrigin,
+    pub(super) sharing: Sharing,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) enum CaptureOrigin {
+    /// A capture of the old closure.
+    Old(u16),
+    /// A slot of the migrated call of the worker's function.
+    Main(u16),
+}
+
+/// How the new code stores a captured variable.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) enum Sharing {
+    /// Closures copy its value, so it must be initialised.
+    Copied,
+    /// Closures share it, but nothing assigns it, so a copy is equivalent.
+    Shared,
+    /// It is assigned, so a copy would become stale.
+    Assigned,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct FrameMove {
+    pub(super) function: u32,
+    pub(super) instruction: u32,
+    /// The source of each slot that is in scope, or `None` if the code is identical.
+    pub(super) registers: Option<Vec<Register>>,
+    /// The old slots of the states that the new code does not have.
+    pub(super) dropped_states: Vec<u16>,
+    pub(super) shifts: Vec<Shift>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Register {
+    pub(super) source: Source,
+    pub(super) is_shared: bool,
+    /// The old slot of the variable if closures share it. They keep referring to its node, even if it is initialised now.
+    pub(super) cell: Option<u16>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) enum Source {
+    Uninitialised,
+    /// An old slot. If the new code reads it, this has its name, and it must be initialised.
+    Old(u16, Option<String>),
+    /// The old slot that records why a `finally` block runs. The numbers of pending jumps depend on the code.
+    Completion(u16),
+    Literal(Data),
+    /// A new state, with its name and version.
+    State(Data, Option<String>, u32),
+    /// A new closure of this function.
+    Closure(u32),
+    /// An argument of the worker's function.
+    Itself,
+    Config,
+    Outbox,
+}
+
+/// A step that one side of a wait has gained or lost.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Shift {
+    /// A hash of the step's target, or of the whole step.
+    pub(super) key: u64,
+    pub(super) step: String,
+    /// `FILE:LINE` in the program that has the step.
+    pub(super) at: String,
+    pub(super) is_before: bool,
+    pub(super) is_added: bool,
+    /// Whether it is awaited, so that it may correspond to an awaited step with another target.
+    pub(super) is_wait: bool,
+    /// Whether it belongs to a call that the wait awaits. That call is suspended too, and knows whether it has run.
+    pub(super) is_nested: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct ClassMove {
+    /// The prototype in the old base.
+    pub(super) prototype: NodeId,
+    pub(super) name: String,
+    /// The fields in the new program, in the order of their initialisation.
+    pub(super) fields: Vec<Field>,
+    /// The old fields that the new class does not have, each with its private name in the old base.
+    pub(super) removed: Vec<(String, Option<NodeId>)>,
+    /// The properties that only the new constructor assigns.
+    pub(super) assigned: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Field {
+    pub(super) name: String,
+    pub(super) private_name: Option<NodeId>,
+    /// The function that initialises it when called with its name.
+    pub(super) initialiser: Option<NodeId>,
+    pub(super) is_new: bool,
+    /// The removed field whose value it takes.
+    pub(super) renames: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct StateMove {
+    pub(super) name: Option<String>,
+    /// The old function and slot of the variable that holds the state.
+    pub(super) variable: Option<(u32, u16)>,
+    /// The old version, if it is a constant.
+    pub(super) version: Option<u32>,
+    pub(super) change: Result<(u32, Option<Converter>), Blocker>,
+}
+
+/// The `migrate` function of a state.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) enum Converter {
+    /// A function without captures.
+    Function(u32),
+    Node(NodeId),
+}
+
+impl ClassMove {
+    pub(super) fn private_fields(&self) -> impl DoubleEndedIterator<Item = &Field> {
+        self.fields
+            .iter()
+            .filter(|field| field.private_name.is_some() && field.name != BRAND)
+    }
+}
+
+impl TaskPlan {
+    pub(super) fn link(&self, id: NodeId) -> Link {
+        let link = self.links.get(id.index() as usize);
+        link.copied().unwrap_or(Link::Missing)
+    }
+
+    pub(super) fn function(&self, index: u32) -> &FunctionMove {
+        let function = self.functions.get(index as usize);
+        function.unwrap_or(&FunctionMove::Missing)
+    }
+
+    pub(super) fn frame(&self, function: u32, at: u32) -> Option<&Result<FrameMove, Blocker>> {
+        let found = self
+            .frames
+            .binary_search_by_key(&(function, at), |(key, _)| *key);
+        self.frames.get(found.ok()?).map(|(_, frame)| frame)
+    }
+}
+
+/// Fails if the shifts of a run's suspended calls show that a step has crossed a wait.
+pub(super) fn check_order(shifts: &[&Shift]) -> Result<(), Blocker> {
+    let crossings = || {
+        let removed = shifts.iter().filter(|shift| !shift.is_added);
+        removed.flat_map(|old| {
+            let added = shifts
+                .iter()
+                .filter(|new| new.is_added && new.is_before != old.is_before);
+            added.map(move |new| (old, new))
+        })
+    };
+    if let Some((old, _)) = crossings().find(|(old, new)| old.key == new.key) {
+        let step = format!("{} at {}", old.step, old.at);
+        return Err(match old.is_before {
+            true => Blocker::Repeated(step),
+            false => Blocker::Skipped(step),
+        });
+    }
+    match crossings().find(|(old, new)| old.is_wait && new.is_wait) {
+        Some((old, new)) => Err(Blocker::Ambiguous {
+            step: old.step.clone(),
+            old: old.at.clone(),
+            new: new.at.clone(),
+        }),
+        None => Ok(()),
+    }
+}

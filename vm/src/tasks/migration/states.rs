@@ -1,0 +1,178 @@
+//! Compares the calls of `state` in two programs, and plans the conversion of those whose version has changed.
+
+use std::collections::BTreeMap;
+
+use super::bodies::variable_at;
+use super::plan::{Converter, StateMove};
+use super::script::Script;
+use super::terms::{Kind, Term};
+use crate::protocol::migration::{AcceptedRisks, Blocker};
+use js::data::Data;
+
+/// The arguments of a call of `state`. An option is `None` if it is computed at run time.
+pub(super) struct Declaration<'a> {
+    pub(super) initial: &'a Term,
+    pub(super) name: Option<Option<String>>,
+    pub(super) version: Option<u32>,
+    options: Option<&'a Term>,
+}
+
+impl<'a> Declaration<'a> {
+    pub(super) fn of(script: &Script<'_>, call: &'a Term) -> Option<Declaration<'a>> {
+        let arguments = call.arguments_of("state")?;
+        let options = arguments.get(1).map(|options| &**options);
+        let option =
+            |name: &str| match options.map(|options| (options.keys(), options.property(name))) {
+                None | Some((Some(_), None)) => Some(Data::Undefined),
+                Some((_, value)) => value?.literal(&|variable| script.constant(variable)),
+            };
+        Some(Declaration {
+            initial: arguments.first()?,
+            name: option("as").map(|name| name.as_text().map(ToString::to_string)),
+            version: option("version").map(|version| match version {
+                Data::Number(version) => version as u32,
+                _ => 1,
+            }),
+            options,
+        })
+    }
+}
+
+struct Site<'a> {
+    function: u32,
+    line: String,
+    /// The slot and the name of the variable that the state initialises.
+    variable: Option<(u16, String)>,
+    declaration: Declaration<'a>,
+}
+
+fn sites<'a>(script: &'a Script<'a>) -> Vec<Site<'a>> {
+    let mut sites = Vec::new();
+    for (function, (_, details)) in script.unit.functions() {
+        let body = script.body(function);
+        for step in body
+            .steps
+            .iter()
+            .filter(|step| step.kind == super::bodies::StepKind::Call)
+        {
+            let Some(declaration) = Declaration::of(script, &step.term)
+                .filter(|_| !script.is_of_other_worker(function))
+            else {
+                continue;
+            };
+            let write = body.writes.get(&(step.at + 1));
+            let variable = write.and_then(|(slot, _)| variable_at(details, *slot, step.at + 1));
+            sites.push(Site {
+                function,
+                line: script.unit.line_at(function, step.at),
+                variable: variable.map(|variable| (variable.slot, script.name(variable.name))),
+                declaration,
+            });
+        }
+    }
+    sites
+}
+
+pub(super) fn plan<'a>(
+    old: &'a Script<'a>,
+    new: &'a Script<'a>,
+    functions: &BTreeMap<u32, u32>,
+    accepted: AcceptedRisks,
+) -> Vec<StateMove> {
+    let (olds, news) = (sites(old), sites(new));
+    let mut moves = Vec::new();
+    for (at, site) in olds.iter().enumerate() {
+        let name = site.declaration.name.clone().flatten();
+        let variable = |site: &Site<'_>| site.variable.as_ref().map(|(_, name)| name.clone());
+        let by_name = news
+            .iter()
+            .find(|other| name.is_some() && other.declaration.name == site.declaration.name);
+        let nth = olds[..at]
+            .iter()
+            .filter(|other| other.function == site.function && variable(other) == variable(site))
+            .count();
+        let mut by_place = news.iter().filter(|other| {
+            functions.get(&site.function) == Some(&other.function)
+                && variable(other) == variable(site)
+        });
+        let Some(other) = by_name.or_else(|| by_place.nth(nth)) else {
+            continue;
+        };
+        let description = match name.clone().or_else(|| variable(site)) {
+            Some(name) => format!("the state `{name}`"),
+            None => format!("the state at {}", site.line),
+        };
+        let change = change(
+            new,
+            &site.declaration,
+            &other.declaration,
+            description,
+            accepted,
+        );
+        moves.extend(change.transpose().map(|change| {
+            StateMove {
+                name,
+                variable: site
+                    .variable
+                    .as_ref()
+                    .map(|(slot, _)| (site.function, *slot)),
+                version: site.declaration.version,
+                change,
+            }
+        }));
+    }
+    moves
+}
+
+/// Returns the new version and the function that converts to it, or `None` if the state stays as it is.
+fn change(
+    script: &Script<'_>,
+    old: &Declaration<'_>,
+    new: &Declaration<'_>,
+    state: String,
+    accepted: AcceptedRisks,
+) -> Result<Option<(u32, Option<Converter>)>, Blocker> {
+    let unsupported = |problem: &str| Blocker::Incompatible(format!("{state} {problem}"));
+    if old.name != new.name {
+        return Err(unsupported("has another `as` name"));
+    }
+    let options = |declaration: &Declaration<'_>| declaration.options.map(|options| options.hash);
+    let (was, is) = match old.version.zip(new.version) {
+        Some(versions) => versions,
+        None if options(old) == options(new) => (0, 0),
+        None => {
+            return Err(unsupported(
+                "has changed options, and its `version` is not a constant",
+            ));
+        }
+    };
+    if was == is {
+        return match old.initial.keys() == new.initial.keys() || accepted.shape {
+            true => Ok(None),
+            false => Err(Blocker::Shape(state)),
+        };
+    }
+    let migrate = new.options.and_then(|options| options.property("migrate"));
+    let Some(migrate) = migrate.filter(|_| is > was || !accepted.back) else {
+        return match is > was || accepted.shape {
+            true => Ok(Some((is, None))),
+            false => Err(Blocker::LaterVersion(state)),
+        };
+    };
+    let converter = match migrate.kind {
+        Kind::Function(index) => script
+            .unit
+            .function(index)
+            .filter(|(function, _)| function.captures.is_empty())
+            .map(|_| Converter::Function(index)),
+        Kind::Module(variable) => script
+            .unit
+            .module_value(variable)
+            .and_then(|value| value.as_node())
+            .map(Converter::Node),
+        _ => None,
+    };
+    let converter = converter
+        .ok_or_else(|| unsupported("has a `migrate` function that uses local variables"))?;
+    Ok(Some((is, Some(converter))))
+}

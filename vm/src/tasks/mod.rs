@@ -1,0 +1,112 @@
+//! Async and class workers: their state between turns, their scheduler and their migration.
+//!
+//! The state is a heap and the scheduler's [`Table`]. This module and `trees` never import each other; what they share
+//! is in `protocol`.
+
+pub(crate) mod carried;
+pub(crate) mod inspect;
+mod invariants;
+pub(crate) mod migration;
+pub(crate) mod names;
+mod status;
+pub(crate) mod table;
+pub(crate) mod turn;
+
+use std::sync::Arc;
+
+use crate::commands::instruction::Instruction;
+use crate::program::WorkerDefinition;
+use js::data::value::NodeId;
+use js::data::{Capture, Data};
+use js::image::{Base, Image, Node, Slot, view};
+
+pub(crate) use status::describe_reason;
+pub(crate) use table::Table;
+
+static EMPTY_TABLE: std::sync::LazyLock<Table> = std::sync::LazyLock::new(Table::default);
+
+/// How a worker accepts messages. It follows from the worker's definition, so it is not stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Function,
+    Class { has_concurrent_handlers: bool },
+}
+
+#[derive(Clone)]
+pub(crate) struct Tasks {
+    pub(crate) base: Arc<Base>,
+    pub(crate) kind: Kind,
+    pub(crate) image: Image,
+    /// The promise of the worker's function, or the instance of its class.
+    pub(crate) root: NodeId,
+    /// `None` if it is empty, as in an idle class.
+    pub(crate) table: Option<Arc<Table>>,
+}
+
+impl PartialEq for Tasks {
+    fn eq(&self, other: &Tasks) -> bool {
+        (&self.image, self.root, &self.table) == (&other.image, other.root, &other.table)
+    }
+}
+
+/// Omits the base, which belongs to the program.
+impl std::fmt::Debug for Tasks {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter
+            .debug_struct("Tasks")
+            .field("root", &self.root)
+            .field("table", &self.table)
+            .field("image", &self.image)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Tasks {
+    pub(crate) fn table(&self) -> &Table {
+        self.table.as_deref().unwrap_or_else(|| &EMPTY_TABLE)
+    }
+
+    pub(crate) fn node(&self, id: NodeId) -> Option<&Node> {
+        self.image.node(&self.base, id)
+    }
+
+    /// Copies a value to data; see [`view`].
+    pub(crate) fn view(&self, value: &Slot) -> Data {
+        view(&|id| self.node(id), value)
+    }
+
+    /// Iterates over the names and objects of the states. The instance of a class is the first.
+    pub(crate) fn states(&self) -> impl Iterator<Item = (Option<&String>, NodeId)> {
+        let instance = (self.kind != Kind::Function).then_some((None, self.root));
+        let states = self.table().states.iter();
+        instance
+            .into_iter()
+            .chain(states.map(|state| (state.name.as_ref(), state.object)))
+    }
+}
+
+impl WorkerDefinition {
+    pub(crate) fn task_kind(&self) -> Kind {
+        self.class().map_or(Kind::Function, |class| Kind::Class {
+            has_concurrent_handlers: !class.concurrent.is_empty(),
+        })
+    }
+
+    /// Returns the class or the async function of the worker.
+    pub(crate) fn body_in(&self, base: &Base) -> Option<NodeId> {
+        let body = self
+            .code
+            .instructions
+            .iter()
+            .find_map(|instruction| match instruction {
+                Instruction::RunTasks { body, .. } => self.constant(*body),
+                _ => None,
+            });
+        match body? {
+            Data::Function(function) if let [Capture::Cell(root)] = function.captures[..] => {
+                base.roots.get(root as usize)?.as_node()
+            }
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! The records behind `attempt`, whose loop is in the runtime's `tasks.ts`.
+
+use super::Scheduler;
+use crate::tasks::table::{Attempt, KeyLog, Try};
+use js::data::value::{NodeId, Value};
+use js::error::Trap;
+use js::image::layout::scope;
+use js::image::{Slot, data_property};
+use js::machine::is_truthy;
+use js::machine::standard::Completion;
+
+impl<'p> Scheduler<'_, 'p> {
+    pub(super) fn begin_attempt(&mut self, options: Value<'p>) -> Completion<'p> {
+        let options = self.options("attempt", options, &["retry"])?;
+        let (policy, unless) = self.retry(&options)?;
+        let scope = self.new_scope(scope::PLAIN)?;
+        let mut current = Try::default();
+        if let Some(at) = self.saga_of(Some(scope)) {
+            let saga = &mut self.changes.table.sagas[at];
+            saga.attempts = saga.attempts.saturating_add(1);
+            current.attempt = saga.attempts;
+        }
+        let table = &mut self.changes.table;
+        table.attempts.push(Attempt {
+            scope,
+            policy,
+            unless,
+            failures: 0,
+            current,
+        });
+        if policy.is_some() {
+            table.key_logs.push(KeyLog {
+                scope,
+                current: Try::default(),
+                keys: Vec::new(),
+            });
+        }
+        Ok(Value::Node(scope))
+    }
+
+    /// Returns the positions of the attempts that enclose a scope, innermost first.
+    pub(super) fn attempts_around(&self, scope: Option<NodeId>) -> Vec<usize> {
+        let attempts = &self.changes.table.attempts;
+        let scopes = self.scopes_from(scope);
+        scopes
+            .filter_map(|scope| attempts.iter().rposition(|attempt| attempt.scope == scope))
+            .collect()
+    }
+
+    /// Counts a failed try. Returns the backoff, or `undefined` if the error is final.
+    pub(super) fn retry_delay(&mut self, scope: Value<'p>, error: Value<'p>) -> Completion<'p> {
+        let around = self.attempts_around(scope.as_node());
+        let Some(attempt) = around
+            .first()
+            .map(|at| &mut self.changes.table.attempts[*at])
+        else {
+            return Ok(Value::Undefined);
+        };
+        attempt.failures = attempt.failures.saturating_add(1);
+        let Attempt {
+            scope,
+            policy,
+            unless,
+            failures,
+            ..
+        } = *attempt;
+        let Some(policy) = policy.filter(|policy| failures < policy.attempts) else {
+            return Ok(Value::Undefined);
+        };
+        if self.is_final(&error, unless)? {
+            return Ok(Value::Undefined);
+        }
+        let table = &mut self.changes.table;
+        for at in around {
+            let current = &mut table.attempts[at].current;
+            current.number = current.number.wrapping_add(1);
+        }
+        for log in table.key_logs.iter_mut().filter(|log| log.scope == scope) {
+            log.current.number = failures;
+        }
+        Ok(Value::number(policy.backoff.delay_ms(failures) as f64))
+    }
+
+    fn is_final(&mut self, error: &Value<'p>, unless: Option<NodeId>) -> Result<bool, Trap> {
+        if self.machine.is_own_cancellation(error)? {
+            return Ok(true);
+        }
+        if let Some(unless) = unless {
+            return Ok(is_truthy(
+                &self.machine.call(&Value::Node(unless), &[*error])?,
+            ));
+        }
+        let machine = &*self.machine;
+        let passing = error
+            .as_node()
+            .and_then(|error| data_property(|id| Some(machine.node(id)), error, &"passing".into()));
+        Ok(passing == Some(&Slot::Boolean(false)))
+    }
+
+    pub(super) fn end_attempt(&mut self, scope: Value<'p>) {
+        let table = &mut self.changes.table;
+        table
+            .attempts
+            .retain(|attempt| Some(attempt.scope) != scope.as_node());
+        table
+            .key_logs
+            .retain(|log| Some(log.scope) != scope.as_node());
+    }
+}

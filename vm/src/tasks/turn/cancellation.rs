@@ -1,0 +1,199 @@
+//! Cancels a scope or the whole run.
+//!
+//! A cancellation starts after the current job: it withdraws the scope's waits and detaches its suspended calls from the
+//! promises that they await. It then throws its error into those calls, the last begun first, each after the one before
+//! has ended. Undos, and scopes whose own cancellation is in progress, are awaited but not interrupted.
+
+use super::{Scheduler, Step};
+use crate::protocol::PendingExit;
+use crate::tasks::table::Cancellation;
+use js::codes::CANCELLED;
+use js::data::value::{NodeId, Value};
+use js::error::Trap;
+use js::image::layout::{coroutine, scope, wait};
+use js::machine::standard::Event;
+
+impl<'p> Scheduler<'_, 'p> {
+    /// Cancels all that the run has begun, and then ends it.
+    pub(super) fn cancel_run(&mut self, exit: PendingExit) -> Result<(), Trap> {
+        self.changes.table.ending = Some(Box::new(exit));
+        self.cancel_scope(None).map(drop)
+    }
+
+    /// Requests a cancellation, and returns the promise of its completion.
+    pub(super) fn cancel_scope(&mut self, scope: Option<NodeId>) -> Result<NodeId, Trap> {
+        let mut cancellations = self.changes.table.cancellations.iter();
+        if let Some(known) = cancellations.find(|known| known.scope == scope) {
+            return Ok(known.promise);
+        }
+        let message = match scope {
+            Some(_) => "the task was cancelled",
+            None => "the run was cancelled",
+        };
+        let error = self.coded(CANCELLED, message);
+        self.machine.set_field(error, 1, scope);
+        if let Some(scope) = scope {
+            self.machine.set_field(scope, scope::CANCELLATION, error);
+        }
+        let promise = self.machine.new_promise()?;
+        self.changes.table.cancellations.push(Cancellation {
+            scope,
+            error,
+            promise,
+            suspended: Vec::new(),
+        });
+        self.machine.state.events.push(Event::Cancelled(error));
+        Ok(promise)
+    }
+
+    /// Returns the error with which the current scope or one around it has been cancelled.
+    pub(super) fn current_cancellation(&self) -> Option<NodeId> {
+        let mut scopes = self.scopes_from(self.machine.state.scope);
+        let own = scopes.find_map(|id| self.machine.node(id).slot(scope::CANCELLATION).as_node());
+        let mut cancellations = self.changes.table.cancellations.iter();
+        own.or_else(|| Some(cancellations.find(|known| known.scope.is_none())?.error))
+    }
+
+    /// Returns whether the cancellation of `outer` interrupts work in `inner`.
+    fn interrupts(&self, outer: Option<NodeId>, inner: Option<NodeId>) -> bool {
+        let cancellations = &self.changes.table.cancellations;
+        let mut between = self.scopes_from(inner).take_while(|id| Some(*id) != outer);
+        self.is_within(inner, outer)
+            && !between.any(|id| {
+                let node = self.machine.node(id);
+                node.word == scope::UNDO
+                    || (node.slots.len() > scope::CANCELLATION
+                        && cancellations.iter().any(|known| known.scope == Some(id)))
+            })
+    }
+
+    pub(super) fn start_cancellation(&mut self, error: NodeId) -> Result<(), Trap> {
+        let cancellations = &self.changes.table.cancellations;
+        let Some(at) = cancellations.iter().rposition(|known| known.error == error) else {
+            return Ok(());
+        };
+        let scope = cancellations[at].scope;
+        self.follow_events();
+        self.update_waits()?;
+        let table = &self.changes.table;
+        self.machine
+            .spend((table.wait_count() + table.suspended.len()) as u64 / 4)?;
+        let scope_of = |scheduler: &Self, call: NodeId| {
+            scheduler
+                .machine
+                .node(call)
+                .slot(coroutine::SCOPE)
+                .as_node()
+        };
+        let mut suspended = table.suspended.clone();
+        suspended.retain(|call| {
+            self.is_suspended(*call) && self.is_within(scope_of(self, *call), scope)
+        });
+        suspended.sort_unstable_by_key(|call| call.index());
+        for call in &suspended {
+            if self.interrupts(scope, scope_of(self, *call)) {
+                self.machine.detach(*call)?;
+            }
+        }
+        self.changes.table.cancellations[at].suspended = suspended;
+        self.withdraw_waits(scope, Value::Node(error))
+    }
+
+    fn withdraw_waits(&mut self, scope: Option<NodeId>, error: Value<'p>) -> Result<(), Trap> {
+        for at in (0..self.changes.table.waits.len()).rev() {
+            if self.interrupts(scope, self.scope_of(self.changes.table.waits[at].promise)) {
+                let promise = self.close_wait(at);
+                self.machine.settle(promise, Err(error))?;
+            }
+        }
+        for at in (0..self.changes.table.calls.len()).rev() {
+            if self.interrupts(scope, self.scope_of(self.changes.table.calls[at].promise)) {
+                let promise = self.withdraw(at, "was in flight");
+                self.machine.settle(promise, Err(error))?;
+            }
+        }
+        for at in (0..self.changes.table.timers.len()).rev() {
+            let terms = self.machine.node(self.changes.table.timers[at].terms);
+            if self.interrupts(scope, terms.slot(wait::SCOPE).as_node()) {
+                let timer = self.changes.table.timers.remove(at).timer;
+                self.cancel_timer(Some(timer));
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes the next step of the innermost cancellation that can continue.
+    pub(super) fn continue_cancellations(&mut self) -> Result<Option<Step<'p>>, Trap> {
+        // Inner scopes are younger. They come first, so that an outer cancellation never finds them stuck.
+        let cancellations = &mut self.changes.table.cancellations;
+        cancellations.sort_by_key(|known| known.scope.map(NodeId::index));
+        for at in (0..cancellations.len()).rev() {
+            if let Some(step) = self.continue_cancellation(at)? {
+                return Ok(Some(step));
+            }
+        }
+        Ok(None)
+    }
+
+    fn continue_cancellation(&mut self, at: usize) -> Result<Option<Step<'p>>, Trap> {
+        self.machine.spend(1)?;
+        while let Some(call) = self.changes.table.cancellations[at].suspended.last()
+            && !self.is_suspended(*call)
+        {
+            self.changes.table.cancellations[at].suspended.pop();
+        }
+        let table = &self.changes.table;
+        let Cancellation {
+            scope,
+            error,
+            promise,
+            ref suspended,
+        } = table.cancellations[at];
+        let mut children = table.cancelled_children.iter();
+        if children.any(|child| self.is_within(self.scope_of(child.promise), scope)) {
+            return Ok(None);
+        }
+        let is_detached = |call: &&NodeId| {
+            self.is_suspended(**call)
+                && self
+                    .machine
+                    .field(**call, coroutine::AWAITED)
+                    .is_undefined()
+        };
+        let is_busy = suspended.last().is_some_and(|call| !is_detached(&call));
+        if is_busy && self.has_waits(scope) {
+            return Ok(None);
+        }
+        // A call that is busy without a wait depends on the cleanup of an older one, such as the release of a lock.
+        if let Some(call) = suspended.iter().rfind(is_detached) {
+            return Ok(Some(Step::Interrupt { call: *call, error }));
+        }
+        self.changes.table.cancellations.remove(at);
+        self.machine.settle(promise, Ok(Value::Undefined))?;
+        Ok(Some(
+            match self.changes.table.ending.take_if(|_| scope.is_none()) {
+                Some(exit) => Step::End((*exit).into()),
+                None => Step::Continue,
+            },
+        ))
+    }
+
+    /// Returns whether an input can still continue work within a scope.
+    fn has_waits(&self, scope: Option<NodeId>) -> bool {
+        let table = &self.changes.table;
+        let waits = table.waits.iter();
+        let waits = waits
+            .filter(|open| scope.is_some() || open.kind != wait::UNTIL || open.timer.is_some());
+        let promises = waits
+            .map(|open| open.promise)
+            .chain(table.calls.iter().map(|call| call.promise));
+        let timers = table
+            .timers
+            .iter()
+            .map(|timer| self.machine.node(timer.terms).slot(wait::SCOPE).as_node());
+        promises
+            .map(|promise| self.scope_of(promise))
+            .chain(timers)
+            .any(|inner| self.is_within(inner, scope))
+    }
+}

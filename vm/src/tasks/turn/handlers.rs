@@ -1,0 +1,230 @@
+//! Passes the messages of a class worker to its methods, and replies with their results.
+
+use super::{Abort, Scheduler, Step};
+use crate::commands::instruction::ClassOptions;
+use crate::protocol::{CallId, End};
+use crate::tasks::table::{Caller, Handler};
+use js::codes;
+use js::data::value::{NodeId, Value};
+use js::data::{Address, Data};
+use js::error::Trap;
+use js::image::layout::scope;
+use js::image::{Class, Flags};
+use js::machine::Machine;
+use js::text::{Text, closest};
+
+type Outcome<'p> = Result<Value<'p>, Value<'p>>;
+
+/// A call of a handler that is about to start.
+pub(super) struct Invocation<'p> {
+    name: Text,
+    instance: NodeId,
+    arguments: smallvec::SmallVec<[Value<'p>; 4]>,
+    scope: NodeId,
+    caller: Option<Caller>,
+    is_exclusive: bool,
+}
+
+impl<'p> Invocation<'p> {
+    pub(super) fn call(&self, machine: &mut Machine<'p>) -> Result<Outcome<'p>, Trap> {
+        let result = machine.in_scope(Some(self.scope), |machine| {
+            let method = machine.get(self.instance, self.name.clone())?;
+            machine.call_with_receiver(&method, &Value::Node(self.instance), &self.arguments)
+        });
+        machine.caught(result)
+    }
+}
+
+impl<'p> Scheduler<'_, 'p> {
+    pub(super) fn dispatch(
+        &mut self,
+        class: &ClassOptions,
+        body: &Data,
+        sender: Option<Address>,
+        call: Option<CallId>,
+    ) -> Result<Step<'p>, Abort> {
+        let name = body.property("type").and_then(Data::as_text);
+        let is_in =
+            |names: &[String]| name.is_some_and(|name| names.iter().any(|known| *name == **known));
+        let is_exclusive = !is_in(&class.concurrent);
+        let table = &self.changes.table;
+        if table.ending.is_some()
+            || (is_exclusive && table.handlers.iter().any(|handler| handler.is_exclusive))
+        {
+            return Err(Abort::Deferred);
+        }
+        let scope = self.new_scope(scope::HANDLER)?;
+        self.changes.new_handler = Some(scope);
+        let mut arguments = smallvec::SmallVec::new();
+        if let Some(Data::Array(given)) = body.property("args") {
+            for argument in given.items() {
+                arguments.push(self.machine.thaw(argument)?);
+            }
+        } else {
+            arguments.push(self.machine.thaw(body)?);
+            self.attach_sender(&arguments[0], sender.as_ref(), None)?;
+        }
+        let caller = match (call, sender) {
+            (Some(CallId::WAITING_CLIENT), _) => self.setting.context.input.map(Caller::Client),
+            (Some(call), Some(sender)) if call != CallId::CLIENT => {
+                Some(Caller::Worker(call, sender))
+            }
+            _ => None,
+        };
+        let Some(name) = name.filter(|_| is_in(&class.handlers)) else {
+            let error = self.no_handler(class, name)?;
+            return Err(self.refusal(caller, &error)?);
+        };
+        Ok(Step::Handle(Invocation {
+            name: name.clone(),
+            instance: self.changes.root,
+            arguments,
+            scope,
+            caller,
+            is_exclusive,
+        }))
+    }
+
+    fn no_handler(&mut self, class: &ClassOptions, name: Option<&Text>) -> Result<Value<'p>, Trap> {
+        let worker = &self.setting.definition.name;
+        let name = name.map(|name| name.slice(0, 100).to_string());
+        let problem = match &name {
+            Some(name) => format!("`{worker}` has no handler `{name}`"),
+            None => format!("a message to `{worker}` needs a `type` that names a handler"),
+        };
+        let guess = name
+            .as_deref()
+            .and_then(|name| closest(name, class.handlers.iter().map(String::as_str)));
+        let guess = guess
+            .map(|guess| format!("did you mean `{guess}`? "))
+            .unwrap_or_default();
+        let known = match class.handlers.is_empty() {
+            true => "it has no public methods".to_owned(),
+            false => format!("its handlers are `{}`", class.handlers.join("`, `")),
+        };
+        let error = self.coded(
+            codes::NO_HANDLER.code,
+            &format!("{problem}; {guess}{known}"),
+        );
+        self.set_property(error, "passing", &Data::Boolean(false))?;
+        Ok(Value::Node(error))
+    }
+
+    /// Undoes the first turn of a handler. Without a caller, its message becomes a dead letter.
+    fn refusal(&mut self, caller: Option<Caller>, error: &Value<'p>) -> Result<Abort, Trap> {
+        Ok(match caller {
+            Some(caller) => Abort::Refusal(Box::new((caller, self.error_reply(error)?))),
+            None => self.machine.uncaught(error).into(),
+        })
+    }
+
+    /// Takes the result of calling a handler, which is a promise if the handler continues.
+    pub(super) fn begin_handler(
+        &mut self,
+        invocation: Invocation<'p>,
+        mut outcome: Outcome<'p>,
+    ) -> Result<(), Abort> {
+        let Invocation {
+            name,
+            scope,
+            caller,
+            is_exclusive,
+            ..
+        } = invocation;
+        if let Some(promise) = outcome
+            .ok()
+            .and_then(|result| self.machine.node_of(&result, Class::Promise))
+        {
+            let node = self.machine.node_mut(promise);
+            node.set_flag(Flags::HANDLED, true);
+            let Some(settled) = self.machine.outcome(promise) else {
+                self.check_wait_count()?;
+                // A promise of its own makes the handler a listener, and keeps it apart from others with this result.
+                let own = self.machine.new_promise()?;
+                let capability = js::machine::standard::Capability {
+                    promise: own,
+                    functions: None,
+                };
+                self.machine
+                    .then(promise, [Value::Undefined; 2], Some(&capability))?;
+                let node = self.machine.node_mut(own);
+                node.set_flag(Flags::HANDLED, true);
+                node.set_flag(Flags::TRACKED, true);
+                self.changes.table.handlers.push(Handler {
+                    name: name.to_string(),
+                    promise: own,
+                    scope,
+                    caller,
+                    is_exclusive,
+                });
+                return Ok(());
+            };
+            outcome = settled;
+        }
+        self.answer(scope, caller, outcome)
+    }
+
+    pub(super) fn finish_handler(&mut self, promise: NodeId) -> Result<(), Abort> {
+        let handlers = &mut self.changes.table.handlers;
+        let found = handlers
+            .iter()
+            .position(|handler| handler.promise == promise);
+        let Some((at, outcome)) = found.zip(self.machine.outcome(promise)) else {
+            return Ok(());
+        };
+        let handler = handlers.remove(at);
+        self.changes.has_finished_handler = true;
+        self.answer(handler.scope, handler.caller, outcome)
+    }
+
+    fn answer(
+        &mut self,
+        scope: NodeId,
+        caller: Option<Caller>,
+        outcome: Outcome<'p>,
+    ) -> Result<(), Abort> {
+        let is_first_turn = self
+            .changes
+            .new_handler
+            .take_if(|new| *new == scope)
+            .is_some();
+        let reply = match outcome {
+            Ok(_) if caller.is_none() => return Ok(()),
+            Ok(Value::Undefined) => Ok(Data::Null),
+            Ok(result) => {
+                let reply = self.normalise(&result);
+                self.machine.caught(reply)?
+            }
+            Err(error) => Err(error),
+        };
+        let reply = match (reply, &caller) {
+            (Ok(reply), _) => reply,
+            (Err(error), _) if is_first_turn => return Err(self.refusal(caller, &error)?),
+            (Err(error), Some(_)) => self.error_reply(&error)?,
+            (Err(error), None) => {
+                // The rejection of a promise without a listener reaches the logs, the metrics and tests.
+                let unhandled = self.machine.new_promise()?;
+                return Ok(self.machine.settle(unhandled, Err(error))?);
+            }
+        };
+        Ok(caller.map_or(Ok(()), |caller| {
+            self.emit(super::messages::reply_effect(caller, reply))
+        })?)
+    }
+
+    /// Fails a handler that would block all others for ever.
+    pub(super) fn fail_stuck_handler(&mut self) -> Result<Step<'p>, Abort> {
+        let is_alone = self
+            .setting
+            .class
+            .is_some_and(|class| class.concurrent.is_empty());
+        match self.changes.table.handlers.first() {
+            Some(&Handler { promise, .. }) if is_alone && !self.can_wake() => {
+                let error = self.stuck_error(promise);
+                self.machine.settle(promise, Err(error))?;
+                Ok(Step::Continue)
+            }
+            _ => Ok(Step::End(End::Waiting)),
+        }
+    }
+}

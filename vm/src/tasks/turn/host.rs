@@ -1,0 +1,217 @@
+//! The [`Host`] of an async or class worker, which passes calls of the script API to the scheduler.
+
+use std::cell::RefCell;
+
+use super::{Changes, Scheduler, Setting};
+use crate::functions::RunHost;
+use js::codes;
+use js::data::value::{HostRef, Value};
+use js::data::{Address, Data, Symbolic};
+use js::error::Trap;
+use js::image::Intrinsic;
+use js::machine::Machine;
+use js::machine::host::{Host, Misuse};
+use js::machine::standard::Completion;
+use js::text::Text;
+
+pub(super) struct TaskHost<'a> {
+    pub(super) setting: Setting<'a>,
+    run: RunHost<'a>,
+    /// Borrowed while the scheduler runs, so script code that the scheduler calls cannot use the API.
+    pub(super) changes: RefCell<Changes>,
+}
+
+impl<'a> TaskHost<'a> {
+    #[inline]
+    pub(super) fn new(setting: Setting<'a>) -> TaskHost<'a> {
+        TaskHost {
+            setting,
+            run: RunHost::new(setting.core, setting.context),
+            changes: RefCell::new(Changes::of(setting.core, setting.tasks)),
+        }
+    }
+
+    /// Runs the scheduler. No script code may be on the stack.
+    #[inline]
+    pub(super) fn schedule<'p, T>(
+        &self,
+        machine: &mut Machine<'p>,
+        run: impl FnOnce(&mut Scheduler<'_, 'p>) -> T,
+    ) -> T {
+        run(&mut Scheduler::new(
+            machine,
+            &self.setting,
+            &mut self.changes.borrow_mut(),
+        ))
+    }
+
+    /// Returns the changes and the console output.
+    #[inline]
+    pub(super) fn finish(self) -> (Changes, Vec<String>) {
+        (self.changes.into_inner(), self.run.take_lines())
+    }
+}
+
+impl<'p> Host<'p> for TaskHost<'_> {
+    fn api(
+        &self,
+        machine: &mut Machine<'p>,
+        name: &Text,
+        arguments: &[Value<'p>],
+    ) -> Completion<'p> {
+        let first = arguments.first().copied().unwrap_or(Value::Undefined);
+        let text = name.as_ascii().unwrap_or_default();
+        match text {
+            "worker" | "stateOf" => return self.run.api(machine, name, arguments),
+            "sender" => return super::messages::sender(machine, &first),
+            "saga" | "attempt" | "race" | "forEach" => {
+                let function = machine.get(Intrinsic::Runtime.id(), name.clone())?;
+                return machine.call(&function, arguments);
+            }
+            "runIn" => {
+                let function = arguments.get(1).copied().unwrap_or(Value::Undefined);
+                return machine.in_scope(first.as_node(), |machine| machine.call(&function, &[]));
+            }
+            _ => {}
+        }
+        let Ok(mut changes) = self.changes.try_borrow_mut() else {
+            let message = format!(
+                "`{name}` cannot be used in a predicate, or in a getter or `toJSON` method of a message"
+            );
+            return Err(Trap::fatal(codes::STAGE, message));
+        };
+        let result = Scheduler::new(machine, &self.setting, &mut changes).call_api(text, arguments);
+        if let Some(tracer) = self.setting.tracer
+            && let Some(offset) = machine.script_offset()
+        {
+            tracer.borrow_mut().attribute(&changes, offset);
+        }
+        result
+    }
+
+    /// Skips the statements of predicates, whose changes are discarded.
+    fn statement(&self, machine: &Machine<'p>) {
+        if let (Some(tracer), Ok(changes)) = (self.setting.tracer, self.changes.try_borrow()) {
+            tracer
+                .borrow_mut()
+                .statement(machine, &self.setting, &changes);
+        }
+    }
+
+    fn ambient(&self, machine: &mut Machine<'p>, name: &Text) -> Completion<'p> {
+        self.run.ambient(machine, name)
+    }
+
+    fn call(
+        &self,
+        machine: &mut Machine<'p>,
+        function: HostRef,
+        arguments: &[Value<'p>],
+    ) -> Completion<'p> {
+        self.run.call(machine, function, arguments)
+    }
+
+    fn call_address(
+        &self,
+        machine: &mut Machine<'p>,
+        address: &Address,
+        arguments: &[Value<'p>],
+    ) -> Completion<'p> {
+        self.run.call_address(machine, address, arguments)
+    }
+
+    fn misuse(&self, machine: &mut Machine<'p>, value: HostRef, misuse: Misuse) -> Trap {
+        self.run.misuse(machine, value, misuse)
+    }
+
+    fn resolve(&self, symbolic: Symbolic) -> Option<Data> {
+        self.run.resolve(symbolic)
+    }
+
+    fn now_ms(&self) -> Result<f64, Trap> {
+        self.run.now_ms()
+    }
+
+    fn random_bits(&self) -> Result<u64, Trap> {
+        self.run.random_bits()
+    }
+
+    fn secure_bytes(&self, bytes: &mut [u8]) -> Result<(), Trap> {
+        self.run.secure_bytes(bytes)
+    }
+
+    fn print(&self, line: String) {
+        self.run.print(line);
+    }
+}
+
+impl<'p> Scheduler<'_, 'p> {
+    fn call_api(&mut self, name: &str, arguments: &[Value<'p>]) -> Completion<'p> {
+        const API_INSTRUCTIONS: u64 = 10;
+        self.machine.spend(API_INSTRUCTIONS)?;
+        let [first, second, third] =
+            [0, 1, 2].map(|at| arguments.get(at).copied().unwrap_or(Value::Undefined));
+        let nothing = |()| Value::Undefined;
+        match name {
+            "receive" => self.receive(first, second),
+            "sleep" => self.sleep(first),
+            "until" => self.until(first, second),
+            "waitForValue" => self.wait_for_value(first, second, third),
+            "state" => self.state(first, second),
+            "call" => self.call(first, second, third),
+            "send" => self.send(first, second, third).map(nothing),
+            "reply" => self.reply(first, second).map(nothing),
+            "spawn" => self.spawn(first, second, third),
+            "kill" => self.kill(first).map(nothing),
+            "cancel" => self.cancel(first, second).map(nothing),
+            "setTimeout" | "setInterval" => self.set_callback(name, arguments),
+            "clearTimeout" | "clearInterval" => {
+                self.clear_callback(first);
+                Ok(Value::Undefined)
+            }
+            "abortCall" => self.abort_call(first, second).map(nothing),
+            "linkCall" => Ok(self.link_call(first, second)),
+            "newScope" => self
+                .new_scope(js::image::layout::scope::PLAIN)
+                .map(Value::Node),
+            "cancelScope" => self.cancel_scope(first.as_node()).map(Value::Node),
+            "beginSaga" => self.begin_saga(),
+            "addUndo" => self.add_undo(first, second).map(nothing),
+            "beginUndos" => self.begin_undos(first),
+            "nextUndo" => Ok(self.next_undo(first)),
+            "failUndo" => self.fail_undo(first, second).map(nothing),
+            "endSaga" => self.end_saga(first).map(nothing),
+            "beginAttempt" => self.begin_attempt(first),
+            "retryDelay" => self.retry_delay(first, second),
+            "endAttempt" => {
+                self.end_attempt(first);
+                Ok(Value::Undefined)
+            }
+            _ => Err(Trap::fatal(codes::STAGE, tree_command_message(name))),
+        }
+    }
+}
+
+/// Returns the error for a function of the script API that async code cannot call: the problem and, after a
+/// semicolon, the replacement if there is one.
+pub fn tree_command_message(name: &str) -> String {
+    let replacement = match name {
+        "delay" => "`await sleep(time)`",
+        "waitFor" | "when" => "`await receive(predicate)`",
+        "whileLoop" => "a `while` or `for` loop",
+        "whenState" => "an `if` statement",
+        "withState" | "modifyState" | "readState" | "computeState" => {
+            "variables, or `state(object)`"
+        }
+        "parallel" => "`Promise.all`",
+        "compensate" => "`saga(async undo => …)`",
+        "act" | "reactive" => {
+            return format!("`{name}` can be called only at the top level of a script");
+        }
+        "effect" | "clock" => return format!("`{name}` can be used only in a reactive function"),
+        _ => "ordinary statements",
+    };
+    format!(
+        "`{name}` is a command of a tree and cannot be used in an async worker; use {replacement}"
+    )
+}

@@ -1,0 +1,274 @@
+//! The idempotency keys of requests to services.
+//!
+//! A key never depends on a position in the code. A request takes the key that an earlier try of its `attempt` used for
+//! it; otherwise the key of an equal request that is in doubt; otherwise a new key, from the run and a counter.
+//!
+//! A request is *in doubt* if its call ended without a definite reply, for example by a timeout. Requests are *equal* if
+//! they have the same service and message.
+//!
+//! # Example
+//!
+//! ```js
+//! await attempt(async () => {
+//!   await call(Bank, { charge: 5 })
+//!   await call(Bank, { charge: 5 })
+//!   await call(Mail, { to: "ann" }, { timeout: 1000 })
+//! }, { retry: { attempts: 2 } })
+//! ```
+//!
+//! | Try | Request | Key | Reason |
+//! | --- | --- | --- | --- |
+//! | 1 | first charge | A | New. The attempt's `KeyLog` records it. |
+//! | 1 | second charge | B | New: the log has an equal request, but this try has already used its key. |
+//! | 1 | mail | C | New. The call times out, which leaves a `Doubt` for C and fails the try. |
+//! | 2 | first charge | A | The first equal request in the log that this try has not used. |
+//! | 2 | second charge | B | The next one. |
+//! | 2 | mail | C | From the log. Taking the key ends the doubt. |
+//!
+//! The bank sees two keys, so it charges twice and not four times. A loop with `try` and `catch` has no log: there the
+//! repeated mail takes C from the doubt, but the repeated charges get new keys, because their outcome was known.
+
+use std::collections::BTreeSet;
+
+use super::Scheduler;
+use super::options::Options;
+use crate::protocol::{Note, StepKey, Target, explicit_key, key_text, request_of, step_hash};
+use crate::tasks::table::{Call, Doubt, LoggedKey, RequestHash};
+use js::codes;
+use js::data::Data;
+use js::data::value::NodeId;
+use js::error::Trap;
+use js::image::layout::{coroutine, scope, wait};
+use js::limits::WAITS_MAX;
+
+pub(super) struct RequestKey {
+    pub(super) key: StepKey,
+    /// `None` if the script chose the key.
+    pub(super) hash: Option<RequestHash>,
+    /// Whether an earlier request may have used the key.
+    pub(super) may_repeat: bool,
+    /// Whether it repeats a step of the current saga.
+    pub(super) repeats_step: bool,
+}
+
+impl<'p> Scheduler<'_, 'p> {
+    /// Returns the key for a message, or `None` if its target cannot be a service. `sequence` is unique in the run.
+    pub(super) fn request_key(
+        &mut self,
+        to: &Target,
+        message: &Data,
+        options: &Options<'p>,
+        sequence: u64,
+    ) -> Result<Option<RequestKey>, Trap> {
+        let explicit = options
+            .get("key")
+            .map(|key| key_text(&self.machine.view(&key)));
+        let explicit = explicit.transpose();
+        let explicit =
+            explicit.map_err(|error| self.machine.coded_error(codes::BAD_KEY, error.message))?;
+        let service = match to {
+            Target::Address(to)
+                if to.key.is_none() && self.setting.program.worker(&to.name).is_none() =>
+            {
+                &to.name
+            }
+            _ => return Ok(None),
+        };
+        let identity = &self.setting.core.identity;
+        if let Some(explicit) = explicit {
+            let key = explicit_key(&identity.address, &explicit);
+            return Ok(Some(RequestKey {
+                key,
+                hash: None,
+                may_repeat: true,
+                repeats_step: self.is_saga_step(key),
+            }));
+        }
+        // A race that this job has lost leaves a doubt.
+        self.follow_events();
+        let hash = step_hash(
+            b"request",
+            &[service.as_bytes(), &request_of(service, message)],
+        );
+        let logs = self.open_key_logs();
+        let used = self
+            .logged_key(&logs, hash)
+            .or_else(|| self.key_in_doubt(service, hash));
+        let fresh = || {
+            StepKey(step_hash(
+                b"task",
+                &[&identity.run, &sequence.to_le_bytes(), &hash],
+            ))
+        };
+        let key = used.unwrap_or_else(fresh);
+        let repeats_step = used.is_some() && self.is_saga_step(key);
+        if used.is_some() {
+            self.take_key(key);
+        }
+        self.log_key(&logs, hash, key)?;
+        Ok(Some(RequestKey {
+            key,
+            hash: Some(hash),
+            may_repeat: used.is_some(),
+            repeats_step,
+        }))
+    }
+
+    fn take_key(&mut self, key: StepKey) {
+        let table = &mut self.changes.table;
+        table.doubts.retain(|doubt| doubt.key != key);
+        let calls = table.calls.iter_mut();
+        for request in calls.filter_map(|call| call.request.as_mut()) {
+            request.is_superseded |= request.options.key == key;
+        }
+    }
+
+    /// Returns the positions of the logs of the current scope and its parents, innermost first.
+    fn open_key_logs(&self) -> Vec<usize> {
+        let logs = &self.changes.table.key_logs;
+        let scopes = self.scopes_from(self.machine.state.scope);
+        scopes
+            .filter_map(|scope| logs.iter().rposition(|log| log.scope == scope))
+            .collect()
+    }
+
+    fn logged_key(&self, logs: &[usize], hash: RequestHash) -> Option<StepKey> {
+        logs.iter().find_map(|at| {
+            let log = &self.changes.table.key_logs[*at];
+            let is_unused = |logged: &&LoggedKey| {
+                logged.last_use != log.current && logged.last_use.attempt == log.current.attempt
+            };
+            let found = log
+                .keys
+                .iter()
+                .filter(is_unused)
+                .find(|logged| logged.hash == hash);
+            found.map(|logged| logged.key)
+        })
+    }
+
+    fn log_key(&mut self, logs: &[usize], hash: RequestHash, key: StepKey) -> Result<(), Trap> {
+        let Some(scope) = self.machine.state.scope else {
+            return Ok(());
+        };
+        for at in logs {
+            let log = &mut self.changes.table.key_logs[*at];
+            match log.keys.iter_mut().find(|known| known.key == key) {
+                Some(known) => (known.last_use, known.scope) = (log.current, scope),
+                None => log.keys.push(LoggedKey {
+                    hash,
+                    key,
+                    last_use: log.current,
+                    scope,
+                    has_succeeded: false,
+                }),
+            }
+            self.machine.spend(1 + log.keys.len() as u64 / 16)?;
+        }
+        Ok(())
+    }
+
+    fn key_in_doubt(&mut self, service: &str, hash: RequestHash) -> Option<StepKey> {
+        let owner = self.handler_of(self.machine.state.scope);
+        let mut doubts = self.changes.table.doubts.iter();
+        let key = doubts
+            .find(|doubt| doubt.hash == hash && doubt.owner == owner)?
+            .key;
+        let at = self.location().line(self.setting.program);
+        self.changes.notes.push(Note::KeyReused(format!(
+            "the request to {service} at {at} has the idempotency key of an equal request whose outcome is unknown"
+        )));
+        Some(key)
+    }
+
+    fn handler_of(&self, scope: Option<NodeId>) -> Option<NodeId> {
+        self.scopes_from(scope)
+            .find(|id| self.machine.node(*id).word == scope::HANDLER)
+    }
+
+    /// Leaves the key of a call to the next equal request. `promise` is set if the call continues.
+    pub(super) fn add_doubt(&mut self, call: &Call, promise: Option<NodeId>) {
+        let Some((hash, key)) = call
+            .request
+            .as_ref()
+            .and_then(|request| request.hash.filter(|_| !request.is_superseded))
+            .zip(call.key())
+        else {
+            return;
+        };
+        let owner = self.handler_of(self.scope_of(call.promise));
+        let table = &mut self.changes.table;
+        table.doubts.retain(|doubt| doubt.key != key);
+        if table.doubts.len() >= WAITS_MAX {
+            table.doubts.pop_front();
+        }
+        table.doubts.push_back(Doubt {
+            hash,
+            key,
+            owner,
+            promise,
+        });
+    }
+
+    /// A call that has lost its last listener is in doubt, until somebody listens again.
+    pub(super) fn follow_call_listeners(&mut self, promise: NodeId) {
+        let outcome = self.machine.outcome(promise);
+        if self.machine.has_listener(promise) || outcome.is_some() {
+            let doubts = &mut self.changes.table.doubts;
+            let found = doubts
+                .iter()
+                .position(|doubt| doubt.promise == Some(promise));
+            if let Some((doubt, outcome)) = found.and_then(|at| doubts.remove(at)).zip(outcome) {
+                self.resolve_step(doubt.key, outcome.is_ok());
+            }
+            return;
+        }
+        if let Some(at) = self.call_of(promise) {
+            let call = self.changes.table.calls[at].clone();
+            self.add_doubt(&call, Some(promise));
+        }
+    }
+
+    /// Ends the doubts of a daemon function. Calls that have lost a race leave no new ones when they end.
+    pub(super) fn clear_doubts(&mut self) {
+        for doubt in std::mem::take(&mut self.changes.table.doubts) {
+            let found = doubt.promise.and_then(|promise| self.call_of(promise));
+            let request = found.and_then(|at| self.changes.table.calls[at].request.as_mut());
+            if let Some(request) = request {
+                request.hash = None;
+            }
+        }
+    }
+
+    /// Forgets the doubts of handlers that have ended and have left no work that could repeat a request.
+    pub(super) fn prune_doubts(&mut self) {
+        let table = &self.changes.table;
+        let slot = |id: NodeId, at: usize| self.machine.node(id).slot(at).as_node();
+        let waits = table.waits.iter().map(|open| open.promise);
+        let promises = waits.chain(table.calls.iter().map(|call| call.promise));
+        let scopes = promises
+            .map(|promise| self.scope_of(promise))
+            .chain(
+                table
+                    .suspended
+                    .iter()
+                    .map(|call| slot(*call, coroutine::SCOPE)),
+            )
+            .chain(
+                table
+                    .timers
+                    .iter()
+                    .map(|timer| slot(timer.terms, wait::SCOPE)),
+            )
+            .chain(table.handlers.iter().map(|handler| Some(handler.scope)));
+        let active: BTreeSet<_> = scopes
+            .filter_map(|scope| self.handler_of(scope).map(NodeId::index))
+            .collect();
+        let doubts = &mut self.changes.table.doubts;
+        doubts.retain(|doubt| {
+            doubt
+                .owner
+                .is_none_or(|owner| active.contains(&owner.index()))
+        });
+    }
+}

@@ -1,0 +1,431 @@
+//! Runs the turns of async and class workers.
+//!
+//! A turn delivers its input, and then alternates between the job queue and the [`Scheduler`] until neither has work.
+//! It works on copies of the table and of the nodes that it writes, so a trap leaves the run unchanged.
+
+mod attempts;
+mod calls;
+mod cancellation;
+mod errors;
+mod handlers;
+mod host;
+mod keys;
+mod messages;
+mod options;
+mod queries;
+mod replies;
+mod sagas;
+mod scheduler;
+mod states;
+mod timers;
+mod tracer;
+mod waits;
+
+pub use host::tree_command_message;
+
+use std::cell::RefCell;
+use std::mem;
+use std::sync::Arc;
+
+use crate::commands::instruction::{ClassOptions, Instruction};
+use crate::program::{Program, WorkerDefinition};
+use crate::protocol::{
+    Effect, End, Input, Note, Notes, Outcome, Phase, RunCore, Turn, TurnContext, Unresolved, Used,
+    without_effects,
+};
+use crate::tasks::table::Caller;
+use crate::tasks::{Kind, Table, Tasks};
+use host::TaskHost;
+use js::data::Data;
+use js::data::value::{NodeId, Value};
+use js::error::{ScriptError, Trap};
+use js::image::{Flags, Image, Intrinsic, Nodes};
+use js::legacy_messages::Corruption;
+use js::limits::Limit;
+use js::machine::Machine;
+use js::machine::host::Host;
+use scheduler::Scheduler;
+use states::Inheritance;
+
+pub(crate) use queries::read_getter;
+pub(crate) use tracer::Tracer;
+
+/// The parts of a turn that do not change.
+#[derive(Clone, Copy)]
+struct Setting<'a> {
+    program: &'a Program,
+    definition: &'a WorkerDefinition,
+    class: Option<&'a ClassOptions>,
+    core: &'a RunCore,
+    /// The heap and table before the turn. `None` in the turn that starts the function or class.
+    tasks: Option<&'a Tasks>,
+    context: &'a TurnContext<'a>,
+    tracer: Option<&'a RefCell<Tracer>>,
+}
+
+/// The changes of a turn outside the heap.
+struct Changes {
+    table: Table,
+    root: NodeId,
+    spawns: u64,
+    timers: u64,
+    calls: u64,
+    sends: u64,
+    effects: Vec<Effect>,
+    notes: Notes,
+    /// The run's unresolved side effects, if the turn has changed them.
+    unresolved: Option<Vec<Unresolved>>,
+    /// The states of the previous run that this one has not taken yet.
+    inheritance: Option<Box<Inheritance>>,
+    /// The promises of waits whose listeners have changed since `update_waits`.
+    changed_waits: Vec<NodeId>,
+    /// The promises that this turn has rejected before they had a listener.
+    rejected: Vec<NodeId>,
+    /// The scope of the handler that this turn's message has started.
+    new_handler: Option<NodeId>,
+    has_finished_handler: bool,
+    /// Whether a restart cannot repeat this turn with another result.
+    is_input_final: bool,
+    is_killed: bool,
+}
+
+impl Changes {
+    #[inline]
+    fn of(core: &RunCore, tasks: Option<&Tasks>) -> Changes {
+        let table = tasks.and_then(|tasks| tasks.table.as_deref());
+        Changes {
+            table: table.cloned().unwrap_or_default(),
+            root: tasks.map_or(Intrinsic::ObjectPrototype.id(), |tasks| tasks.root),
+            spawns: core.spawns,
+            timers: core.timers,
+            calls: core.calls,
+            sends: 0,
+            effects: Vec::new(),
+            notes: Notes::new(),
+            unresolved: None,
+            inheritance: None,
+            changed_waits: Vec::new(),
+            rejected: Vec::new(),
+            new_handler: None,
+            has_finished_handler: false,
+            is_input_final: false,
+            is_killed: false,
+        }
+    }
+}
+
+/// The reason why a turn is undone.
+enum Abort {
+    Trap(Trap),
+    Error(Box<ScriptError>),
+    /// A handler failed in its first turn, and its caller gets this error.
+    Refusal(Box<(Caller, Data)>),
+    /// No wait accepts the message yet.
+    Deferred,
+}
+
+impl From<Trap> for Abort {
+    fn from(trap: Trap) -> Abort {
+        Abort::Trap(trap)
+    }
+}
+
+impl From<ScriptError> for Abort {
+    fn from(error: ScriptError) -> Abort {
+        Abort::Error(Box::new(error))
+    }
+}
+
+/// The scheduler's instruction to the turn. Script code that may call the API runs here, outside the scheduler.
+enum Step<'p> {
+    /// Run the queued jobs.
+    Continue,
+    /// Call the callback of a timer or of `progress`. An error fails the run.
+    Callback {
+        function: Value<'p>,
+        arguments: Vec<Value<'p>>,
+        scope: Option<NodeId>,
+    },
+    Handle(handlers::Invocation<'p>),
+    /// Throw an error into a suspended call.
+    Interrupt {
+        call: NodeId,
+        error: NodeId,
+    },
+    End(End),
+}
+
+/// The result of a turn that is not undone.
+struct Committed {
+    end: End,
+    image: Image,
+    root: NodeId,
+}
+
+/// Runs one turn. Without `tasks`, it starts the worker's function or class. If it traps, nothing is changed.
+pub(crate) fn run_tasks(
+    (program, definition): (&Program, &WorkerDefinition),
+    core: &mut RunCore,
+    tasks: &mut Option<Box<Tasks>>,
+    input: Input,
+    context: &TurnContext<'_>,
+    tracer: Option<&RefCell<Tracer>>,
+) -> Turn {
+    static NO_IMAGE: Image = Image::new();
+    let setting = Setting {
+        program,
+        definition,
+        class: definition.class(),
+        core,
+        tasks: tasks.as_deref(),
+        context,
+        tracer,
+    };
+    let host = TaskHost::new(setting);
+    let memory = program.pool.take();
+    let (result, used) = {
+        let code = program.code();
+        let (limits, semantics) = (context.limits, context.semantics);
+        let mut machine = Machine::with(code.built_ins(), code, &host, limits, &memory, semantics);
+        let image = setting.tasks.map_or(&NO_IMAGE, |tasks| &tasks.image);
+        machine.heap.nodes = Nodes::new(code.shared_base(), image);
+        let end = match drive(&mut machine, &host, input) {
+            Err(_) if host.changes.borrow().is_killed => Ok(End::KilledSelf),
+            end => end,
+        };
+        if let Some(mut tracer) = tracer.map(RefCell::borrow_mut) {
+            tracer.end_statement(&machine, &setting, &host.changes.borrow());
+            if end.is_err() {
+                tracer.undo();
+            }
+        }
+        let result = end.and_then(|end| commit(&mut machine, &host, end));
+        let result = result.map_err(|abort| match abort {
+            Abort::Trap(trap) => Abort::from(machine.script_error(trap)),
+            other => other,
+        });
+        let used = machine.used();
+        let used = Used {
+            instructions: used.instructions,
+            allocated_bytes: used.allocated_bytes,
+        };
+        (result, used)
+    };
+    program.pool.give_back(memory);
+    let (changes, lines) = host.finish();
+    let mut turn = match result {
+        Ok(committed) => store((program, definition), core, tasks, committed, changes),
+        Err(Abort::Deferred) => return without_effects(Outcome::Deferred, used),
+        Err(abort) => undone(core, abort, context),
+    };
+    turn.used = used;
+    if !lines.is_empty() {
+        turn.notes.extend(lines.into_iter().map(Note::Console));
+    }
+    turn
+}
+
+fn undone(core: &mut RunCore, abort: Abort, context: &TurnContext<'_>) -> Turn {
+    let error = match abort {
+        Abort::Refusal(refusal) => {
+            core.step += 1;
+            return Turn {
+                effects: vec![messages::reply_effect(refusal.0, refusal.1)],
+                ..without_effects(Outcome::Waiting, Used::default())
+            };
+        }
+        Abort::Error(error) => *error,
+        Abort::Trap(_) | Abort::Deferred => {
+            ScriptError::corrupt(Corruption::UnknownInstruction, context.semantics)
+        }
+    };
+    without_effects(Outcome::Trapped { error }, Used::default())
+}
+
+/// Delivers the input, and runs until the run waits or ends.
+fn drive<'p>(machine: &mut Machine<'p>, host: &TaskHost<'_>, input: Input) -> Result<End, Abort> {
+    let mut step = match host.setting.tasks {
+        None => start(machine, host, input)?,
+        Some(_) => host.schedule(machine, |scheduler| scheduler.deliver(input))?,
+    };
+    loop {
+        // The steps of a corrupt worker may repeat without running script code, which would check the limits.
+        machine.spend(1)?;
+        machine.charge(0)?;
+        let ran = match step {
+            Step::End(end) => return Ok(end),
+            Step::Continue => Ok(()),
+            Step::Callback {
+                function,
+                arguments,
+                scope,
+            } => machine.in_scope(scope, |machine| {
+                machine.call(&function, &arguments).map(drop)
+            }),
+            Step::Interrupt { call, error } => machine.wake(call, Err(Value::Node(error))),
+            Step::Handle(invocation) => {
+                let outcome = invocation.call(machine)?;
+                host.schedule(machine, |scheduler| {
+                    scheduler.begin_handler(invocation, outcome)
+                })?;
+                Ok(())
+            }
+        };
+        let ran = match ran {
+            Ok(()) => run_jobs(machine, host)?,
+            Err(trap) => machine.caught(Err(trap))?,
+        };
+        step = host.schedule(machine, |scheduler| match ran {
+            Ok(()) => scheduler.next_step(),
+            Err(thrown) => scheduler.fail(&thrown),
+        })?;
+    }
+}
+
+/// Runs jobs until none is left, or one throws a value that no promise receives.
+fn run_jobs<'p>(
+    machine: &mut Machine<'p>,
+    host: &TaskHost<'_>,
+) -> Result<Result<(), Value<'p>>, Abort> {
+    loop {
+        if !machine.state.events.is_empty() {
+            host.schedule(machine, |scheduler| scheduler.after_job())?;
+        }
+        let ran = machine.run_job();
+        match machine.caught(ran)? {
+            Ok(true) => {}
+            done => return Ok(done.map(drop)),
+        }
+    }
+}
+
+/// Calls the worker's function, or constructs its class.
+fn start<'p>(
+    machine: &mut Machine<'p>,
+    host: &TaskHost<'_>,
+    input: Input,
+) -> Result<Step<'p>, Abort> {
+    let Setting {
+        definition, core, ..
+    } = host.setting;
+    let body = definition
+        .code
+        .instructions
+        .iter()
+        .find_map(|instruction| match instruction {
+            Instruction::RunTasks { body, .. } => definition.constant(*body),
+            _ => None,
+        });
+    let body = machine.thaw(body.unwrap_or(&Data::Undefined))?;
+    let [itself, outbox] = [js::data::Symbolic::Itself, js::data::Symbolic::Outbox]
+        .map(|name| machine.value(host.resolve(name).unwrap_or_default()));
+    let config = machine.thaw(&core.config)?;
+    let context = machine.object_of([("config", config), ("outbox", outbox)])?;
+    let arguments = [itself, Value::Node(context)];
+    host.schedule(machine, |scheduler| scheduler.begin(input, context));
+    let started = match host.setting.class {
+        Some(_) => machine.construct(&body, &arguments),
+        None => machine
+            .call(&body, &arguments)
+            .and_then(|promise| machine.require_node(&promise, "a promise")),
+    };
+    let started = machine.caught(started)?;
+    host.schedule(machine, |scheduler| match started {
+        Ok(instance) if scheduler.setting.class.is_some() => {
+            scheduler.changes.root = instance;
+            scheduler.restore_instance()?;
+            Ok(Step::Continue)
+        }
+        Ok(promise) => {
+            scheduler.changes.root = promise;
+            scheduler
+                .machine
+                .node_mut(promise)
+                .set_flag(Flags::HANDLED, true);
+            Ok(Step::Continue)
+        }
+        // A class without an instance has no state to show or to inherit.
+        Err(thrown) => Err(scheduler.machine.uncaught(&thrown).into()),
+    })
+}
+
+/// Builds the next image, and checks the state size limit.
+fn commit(
+    machine: &mut Machine<'_>,
+    host: &TaskHost<'_>,
+    mut end: End,
+) -> Result<Committed, Abort> {
+    host.schedule(machine, |scheduler| scheduler.finish(&mut end));
+    let context = host.setting.context;
+    let changes = &mut *host.changes.borrow_mut();
+    let bytes_max = (context.limits.state_bytes).saturating_sub(changes.table.stored_bytes());
+    let mut root = changes.root;
+    let nodes = mem::take(&mut machine.heap.nodes);
+    let first = nodes.first_created();
+    let (mut image, is_due) = match changes.table.is_empty() {
+        true => nodes.commit_uncollected(&mut [&mut root], bytes_max),
+        false => {
+            let mut roots = changes.table.roots_from(first);
+            roots.push(&mut root);
+            nodes.commit_uncollected(&mut roots, bytes_max)
+        }
+    };
+    if is_due || end != End::Waiting {
+        let mut roots = changes.table.roots();
+        roots.push(&mut root);
+        image.collect(host.setting.program.code().shared_base(), &mut roots);
+    }
+    if image.stored_bytes() > bytes_max {
+        return Err(
+            ScriptError::limit(Limit::StateBytes, context.limits, context.semantics).into(),
+        );
+    }
+    Ok(Committed { end, image, root })
+}
+
+fn store(
+    (program, definition): (&Program, &WorkerDefinition),
+    core: &mut RunCore,
+    tasks: &mut Option<Box<Tasks>>,
+    Committed { end, image, root }: Committed,
+    mut changes: Changes,
+) -> Turn {
+    let table = (!changes.table.is_empty()).then(|| Arc::new(changes.table));
+    let tasks = match tasks {
+        Some(tasks) => {
+            (tasks.image, tasks.root, tasks.table) = (image, root, table);
+            tasks
+        }
+        none => none.insert(Box::new(Tasks {
+            base: Arc::clone(program.code().shared_base()),
+            kind: definition.task_kind(),
+            image,
+            root,
+            table,
+        })),
+    };
+    // Any turn may change what the predicate of a `receive` accepts.
+    let retries_deferred = match tasks.kind {
+        Kind::Function => tasks.accepts_messages(),
+        Kind::Class { .. } => changes.has_finished_handler,
+    };
+    (core.spawns, core.timers, core.calls) = (changes.spawns, changes.timers, changes.calls);
+    if let Some(unresolved) = changes.unresolved {
+        core.sagas.get_or_insert_default().unresolved = unresolved;
+        core.sagas.take_if(|sagas| sagas.unresolved.is_empty());
+    }
+    core.step += 1;
+    core.phase = Phase::Waiting;
+    if end != End::Waiting {
+        let begins_wait =
+            |effect: &Effect| matches!(effect, Effect::SetTimer { .. } | Effect::Subscribe { .. });
+        changes.effects.retain(|effect| !begins_wait(effect));
+        core.phase = Phase::Ended;
+    }
+    Turn {
+        effects: changes.effects,
+        notes: changes.notes,
+        retries_deferred,
+        ..without_effects(end.into(), Used::default())
+    }
+}

@@ -1,0 +1,33 @@
+//! Runs the getters of a class, which are its queries.
+
+use crate::program::Program;
+use crate::tasks::Tasks;
+use js::data::Data;
+use js::data::value::Value;
+use js::error::ScriptError;
+use js::image::Nodes;
+use js::limits::Limits;
+use js::machine::Machine;
+use js::machine::freeze::Purpose;
+use js::machine::host::PureHost;
+use js::semantics::LATEST;
+
+pub(crate) fn read_getter(
+    program: &Program,
+    tasks: &Tasks,
+    name: &str,
+    limits: &Limits,
+) -> Result<Data, ScriptError> {
+    let (code, memory, host) = (program.code(), program.pool.take(), PureHost(LATEST));
+    let result = {
+        let mut machine = Machine::with(code.built_ins(), code, &host, limits, &memory, LATEST);
+        machine.heap.nodes = Nodes::new(code.shared_base(), &tasks.image);
+        let result = machine.get(tasks.root, name).and_then(|value| match value {
+            Value::Undefined => Ok(Data::Null),
+            value => machine.freeze(&value, Purpose::Message),
+        });
+        result.map_err(|trap| machine.script_error(trap))
+    };
+    program.pool.give_back(memory);
+    result
+}

@@ -1,0 +1,217 @@
+//! Delivers the replies, progress reports and timeouts of calls, and retries them by the same rules as command trees.
+
+use super::{Abort, Scheduler, Step};
+use crate::protocol::{
+    CallId, Note, Unresolved, UnresolvedKind, child_not_undone, is_definite, is_no_reply,
+    is_retryable, retry_after_ms,
+};
+use crate::tasks::table::Call;
+use js::codes;
+use js::data::value::Value;
+use js::data::{Data, ErrorData};
+use js::image::layout::wait;
+
+/// Returns whether a reply leaves open if the request has taken effect, or asks for the request to be repeated.
+fn is_in_doubt(call: &Call, reply: &Data) -> bool {
+    if let Data::Error(error) = reply {
+        return !is_definite(error);
+    }
+    let is_repeat = call
+        .request
+        .as_ref()
+        .is_some_and(|request| request.options.may_repeat);
+    call.address().is_some_and(|to| to.name == "Http")
+        && match reply.property("status") {
+            Some(Data::Number(status)) => is_retryable(*status as u16, is_repeat),
+            // The result of a webhook and the response of a mock have no status either, but are definite.
+            _ => reply.property("type") == Some(&Data::text("error")),
+        }
+}
+
+impl<'p> Scheduler<'_, 'p> {
+    pub(super) fn receive_reply(&mut self, number: u64, body: &Data) -> Result<Step<'p>, Abort> {
+        let Some(at) = self.find_call(number) else {
+            return self.receive_cancelled_child(number, body);
+        };
+        if let Data::Error(failure) = body
+            && self.backs_off_after(at, failure)?
+        {
+            return Ok(Step::Continue);
+        }
+        let call = self.changes.table.calls.remove(at);
+        self.cancel_timer(call.timer);
+        if !call.is_child && !call.is_superseded() {
+            self.record_outcome(&call, body);
+        }
+        match body {
+            Data::Error(failure) => {
+                let code = if call.is_child {
+                    codes::CHILD_FAILED
+                } else {
+                    codes::SERVICE_REFUSED
+                };
+                let error = self.remote_error(failure, code.code)?;
+                self.reject(call.promise, error)?;
+            }
+            reply => {
+                let reply = self.machine.thaw(reply)?;
+                self.machine.settle(call.promise, Ok(reply))?;
+            }
+        }
+        Ok(Step::Continue)
+    }
+
+    fn record_outcome(&mut self, call: &Call, reply: &Data) {
+        // An error applies to one attempt. Another attempt of the call may still take effect.
+        let was_repeated = call
+            .retries
+            .as_ref()
+            .is_some_and(|retries| retries.attempts > 1);
+        let is_in_doubt = is_in_doubt(call, reply);
+        if is_in_doubt {
+            self.add_doubt(call, None);
+        }
+        if is_in_doubt || (was_repeated && matches!(reply, Data::Error(_))) {
+            self.report_in_doubt(call, "got no definite reply");
+        } else if let Some(key) = call.key() {
+            let has_succeeded = !matches!(reply, Data::Error(_));
+            let mut doubts = self.changes.table.doubts.iter();
+            // The script cannot have registered an undo because of a reply that it has not seen.
+            match has_succeeded && doubts.any(|doubt| doubt.key == key) {
+                true => self.report_in_doubt(call, "lost a race, and its reply was not read"),
+                false => self.resolve_step(key, has_succeeded),
+            }
+        }
+    }
+
+    fn receive_cancelled_child(&mut self, number: u64, end: &Data) -> Result<Step<'p>, Abort> {
+        let children = &mut self.changes.table.cancelled_children;
+        let Some(at) = children
+            .iter()
+            .position(|child| child.number == CallId::sequence(number))
+        else {
+            return self.note(Note::Late);
+        };
+        let child = children.remove(at);
+        if let Some(detail) = child_not_undone(end) {
+            let detail = format!("the child {} {detail}", child.target_name());
+            self.report(Unresolved::new(
+                UnresolvedKind::NotUndone,
+                child.at.line(self.setting.program),
+                detail,
+            ));
+        }
+        // After a timeout, the parent continues only now, so that it cannot overtake the child's undos.
+        if self.machine.outcome(child.promise).is_none() {
+            self.time_out(child.promise, "the child to end")?;
+        }
+        Ok(Step::Continue)
+    }
+
+    pub(super) fn receive_progress(&mut self, number: u64, body: &Data) -> Result<Step<'p>, Abort> {
+        let Some(at) = self.find_call(number) else {
+            return self.note(Note::Late);
+        };
+        let promise = self.changes.table.calls[at].promise;
+        Ok(match self.term(promise, wait::FUNCTION) {
+            Value::Undefined => Step::Continue,
+            function => Step::Callback {
+                function,
+                arguments: vec![self.machine.thaw(body)?],
+                scope: self.scope_of(promise),
+            },
+        })
+    }
+
+    /// Starts the backoff if a failed call should be retried. Returns whether the call will be retried.
+    fn backs_off_after(&mut self, at: usize, failure: &ErrorData) -> Result<bool, Abort> {
+        let call = &self.changes.table.calls[at];
+        let Some(retries) = call.retries.as_deref() else {
+            return Ok(false);
+        };
+        let unless = self.term(call.promise, wait::DETAIL);
+        let error = Data::object(failure.properties().clone()).unwrap_or_default();
+        let min_delay_ms = retry_after_ms(&error);
+        // Without `unless`, the host has already retried a service.
+        if (unless.is_undefined() && !is_no_reply(&error)) || min_delay_ms > retries.timeout_ms {
+            return Ok(false);
+        }
+        if !retries.is_backing_off {
+            let error = self.remote_error(failure, codes::SERVICE_REFUSED.code)?;
+            if !self.starts_backoff(at, Value::Node(error), min_delay_ms)? {
+                return Ok(false);
+            }
+        }
+        // The host has ended the request, so the next attempt is the first of a new one.
+        if let Some(request) = &mut self.changes.table.calls[at].request {
+            (request.options.attempt, request.options.may_repeat) = (0, true);
+        }
+        Ok(true)
+    }
+
+    /// Starts the backoff if the call has attempts left and `unless` allows a retry.
+    fn starts_backoff(
+        &mut self,
+        at: usize,
+        error: Value<'p>,
+        min_delay_ms: u64,
+    ) -> Result<bool, Abort> {
+        let call = &self.changes.table.calls[at];
+        let retries = call.retries.as_deref();
+        let Some(retries) = retries.filter(|retries| retries.attempts < retries.policy.attempts)
+        else {
+            return Ok(false);
+        };
+        let delay_ms = retries.policy.backoff.delay_ms(retries.attempts);
+        let (unless, timer) = (self.term(call.promise, wait::DETAIL), call.timer);
+        if !unless.is_undefined() && self.test(unless, &[error])? {
+            return Ok(false);
+        }
+        self.cancel_timer(timer);
+        let timer = self.set_timer(delay_ms.max(min_delay_ms));
+        let call = &mut self.changes.table.calls[at];
+        call.timer = Some(timer);
+        call.retries
+            .iter_mut()
+            .for_each(|retries| retries.is_backing_off = true);
+        Ok(true)
+    }
+
+    /// Handles the timer of a call: resends after a backoff, starts a backoff, or times out.
+    pub(super) fn call_timed_out(&mut self, at: usize) -> Result<(), Abort> {
+        let call = &mut self.changes.table.calls[at];
+        call.timer = None;
+        if let Some(retries) = call
+            .retries
+            .as_deref_mut()
+            .filter(|retries| retries.is_backing_off)
+        {
+            retries.is_backing_off = false;
+            retries.attempts = retries.attempts.saturating_add(1);
+            if let Some(request) = &mut call.request {
+                request.options.attempt = request.options.attempt.saturating_add(1);
+            }
+            let (message, timeout_ms) = (retries.message.clone(), retries.timeout_ms);
+            self.emit(self.request_effect(&self.changes.table.calls[at], message))?;
+            self.changes.table.calls[at].timer = Some(self.set_timer(timeout_ms));
+            return Ok(());
+        }
+        if call.retries.is_some() {
+            let error = self.timeout_error("a reply")?;
+            if self.starts_backoff(at, Value::Node(error), 0)? {
+                return Ok(());
+            }
+        }
+        let call = &self.changes.table.calls[at];
+        let waits_for_undos = self.may_undo(call);
+        let awaited = match call.is_child {
+            true => "the child to end".to_owned(),
+            false => format!("a reply from {}", call.target_name()),
+        };
+        let promise = self.withdraw(at, "timed out");
+        if !waits_for_undos {
+            self.time_out(promise, &awaited)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,391 @@
+//! The records behind `saga`, whose control flow is in the runtime's `tasks.ts`, and the reports of unresolved steps.
+//!
+//! A step that was undone needs a new key if it runs again. A step in doubt that was not undone must keep its key. The
+//! script does not say which undo belongs to which step, so [`is_undone`] infers it from the targets of their messages.
+//! Without evidence, a step keeps its key and is reported, because a new key could charge twice unnoticed.
+//!
+//! # Example
+//!
+//! ```js
+//! await attempt(() => saga(async undo => {
+//!   await call(Stock, { reserve: 1 })
+//!   undo(() => call(Stock, { release: 1 }))
+//!   await call(Bank, { charge: 5 }, { timeout: 1000 })
+//!   undo(() => call(Bank, { refund: 5 }))
+//! }), { retry: { attempts: 2 } })
+//! ```
+//!
+//! 1. The reservation succeeds under key A. The saga counts one step for `Stock`.
+//! 2. The charge times out under key B. The saga counts one step for `Bank`, and records it as a [`StepInDoubt`].
+//! 3. The saga fails and runs its only undo, so it counts one undo for `Stock` and none for `Bank`.
+//! 4. `end_saga` removes A from the attempt's key log. `Bank` has fewer undos than steps, so the charge does not count
+//!    as undone: B stays in the log, and the charge is reported as unresolved.
+//! 5. The second try reserves under a new key, and charges under B again. A definite reply to B clears the report.
+//!
+//! If the script registers the refund before the charge, step 3 also sends it. The charge then counts as undone, is not
+//! reported, and gets a new key in the second try.
+
+use super::Scheduler;
+use super::keys::RequestKey;
+use crate::protocol::{CallId, Note, StepKey, Target, Unresolved, UnresolvedKind};
+use crate::tasks::table::{Call, KeyLog, LoggedKey, Saga, SagaTarget, StepInDoubt, Try, Undo};
+use js::codes;
+use js::data::Data;
+use js::data::value::{NodeId, Value};
+use js::error::Trap;
+use js::image::layout::scope;
+use js::machine::standard::Completion;
+
+/// The number of steps in doubt that a saga remembers. Further ones are reported at once.
+const IN_DOUBT_MAX: usize = 1000;
+
+/// The number of targets whose messages a saga counts. A step in doubt to a further target never counts as undone.
+const TARGETS_MAX: usize = 1000;
+
+/// Returns whether the undos of a saga cover a step in doubt: its target has received an undo for every step, or the
+/// undos for its target precede their steps and one directly precedes this step.
+fn is_undone(saga: &Saga, step: &StepInDoubt) -> bool {
+    let mut targets = saga.targets.iter();
+    let target = targets.find(|target| target.name == step.target);
+    target.is_some_and(|target| {
+        target.undos >= target.steps || (target.has_leading_undo && step.follows_undo)
+    })
+}
+
+/// Returns whether a message is an HTTP request that has no effect to undo.
+fn is_read(target: &str, message: &Data) -> bool {
+    let method = message.property("method").and_then(Data::as_text);
+    target == "Http" && method.is_some_and(|method| *method == *"GET" || *method == *"HEAD")
+}
+
+fn count_step(saga: &mut Saga, name: &str, sequence: u64) {
+    if let Some(target) = saga.targets.iter_mut().find(|target| target.name == name) {
+        target.steps = target.steps.saturating_add(1);
+    } else if saga.targets.len() < TARGETS_MAX {
+        saga.targets.push(SagaTarget {
+            name: name.to_owned(),
+            first_step: sequence,
+            steps: 1,
+            undos: 0,
+            counts_running_undo: false,
+            has_leading_undo: false,
+        });
+    }
+}
+
+fn count_undo(saga: &mut Saga, name: &str, is_new: bool) {
+    let Some(target) = saga.targets.iter_mut().find(|target| target.name == name) else {
+        return;
+    };
+    if is_new && !std::mem::replace(&mut target.counts_running_undo, true) {
+        target.undos = target.undos.saturating_add(1);
+    }
+    target.has_leading_undo |= saga.last_undo_call <= target.first_step;
+    for step in &mut saga.in_doubt {
+        step.follows_undo |= step.sequence == saga.last_undo_call && step.target == name;
+    }
+}
+
+impl<'p> Scheduler<'_, 'p> {
+    pub(super) fn begin_saga(&mut self) -> Completion<'p> {
+        let scope = self.new_scope(scope::PLAIN)?;
+        self.changes.table.sagas.push(Saga {
+            scope,
+            undos: Vec::new(),
+            attempts: 0,
+            targets: Vec::new(),
+            in_doubt: Vec::new(),
+            undo_scope: None,
+            last_undo: None,
+            last_undo_call: 0,
+        });
+        Ok(Value::Node(scope))
+    }
+
+    fn find_saga(&self, scope: Option<NodeId>) -> Option<usize> {
+        self.changes
+            .table
+            .sagas
+            .iter()
+            .rposition(|saga| Some(saga.scope) == scope)
+    }
+
+    /// Returns the position of the innermost saga whose steps include a scope.
+    pub(super) fn saga_of(&self, scope: Option<NodeId>) -> Option<usize> {
+        let scopes = self.scopes_from(scope);
+        let mut steps = scopes.take_while(|id| self.machine.node(*id).word != scope::UNDO);
+        steps.find_map(|id| self.find_saga(Some(id)))
+    }
+
+    pub(super) fn add_undo(&mut self, scope: Value<'p>, function: Value<'p>) -> Result<(), Trap> {
+        let Some(function) = function.as_node().filter(|_| function.is_function()) else {
+            return Err(self.bad_argument(
+                "undo",
+                "a function, as in `undo(() => refund(id))`",
+                &function,
+            ));
+        };
+        let Some(at) = self.find_saga(scope.as_node()) else {
+            return Err(self.machine.coded_error(
+                codes::BAD_ARGUMENT,
+                "`undo` was called after its saga had ended",
+            ));
+        };
+        let attempts = self.attempts_around(self.machine.state.scope).into_iter();
+        let mut attempts = attempts.map(|at| &self.changes.table.attempts[at]);
+        let outermost = attempts.rfind(|attempt| {
+            attempt.policy.is_some() && self.is_within(Some(attempt.scope), scope.as_node())
+        });
+        let undo = Undo {
+            function,
+            at: self.location(),
+            registered_in: outermost.map_or(Try::default(), |attempt| attempt.current),
+            next_call: self.changes.calls,
+        };
+        self.changes.table.sagas[at].undos.push(undo);
+        Ok(())
+    }
+
+    /// Records a message for the saga whose step or undo sends it, before the message takes its sequence number.
+    pub(super) fn note_saga_step(
+        &mut self,
+        to: &Target,
+        message: &Data,
+        key: Option<&RequestKey>,
+    ) -> Result<(), Trap> {
+        let (Target::Address(to), false) = (to, self.changes.table.sagas.is_empty()) else {
+            return Ok(());
+        };
+        let (scope, target) = (self.machine.state.scope, to.to_string());
+        if is_read(&target, message) {
+            return Ok(());
+        }
+        let mut searched = 0;
+        if let Some(at) = self.saga_of(scope)
+            && !key.is_some_and(|key| key.repeats_step)
+        {
+            let saga = &mut self.changes.table.sagas[at];
+            count_step(saga, &target, self.changes.calls);
+            searched += saga.targets.len();
+        }
+        let scopes: Vec<NodeId> = self.scopes_from(scope).collect();
+        let is_new = key.is_none_or(|key| key.hash.is_none() || !key.may_repeat);
+        for saga in &mut self.changes.table.sagas {
+            if saga.undo_scope.is_some_and(|undos| scopes.contains(&undos)) {
+                count_undo(saga, &target, is_new);
+                searched += saga.targets.len() + saga.in_doubt.len();
+            }
+        }
+        self.machine.spend(searched as u64 / 8)
+    }
+
+    /// Returns the entry of a key in the log of an attempt within a saga.
+    fn logged_in_saga(&self, saga: usize, key: StepKey) -> impl Iterator<Item = &LoggedKey> {
+        let table = &self.changes.table;
+        let logs = table.key_logs.iter();
+        logs.filter(move |log| self.saga_of(Some(log.scope)) == Some(saga))
+            .filter_map(move |log| log.keys.iter().find(|logged| logged.key == key))
+    }
+
+    /// Returns whether the current saga has already sent a step with this key.
+    pub(super) fn is_saga_step(&self, key: StepKey) -> bool {
+        let Some(at) = self.saga_of(self.machine.state.scope) else {
+            return false;
+        };
+        let table = &self.changes.table;
+        let is_own = |call: &Call| {
+            call.key() == Some(key) && self.saga_of(self.scope_of(call.promise)) == Some(at)
+        };
+        table.sagas[at]
+            .in_doubt
+            .iter()
+            .any(|step| step.key == Some(key))
+            || table.calls.iter().any(is_own)
+            || self.logged_in_saga(at, key).next().is_some()
+    }
+
+    pub(super) fn begin_undos(&mut self, saga: Value<'p>) -> Completion<'p> {
+        let scope = self.new_scope(scope::UNDO)?;
+        if let Some(at) = self.find_saga(saga.as_node()) {
+            let table = &mut self.changes.table;
+            table.sagas[at].undo_scope = Some(scope);
+            table.key_logs.push(KeyLog {
+                scope,
+                current: Try::default(),
+                keys: Vec::new(),
+            });
+        }
+        Ok(Value::Node(scope))
+    }
+
+    /// Each try of an attempt may have registered an undo for the same step. Those undos share their keys, as the
+    /// tries did, so the step is undone once.
+    pub(super) fn next_undo(&mut self, saga: Value<'p>) -> Value<'p> {
+        let Some(at) = self.find_saga(saga.as_node()) else {
+            return Value::Undefined;
+        };
+        let table = &mut self.changes.table;
+        let saga = &mut table.sagas[at];
+        let Some(undo) = saga.undos.pop() else {
+            return Value::Undefined;
+        };
+        (saga.last_undo, saga.last_undo_call) = (Some(undo.at), undo.next_call);
+        for target in &mut saga.targets {
+            target.counts_running_undo = false;
+        }
+        for log in table
+            .key_logs
+            .iter_mut()
+            .filter(|log| Some(log.scope) == saga.undo_scope)
+        {
+            log.current = undo.registered_in;
+            if log.current == Try::default() {
+                log.keys.retain(|logged| logged.last_use != Try::default());
+            }
+        }
+        Value::Node(undo.function)
+    }
+
+    /// Reports a failed undo. No enclosing attempt is retried, because the step may still be in effect.
+    pub(super) fn fail_undo(&mut self, saga: Value<'p>, error: Value<'p>) -> Result<(), Trap> {
+        let found = self.find_saga(saga.as_node());
+        let at = found.and_then(|at| self.changes.table.sagas[at].last_undo.as_ref());
+        let at = at
+            .map(|at| at.line(self.setting.program))
+            .unwrap_or_default();
+        let error = self.machine.uncaught(&error);
+        self.changes.notes.push(Note::Console(format!(
+            "an undo failed: {}: {}",
+            error.code, error.message
+        )));
+        self.report(Unresolved::new(
+            UnresolvedKind::UndoFailed,
+            at,
+            format!("[{}] {}", error.code, error.message),
+        ));
+        for at in self.attempts_around(saga.as_node()) {
+            self.changes.table.attempts[at].policy = None;
+        }
+        Ok(())
+    }
+
+    pub(super) fn end_saga(&mut self, scope: Value<'p>) -> Result<(), Trap> {
+        let Some(at) = self.find_saga(scope.as_node()) else {
+            return Ok(());
+        };
+        let saga = self.changes.table.sagas.remove(at);
+        if saga.undo_scope.is_none() {
+            return Ok(());
+        }
+        self.changes
+            .table
+            .key_logs
+            .retain(|log| Some(log.scope) != saga.undo_scope);
+        self.report_pending_undos(&saga);
+        let has_undone = saga.last_undo.is_some();
+        let steps = saga.in_doubt.iter();
+        let (undone, open): (Vec<_>, Vec<_>) =
+            steps.partition(|step| step.has_succeeded || is_undone(&saga, step));
+        for step in &open {
+            self.report(step.unresolved(self.setting.program));
+        }
+        if has_undone {
+            let has_key =
+                |steps: &[&StepInDoubt], key| steps.iter().any(|step| step.key == Some(key));
+            self.changes
+                .table
+                .doubts
+                .retain(|doubt| !has_key(&undone, doubt.key));
+            let mut logs = std::mem::take(&mut self.changes.table.key_logs);
+            for log in &mut logs {
+                log.keys.retain(|logged| {
+                    let is_own = |id| id == saga.scope || Some(id) == saga.undo_scope;
+                    !self.scopes_from(Some(logged.scope)).any(is_own) || has_key(&open, logged.key)
+                });
+            }
+            self.changes.table.key_logs = logs;
+        }
+        self.machine.spend(saga.in_doubt.len() as u64)
+    }
+
+    pub(super) fn report_pending_undos(&mut self, saga: &Saga) {
+        let undos = saga.undos.iter().rev().map(|undo| {
+            let detail = "the run ended before the undo".to_owned();
+            Unresolved::new(
+                UnresolvedKind::NotUndone,
+                undo.at.line(self.setting.program),
+                detail,
+            )
+        });
+        for entry in Unresolved::summary(undos) {
+            self.report(entry);
+        }
+    }
+
+    /// Records that a call has ended without a definite reply. Outside a saga, only a cancelled run reports it.
+    pub(super) fn report_in_doubt(&mut self, call: &Call, reason: &str) {
+        let saga = self.saga_of(self.scope_of(call.promise));
+        let is_ending = self.changes.table.ending.is_some();
+        let has_succeeded = saga.zip(call.key()).is_some_and(|(at, key)| {
+            self.logged_in_saga(at, key)
+                .any(|logged| logged.has_succeeded)
+        });
+        let is_known = |step: &StepInDoubt| step.key.is_some() && step.key == call.key();
+        match saga.map(|at| &mut self.changes.table.sagas[at].in_doubt) {
+            Some(steps) if steps.iter().any(is_known) => {}
+            Some(steps) if steps.len() < IN_DOUBT_MAX => {
+                steps.push(StepInDoubt {
+                    sequence: CallId::sequence(call.number),
+                    target: call.target_name(),
+                    key: call.key(),
+                    at: call.at.clone(),
+                    reason: reason.to_owned(),
+                    follows_undo: false,
+                    has_succeeded,
+                });
+            }
+            None if !is_ending => {}
+            _ => self.report(call.unresolved(self.setting.program, reason)),
+        }
+    }
+
+    /// Forgets the reports about a request that now has a definite reply.
+    pub(super) fn resolve_step(&mut self, key: StepKey, has_succeeded: bool) {
+        let logs = self.changes.table.key_logs.iter_mut();
+        for logged in logs.flat_map(|log| &mut log.keys) {
+            logged.has_succeeded |= has_succeeded && logged.key == key;
+        }
+        for saga in &mut self.changes.table.sagas {
+            saga.in_doubt.retain(|step| step.key != Some(key));
+        }
+        if self.unresolved().iter().any(|entry| entry.key == Some(key)) {
+            self.unresolved_mut().retain(|entry| entry.key != Some(key));
+        }
+    }
+
+    pub(super) fn report(&mut self, entry: Unresolved) {
+        self.changes.notes.push(Note::Unresolved(entry.to_string()));
+        entry.add_to(self.unresolved_mut());
+    }
+
+    pub(super) fn unresolved(&self) -> &[Unresolved] {
+        let stored = self
+            .setting
+            .core
+            .sagas
+            .as_ref()
+            .map(|sagas| &sagas.unresolved);
+        self.changes
+            .unresolved
+            .as_ref()
+            .or(stored)
+            .map_or(&[], Vec::as_slice)
+    }
+
+    fn unresolved_mut(&mut self) -> &mut Vec<Unresolved> {
+        let stored = self.setting.core.sagas.iter();
+        self.changes
+            .unresolved
+            .get_or_insert_with(|| stored.flat_map(|sagas| sagas.unresolved.clone()).collect())
+    }
+}

@@ -1,0 +1,351 @@
+//! [`Scheduler`]: delivers inputs to waits, follows the machine's events, and decides when a run ends.
+
+use std::mem;
+
+use super::{Abort, Changes, Setting, Step};
+use crate::commands::options::RestartPolicy;
+use crate::protocol::{
+    End, INCOMPLETE, Input, Note, PendingExit, Phase, Unresolved, UnresolvedKind,
+};
+use crate::tasks::{Table, describe_reason};
+use js::codes;
+use js::codes::CANCELLED;
+use js::data::Data;
+use js::data::value::{NodeId, Value};
+use js::error::{ScriptError, Trap};
+use js::image::layout::{coroutine, promise, scope, wait};
+use js::image::{Class, Flags, Node};
+use js::machine::Machine;
+use js::machine::standard::Event;
+
+/// The number of unhandled rejections that a run remembers, and that one turn notes.
+const REJECTIONS_MAX: usize = 16;
+
+pub(super) struct Scheduler<'s, 'p> {
+    pub(super) machine: &'s mut Machine<'p>,
+    pub(super) setting: &'s Setting<'s>,
+    pub(super) changes: &'s mut Changes,
+}
+
+impl<'s, 'p> Scheduler<'s, 'p> {
+    #[inline]
+    pub(super) fn new(
+        machine: &'s mut Machine<'p>,
+        setting: &'s Setting<'s>,
+        changes: &'s mut Changes,
+    ) -> Self {
+        Scheduler {
+            machine,
+            setting,
+            changes,
+        }
+    }
+
+    pub(super) fn deliver(&mut self, input: Input) -> Result<Step<'p>, Abort> {
+        let Setting { core, context, .. } = self.setting;
+        if core.phase == Phase::Ended {
+            return Err(ScriptError::ended(context.semantics).into());
+        }
+        let is_own = |call: crate::protocol::CallId| call.run == core.identity.run;
+        match input {
+            Input::Message { body, sender, call } => match self.setting.class {
+                Some(class) => self.dispatch(class, &body, sender, call),
+                None => self.receive_message(&body, sender, call),
+            },
+            Input::Reply { call, body, .. } if is_own(call) => {
+                self.changes.is_input_final = matches!(&body, Data::Error(error)
+                    if error.properties().get(&"passing".into()) == Some(&Data::Boolean(false)));
+                self.receive_reply(call.number, &body)
+            }
+            Input::Progress { call, body, .. } if is_own(call) => {
+                self.receive_progress(call.number, &body)
+            }
+            Input::SourceUpdate {
+                watch,
+                body,
+                source,
+                ..
+            } if is_own(watch) => self.receive_update(watch.number, &body, source.as_ref()),
+            Input::Reply { .. } | Input::Progress { .. } | Input::SourceUpdate { .. } => {
+                self.note(Note::Late)
+            }
+            Input::Timer { timer } => self.receive_timer(timer),
+            Input::Cancel if self.changes.table.ending.is_none() => {
+                self.cancel_run(PendingExit::Failure(None, ScriptError::cancelled()))?;
+                Ok(Step::Continue)
+            }
+            Input::Cancel | Input::Start { .. } | Input::Restart { .. } => self.note(Note::Ignored),
+        }
+    }
+
+    pub(super) fn note(&mut self, note: Note) -> Result<Step<'p>, Abort> {
+        self.changes.notes.push(note);
+        Ok(Step::Continue)
+    }
+
+    /// Processes the events of the job that has just run.
+    pub(super) fn after_job(&mut self) -> Result<(), Abort> {
+        while !self.machine.state.events.is_empty() {
+            self.follow_events();
+            for event in mem::take(&mut self.machine.state.events) {
+                match event {
+                    Event::Settled(promise) => self.finish_handler(promise)?,
+                    Event::Cancelled(error) => self.start_cancellation(error)?,
+                    other => self.follow(other),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Records the events that need not wait for the end of the job.
+    pub(super) fn follow_events(&mut self) {
+        let mut events = mem::take(&mut self.machine.state.events);
+        events.retain(|event| {
+            self.follow(*event);
+            matches!(event, Event::Settled(_) | Event::Cancelled(_))
+        });
+        self.machine.state.events = events;
+    }
+
+    fn follow(&mut self, event: Event) {
+        match event {
+            Event::Listeners(promise) => match self.terms(promise) {
+                Some(terms) if terms.word == wait::CALL => self.follow_call_listeners(promise),
+                _ => self.changes.changed_waits.push(promise),
+            },
+            Event::Suspended(call) => self.changes.table.suspended.push(call),
+            Event::Rejected(promise) => self.changes.rejected.push(promise),
+            Event::Settled(_) | Event::Cancelled(_) => {}
+        }
+    }
+
+    /// Decides what happens when no job is left.
+    pub(super) fn next_step(&mut self) -> Result<Step<'p>, Abort> {
+        self.update_waits()?;
+        if self.test_conditions()? {
+            return Ok(Step::Continue);
+        }
+        if let Some(step) = self.continue_cancellations()? {
+            return Ok(step);
+        }
+        if self.changes.table.ending.is_some() {
+            return Ok(Step::End(End::Waiting));
+        }
+        if self.setting.class.is_some() {
+            return self.fail_stuck_handler();
+        }
+        match self.machine.outcome(self.changes.root) {
+            Some(Ok(result)) => self.complete(result),
+            Some(Err(thrown)) => self.fail(&thrown),
+            None if self.can_wake() => Ok(Step::End(End::Waiting)),
+            None => {
+                let error = self.stuck_error(self.changes.root);
+                self.fail(&error)
+            }
+        }
+    }
+
+    /// Returns whether an input other than a cancellation can still affect the run's waits.
+    pub(super) fn can_wake(&self) -> bool {
+        let table = &self.changes.table;
+        let conditions = table.waits.iter();
+        let conditions = conditions.filter(|open| open.kind == wait::UNTIL && open.timer.is_none());
+        table.wait_count() > conditions.count()
+    }
+
+    /// Creates the error for a promise that nothing can settle, with the stack of the innermost call that waits.
+    pub(super) fn stuck_error(&mut self, mut promise: NodeId) -> Value<'p> {
+        for call in &self.changes.table.suspended {
+            let call = self.machine.node(*call);
+            if call.slot(coroutine::RESULT).as_node() == Some(promise) {
+                promise = call.slot(coroutine::AWAITED).as_node().unwrap_or(promise);
+            }
+        }
+        let message = "the worker awaits a promise that no message, reply or timer can settle";
+        let error = self.coded(codes::STUCK.code, message);
+        self.machine.capture_awaiters(error, promise);
+        Value::Node(error)
+    }
+
+    fn complete(&mut self, result: Value<'p>) -> Result<Step<'p>, Abort> {
+        let result = match result {
+            Value::Undefined => Ok(Data::Undefined),
+            result => self.normalise(&result),
+        };
+        match self.machine.caught(result)? {
+            Ok(result) => self.conclude(PendingExit::Complete(result)),
+            Err(thrown) => self.fail(&thrown),
+        }
+    }
+
+    /// Handles an error that has left the worker's function or a callback. If the run restarts, the turn is undone.
+    pub(super) fn fail(&mut self, thrown: &Value<'p>) -> Result<Step<'p>, Abort> {
+        let error = self.machine.uncaught(thrown);
+        if self.changes.table.ending.is_some() {
+            let line = format!("an error occurred while the run was ending: {error}");
+            return self.note(Note::Console(line));
+        }
+        let Setting {
+            program,
+            definition,
+            context,
+            ..
+        } = self.setting;
+        let restarts = definition.options.restart.policy == RestartPolicy::OnFailure
+            && !self.changes.is_input_final
+            && !program.forbids_restart(
+                &definition.name,
+                &error,
+                context.limits,
+                context.semantics,
+            );
+        match restarts {
+            true => Err(error.into()),
+            false => self.conclude(PendingExit::Failure(None, error)),
+        }
+    }
+
+    /// Ends the run. Sagas that are still open, also in children, first undo their steps.
+    fn conclude(&mut self, exit: PendingExit) -> Result<Step<'p>, Abort> {
+        let table = &self.changes.table;
+        let must_undo = !table.sagas.is_empty()
+            || !table.cancelled_children.is_empty()
+            || table.calls.iter().any(|call| self.may_undo(call));
+        if !must_undo {
+            return Ok(Step::End(exit.into()));
+        }
+        self.cancel_run(exit)?;
+        Ok(Step::Continue)
+    }
+
+    /// Removes the records that the next turn does not need.
+    pub(super) fn finish(&mut self, end: &mut End) {
+        if !self.changes.rejected.is_empty() || !self.changes.table.rejected.is_empty() {
+            self.note_rejections();
+        }
+        if !self.changes.table.suspended.is_empty() {
+            self.prune_suspended();
+        }
+        if self.setting.class.is_some() && !self.changes.table.doubts.is_empty() {
+            self.prune_doubts();
+        }
+        if *end != End::Waiting {
+            self.finish_run(end);
+        }
+    }
+
+    /// Removes the calls that are no longer suspended, and sorts the others. Of the calls that the previous turn left
+    /// sorted, only those whose nodes this turn has modified can have resumed.
+    fn prune_suspended(&mut self) {
+        let earlier = self.setting.tasks;
+        let earlier = earlier.map_or(0, |tasks| tasks.table().suspended.len());
+        let mut suspended = mem::take(&mut self.changes.table.suspended);
+        let mut candidates = suspended.split_off(earlier.min(suspended.len()));
+        suspended.sort_unstable_by_key(|call| call.index());
+        for index in self.machine.heap.nodes.written_indices() {
+            if let Ok(at) = suspended.binary_search_by_key(&index, |call| call.index()) {
+                candidates.push(suspended.remove(at));
+            }
+        }
+        for call in candidates {
+            if self.is_suspended(call) {
+                let at = suspended.partition_point(|known| known.index() < call.index());
+                suspended.insert(at, call);
+            } else if self.machine.node(call).class == Class::AsyncGenerator {
+                self.machine.node_mut(call).set_flag(Flags::TRACKED, false);
+            }
+        }
+        self.changes.table.suspended = suspended;
+    }
+
+    /// The host withdraws the calls that remain, and notifies the callers that have no reply.
+    fn finish_run(&mut self, end: &mut End) {
+        let table = mem::take(&mut self.changes.table);
+        for saga in &table.sagas {
+            self.report_pending_undos(saga);
+            for step in &saga.in_doubt {
+                self.report(step.unresolved(self.setting.program));
+            }
+        }
+        self.changes.table = Table {
+            calls: table.calls,
+            cancelled_children: table.cancelled_children,
+            states: table.states,
+            handlers: table.handlers,
+            questions: table.questions,
+            rejected: table.rejected,
+            ..Table::default()
+        };
+        let is_step = |entry: &Unresolved| entry.kind != UnresolvedKind::OpenCall;
+        if let End::Failed(error) = end
+            && error.code == CANCELLED
+            && self.unresolved().iter().any(is_step)
+        {
+            error.message.push_str(INCOMPLETE);
+        }
+    }
+
+    fn note_rejections(&mut self) {
+        let machine = &*self.machine;
+        let is_unhandled = |id: &NodeId| {
+            let reason = machine.node_of(&machine.field(*id, promise::RESULT), Class::Error);
+            let is_cancellation = reason.is_some_and(|error| machine.node(error).slots.len() > 1);
+            !machine.node(*id).has(Flags::HANDLED) && !is_cancellation
+        };
+        let remembered = &mut self.changes.table.rejected;
+        remembered.retain(is_unhandled);
+        let rejected = self.changes.rejected.drain(..).filter(is_unhandled);
+        for id in rejected.take(REJECTIONS_MAX) {
+            let reason = machine.field(id, promise::RESULT);
+            let mut line = describe_reason(&machine.view(&reason));
+            if let Some(frame) = machine.uncaught(&reason).stack.first() {
+                line.push_str(&format!(" ({}:{})", frame.file, frame.line));
+            }
+            self.changes.notes.push(Note::Unhandled(line));
+            remembered.push(id);
+        }
+        remembered.drain(..remembered.len().saturating_sub(REJECTIONS_MAX));
+    }
+
+    pub(super) fn is_suspended(&self, call: NodeId) -> bool {
+        matches!(
+            self.machine.coroutine_state(call),
+            coroutine::AWAITING | coroutine::RETURNING
+        )
+    }
+
+    /// Returns the terms of the wait that a promise stands for.
+    pub(super) fn terms(&self, promise: NodeId) -> Option<&Node> {
+        let terms = self.machine.node(promise).slot(promise::WAIT).as_node()?;
+        Some(self.machine.node(terms))
+    }
+
+    /// Returns one of the terms of a wait.
+    pub(super) fn term(&self, promise: NodeId, at: usize) -> Value<'p> {
+        self.terms(promise)
+            .map_or(Value::Undefined, |terms| self.machine.load(terms.slot(at)))
+    }
+
+    /// Creates a scope inside the current one.
+    pub(super) fn new_scope(&mut self, kind: u32) -> Result<NodeId, Trap> {
+        let mut node = Node::new(Class::Scope, None).with_word(kind);
+        if let Some(parent) = self.machine.state.scope {
+            node.set_slot(scope::PARENT, parent);
+        }
+        self.machine.allocate(node)
+    }
+
+    /// Returns a scope and the scopes that enclose it, innermost first.
+    pub(super) fn scopes_from(&self, first: Option<NodeId>) -> impl Iterator<Item = NodeId> {
+        // A parent is older than its child, so even a corrupt image cannot make this endless.
+        std::iter::successors(first, |id| {
+            let parent = self.machine.node(*id).slot(scope::PARENT).as_node();
+            parent.filter(|parent| parent.index() < id.index())
+        })
+    }
+
+    pub(super) fn is_within(&self, inner: Option<NodeId>, outer: Option<NodeId>) -> bool {
+        outer.is_none() || self.scopes_from(inner).any(|id| Some(id) == outer)
+    }
+}

@@ -1,0 +1,54 @@
+//! Runs queries and `labels`, which read a run without changing it.
+
+use super::Worker;
+use crate::functions::{Labels, compute, labels_of};
+use crate::program::Program;
+use crate::tasks::turn::read_getter;
+use js::data::Data;
+use js::error::ScriptError;
+use js::limits::Limits;
+use js::machine::freeze::Purpose;
+
+impl Worker {
+    /// Runs a getter of the worker's class, or a function of its `query` option on the outermost state. Returns `None`
+    /// if the worker has no such query.
+    pub fn query(
+        &self,
+        program: &Program,
+        name: &str,
+        arguments: &[Data],
+        limits: &Limits,
+    ) -> Option<Result<Data, ScriptError>> {
+        let class = program.definition(self.core.definition)?.class();
+        let is_getter =
+            class.is_some_and(|class| class.getters.iter().any(|getter| getter == name));
+        if let Some(tasks) = self.tasks.as_deref().filter(|_| is_getter) {
+            return Some(read_getter(program, tasks, name, limits));
+        }
+        let state = self.open_states().into_iter().next().unwrap_or_default();
+        program.query((self.name(), name), state, arguments, limits)
+    }
+
+    /// Computes the labels from the outermost `withState` value, or from `left`, its final value, if the last turn left
+    /// that block. Returns `None` if the worker has no `labels` option or no state.
+    pub fn labels(
+        &self,
+        program: &Program,
+        left: Option<&Data>,
+        limits: &Limits,
+        semantics: u32,
+    ) -> Option<Result<Labels, ScriptError>> {
+        let function = program.definition(self.core.definition)?.labels()?;
+        let state = self.open_states().into_iter().next();
+        let state = state.or_else(|| left.cloned())?;
+        let result = compute(
+            program,
+            function,
+            &[state],
+            Purpose::Message,
+            limits,
+            semantics,
+        );
+        Some(result.and_then(|result| labels_of(&result, semantics)))
+    }
+}
