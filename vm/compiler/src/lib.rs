@@ -12,7 +12,6 @@ pub mod functions;
 #[cfg(test)]
 mod fuzz;
 mod lints;
-mod lowering;
 pub mod modules;
 mod runtime;
 pub mod stage;
@@ -21,7 +20,7 @@ mod syntax;
 mod test_support;
 #[cfg(test)]
 mod tests;
-mod tree;
+mod trees;
 pub mod typescript;
 
 /// The contents of `troupe.d.ts`: TypeScript declarations for the script API.

@@ -8,7 +8,7 @@ use vm::source::diagnostic::Diagnostic;
 
 use super::Trees;
 use super::walk::{all, ends_run, waits};
-use crate::tree::{Command, CommandKind, Label};
+use crate::trees::{Command, CommandKind, Label};
 
 pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     let mut spans: BTreeSet<Span> = BTreeSet::new();

@@ -8,7 +8,7 @@ use vm::source::Span;
 
 use super::Trees;
 use super::walk::all;
-use crate::tree::{Command, CommandKind, FunctionId, Operand};
+use crate::trees::{Command, CommandKind, FunctionId, Operand};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Role {

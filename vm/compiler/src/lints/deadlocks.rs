@@ -13,7 +13,7 @@ use vm::source::diagnostic::Diagnostic;
 
 use super::walk::all;
 use super::{Trees, Worker};
-use crate::tree::{CommandKind, Operand};
+use crate::trees::{CommandKind, Operand};
 
 /// An edge of the wait-for graph: the index of the awaited worker and the span of the waiting command.
 type Edge = (usize, Span);

@@ -13,7 +13,7 @@ use vm::source::diagnostic::Diagnostic;
 use super::message_kinds::{MessageKind, predicate_kinds};
 use super::walk::{all, children, ends_run, waits};
 use super::{Trees, Worker};
-use crate::tree::{Command, CommandKind, Operand, UnmatchedPolicy, WaitFor};
+use crate::trees::{Command, CommandKind, Operand, UnmatchedPolicy, WaitFor};
 
 /// Maximum number of commands to examine after a wait. The nearest ones matter most.
 const LOOKAHEAD_MAX: usize = 200;

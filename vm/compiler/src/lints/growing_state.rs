@@ -10,7 +10,7 @@ use vm::source::diagnostic::Diagnostic;
 use super::function_analysis::{Change, changes};
 use super::walk::children;
 use super::{Trees, Worker};
-use crate::tree::{Command, CommandKind, Operand};
+use crate::trees::{Command, CommandKind, Operand};
 
 pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     let mut found: BTreeMap<Span, Diagnostic> = BTreeMap::new();

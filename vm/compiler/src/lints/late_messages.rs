@@ -10,7 +10,7 @@ use super::message_kinds::MessageKind;
 use super::unreachable::diverges;
 use super::walk::{all, children, ends_run};
 use super::{Trees, Worker};
-use crate::tree::{Command, CommandKind, Operand, WaitFor};
+use crate::trees::{Command, CommandKind, Operand, WaitFor};
 
 pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     let restartable = trees.workers.iter().filter(|worker| {

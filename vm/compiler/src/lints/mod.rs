@@ -28,7 +28,7 @@ use vm::commands::options::WorkerOptions;
 use vm::source::diagnostic::Diagnostic;
 use vm::source::{Sources, Span};
 
-use crate::tree::{Command, FunctionId};
+use crate::trees::{Command, FunctionId};
 
 /// The command trees of a program's workers, before they are converted to instructions.
 pub(crate) struct Trees<'a> {

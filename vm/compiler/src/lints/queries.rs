@@ -5,7 +5,7 @@ use vm::source::diagnostic::Diagnostic;
 
 use super::Trees;
 use super::walk::all;
-use crate::tree::CommandKind;
+use crate::trees::CommandKind;
 
 pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     let workers = trees.workers.iter();

@@ -12,7 +12,7 @@ use vm::text::{Text, closest};
 use super::function_analysis::{Types, accepted_types};
 use super::walk::{all, children};
 use super::{Trees, Worker};
-use crate::tree::{Command, CommandKind, Operand};
+use crate::trees::{Command, CommandKind, Operand};
 
 pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     let taken: Vec<Option<Types>> = trees

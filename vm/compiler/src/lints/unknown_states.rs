@@ -14,7 +14,7 @@ use vm::text::closest;
 use super::Trees;
 use super::walk::all;
 use crate::syntax::parsed;
-use crate::tree::CommandKind;
+use crate::trees::CommandKind;
 
 /// The names of the states of each worker.
 type Names<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;

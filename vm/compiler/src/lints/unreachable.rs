@@ -8,7 +8,7 @@ use vm::source::diagnostic::Diagnostic;
 
 use super::Trees;
 use super::walk::{all, children, ends_run};
-use crate::tree::{ChildEnd, Command, CommandKind, Timeout};
+use crate::trees::{ChildEnd, Command, CommandKind, Timeout};
 
 pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     let mut found = Reachability::default();

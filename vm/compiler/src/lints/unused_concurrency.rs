@@ -8,7 +8,7 @@ use vm::source::diagnostic::Diagnostic;
 
 use super::Trees;
 use super::walk::{all, waits};
-use crate::tree::CommandKind;
+use crate::trees::CommandKind;
 
 pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     let mut spans: BTreeSet<Span> = BTreeSet::new();

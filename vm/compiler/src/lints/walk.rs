@@ -1,6 +1,6 @@
 //! Traverses command trees.
 
-use crate::tree::{Command, CommandKind, Continuation, Operand, Timeout};
+use crate::trees::{Command, CommandKind, Continuation, Operand, Timeout};
 
 pub(super) fn children(command: &Command) -> Vec<&Command> {
     match &command.kind {

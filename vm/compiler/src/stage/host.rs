@@ -16,7 +16,7 @@ use super::misuse;
 use super::names::AMBIENT;
 use super::tables::{Action, AddressSpec, Kind, OperandSpec, RefSpec, WaitSpec, host};
 use super::{Stage, current_span};
-use crate::tree::UnmatchedPolicy;
+use crate::trees::UnmatchedPolicy;
 
 impl<'p> Stage<'_, 'p> {
     /// Records a failed API call and returns a placeholder, so that the following code is checked too. Fatal errors are

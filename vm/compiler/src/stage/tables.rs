@@ -9,7 +9,7 @@ use vm::data::value::{HostRef, Value};
 use vm::source::Span;
 use vm::text::Text;
 
-use crate::tree::{FunctionId, Label, Prologue, RetryPolicy, UnmatchedPolicy};
+use crate::trees::{FunctionId, Label, Prologue, RetryPolicy, UnmatchedPolicy};
 
 /// The kinds of build-stage values, numbered as in `HostRef::kind`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -332,7 +332,7 @@ pub(super) struct WorkerSpec<'p> {
     /// The body of a reactive function, which has no factory.
     pub(super) computes: Option<FunctionId>,
     /// The async function or class of a worker that has no command tree.
-    pub(super) tasks: Option<crate::tree::Tasks>,
+    pub(super) tasks: Option<crate::trees::Tasks>,
     pub(super) options: WorkerOptions,
     pub(super) key: Option<FunctionId>,
     /// The options that are compiled to instructions placed before the worker's body.

@@ -10,7 +10,7 @@ use vm::machine::freeze::Purpose;
 use super::super::arguments::Arguments;
 use super::super::tables::{Kind, WorkerSpec, host};
 use super::{command_options, lifecycle, limit, tasks};
-use crate::tree::{FunctionId, Prologue, Tasks, UnmatchedPolicy};
+use crate::trees::{FunctionId, Prologue, Tasks, UnmatchedPolicy};
 
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
 

@@ -14,7 +14,7 @@ use vm::error::Trap;
 
 use super::super::arguments::Arguments;
 use super::super::tables::{Debounce, OperandSpec, TimeoutSpec};
-use crate::tree::{FunctionId, RetryPolicy, UnmatchedPolicy};
+use crate::trees::{FunctionId, RetryPolicy, UnmatchedPolicy};
 
 /// Maximum value of `attempts`.
 const ATTEMPTS_MAX: f64 = 1_000_000.0;

@@ -15,7 +15,7 @@ use super::super::misuse::INDEX_HINT;
 use super::super::tables::{Action, ConcurrentEachSpec, OperandSpec};
 use super::command_options;
 use crate::stage::Stage;
-use crate::tree::Label;
+use crate::trees::Label;
 
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
 

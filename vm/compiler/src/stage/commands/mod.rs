@@ -27,7 +27,7 @@ use vm::text::Text;
 use super::arguments::Arguments;
 use super::tables::{Action, Jump, Kind};
 use crate::stage::Stage;
-use crate::tree::Label;
+use crate::trees::Label;
 
 /// The helper functions in `act((self, helpers) => …)`, indexed by `HostRef::index`.
 pub(super) const HELPERS: [&str; 3] = ["complete", "fail", "self"];

@@ -19,7 +19,7 @@ use super::super::tables::{Action, Kind, OperandSpec, ValueSpec, WorkerSpec, hos
 use super::command_options::{self, CommandOptions};
 use super::{continuation_and_options, reject_reactive_function};
 use crate::stage::Stage;
-use crate::tree::{Prologue, UnmatchedPolicy};
+use crate::trees::{Prologue, UnmatchedPolicy};
 
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
 

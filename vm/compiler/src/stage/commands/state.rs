@@ -8,7 +8,7 @@ use vm::error::Trap;
 use super::super::arguments::Arguments;
 use super::super::tables::{Action, Kind, OperandSpec, RefSpec};
 use crate::syntax::parsed::contains;
-use crate::tree::FunctionId;
+use crate::trees::FunctionId;
 
 type Arg<'x, 'a, 's, 'm, 'p> = &'x mut Arguments<'a, 's, 'm, 'p>;
 

@@ -11,7 +11,7 @@ use vm::machine::Machine;
 use vm::text::closest;
 
 use super::super::arguments::Arguments;
-use crate::tree::{FunctionId, Tasks};
+use crate::trees::{FunctionId, Tasks};
 
 /// The options of `act` that only a class has.
 pub(super) const CLASS_OPTIONS: [&str; 3] = ["concurrent", "version", "migrate"];

@@ -8,7 +8,7 @@ use vm::source::Span;
 use vm::source::diagnostic::Diagnostic;
 
 use super::{Expanded, Expander};
-use crate::tree::CommandKind;
+use crate::trees::CommandKind;
 
 impl<'p> Expander<'_, '_, 'p> {
     pub(super) fn parallel(

@@ -7,7 +7,7 @@ use vm::source::Span;
 
 use super::super::tables::{AttemptSpec, RefSpec};
 use super::{Expanded, Expander};
-use crate::tree::{Attempt, CommandKind};
+use crate::trees::{Attempt, CommandKind};
 
 impl<'p> Expander<'_, '_, 'p> {
     pub(super) fn attempt(

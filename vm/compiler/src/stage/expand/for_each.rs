@@ -9,7 +9,7 @@ use vm::source::diagnostic::Diagnostic;
 
 use super::super::tables::{ConcurrentEachSpec, Kind, OperandSpec, RefSpec, host};
 use super::{Expanded, Expander, handle_value};
-use crate::tree::{CommandKind, ConcurrentEach, Continuation, Label};
+use crate::trees::{CommandKind, ConcurrentEach, Continuation, Label};
 
 impl<'p> Expander<'_, '_, 'p> {
     pub(super) fn for_each(

@@ -26,7 +26,7 @@ use super::errors::diagnostic;
 use super::misuse::noun;
 use super::tables::{Action, Jump, Kind, RefSpec, WorkerSpec, host};
 use crate::stage::Stage;
-use crate::tree::{Command, CommandKind, Continuation, Label, UnmatchedPolicy};
+use crate::trees::{Command, CommandKind, Continuation, Label, UnmatchedPolicy};
 
 /// The hint for a function used where a command is expected.
 const CALL_IT: &str = "add `()` to call it";

@@ -13,7 +13,7 @@ use vm::text::Text;
 use super::super::errors::diagnostic;
 use super::super::tables::{AddressSpec, Kind, OperandSpec, RefSpec};
 use super::{Expanded, Expander};
-use crate::tree::Operand;
+use crate::trees::Operand;
 
 /// The maximum nesting depth of an operand. It is below the VM verifier's limit, so this error is reported first.
 const OPERAND_DEPTH: u32 = 120;

@@ -13,7 +13,7 @@ use vm::text::Text;
 
 use super::super::tables::{Action, Jump, Kind, OperandSpec, RefSpec, TimeoutSpec, WaitSpec};
 use super::{Expanded, Expander, handle_value};
-use crate::tree::{Command, CommandKind, Continuation, When};
+use crate::trees::{Command, CommandKind, Continuation, When};
 
 impl<'p> Expander<'_, '_, 'p> {
     pub(super) fn sequence(&mut self, body: &Value<'p>, span: Span) -> Expanded<CommandKind> {

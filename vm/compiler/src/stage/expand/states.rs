@@ -10,7 +10,7 @@ use vm::source::diagnostic::{Diagnostic, Repair};
 
 use super::super::tables::{AddressSpec, EndSpec, OperandSpec, RefSpec, SpawnSpec};
 use super::{Expanded, Expander, handle_value};
-use crate::tree::{ChildEnd, Command, CommandKind, Continuation, Spawn, Version};
+use crate::trees::{ChildEnd, Command, CommandKind, Continuation, Spawn, Version};
 
 impl<'p> Expander<'_, '_, 'p> {
     pub(super) fn with_state(

@@ -12,7 +12,7 @@ use vm::source::diagnostic::Diagnostic;
 use super::super::tables::{CallSpec, Debounce, RefSpec, TimeoutSpec, ValueSpec, WaitSpec};
 use super::{Expanded, Expander, handle_value};
 use crate::lints::walk::{all, waits};
-use crate::tree::{
+use crate::trees::{
     Call, Command, CommandKind, Continuation, Operand, Timeout, UnmatchedPolicy, WaitFor,
     WaitForValue,
 };

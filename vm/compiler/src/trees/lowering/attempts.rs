@@ -7,7 +7,7 @@ use vm::source::Span;
 
 use super::assembler::Assembler;
 use super::{LowerError, command};
-use crate::tree::{Attempt, Operand, RetryPolicy};
+use crate::trees::{Attempt, Operand, RetryPolicy};
 
 /// Emits the `unless` predicate, which identifies non-retryable errors. Call this before emitting the command.
 pub(super) fn unless(

@@ -7,7 +7,7 @@ use vm::source::Span;
 
 use super::LowerError;
 use super::assembler::Assembler;
-use crate::tree::Operand;
+use crate::trees::Operand;
 
 impl Assembler<'_> {
     /// Adds an operand and its children to the table.

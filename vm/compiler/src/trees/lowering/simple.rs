@@ -6,7 +6,7 @@ use vm::source::Span;
 
 use super::LowerError;
 use super::assembler::Assembler;
-use crate::tree::{FunctionId, Operand};
+use crate::trees::{FunctionId, Operand};
 
 type Lowered = Result<(), LowerError>;
 
@@ -79,7 +79,7 @@ pub(super) fn fail(assembler: &mut Assembler<'_>, error: &Operand, span: Span) -
 
 pub(super) fn run_tasks(
     assembler: &mut Assembler<'_>,
-    tasks: &crate::tree::Tasks,
+    tasks: &crate::trees::Tasks,
     span: Span,
 ) -> Result<(), LowerError> {
     let mut function = |function| assembler.operand(&Operand::Function(function), span);

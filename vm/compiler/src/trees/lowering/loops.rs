@@ -5,7 +5,7 @@ use vm::source::Span;
 
 use super::assembler::Assembler;
 use super::{LowerError, command};
-use crate::tree::{Command, ConcurrentEach, Label, Operand};
+use crate::trees::{Command, ConcurrentEach, Label, Operand};
 
 pub(super) fn while_loop(
     assembler: &mut Assembler<'_>,

@@ -8,7 +8,7 @@ use vm::data::Data;
 use vm::source::Span;
 
 use super::LowerError;
-use crate::tree::{FunctionId, Label};
+use crate::trees::{FunctionId, Label};
 
 pub(super) struct Assembler<'a> {
     functions: &'a [Data],

@@ -19,7 +19,7 @@ use vm::commands::instruction::{Handle, Instruction};
 use vm::data::Data;
 use vm::source::Span;
 
-use crate::tree::{Call, Command, CommandKind, Continuation, Label, Operand, Prologue};
+use crate::trees::{Call, Command, CommandKind, Continuation, Label, Operand, Prologue};
 use assembler::Assembler;
 
 /// An error in a command tree.

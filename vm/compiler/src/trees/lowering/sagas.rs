@@ -7,7 +7,7 @@ use vm::source::Span;
 
 use super::assembler::Assembler;
 use super::{LowerError, command};
-use crate::tree::Command;
+use crate::trees::Command;
 
 pub(super) fn saga(
     assembler: &mut Assembler<'_>,

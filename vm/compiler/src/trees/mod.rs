@@ -3,6 +3,8 @@
 //! The tree is plain data. Handles and labels are numbers that are unique within a module; lowering assigns each handle
 //! a position on the value stack.
 
+pub(crate) mod lowering;
+
 use vm::commands::instruction::{Handle, Retry, WorkerIndex};
 use vm::data::Data;
 use vm::source::Span;

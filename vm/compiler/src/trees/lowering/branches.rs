@@ -7,7 +7,7 @@ use vm::source::Span;
 
 use super::assembler::Assembler;
 use super::{LowerError, command};
-use crate::tree::{Command, CommandKind, Label, Operand};
+use crate::trees::{Command, CommandKind, Label, Operand};
 
 pub(super) fn sequence(
     assembler: &mut Assembler<'_>,

@@ -8,7 +8,7 @@ use vm::source::Span;
 
 use super::assembler::Assembler;
 use super::{LowerError, command};
-use crate::tree::{Call, Timeout, UnmatchedPolicy, WaitFor, WaitForValue, When};
+use crate::trees::{Call, Timeout, UnmatchedPolicy, WaitFor, WaitForValue, When};
 
 pub(super) fn wait_for(
     assembler: &mut Assembler<'_>,

@@ -7,7 +7,7 @@ use vm::source::Span;
 
 use super::assembler::Assembler;
 use super::{LowerError, command};
-use crate::tree::{ChildEnd, Command, Operand, Spawn, Version};
+use crate::trees::{ChildEnd, Command, Operand, Spawn, Version};
 
 /// Emits the version number of a state, if the script declares one. Call this before opening the state's block.
 pub(super) fn version(
