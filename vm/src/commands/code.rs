@@ -1,6 +1,6 @@
 //! The control code of a worker: its instructions, blocks and operands.
 //!
-//! The compiler produces it and `turn::control` runs it. The verifier derives the [`Layout`], which is not stored.
+//! The compiler produces it and `trees::turn` runs it. The verifier derives the [`Layout`], which is not stored.
 
 use crate::commands::instruction::{Block, BlockIndex, Handle, Instruction, Operand, OperandIndex};
 use js::source::Span;

@@ -186,7 +186,7 @@ pub enum Instruction {
     MessageReplace { handle: Handle, by: Handle },
     /// A declaration: the `config` of a run that is started without one.
     UsualConfig { config: OperandIndex },
-    /// Runs an async function or a class, which `turn::tasks` schedules from here on. `migrate` converts the fields of
+    /// Runs an async function or a class, which `tasks::turn` schedules from here on. `migrate` converts the fields of
     /// another version of the class. `drops_others` is the default for the option `others` of `receive`.
     RunTasks {
         body: OperandIndex,

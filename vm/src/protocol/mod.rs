@@ -1,7 +1,7 @@
 //! The types and rules that all workers share, whether they are async functions, classes or command trees.
 //!
-//! They describe what a run exchanges with its host: inputs, effects, calls and idempotency keys. Both `tasks` and `trees`
-//! build on this module, and it imports neither.
+//! They describe what a run exchanges with its host: inputs, effects, calls and idempotency keys. Both `tasks` and
+//! `trees` build on this module, and it imports neither.
 
 mod calls;
 mod executed;

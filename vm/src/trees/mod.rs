@@ -1,7 +1,7 @@
 //! Command trees: their state between turns, their interpreter and their migration.
 //!
-//! Stored histories depend on their exact behaviour, so they get fixes but no new features. This module and `tasks` never
-//! import each other; what they share is in `protocol`.
+//! Stored histories depend on their exact behaviour, so they get fixes but no new features. This module and `tasks`
+//! never import each other; what they share is in `protocol`.
 
 mod branch;
 pub(crate) mod check;

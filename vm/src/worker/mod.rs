@@ -48,7 +48,8 @@ pub enum WorkerError {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Worker {
     pub(crate) core: RunCore,
-    /// Every worker has commands. Those of an async function or a class wait for its `limit` slot, and then for `tasks`.
+    /// Every worker has commands. Those of an async function or a class wait for its `limit` slot, and then for
+    /// `tasks`.
     pub(crate) tree: Tree,
     /// `None` unless the worker is an async function or a class that has started.
     pub(crate) tasks: Option<Box<Tasks>>,

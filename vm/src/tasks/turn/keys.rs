@@ -3,8 +3,8 @@
 //! A key never depends on a position in the code. A request takes the key that an earlier try of its `attempt` used for
 //! it; otherwise the key of an equal request that is in doubt; otherwise a new key, from the run and a counter.
 //!
-//! A request is *in doubt* if its call ended without a definite reply, for example by a timeout. Requests are *equal* if
-//! they have the same service and message.
+//! A request is *in doubt* if its call ended without a definite reply, for example by a timeout. Requests are *equal*
+//! if they have the same service and message.
 //!
 //! # Example
 //!

@@ -35,7 +35,6 @@ use crate::protocol::{
 };
 use crate::tasks::table::Caller;
 use crate::tasks::{Kind, Table, Tasks};
-use host::TaskHost;
 use js::data::Data;
 use js::data::value::{NodeId, Value};
 use js::error::{ScriptError, Trap};
@@ -44,6 +43,8 @@ use js::legacy_messages::Corruption;
 use js::limits::Limit;
 use js::machine::Machine;
 use js::machine::host::Host;
+
+use host::TaskHost;
 use scheduler::Scheduler;
 use states::Inheritance;
 

@@ -1,6 +1,7 @@
 //! Applies a plan to one waiting run.
 //!
-//! The caller validates the result like a decoded snapshot. The original is never modified, so an error leaves it intact.
+//! The caller validates the result like a decoded snapshot. The original is never modified, so an error leaves it
+//! intact.
 
 use super::commands::state_named;
 use super::{Destination, Origin, Rule, TreePlan, step_ids};
