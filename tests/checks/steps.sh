@@ -3,6 +3,7 @@
 
 logs=${CARGO_TARGET_DIR:-target}/test-logs
 mkdir -p "$logs"
+: >"$logs/times.txt"
 passed=0
 failed=0
 timeouts=()
@@ -97,7 +98,8 @@ missing() { # subject, reason
 capture() { # log name, command and arguments
   local started=$SECONDS
   rm -f "$logs/$1.status"
-  "${@:2}" >"$logs/$1.log" 2>&1
+  local TIMEFORMAT="%2R %2U %2S step $1"
+  { time "${@:2}" >"$logs/$1.log" 2>&1; } 2>>"$logs/times.txt"
   echo "$? $((SECONDS - started))" >"$logs/$1.status"
 }
 

@@ -6,6 +6,7 @@ use tokio::signal::unix::{SignalKind, signal as on_signal};
 
 use crate::arguments::{Arguments, Command};
 use crate::output;
+use instances::all_instances;
 
 mod cluster;
 mod deploys;
@@ -51,15 +52,13 @@ fn dispatch(command: &Command) -> anyhow::Result<ExitCode> {
         Command::Start(arguments) => instances::start::run(arguments)?,
         Command::Send(arguments) => instances::send::run(arguments)?,
         Command::Call(arguments) => instances::call::run(arguments)?,
-        Command::Kill(target) if target.all => instances::all_instances::kill(&target.instance)?,
+        Command::Kill(target) if target.all => all_instances::kill(&target.instance)?,
         Command::Kill(target) => instances::kill::run(&target.instance)?,
-        Command::Cancel(arguments) if arguments.all => instances::all_instances::cancel(arguments)?,
+        Command::Cancel(arguments) if arguments.all => all_instances::cancel(arguments)?,
         Command::Cancel(arguments) => instances::cancel::run(arguments)?,
-        Command::Pause(target) if target.all => instances::all_instances::pause(&target.instance)?,
+        Command::Pause(target) if target.all => all_instances::pause(&target.instance)?,
         Command::Pause(target) => instances::pause::run(&target.instance)?,
-        Command::Resume(target) if target.all => {
-            instances::all_instances::resume(&target.instance)?
-        }
+        Command::Resume(target) if target.all => all_instances::resume(&target.instance)?,
         Command::Resume(target) => instances::pause::resume(&target.instance)?,
         Command::Quota(command) => cluster::quota::run(command)?,
         Command::Restart(arguments) => instances::restart::run(arguments)?,

@@ -10,6 +10,8 @@ use transport::{
     Subscription,
 };
 
+use super::virtual_time;
+
 /// The treatment of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate {
@@ -33,7 +35,12 @@ pub struct RuledBus {
 
 impl Bus for RuledBus {
     fn publish(&self, subject: Subject, headers: Headers, payload: Bytes) -> BusFuture<'_, ()> {
-        self.inner.publish(subject, headers, payload)
+        Box::pin(async move {
+            if subject.as_str().ends_with(".hello") {
+                virtual_time::heartbeat_latency().await;
+            }
+            self.inner.publish(subject, headers, payload).await
+        })
     }
 
     fn publish_with_reply(

@@ -29,7 +29,7 @@ use cluster_raft::rpc::Buses;
 use cluster_raft::types::NodeInfo;
 use cluster_raft::{Config, Groups, Ports, StartError};
 use damage::{DamageableStores, Damaged};
-use links::{Rule, RuledBus};
+use links::{Fate, Rule, RuledBus};
 use tokio::time::Instant;
 use tracing::level_filters::LevelFilter;
 use transport::span::{NoSpans, SpanSink};
@@ -53,7 +53,7 @@ pub struct Machine {
     spans: Arc<dyn SpanSink>,
     engine: Arc<dyn Engine>,
     clock: Arc<dyn Clock>,
-    rule: Option<Rule>,
+    rule: Rule,
 }
 
 impl Machine {
@@ -76,16 +76,14 @@ impl Machine {
             spans: Arc::new(NoSpans),
             engine: Arc::new(ModelEngine),
             clock: virtual_time::clock(),
-            rule: None,
+            rule: Arc::new(|_, _| Fate::Passes),
         }
     }
 
     fn bus(&self) -> Arc<dyn Bus> {
         let inner: Arc<dyn Bus> = Arc::new(self.network.bus(self.label));
-        match self.rule.clone() {
-            Some(rule) => Arc::new(RuledBus { inner, rule }),
-            None => inner,
-        }
+        let rule = Arc::clone(&self.rule);
+        Arc::new(RuledBus { inner, rule })
     }
 
     fn ports(&self) -> Ports {
@@ -144,7 +142,7 @@ impl Machine {
 
     /// Applies `rule` to the machine's outgoing requests.
     pub fn set_request_rule(&mut self, rule: Rule) {
-        self.rule = Some(rule);
+        self.rule = rule;
     }
 
     pub fn set_clock(&mut self, clock: Arc<dyn Clock>) {

@@ -50,6 +50,13 @@ pub fn apply_threads() -> Arc<dyn ApplyThreads> {
     }
 }
 
+/// Delays a heartbeat. Nodes that look for a cluster answer each other's heartbeats, and would never let the clock advance.
+pub async fn heartbeat_latency() {
+    if is_virtual() {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
+
 struct VirtualClock {
     origin: Instant,
     origin_unix_nanos: u64,

@@ -30,6 +30,9 @@ fn a_request_without_its_record_or_index_entry_is_detected() {
 
     let mut bench = dispatch::with_scripts(dispatch::CALLER);
     dispatch::call(&mut bench, "Caller/a");
-    bench.shard.store_mut().delete(&keys::request_ready(1, 1));
+    let index = crate::shard::scan_all(bench.shard.store(), keys::REQUEST_INDEX).unwrap();
+    for (key, _) in index {
+        bench.shard.store_mut().delete(&key);
+    }
     assert!(violation(&bench).contains("must count its requests"));
 }
