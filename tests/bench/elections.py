@@ -31,7 +31,7 @@ COLUMNS = ["binary", "groups", "elections", "won", "per group and minute", "tran
 
 
 def count(cluster: Cluster, text: str) -> int:
-    return sum(node.server.log.read_text(errors="replace").count(text) for node in cluster.nodes)
+    return sum(node.log.read_text(errors="replace").count(text) for node in cluster.nodes)
 
 
 def measure(testbed: Testbed, troupe: Path, options: argparse.Namespace) -> list[object]:

@@ -99,22 +99,23 @@ class Hops:
 
 def count(options: argparse.Namespace, testbed: Testbed, troupe: Path, workload: Workload, clients: int) -> int:
     """Returns the instructions per operation."""
-    port, data, profile = next(testbed.ports), testbed.directory / "data", testbed.directory / "callgrind.out"
+    profile = testbed.directory / "callgrind.out"
     callgrind = ["valgrind", "--tool=callgrind", "--instr-atstart=no", f"--callgrind-out-file={profile}"]
-    server = testbed.start("node", [*callgrind, troupe, "node", "--http", f"{HOST}:{port}", "--data", data])
+    server = testbed.start_node("node", [*callgrind, troupe])
+    # Under valgrind, a node needs longer than the launcher would wait.
+    until("the node", lambda: plain_request(server.port, "GET", "/readyz")[0] == 200)
     control = partial(subprocess.run, check=True, capture_output=True)
-    until("the node", lambda: plain_request(port, "GET", "/readyz")[0] == 200)
-    client = Client(port)
+    client = Client(server.port)
     source = (SCRIPTS / workload.script).read_text()
     client.request("POST", "/programs", {"files": [{"name": workload.script, "source": source}]})
     with ThreadPoolExecutor(clients) as pool:
         list(pool.map(partial(workload.prepare, client), range(INSTANCES)))
-        control(["callgrind_control", "--instr=on", str(server.process.pid)])
+        control(["callgrind_control", "--instr=on", str(server.pid)])
         list(pool.map(partial(workload.request, client), range(INSTANCES, INSTANCES + options.requests)))
-    control(["callgrind_control", "--dump", str(server.process.pid)])
+    control(["callgrind_control", "--dump", str(server.pid)])
     server.kill()
     testbed.servers.remove(server)
-    shutil.rmtree(data)
+    shutil.rmtree(server.data)
     dump = profile.with_name(f"{profile.name}.1")
     if options.profiles:
         shutil.copy(dump, options.profiles / f"{troupe.name}-{Path(workload.script).stem}-{clients}.out")

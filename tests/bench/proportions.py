@@ -28,7 +28,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "operations"))
 
-from testbed import HOST, Failure, Testbed, main, plain_request, until
+from testbed import HOST, Failure, Testbed, main
 
 CHILDREN = (1000, 4000)
 # Each item takes about 100 bytes.
@@ -90,7 +90,6 @@ class Node:
     """A node on which one script is deployed."""
 
     def __init__(self, port: int, pid: int, script: str) -> None:
-        until("the node", lambda: plain_request(port, "GET", "/readyz")[0] == 200)
         self.connection = http.client.HTTPConnection(HOST, port, timeout=120)
         clock = ctypes.c_int()
         if ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)) != 0:
@@ -117,12 +116,11 @@ class Node:
 
 @contextlib.contextmanager
 def running(testbed: Testbed, troupe: Path, script: str) -> Iterator[Node]:
-    port, data = next(testbed.ports), testbed.directory / "data"
-    server = testbed.start("node", [troupe, "node", "--http", f"{HOST}:{port}", "--data", data])
-    yield Node(port, server.process.pid, script)
+    server = testbed.start_node("node", [troupe]).await_ready()
+    yield Node(server.port, server.pid, script)
     server.kill()
     testbed.servers.remove(server)
-    shutil.rmtree(data)
+    shutil.rmtree(server.data)
 
 
 def fan_out(node: Node, key: str, children: int) -> float:

@@ -51,7 +51,7 @@ def sample(system: systems.System, wrk: Server) -> Figures:
     """Returns the clock, the steps executed so far, and the CPU seconds of each process and of the whole machine."""
     counters = {"clock": time.monotonic()}
     for role, server in {**system.processes, "wrk": wrk}.items():
-        fields = Path(f"/proc/{server.process.pid}/stat").read_text().rpartition(")")[2].split()
+        fields = Path(f"/proc/{server.pid}/stat").read_text().rpartition(")")[2].split()
         counters[role] = (int(fields[11]) + int(fields[12])) / TICKS_PER_SECOND
     user, nice, kernel, _idle, _io, *interrupts_and_steal = map(int, Path("/proc/stat").read_text().split()[1:9])
     counters["machine"] = (user + nice + kernel + sum(interrupts_and_steal)) / TICKS_PER_SECOND
@@ -90,7 +90,7 @@ def load(testbed: Testbed, system: systems.System, name: str, seconds: int, clie
     before = sample(system, wrk)
     time.sleep(max(before["clock"] + seconds - time.monotonic(), 0))
     spent = {field: total - before[field] for field, total in sample(system, wrk).items()}
-    if wrk.process.wait() != 0:
+    if wrk.wait() != 0:
         raise Failure("wrk failed")
 
     correct, failed, p50_us, p99_us = map(int, wrk.log.read_text().splitlines()[-1].split())

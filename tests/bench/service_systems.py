@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from sdk.packages import Language
-from testbed import HOST, Failure, Server, Testbed, plain_request, run, tool, until
+from testbed import HOST, Failure, Server, Testbed, plain_request, run, until
 
 CLUSTER = "bench"
 
@@ -36,7 +36,7 @@ class System:
             return [line for line in lines if line.startswith("executions ")]
 
         seen = len(reports())
-        service.process.send_signal(signal.SIGUSR2)
+        service.send_signal(signal.SIGUSR2)
         return int(until("the service's count", lambda: reports()[seen:])[0].split()[1])
 
 
@@ -44,7 +44,7 @@ def start_service(testbed: Testbed, command: list[str | Path], env: dict[str, st
     service = testbed.start("service", command, {"NODE_ENV": "production", **(env or {})})
 
     def is_ready() -> bool:
-        if service.process.poll() is not None:
+        if service.poll() is not None:
             raise Failure(f"the service exited:\n{service.log.read_text()}")
         return "ready" in service.log.read_text().split()
 
@@ -54,16 +54,12 @@ def start_service(testbed: Testbed, command: list[str | Path], env: dict[str, st
 
 def troupe(testbed: Testbed, binary: Path, language: Language, bus: str, concurrency: int | None) -> System:
     """Starts a node on `bus`, and a service on its socket or, without `concurrency`, as a NATS responder."""
-    processes, bus_url, port = {}, bus, next(testbed.ports)
+    processes, bus_url = {}, bus
     if bus == "nats":
-        bus_port = next(testbed.ports)
-        bus_url = f"nats://{HOST}:{bus_port}"
-        processes["nats"] = testbed.start("nats", [tool("nats.sh"), "--addr", HOST, "--port", str(bus_port)])
-        until("NATS", lambda: socket.create_connection((HOST, bus_port))).close()
-    options = ["--cluster", CLUSTER, "--bus", bus_url, "--expect", "1", "--data", "data", "--http", f"{HOST}:{port}"]
-    processes["server"] = testbed.start("node", [binary, "node", *options])
-    until("the node", lambda: plain_request(port, "GET", "/readyz")[0] == 200)
-    url = f"http://{HOST}:{port}"
+        processes["nats"] = testbed.start_nats()
+        bus_url = processes["nats"].url
+    node = processes["server"] = testbed.start_node("node", [binary], cluster=CLUSTER, bus=bus_url, expect=1)
+    url = node.await_ready().url
     run(binary, "deploy", language.directory / "workflow.js", env={"TROUPE_URL": url})
     if concurrency is None:
         command = language.command("over_nats", bus_url, f"troupe.{CLUSTER}.default.service.Step")
@@ -72,7 +68,7 @@ def troupe(testbed: Testbed, binary: Path, language: Language, bus: str, concurr
     processes["service"] = start_service(testbed, command)
     # As on Restate, the key makes the start idempotent.
     path = "/v1/workers/Flow/instances?if_exists=attach&wait=outcome"
-    return System(processes, port, path, '{"key":"KEY","config":INPUT}')
+    return System(processes, node.port, path, '{"key":"KEY","config":INPUT}')
 
 
 def restate(testbed: Testbed, language: Language, workflow: str) -> System:

@@ -44,8 +44,8 @@ def small_disks(testbed: Testbed) -> Iterator[None]:
     """Gives each node a disk of its own, so that the alerts do not depend on this machine's free space."""
     with contextlib.ExitStack() as stack:
         for name in NODES:
-            data = testbed.directory / name
-            data.mkdir()
+            data = testbed.directory / name / "data"
+            data.mkdir(parents=True)
             run("mount", "-t", "tmpfs", "-o", f"size={DISK_MIB}m,mode=700", "tmpfs", data)
             stack.callback(run, "umount", "--lazy", data)
         yield
@@ -131,17 +131,17 @@ class Drill:
 
     def kill_node(self) -> None:
         node = self.cluster.nodes[2]
-        node.server.kill()
+        node.kill()
         self.await_firing(
             "killing a node", TroupeNodeDown=node.name, TroupeNodeSilent=None, TroupeShardsUnderReplicated=None
         )
         if critical := {"TroupeClusterDown", "TroupeShardsLeaderless"} & set(self.active()):
             raise Failure(f"{critical} fired although the cluster has a quorum")
         other = self.cluster.nodes[1]
-        other.server.kill()
+        other.kill()
         self.await_firing("killing a second node", TroupeShardsLeaderless=None, TroupeNodeNotReady="node-1")
-        node.server.start()
-        other.server.start()
+        node.start()
+        other.start()
         self.await_quiet("restarting both")
 
     def fill_disk(self) -> None:

@@ -18,7 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from steps import Backup, back_up, check_logs, crash, groups, named, restore, settle
-from testbed import HOST, Cluster, Failure, Node, Testbed, main, until
+from testbed import HOST, Cluster, Failure, Server, Testbed, main, until
 from transfers import Transfers
 
 SETTINGS = {"expect": 1, "shards": 16, "split_after": "2s", "direct": f"{HOST}:0"}
@@ -73,10 +73,10 @@ def back_up_during_splits(cluster: Cluster, count: int) -> Backup:
     return backup
 
 
-def remove(cluster: Cluster, node: Node) -> None:
+def remove(cluster: Cluster, node: Server) -> None:
     cluster.command("cluster", "drain", node.name)
     cluster.nodes.remove(node)
-    node.server.stop()
+    node.stop()
 
     def is_silent() -> bool:
         return any(one["name"] == node.name and one["state"] == "silent" for one in cluster.status()["nodes"])

@@ -18,7 +18,7 @@ from pathlib import Path
 
 import levelling
 from levelling import Tolerance
-from testbed import Bucket, Cluster, Failure, Node, Testbed, Unavailable, main, run, tool, until
+from testbed import Bucket, Cluster, Failure, Server, Testbed, Unavailable, main, run, tool, until
 from workload import Service, Workload
 
 MIB = 1 << 20
@@ -82,8 +82,8 @@ def sample(cluster: Cluster, workload: Workload) -> dict[str, Sample]:
     # Each node counts the instances of the shards that it leads, but stores them all.
     instances = sum(own.get("troupe_instances", 0) for own in metrics.values())
 
-    def measure(node: Node) -> Sample:
-        process, own = Path(f"/proc/{node.server.process.pid}"), metrics[node.name]
+    def measure(node: Server) -> Sample:
+        process, own = Path(f"/proc/{node.pid}"), metrics[node.name]
         parts = {path.name: directory_mib(path) for path in node.data.iterdir()}
         targets = descriptors(process)
         state_files = sum(target.startswith(str(node.data.resolve() / "state")) for target in targets)
@@ -191,7 +191,7 @@ def soak(testbed: Testbed, options: argparse.Namespace) -> None:
     samples = watch(cluster, workload, seconds, options.out or Path(os.devnull))
     workload.stop()
 
-    cpu = time.process_time() + sum(cpu_seconds(server.process.pid) for server in testbed.servers)
+    cpu = time.process_time() + sum(cpu_seconds(server.pid) for server in testbed.servers)
     print(f"all processes used {cpu / seconds:.2f} cores; sizes are in MiB")
     print(", ".join(f"{name} {count}" for name, count in sorted(workload.counts.items())))
     problems = growing(samples) + shortfalls(workload, seconds)

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from testbed import Cluster, Failure, Node, run, until
+from testbed import Cluster, Failure, Server, run, until
 from transfers import Transfers
 
 
@@ -46,7 +46,7 @@ def groups(cluster: Cluster) -> list[Group]:
     return list(found.values())
 
 
-def is_spread(found: Sequence[Group], nodes: Sequence[Node]) -> bool:
+def is_spread(found: Sequence[Group], nodes: Sequence[Server]) -> bool:
     """Returns whether the groups have all their replicas on these nodes, and each node has its share."""
     names = {node.name for node in nodes}
     held = [sum(name in group.replicas for group in found) for name in names]
@@ -72,11 +72,11 @@ def settle(cluster: Cluster, count: int) -> None:
         raise Failure("\n  ".join(map(str, [failure, *groups(cluster)]))) from None
 
 
-def named(cluster: Cluster, name: str | None) -> Node:
+def named(cluster: Cluster, name: str | None) -> Server:
     return next(node for node in cluster.nodes if node.name == name)
 
 
-def await_redundancy(cluster: Cluster, node: Node) -> None:
+def await_redundancy(cluster: Cluster, node: Server) -> None:
     """Waits until a node that has started has caught up, so that another may stop."""
 
     def has_caught_up() -> bool:
@@ -85,11 +85,11 @@ def await_redundancy(cluster: Cluster, node: Node) -> None:
     until(f"{node.name} to catch up", has_caught_up)
 
 
-def crash(cluster: Cluster, transfers: Transfers, node: Node) -> None:
+def crash(cluster: Cluster, transfers: Transfers, node: Server) -> None:
     """Kills a node with SIGKILL, and restarts it once the others have shown that they work without it."""
-    node.server.kill()
+    node.kill()
     transfers.proceed()
-    node.server.start()
+    node.start()
     await_redundancy(cluster, node)
 
 
@@ -102,8 +102,8 @@ def back_up(cluster: Cluster) -> Backup:
 def restore(cluster: Cluster, transfers: Transfers, backup: Backup, count: int) -> None:
     """Replaces the cluster with one node that is restored with `count` groups, and checks the ledger there."""
     while cluster.nodes:
-        cluster.nodes.pop().server.kill()
-    data = cluster.testbed.directory / "restored"
+        cluster.nodes.pop().kill()
+    data = cluster.testbed.directory / "restored/data"
     run(cluster.troupe, "restore", backup.path, "--data", data, "--groups", str(count))
     cluster.shared["expect"] = 1
     cluster.add("restored")
@@ -116,4 +116,4 @@ def check_logs(cluster: Cluster) -> None:
     for server in cluster.testbed.servers:
         for line in server.log.read_text(errors="replace").splitlines():
             if "panic" in line:
-                raise Failure(f"{server.log.name}: {line}")
+                raise Failure(f"{server.name}: {line}")

@@ -6,6 +6,7 @@ Every server listens on a free loopback port, keeps its files in a temporary dir
 from __future__ import annotations
 
 import contextlib
+import functools
 import http.client
 import json
 import os
@@ -16,16 +17,18 @@ import ssl
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import urllib.parse
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Callable, NoReturn, TypeVar
+from typing import Any, Callable, NoReturn, TypeVar, Union
 
 ROOT = Path(__file__).resolve().parents[2]
 HOST = "127.0.0.1"
 NETWORK_ERRORS = (OSError, http.client.HTTPException)
 T = TypeVar("T")
+Command = Sequence[Union[str, Path]]
 
 
 class Failure(Exception):
@@ -94,14 +97,16 @@ def until(what: str, condition: Callable[[], T | None], seconds: float = 90) -> 
 
 
 def free_ports() -> Iterator[int]:
-    """Yields distinct free ports below the ephemeral range, so that no client takes one while its server is down."""
-    for port in range(10_000 + os.getpid() % 400 * 50, 32_000):
-        with socket.socket() as probe:
-            try:
-                probe.bind((HOST, port))
-            except OSError:
-                continue
-        yield port
+    """Yields free ports for other servers than nodes and NATS. Reserves them like `free_port` in tests/src."""
+    with contextlib.ExitStack() as reservations:
+        for port in range(10_000 + os.getpid() % 400 * 50, 32_000):
+            with socket.socket() as probe:
+                try:
+                    reservations.enter_context(socket.socket(type=socket.SOCK_DGRAM)).bind((HOST, port))
+                    probe.bind((HOST, port))
+                except OSError:
+                    continue
+            yield port
 
 
 def plain_request(port: int, method: str, path: str, headers: Mapping[str, str] | None = None) -> tuple[int, str]:
@@ -111,29 +116,71 @@ def plain_request(port: int, method: str, path: str, headers: Mapping[str, str] 
         return response.status, response.read().decode()
 
 
-class Server:
-    """A process that can be killed and started again."""
+@functools.cache
+def launcher() -> subprocess.Popen[str]:
+    """Starts `local-cluster`, which runs all servers and kills them when this process ends."""
+    target = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+    built = (target / profile / "local-cluster" for profile in ("debug", "release"))
+    if not (program := os.environ.get("TROUPE_TEST_LAUNCHER") or next(filter(Path.is_file, built), None)):
+        raise Failure("run `cargo build -p troupe-tests --bin local-cluster`, or set TROUPE_TEST_LAUNCHER")
+    env = environment({name: value for name, value in os.environ.items() if name.startswith("TROUPE_TEST_")})
+    return subprocess.Popen([program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=env, text=True)
 
-    def __init__(self, log: Path, command: Sequence[str | Path], env: Mapping[str, str] | None) -> None:
-        self.log, self.command, self.env = log, command, environment(env)
+
+class Server:
+    """A process of the launcher: a `node`, `nats` or another `program`. It can be killed and started again."""
+
+    lock = threading.Lock()
+
+    def __init__(self, directory: Path, kind: str, command: Command, **options: Mapping[str, Any]) -> None:
+        self.directory, self.kind, self.command, self.options = directory, kind, command, options
+        self.name, self.log, self.data = directory.name, directory / "log", directory / "data"
         self.start()
 
+    def request(self, action: str, **fields: object) -> Any:
+        with self.lock:
+            line = json.dumps({"directory": self.directory, "action": action, **fields}, default=str)
+            process = launcher()
+            with contextlib.suppress(BrokenPipeError):
+                print(line, file=process.stdin, flush=True)
+            if not (status := process.stdout and process.stdout.readline()):
+                raise Failure(f"the launcher exited before it had finished `{action}` for {self.name}")
+            return json.loads(status)
+
     def start(self) -> None:
-        with self.log.open("a") as log:
-            self.process = subprocess.Popen(
-                self.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.log.parent, env=self.env
-            )
+        status = self.request(self.kind, command=self.command, **self.options)
+        self.pid: int = status["pid"]
+        self.url: str = status["url"] or ""
+
+    @property
+    def port(self) -> int:
+        return int(self.url.rpartition(":")[2])
+
+    def await_ready(self) -> Server:
+        self.pid = self.request("ready")["pid"]
+        return self
+
+    def poll(self) -> int | None:
+        """Returns the exit status, or None while the process runs."""
+        status: int | None = self.request("status")["exit"]
+        return status
+
+    def send_signal(self, number: int) -> None:
+        if self.poll() is None:
+            os.kill(self.pid, number)
+
+    def wait(self) -> int | None:
+        until(f"{self.name} to exit", lambda: self.poll() is not None)
+        return self.poll()
 
     def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
+        self.request("kill")
 
     def stop(self) -> None:
         """Stops the process with SIGTERM, which must succeed."""
-        self.process.terminate()
-        until(f"{self.log.stem} to stop", lambda: self.process.poll() is not None)
-        if self.process.returncode != 0:
-            raise Failure(f"{self.log.stem} exited with status {self.process.returncode} after SIGTERM")
+        self.send_signal(signal.SIGTERM)
+        if status := self.wait():
+            raise Failure(f"{self.name} exited with status {status} after SIGTERM")
 
 
 class Testbed:
@@ -146,22 +193,33 @@ class Testbed:
         # Files that servers leave outside the temporary directory.
         self.litter: list[Path] = []
 
-    def start(self, name: str, command: Sequence[str | Path], env: Mapping[str, str] | None = None) -> Server:
-        self.servers.append(Server(self.directory / f"{name}.log", command, env))
+    def start(self, name: str, command: Command, env: Mapping[str, str] | None = None) -> Server:
+        self.servers.append(Server(self.directory / name, "program", command, env=env or {}))
+        return self.servers[-1]
+
+    def start_nats(self, *arguments: str | Path) -> Server:
+        tool("nats.sh")
+        self.servers.append(Server(self.directory / "nats", "nats", arguments))
+        return self.servers[-1]
+
+    def start_node(self, name: str, command: Command, env: Mapping[str, str] | None = None, **settings: Any) -> Server:
+        self.servers.append(Server(self.directory / name, "node", command, env=env or {}, settings=settings))
         return self.servers[-1]
 
     def print_logs(self) -> None:
         for server in self.servers:
             lines = [line for line in server.log.read_text(errors="replace").splitlines() if " audit: " not in line]
-            print(f"--- {server.log.name}", *lines[-10:], sep="\n", file=sys.stderr)
+            print(f"--- {server.name}", *lines[-10:], sep="\n", file=sys.stderr)
 
     def close(self) -> None:
-        for server in reversed(self.servers):
-            server.kill()
+        # If the launcher has exited, its processes have ended too.
+        with contextlib.suppress(Failure):
+            for server in reversed(self.servers):
+                server.kill()
         if logs := os.environ.get("TROUPE_TEST_LOGS"):
             Path(logs).mkdir(parents=True, exist_ok=True)
             for server in self.servers:
-                shutil.copy(server.log, logs)
+                shutil.copy(server.log, Path(logs, f"{server.name}.log"))
         for path in self.litter:
             path.unlink(missing_ok=True)
 
@@ -202,13 +260,6 @@ class Bucket:
         return [entry["FullPath"] for entry in json.loads(text)["Entries"] or []] if status == 200 else []
 
 
-class Node:
-    """A node of a `Cluster`. It reads `settings` at each start."""
-
-    def __init__(self, name: str, port: int, data: Path, settings: Path, server: Server) -> None:
-        self.name, self.port, self.data, self.settings, self.server = name, port, data, settings, server
-
-
 class Cluster:
     """Nodes with HTTPS, access rules and an authenticating NATS server, set up as docs/security.md describes.
 
@@ -227,27 +278,21 @@ class Cluster:
         self.issue_certificate(testbed.directory)
         self.tls = ssl.create_default_context(cafile=self.secrets / "ca.crt")
 
-        bus, bus_port = testbed.directory / "nats.conf", next(testbed.ports)
+        bus = testbed.directory / "nats.conf"
         bus.write_text(run(self.troupe, "secrets", "nats", self.secrets, "--cluster", self.NAME))
-        testbed.start("nats", [tool("nats.sh"), "--addr", HOST, "--port", str(bus_port), "--config", bus])
-        until("NATS", lambda: socket.create_connection((HOST, bus_port))).close()
+        self.nats = testbed.start_nats("--config", bus)
 
-        shared = {"cluster": self.NAME, "bus": f"nats://{HOST}:{bus_port}", "secrets": str(self.secrets)}
+        shared = {"cluster": self.NAME, "bus": self.nats.url, "secrets": self.secrets}
         # Longer election timeouts keep the leaders in place on a busy machine.
         self.shared = {**shared, "expect": 3, "shards": self.SHARDS, "round_trip_ms": 200, **settings}
-        self.nodes: list[Node] = []
+        self.nodes: list[Server] = []
         for number in range(self.shared["expect"]):
             self.add(f"node-{number + 1}")
         until("the nodes to be ready", self.is_ready)
 
-    def add(self, name: str) -> Node:
-        """Starts a node, without waiting for it. Its data directory is `name` in the testbed's directory."""
-        testbed = self.testbed
-        port, data, file = next(testbed.ports), testbed.directory / name, testbed.directory / f"{name}.toml"
-        own = {"name": name, "data": str(data), "http": f"{HOST}:{port}", **self.shared}
-        file.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in own.items()))
-        server = testbed.start(name, [self.troupe, "node", "--config", file], self.env)
-        self.nodes.append(Node(name, port, data, file, server))
+    def add(self, name: str) -> Server:
+        """Starts a node, without waiting for it."""
+        self.nodes.append(self.testbed.start_node(name, [self.troupe], self.env, **self.shared))
         return self.nodes[-1]
 
     def issue_certificate(self, directory: Path) -> None:
@@ -262,17 +307,17 @@ class Cluster:
 
     def check_running(self) -> None:
         for node in self.nodes:
-            if (status := node.server.process.poll()) is not None:
+            if (status := node.poll()) is not None:
                 raise Failure(f"{node.name} exited with status {status}")
 
     def is_ready(self) -> bool:
         self.check_running()
         return all(self.request(node, "GET", "/readyz")[0] == 200 for node in self.nodes)
 
-    def connect(self, node: Node) -> http.client.HTTPSConnection:
+    def connect(self, node: Server) -> http.client.HTTPSConnection:
         return http.client.HTTPSConnection(HOST, node.port, timeout=70, context=self.tls)
 
-    def request(self, node: Node, method: str, path: str, body: str | None = None) -> tuple[int, str]:
+    def request(self, node: Server, method: str, path: str, body: str | None = None) -> tuple[int, str]:
         with contextlib.closing(self.connect(node)) as connection:
             connection.request(method, path, body, self.authorization)
             response = connection.getresponse()
@@ -296,7 +341,7 @@ class Cluster:
 
         return until("the cluster's status", read)
 
-    def metrics(self, node: Node) -> dict[str, float]:
+    def metrics(self, node: Server) -> dict[str, float]:
         """Returns a node's metrics by name, each summed over its labels."""
         status, text = self.request(node, "GET", "/metrics")
         if status != 200:

@@ -40,10 +40,10 @@ def upgrade(testbed: Testbed, options: argparse.Namespace) -> None:
         if (active := cluster.status()["semantics"]) != semantics:
             raise Failure(f"semantics version {active} became active before {node.name} was upgraded")
         with transfers.phase(f"{node.name} upgraded"):
-            node.server.stop()
+            node.stop()
             transfers.proceed()
-            node.server.command = [cluster.troupe, *node.server.command[1:]]
-            node.server.start()
+            node.command = [cluster.troupe]
+            node.start()
             await_redundancy(cluster, node)
             settle(cluster, SHARDS)
         other = cluster.nodes[position - 1]

@@ -7,7 +7,7 @@ import json
 from pathlib import Path
 from typing import Any
 
-from testbed import HOST, Cluster, Node, Server, Testbed, plain_request, run, tool, until
+from testbed import HOST, Cluster, Server, Testbed, plain_request, run, tool, until
 
 WORKERS = Path(__file__).resolve().parent / "programs/workers.js"
 PERMISSIONS = {"client": ["send default", "read default"], "service": ["serve default/Work"]}
@@ -83,26 +83,20 @@ class Single(Deployment):
 
     def __init__(self, testbed: Testbed, troupe: Path) -> None:
         self.jaeger = Jaeger(testbed)
-        self.port, directory = next(testbed.ports), testbed.directory / "single"
+        directory = testbed.directory / "single"
         directory.mkdir()
-        url = f"http://{HOST}:{self.port}"
-        super().__init__(troupe, directory / "secrets", directory / "admin.token", {"TROUPE_URL": url})
+        super().__init__(troupe, directory / "secrets", directory / "admin.token", {})
         self.admin.write_text(run(troupe, "secrets", "new", self.secrets, "--admin", "admin"))
         for role in PERMISSIONS:
             self.add_client(role, role)
-        options: list[str | Path] = ["--bus", "embedded", "--expect", "1", "--shards", "4", "--secrets", self.secrets]
-        options += ["--data", directory / "data", "--http", f"{HOST}:{self.port}"]
         tracing = {
             "OTEL_EXPORTER_OTLP_ENDPOINT": self.jaeger.url,
             "OTEL_EXPORTER_OTLP_PROTOCOL": "http/protobuf",
             "OTEL_BSP_SCHEDULE_DELAY": "100",
         }
-        self.node: Server = testbed.start("node", [troupe, "node", *options], tracing)
-        self.wait_until_ready()
+        self.node = testbed.start_node("node", [troupe], tracing, bus="embedded", shards=4, secrets=self.secrets)
+        self.variables["TROUPE_URL"] = self.node.await_ready().url
         self.command("deploy", WORKERS)
-
-    def wait_until_ready(self) -> None:
-        until("the node to be ready", lambda: plain_request(self.port, "GET", "/readyz")[0] == 200)
 
 
 class Triple(Deployment):
@@ -110,7 +104,6 @@ class Triple(Deployment):
 
     def __init__(self, testbed: Testbed, troupe: Path) -> None:
         self.cluster = cluster = Cluster(testbed, troupe, {}, {})
-        self.nats = next(server for server in testbed.servers if server.log.stem == "nats")
         urls = ",".join(f"https://{HOST}:{node.port}" for node in cluster.nodes)
         variables = {"TROUPE_URL": urls, "TROUPE_AUTHORITY": str(cluster.secrets / "ca.crt")}
         super().__init__(troupe, cluster.secrets, cluster.token_file, variables)
@@ -122,7 +115,7 @@ class Triple(Deployment):
         """Waits until every node has read the access rules that list a token."""
         for node in self.cluster.nodes:
 
-            def is_known(node: Node = node) -> bool:
+            def is_known(node: Server = node) -> bool:
                 with contextlib.closing(self.cluster.connect(node)) as connection:
                     token = token_file.read_text().strip()
                     connection.request("GET", "/v1/services", headers={"Authorization": f"Bearer {token}"})

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import signal
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -34,21 +35,21 @@ def check_equal(actual: object, expected: object, subject: str) -> None:
 
 def memory(server: Server) -> int:
     """Returns the anonymous resident memory of a process, in bytes."""
-    lines = Path(f"/proc/{server.process.pid}/status").read_text().splitlines()
+    lines = Path(f"/proc/{server.pid}/status").read_text().splitlines()
     return next(int(line.split()[1]) * 1024 for line in lines if line.startswith("RssAnon:"))
 
 
 class Program(Server):
     """A client or a service. Its events accumulate over restarts."""
 
-    def __init__(self, log: Path, command: list[str | Path], env: Mapping[str, str], held: bool) -> None:
-        self.hold_file = log.with_suffix(".hold")
+    def __init__(self, directory: Path, command: list[str | Path], env: Mapping[str, str], held: bool) -> None:
+        self.hold_file = directory.with_suffix(".hold")
         self.may_exit = False
         self._events: list[Event] = []
         self._offset = 0
         if held:
             self.hold()
-        super().__init__(log, command, {**env, "HOLD_FILE": str(self.hold_file)})
+        super().__init__(directory, "program", command, env={**env, "HOLD_FILE": str(self.hold_file)})
 
     def start(self) -> None:
         self.may_exit = False
@@ -60,7 +61,7 @@ class Program(Server):
 
     def terminate(self) -> None:
         self.may_exit = True
-        self.process.terminate()
+        self.send_signal(signal.SIGTERM)
 
     def hold(self) -> None:
         self.hold_file.touch()
@@ -69,7 +70,7 @@ class Program(Server):
         self.hold_file.unlink()
 
     def is_running(self) -> bool:
-        return self.process.poll() is None
+        return self.poll() is None
 
     def messages(self) -> str:
         """Returns the output other than events."""
@@ -92,9 +93,9 @@ class Stage:
         self.programs: list[Program] = []
 
     def start(self, role: str, command: list[str | Path], env: Mapping[str, str], held: bool = False) -> Program:
-        log = self.testbed.directory / f"{self.key}-{role}-{len(self.programs)}.log"
+        directory = self.testbed.directory / f"{self.key}-{role}-{len(self.programs)}"
         variables = {**self.deployment.variables, "TROUPE_TOKEN_FILE": str(self.deployment.token_file(role)), **env}
-        self.programs.append(Program(log, command, variables, held))
+        self.programs.append(Program(directory, command, variables, held))
         return self.programs[-1]
 
     def service(self, held: bool = False, **env: str) -> Program:
@@ -108,21 +109,21 @@ class Stage:
         deadline = time.monotonic() + seconds
         while time.monotonic() < deadline:
             for program in self.programs:
-                status = program.process.poll()
-                check(program.may_exit or not status, f"{program.log.stem} exited with {status}; expected {what}")
+                status = program.poll()
+                check(program.may_exit or not status, f"{program.name} exited with {status}; expected {what}")
             with contextlib.suppress(*NETWORK_ERRORS):
                 if value := condition():
                     return value
             time.sleep(0.02)
         raise Failure(f"TIMEOUT: waited {seconds} s for {what}")
 
-    def exit_status(self, program: Program) -> int:
-        self.wait(f"{program.log.stem} to exit", lambda: not program.is_running())
-        return program.process.returncode
+    def exit_status(self, program: Program) -> int | None:
+        self.wait(f"{program.name} to exit", lambda: not program.is_running())
+        return program.poll()
 
     def finish(self, client: Program, seconds: float = 90) -> Event:
         """Waits for a client to exit by itself, and returns its last event."""
-        self.wait("the client to finish", lambda: client.process.poll() == 0, seconds)
+        self.wait("the client to finish", lambda: client.poll() == 0, seconds)
         [done] = client.events("done")
         return done
 

@@ -8,7 +8,7 @@ import signal
 from collections import Counter
 from collections.abc import Callable
 
-from testbed import HOST, run
+from testbed import run
 
 from sdk.servers import Triple
 from sdk.stage import Event, Program, Stage, check, check_equal
@@ -53,14 +53,14 @@ class Ledger:
 
 def wait_until_serving(stage: Stage, service: Program) -> None:
     before = len(service.events("record"))
-    stage.wait(f"{service.log.stem} to get requests", lambda: len(service.events("record")) > before)
+    stage.wait(f"{service.name} to get requests", lambda: len(service.events("record")) > before)
 
 
 def hold_midway(stage: Stage, service: Program) -> None:
     """Returns once a handler of the service has begun and cannot end."""
     before = len(service.events("held"))
     service.hold()
-    stage.wait(f"a running handler in {service.log.stem}", lambda: len(service.events("held")) > before)
+    stage.wait(f"a running handler in {service.name}", lambda: len(service.events("held")) > before)
 
 
 def check_no_repeats(executions: list[Event]) -> None:
@@ -74,12 +74,12 @@ def failover(stage: Stage, triple: Triple) -> None:
     # Whichever node a program uses, that node is killed at some point.
     for node in triple.cluster.nodes:
         hold_midway(stage, services[0])
-        node.server.kill()
+        node.kill()
         services[0].release()
         ledger.advance(f"without {node.name}")
         for service in services:
             wait_until_serving(stage, service)
-        node.server.start()
+        node.start()
         stage.wait(f"{node.name} to be ready", triple.cluster.is_ready)
         ledger.advance(f"after the restart of {node.name}")
     ledger.close(*services)
@@ -106,10 +106,9 @@ def start_responder(stage: Stage, triple: Triple) -> Program:
     key_file.write_text(run(triple.troupe, "secrets", "key", triple.secrets, stage.key, "--may", "serve default/Work"))
     users = run(triple.troupe, "secrets", "nats", triple.secrets, "--cluster", name)
     (stage.testbed.directory / "nats.conf").write_text(users)
-    triple.nats.process.send_signal(signal.SIGHUP)
-    port = triple.nats.command[list(triple.nats.command).index("--port") + 1]
+    triple.cluster.nats.send_signal(signal.SIGHUP)
     script = stage.testbed.directory / "typescript/responder.mjs"
-    arguments = [f"nats://{HOST}:{port}", f"troupe.{name}.default.service.Work", str(key_file)]
+    arguments = [triple.cluster.nats.url, f"troupe.{name}.default.service.Work", str(key_file)]
     return stage.start("responder", ["node", script, *arguments], {})
 
 

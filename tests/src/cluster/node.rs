@@ -21,6 +21,8 @@ pub struct Node {
     pub name: String,
     /// Environment variables for the next start.
     pub variables: Vec<(String, String)>,
+    /// The binary for the next start, after any wrapper such as `valgrind`. If empty, the binary under test.
+    pub program: Vec<String>,
     arguments: Vec<String>,
     directory: PathBuf,
     host: Host,
@@ -42,6 +44,7 @@ impl Node {
         Self {
             name: name.to_owned(),
             variables: Vec::new(),
+            program: Vec::new(),
             arguments: arguments.to_vec(),
             directory: directory.to_path_buf(),
             host,
@@ -58,7 +61,9 @@ impl Node {
     /// Like [`Node::start`], with extra arguments for this start only.
     pub fn start_with(&mut self, arguments: &[&str]) {
         assert!(self.process.is_none(), "{} is already running", self.name);
-        let mut command = Command::new(troupe_binary());
+        let program = self.program.first();
+        let mut command = Command::new(program.map_or_else(troupe_binary, PathBuf::from));
+        command.args(self.program.iter().skip(1));
         command.arg("node").args(&self.arguments).args(arguments);
         command.arg("--data").arg(self.data());
         command.args([
@@ -96,7 +101,7 @@ impl Node {
         );
     }
 
-    /// Retries the start if the port was in use. While a node is down, any outgoing connection may briefly take it.
+    /// Retries the start if the port was in use. A program that ignores the reservation may briefly take it.
     fn restart_if_port_was_taken(&mut self) {
         let ended = self
             .process
@@ -175,6 +180,11 @@ impl Node {
     /// Resumes the process after [`Node::pause`].
     pub fn resume(&mut self) {
         self.process.as_mut().expect("the node runs").resume();
+    }
+
+    /// Returns the process. Panics if the node is not started.
+    pub fn process(&mut self) -> &mut Process {
+        self.process.as_mut().expect("the node runs")
     }
 
     /// Returns whether the test has started the process and not stopped it.

@@ -71,6 +71,11 @@ impl NatsServer {
         self.port
     }
 
+    /// Returns the process.
+    pub fn process(&mut self) -> &mut Process {
+        &mut self.process
+    }
+
     /// Kills the server, to simulate a crash.
     pub fn kill(&mut self) {
         self.process.kill();

@@ -1,9 +1,10 @@
 //! A child process whose output goes to a file. It is killed on drop, so it cannot outlive its test.
 
 use std::fs::File;
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use crate::wait::try_until;
@@ -87,10 +88,23 @@ impl Drop for Process {
     }
 }
 
-/// Returns a loopback port that was just free. Another process may take it first, so retry if a server exits at once.
+/// Reserves a free loopback port until this process exits.
+///
+/// The port is below the ephemeral range, so no client takes it while its server is down. Other tests skip it, because
+/// this process binds the UDP port with the same number.
 pub fn free_port() -> u16 {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    listener.local_addr().unwrap().port()
+    const PORTS: std::ops::Range<u16> = 10_000..32_000;
+    static RESERVED: Mutex<Vec<UdpSocket>> = Mutex::new(Vec::new());
+    // Processes start at different ports, so that a port is not reused while clients of its last server remain.
+    let offset = std::process::id() as usize * 16 % PORTS.len();
+    let mut candidates = PORTS.cycle().skip(offset).take(PORTS.len());
+    let reserve = |port| {
+        let reservation = UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).ok()?;
+        TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok()?;
+        RESERVED.lock().unwrap().push(reservation);
+        Some(port)
+    };
+    candidates.find_map(reserve).expect("a port is free")
 }
 
 #[cfg(test)]

@@ -1,12 +1,12 @@
 // Runs a secured cluster on loopback: a NATS server, the nodes and the service `Payments`.
 
-import { type ChildProcess, execFileSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { servePayments } from "./payments.ts";
-import { findProgram, freePorts, killProcess, REPOSITORY, startProcess, waitUntil } from "./processes.ts";
+import { Launcher, REPOSITORY, waitUntil } from "./processes.ts";
 
 export const BINARY = process.env.TROUPE_TEST_BINARY || path.join(REPOSITORY, "target/debug/troupe");
 const NAME = "console";
@@ -27,7 +27,7 @@ export const PERMISSIONS = {
 
 export type Client = keyof typeof PERMISSIONS;
 
-export type ClusterNode = { name: string; url: string; process?: ChildProcess };
+export type ClusterNode = { name: string; url: string; isStarted?: boolean };
 
 function troupe(...args: string[]): string {
   return execFileSync(BINARY, args, { encoding: "utf8", stdio: "pipe" }).trim();
@@ -38,8 +38,8 @@ export class Cluster {
   readonly #directory = mkdtempSync(path.join(tmpdir(), "troupe-console-"));
   readonly #secrets = path.join(this.#directory, "secrets");
   readonly #tokens = new Map<string, string>();
+  readonly #launcher = new Launcher();
   #bus = "";
-  #nats?: ChildProcess;
   #payments?: NatsConnection;
 
   /** The address of the first node. */
@@ -76,31 +76,24 @@ export class Cluster {
     for (const [client, permission] of Object.entries(PERMISSIONS)) {
       if (client !== "admin") this.#addClient(client, [permission]);
     }
-    const [busPort, ...httpPorts] = await freePorts(size + 1);
-    await this.#startBus(String(busPort));
-    this.nodes.push(
-      ...httpPorts.map((port, index) => ({ name: `node-${index + 1}`, url: `http://127.0.0.1:${port}` })),
-    );
+    await this.#startBus();
+    for (let number = 1; number <= size; number++) this.nodes.push({ name: `node-${number}`, url: "" });
     await Promise.all(this.nodes.map((node) => this.startNode(node.name)));
   }
 
   async stop(): Promise<void> {
-    await Promise.all(this.nodes.map((node) => killProcess(node.process)));
     await this.#payments?.close();
-    await killProcess(this.#nats);
+    await this.#launcher.close();
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
   /** Starts a node with its previous address and data unless it is running, and waits until it is ready. */
   async startNode(name: string): Promise<void> {
     const node = this.node(name);
-    const log = path.join(this.#directory, `${name}.log`);
+    const directory = path.join(this.#directory, name);
     const settings = {
       cluster: NAME,
-      name,
       bus: this.#bus,
-      http: new URL(node.url).host,
-      data: path.join(this.#directory, name),
       secrets: this.#secrets,
       expect: this.nodes.length,
       shards: 4,
@@ -109,24 +102,17 @@ export class Cluster {
       zone: name.replace("node", "zone"),
       trace_url: TRACE_URL,
     };
-    const config = path.join(this.#directory, `${name}.toml`);
-    writeFileSync(
-      config,
-      Object.entries(settings)
-        .map(([key, value]) => `${key} = ${JSON.stringify(value)}\n`)
-        .join(""),
-    );
-    const child = (node.process ??= await startProcess(BINARY, ["node", "--config", config], log));
-    const hasExited = (): boolean => child.exitCode !== null || child.signalCode !== null;
-    await waitUntil(`${name} is ready`, async () => hasExited() || (await fetch(`${node.url}/readyz`)).ok);
-    if (hasExited()) throw new Error(`${name} exited:\n${readFileSync(log, "utf8")}`);
+    if (!node.isStarted) {
+      node.isStarted = true;
+      node.url = await this.#launcher.request(directory, "node", { command: [BINARY], settings });
+    }
+    await this.#launcher.request(directory, "ready");
   }
 
   /** Kills a node. The `page` fixture starts it again after the test. */
   async killNode(name: string): Promise<void> {
-    const node = this.node(name);
-    await killProcess(node.process);
-    node.process = undefined;
+    this.node(name).isStarted = false;
+    await this.#launcher.request(path.join(this.#directory, name), "kill");
   }
 
   /** Adds a client with permissions such as `read test-3`, and returns its token once all nodes accept it. */
@@ -158,14 +144,12 @@ export class Cluster {
     }
   }
 
-  async #startBus(port: string): Promise<void> {
+  async #startBus(): Promise<void> {
     const seed = troupe("secrets", "key", this.#secrets, "payments", "--may", "serve */Payments");
     const config = path.join(this.#directory, "nats.conf");
     writeFileSync(config, troupe("secrets", "nats", this.#secrets, "--cluster", NAME));
-    const program = findProgram("TROUPE_TEST_NATS_SERVER", "nats-server");
-    const args = ["--config", config, "--addr", "127.0.0.1", "--port", port];
-    this.#nats = await startProcess(program, args, path.join(this.#directory, "nats.log"));
-    this.#bus = `nats://127.0.0.1:${port}`;
-    this.#payments = await waitUntil("NATS accepts connections", () => servePayments(this.#bus, NAME, seed));
+    const command = ["--config", config];
+    this.#bus = await this.#launcher.request(path.join(this.#directory, "nats"), "nats", { command });
+    this.#payments = await servePayments(this.#bus, NAME, seed);
   }
 }

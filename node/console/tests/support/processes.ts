@@ -1,19 +1,13 @@
 // Finds programs, starts and stops child processes, and waits for conditions.
 
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
-import { closeSync, existsSync, openSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
+import { spawn } from "node:child_process";
+import { existsSync } from "node:fs";
 import path from "node:path";
+import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 export const REPOSITORY = fileURLToPath(new URL("../../../..", import.meta.url));
-
-const running = new Set<ChildProcess>();
-
-// A test worker that is interrupted exits without tearing down its fixtures.
-process.on("exit", () => running.forEach((child) => child.kill("SIGKILL")));
 
 /** Returns the path in the environment variable `setting`, or else the location of `name` on PATH. */
 export function findProgram(setting: string, name: string): string {
@@ -23,33 +17,35 @@ export function findProgram(setting: string, name: string): string {
   return program;
 }
 
-/** Starts a program, and appends its output to the file `log`. */
-export async function startProcess(program: string, args: string[], log: string): Promise<ChildProcess> {
-  // The developer's own settings, such as TROUPE_CONFIG, must not reach the nodes under test.
-  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(TROUPE|OTEL)_/.test(name)));
-  const output = openSync(log, "a");
-  const child = spawn(program, args, { env, stdio: ["ignore", output, output] });
-  closeSync(output);
-  await once(child, "spawn");
-  running.add(child);
-  child.once("exit", () => running.delete(child));
-  return child;
+/** A client of `local-cluster` (in `tests/src/bin`), which kills its processes when it is closed or this one exits. */
+export class Launcher {
+  readonly #child = spawn(findLauncher(), {
+    // The developer's own settings, such as TROUPE_CONFIG, must not reach the nodes under test.
+    env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(TROUPE_(?!TEST_)|OTEL_)/.test(name))),
+    stdio: ["pipe", "pipe", "inherit"],
+  });
+  readonly #replies = createInterface(this.#child.stdout)[Symbol.asyncIterator]();
+
+  /** Sends a request for the process in `directory`, and returns its URL. */
+  async request(directory: string, action: string, fields: object = {}): Promise<string> {
+    this.#child.stdin.write(`${JSON.stringify({ directory, action, ...fields })}\n`);
+    const reply = await this.#replies.next();
+    if (reply.done) throw new Error(`the launcher exited before it had finished "${action}" for ${directory}`);
+    return (JSON.parse(reply.value) as { url: string }).url;
+  }
+
+  async close(): Promise<void> {
+    this.#child.stdin.end();
+    await this.#replies.next();
+  }
 }
 
-/** Kills a process that `startProcess` started, and waits until it has exited. */
-export async function killProcess(child: ChildProcess | undefined): Promise<void> {
-  if (!child || !running.has(child)) return;
-  child.kill("SIGKILL");
-  await once(child, "exit");
-}
-
-/** Returns distinct loopback ports that are free at the moment. */
-export async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(servers.map((server) => once(server, "listening")));
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => once(server.close(), "close")));
-  return ports;
+function findLauncher(): string {
+  const target = path.resolve(REPOSITORY, process.env.CARGO_TARGET_DIR ?? "target");
+  const built = ["debug", "release"].map((profile) => path.join(target, profile, "local-cluster"));
+  const program = process.env.TROUPE_TEST_LAUNCHER || built.find(existsSync);
+  if (!program) throw new Error("run `cargo build -p troupe-tests --bin local-cluster`, or set TROUPE_TEST_LAUNCHER");
+  return program;
 }
 
 /** Calls `probe` until it returns a truthy value without throwing, for at most 90 seconds. */
