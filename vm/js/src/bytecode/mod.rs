@@ -448,6 +448,7 @@ impl Code {
     }
 
     /// Returns the base of a standard program, or an empty one.
+    #[inline]
     pub fn shared_base(&self) -> &Arc<Base> {
         static EMPTY: std::sync::LazyLock<Arc<Base>> = std::sync::LazyLock::new(Arc::default);
         self.links.base.as_ref().unwrap_or_else(|| &EMPTY)

@@ -431,6 +431,7 @@ impl Data {
     }
 
     /// Returns the value's precomputed depth, size and content flags.
+    #[inline]
     pub fn shape(&self) -> Shape {
         let scalar = |byte_count, needs_normalising| Shape {
             byte_count,
@@ -479,6 +480,7 @@ impl Data {
     }
 
     /// Returns a property if this is an object that has it.
+    #[inline]
     pub fn property(&self, key: &str) -> Option<&Data> {
         match self {
             Data::Object(object) => object.properties.get(&Text::from(key)),
@@ -495,6 +497,7 @@ impl Data {
     }
 
     /// Returns the string if this is one.
+    #[inline]
     pub fn as_text(&self) -> Option<&Text> {
         match self {
             Data::Text(text) => Some(text),
@@ -503,6 +506,7 @@ impl Data {
     }
 
     /// Returns whether it is truthy.
+    #[inline]
     pub fn is_truthy(&self) -> bool {
         match self {
             Data::Undefined | Data::Null => false,
@@ -529,6 +533,7 @@ fn table_shape(properties: &PropertyTable<Data>) -> Result<Shape, TooDeep> {
 
 impl ArrayData {
     /// Returns the items.
+    #[inline]
     pub fn items(&self) -> &[Data] {
         &self.items
     }

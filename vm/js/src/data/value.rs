@@ -228,6 +228,7 @@ impl<'p> Value<'p> {
     }
 
     /// Converts it to data if it is immutable.
+    #[inline]
     pub fn as_data(&self) -> Option<Data> {
         Some(match *self {
             Value::Undefined => Data::Undefined,
@@ -301,6 +302,7 @@ impl<'p> Value<'p> {
     }
 
     /// Returns whether it is a function.
+    #[inline]
     pub fn is_function(&self) -> bool {
         match self {
             Value::Closure(_) | Value::Native(_) | Value::Frozen(Data::Function(_)) => true,

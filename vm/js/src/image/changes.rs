@@ -75,11 +75,13 @@ impl<'p> Nodes<'p> {
     }
 
     /// Returns the index of the first node that this turn created.
+    #[inline]
     pub fn first_created(&self) -> u32 {
         self.first_created
     }
 
     /// Iterates over the indices of the earlier nodes that this turn has modified, in ascending order.
+    #[inline]
     pub fn written_indices(&self) -> impl Iterator<Item = u32> {
         self.written.keys().copied()
     }

@@ -146,6 +146,7 @@ impl Image {
     }
 
     /// Returns the size that counts towards the state size limit.
+    #[inline]
     pub fn stored_bytes(&self) -> u64 {
         self.bytes
     }

@@ -171,6 +171,7 @@ pub struct Node {
 
 impl Node {
     /// Creates an empty node.
+    #[inline]
     pub const fn new(class: Class, prototype: Option<NodeId>) -> Node {
         Node {
             class,
@@ -184,6 +185,7 @@ impl Node {
     }
 
     /// Creates a node that scripts never see as an object.
+    #[inline]
     pub fn internal(class: Class, slots: impl Into<Vec<Slot>>) -> Node {
         Node::new(class, None).with_slots(slots)
     }
@@ -197,6 +199,7 @@ impl Node {
 
     /// Sets the word.
     #[must_use]
+    #[inline]
     pub fn with_word(mut self, word: u32) -> Node {
         self.word = word;
         self
@@ -223,6 +226,7 @@ impl Node {
     }
 
     /// Sets or clears a flag.
+    #[inline]
     pub fn set_flag(&mut self, flag: Flags, is_set: bool) {
         self.flags.0 = self.flags.0 & !flag.0 | if is_set { flag.0 } else { 0 };
     }

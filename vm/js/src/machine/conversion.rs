@@ -30,6 +30,7 @@ pub enum Preferred {
 }
 
 /// Returns whether a value is truthy. It must not be a build-stage value.
+#[inline]
 pub fn is_truthy<'p>(value: &Value<'p>) -> bool {
     match value {
         Value::Undefined | Value::Null => false,

@@ -43,12 +43,14 @@ const POOL_MAX: usize = 8;
 
 impl MemoryPool {
     /// Takes an empty arena.
+    #[inline]
     pub fn take(&self) -> Box<Memory> {
         let mut pool = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         pool.pop().unwrap_or_default()
     }
 
     /// Returns an arena to the pool.
+    #[inline]
     pub fn give_back(&self, mut memory: Box<Memory>) {
         memory.clear();
         let mut pool = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -109,6 +111,7 @@ impl Memory {
     }
 
     /// Stores buffers for the next interpreter.
+    #[inline]
     pub(crate) fn give_back(&self, buffers: Box<Buffers>) {
         self.buffers.set(Some(buffers));
     }

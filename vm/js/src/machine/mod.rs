@@ -146,6 +146,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns the resources used so far.
+    #[inline]
     pub fn used(&self) -> Used {
         Used {
             instructions: self.meter.used(self.frame.counted()),

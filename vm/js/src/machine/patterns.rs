@@ -23,6 +23,7 @@ const SEARCH_INSTRUCTIONS: u64 = 4;
 impl<'p> Machine<'p> {
     /// Prepares a call from a command or an option, which must not see earlier calls: resets the `lastIndex` of frozen
     /// regular expressions, and all changes to module state.
+    #[inline]
     pub fn begin_isolated_call(&mut self) {
         if self.is_standard() {
             self.heap.nodes.discard_writes();

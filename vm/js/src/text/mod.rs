@@ -222,6 +222,7 @@ impl Text {
     }
 
     /// Returns it as a `&str` if it is ASCII.
+    #[inline]
     pub fn as_ascii(&self) -> Option<&str> {
         let ascii = self.as_ascii_bytes()?;
         Some(std::str::from_utf8(ascii).expect("the string is ASCII"))

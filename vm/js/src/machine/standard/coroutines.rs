@@ -30,6 +30,7 @@ type Outcome<'p> = Result<Value<'p>, Value<'p>>;
 
 impl<'p> Machine<'p> {
     /// Returns the state of a coroutine, one of the constants in [`coroutine`].
+    #[inline]
     pub fn coroutine_state(&self, id: NodeId) -> u32 {
         self.node(id)
             .slot(coroutine::STATE)

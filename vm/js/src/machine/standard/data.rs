@@ -69,6 +69,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns a mutable copy of data.
+    #[inline]
     pub fn thaw(&mut self, data: &Data) -> Completion<'p> {
         self.node_from(data, false).map(|slot| self.load(&slot))
     }

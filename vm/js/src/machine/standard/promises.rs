@@ -53,6 +53,7 @@ pub struct Capability<'p> {
 
 impl<'p> Machine<'p> {
     /// Creates a pending promise.
+    #[inline]
     pub fn new_promise(&mut self) -> Result<NodeId, Trap> {
         self.allocate(Node::new(
             Class::Promise,
@@ -61,6 +62,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns the value or the reason of a promise, or `None` while it is pending.
+    #[inline]
     pub fn outcome(&self, id: NodeId) -> Option<Result<Value<'p>, Value<'p>>> {
         match self.node(id).word {
             promise::PENDING => None,
@@ -149,6 +151,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns whether a promise is pending and has a listener.
+    #[inline]
     pub fn has_listener(&self, id: NodeId) -> bool {
         self.node(id).slots.len() > promise::LISTENERS
     }
