@@ -133,7 +133,7 @@ impl Worker {
         }
         match version {
             WITH_EXTENSION | WITH_TASKS => {
-                out.serialize(&(&requests, &self.tree.step_ids, &extension))
+                out.serialize(&(&requests, &self.tree.step_ids, &extension));
             }
             WITH_STEP_IDS => out.serialize(&(&requests, &self.tree.step_ids)),
             WITH_REQUESTS => out.serialize(&requests),
