@@ -30,7 +30,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
 
 fn dispatch(command: &Command) -> anyhow::Result<ExitCode> {
     match command {
-        Command::Check(arguments) => return local::check::run(arguments),
+        Command::Check(arguments) => return deploys::check::run(arguments),
         Command::Run(arguments) => return local::run::run(arguments),
         Command::Test(arguments) => return local::test::run(arguments),
         Command::New(arguments) => local::new::run(arguments)?,

@@ -81,7 +81,7 @@ pub(in crate::commands) fn read(files: &[PathBuf]) -> anyhow::Result<DeployReque
     match directory.gather(&directory.programs(&entries)) {
         Ok(scripts) => Ok(request(scripts)),
         Err(rejected) => {
-            crate::commands::local::check::print(&rejected);
+            super::check::print(&rejected);
             bail!("nothing was deployed because a script does not compile");
         }
     }

@@ -1,5 +1,6 @@
-//! The commands that deploy workers, and manage their versions, schedules and jobs.
+//! The commands that check and deploy workers, and manage their versions, schedules and jobs.
 
+pub(super) mod check;
 pub(super) mod deploy;
 pub(super) mod jobs;
 pub(super) mod migration_report;

@@ -134,7 +134,7 @@ async fn deploy(
             Some(scripts)
         }
         Err(rejected) => {
-            super::check::print(&rejected);
+            crate::commands::deploys::check::print(&rejected);
             output::line("not deployed; the previous version keeps running");
             announce(node, None);
             None

@@ -1,7 +1,6 @@
-//! The commands that need no cluster, or that start their own.
+//! The commands that run on this machine alone, or start their own cluster.
 
 pub(super) mod bench;
-pub(super) mod check;
 pub(super) mod completions;
 pub(super) mod demo;
 pub(super) mod dev;

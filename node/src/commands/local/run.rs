@@ -30,7 +30,7 @@ pub(in crate::commands) fn run(arguments: &RunArguments) -> anyhow::Result<ExitC
     let compiled = match compiler::compile_files(&entries[0], &directory, &BuildLimits::default()) {
         Ok(compiled) => compiled,
         Err(rejected) => {
-            super::check::print(&rejected);
+            crate::commands::deploys::check::print(&rejected);
             return Ok(ExitCode::from(USAGE));
         }
     };
