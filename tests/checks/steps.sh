@@ -120,7 +120,12 @@ report() { # title, log name, function that records an unavailable tool (default
 lane() { # function
   local steps=$logs/$1.steps
   : >"$steps"
-  { "$1"; echo >>"$steps"; } &
+  {
+    # The Rust tests of running nodes have shorter deadlines.
+    renice -n 5 -p "$BASHPID" >/dev/null
+    "$1"
+    echo >>"$steps"
+  } &
   lanes+=("$! $1")
 }
 

@@ -15,12 +15,13 @@ cached="$cache_dir/bin/jaeger"
 # Succeeds if the binary is Jaeger 2, which reads an OpenTelemetry Collector configuration.
 is_supported() { [[ $("$1" --help 2>&1) == *-config* ]]; }
 
-# Builds the Go module into the cache. The rename keeps other processes from seeing a partial binary.
+# Builds the Go module into the cache, without optimization to save time. The rename keeps other processes
+# from seeing a partial binary.
 build() {
   local output=$cache_dir/bin/.jaeger.$$
   have go || unavailable "building Jaeger requires Go, which is not installed"
   run_logged "building jaeger from its Go module" env CGO_ENABLED=0 GOTOOLCHAIN=local GOFLAGS=-mod=readonly \
-    nice -n 10 go build -C "$services_dir/jaeger" -buildvcs=false -trimpath -ldflags='-s -w' -o "$output" . ||
+    nice -n 10 go build -C "$services_dir/jaeger" -buildvcs=false -trimpath -gcflags='all=-N -l' -ldflags='-s -w' -o "$output" . ||
     unavailable "cannot build the Go module: $(tail -n 1 "$cache_dir/$service.log")"
   mv -f "$output" "$cached"
 }

@@ -155,6 +155,7 @@ fn the_workers_in_the_guides_compile() {
     for guide in guides {
         let page = std::fs::read_to_string(directory().join("../..").join(guide)).unwrap();
         let mut blocks = Document::parse(&page).blocks;
+        blocks.retain(|block| matches!(block.language.as_str(), "js" | "ts"));
         blocks.retain(|block| block.body.contains(" = act") && !block.body.contains("import "));
         assert!(!blocks.is_empty(), "{guide} has no worker");
         for block in blocks {

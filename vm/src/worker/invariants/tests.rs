@@ -212,7 +212,7 @@ fn a_consistent_run_is_valid() {
 fn corrupt_branches_and_counters_are_reported() {
     corrupt_run("a root branch", |run| run.tree.branches.clear());
     corrupt_run("follow its parent", |run| {
-        repeat_first(&mut run.tree.branches)
+        repeat_first(&mut run.tree.branches);
     });
     corrupt_run("must have a task table", |run| run.tasks = None);
     corrupt_run("one branch", |run| run.tree.branches[0].wait = Wait::Ready);
