@@ -113,8 +113,15 @@ impl<'p> Machine<'p> {
         semantics: u32,
     ) -> Machine<'p> {
         let mut buffers = memory.take_buffers();
-        let mut unallocated = Buffers::default();
-        let reused = buffers.as_deref_mut().unwrap_or(&mut unallocated);
+        // Most turns find buffers, and should not pay for creating and dropping empty ones.
+        let mut unallocated;
+        let reused = match buffers.as_deref_mut() {
+            Some(buffers) => buffers,
+            None => {
+                unallocated = Buffers::default();
+                &mut unallocated
+            }
+        };
         let nodes = code
             .base()
             .map_or_else(Default::default, crate::image::Nodes::of_base);

@@ -259,6 +259,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Fails if the script's own code has modified a module object while `protects_modules` was set.
+    #[inline]
     pub fn check_modules_unchanged(&mut self) -> Result<(), Trap> {
         let Some(sites) = self
             .state
