@@ -9,7 +9,7 @@ use std::process::Command;
 use std::{env, fs, io};
 
 const MODE: &str = "TROUPE_CONSOLE_BUILD";
-/// The inputs of the build, relative to the repository.
+/// The inputs of the build, relative to the repository. A file that is generated among them would rebuild the server.
 const INPUTS: [&str; 7] = [
     "node/console/package.json",
     "node/console/package-lock.json",

@@ -5,7 +5,7 @@ import { createSignal } from "../lib/signal";
 import { storedToken } from "../lib/token";
 import { localError, responseError } from "./errors";
 import { currentToken, renewToken } from "./renewal";
-import type { components, paths } from "./schema";
+import type { components, paths } from "../../generated/schema";
 
 export type Schemas = components["schemas"];
 

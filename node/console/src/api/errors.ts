@@ -1,5 +1,5 @@
 // The error that every failed request throws.
-import type { components } from "./schema";
+import type { components } from "../../generated/schema";
 
 export type Problem = components["schemas"]["Problem"];
 

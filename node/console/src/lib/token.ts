@@ -1,5 +1,5 @@
 // The client's credentials. They are kept only in the tab's session storage, never in a URL or a cookie.
-import type { components } from "../api/schema";
+import type { components } from "../../generated/schema";
 
 const TOKEN_KEY = "troupe.token";
 const SESSION_KEY = "troupe.session";

@@ -1,7 +1,7 @@
 // A client of the HTTP API, with which tests prepare data and check the effects of what they do in the browser.
 
 import { randomUUID } from "node:crypto";
-import type { components } from "../../src/api/schema.d.ts";
+import type { components } from "../../generated/schema.d.ts";
 import { waitUntil } from "./processes.ts";
 
 export type Schemas = components["schemas"];
