@@ -156,14 +156,19 @@ leave_out() { left_out+=("$1 ($2)"); } # subject, reason or how to run it
 
 # Prints the summary, and fails if any step failed.
 summary() {
-  local line
+  local line log
   section "summary"
   printf '%s\n' "${times[@]}"
   printf '%5d s  in total; several steps run at the same time\n' "$SECONDS"
   for line in "${left_out[@]}"; do printf 'left out: %s\n' "$line"; done
   for line in "${not_tested[@]}"; do printf 'not tested: %s\n' "$line"; done
   for line in "${flaky[@]}"; do printf 'FLAKY (timed out, then passed on its own): %s\n' "$line"; done
-  for line in "${failures[@]}"; do printf 'FAILED: %s\n' "$line"; done
+  for line in "${failures[@]}"; do
+    # CI may show only the end of the output.
+    log=${line##*(log: }
+    [ ! -f "${log%)}" ] || tail -n 4 "${log%)}" | cut -c 1-300 | sed 's/^/  | /'
+    printf 'FAILED: %s\n' "$line"
+  done
   printf '%d passed, %d failed%s\n' "$passed" "$failed" "${flaky[0]:+, ${#flaky[@]} flaky}"
   [ "$failed" = 0 ] && [ ${#failures[@]} = 0 ]
 }

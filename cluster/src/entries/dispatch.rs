@@ -39,6 +39,22 @@ pub struct Dispatch {
     pub token: Option<[u8; 32]>,
 }
 
+impl Dispatch {
+    /// Returns the deadline of a call that has a `timeout` of its own.
+    ///
+    /// A call with `retry` or `otherwise` but no `timeout` defaults to one day per attempt, plus backoff. The request
+    /// does not record whether its deadline is that default, so about a day per attempt is treated as no `timeout`.
+    #[must_use]
+    pub fn own_deadline_ms(&self) -> Option<u64> {
+        const HOUR_MS: u64 = 60 * 60 * 1000;
+        let attempts = u64::from(self.attempts.unwrap_or(1).max(1));
+        self.deadline_ms.filter(|deadline_ms| {
+            let each_ms = deadline_ms.saturating_sub(self.stamp.time.millis()) / attempts;
+            !(23 * HOUR_MS..26 * HOUR_MS).contains(&each_ms)
+        })
+    }
+}
+
 /// An operator's action on an open call. Variants may only be appended, because they are logged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CallAction {

@@ -149,17 +149,9 @@ async fn send_request(
 fn time_of_attempt_ms(call: &Dispatch, now_ms: u64) -> u64 {
     /// Makes the call's own timeout fire before the HTTP client's, so that scripts always see the same error.
     const MARGIN_MS: u64 = 1_000;
-    const HOUR_MS: u64 = 60 * 60 * 1000;
-    let Some(deadline_ms) = call.deadline_ms else {
+    let Some(deadline_ms) = call.own_deadline_ms() else {
         return 0;
     };
-    // A call with `retry` or `otherwise` but no `timeout` defaults to one day per attempt, plus backoff. The request
-    // does not record whether its deadline is that default, so about a day per attempt is treated as no `timeout`.
-    let attempts = u64::from(call.attempts.unwrap_or(1).max(1));
-    let each_ms = deadline_ms.saturating_sub(call.stamp.time.millis()) / attempts;
-    if (23 * HOUR_MS..26 * HOUR_MS).contains(&each_ms) {
-        return 0;
-    }
     let later = call.attempts.unwrap_or(1).saturating_sub(call.attempt);
     let share_ms = deadline_ms.saturating_sub(now_ms) / (u64::from(later) + 1);
     share_ms.saturating_add(MARGIN_MS)
