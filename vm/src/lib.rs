@@ -36,6 +36,7 @@ pub use commands::options::duration_ms;
 pub use commands::{options, schedule};
 pub use js::codes::{CANCELLED, NO_REPLY};
 pub use js::data::{Address, Data};
+pub use js::edition::Edition;
 pub use js::error::ScriptError;
 pub use js::limits::{BuildLimits, Limits};
 pub use js::segments::SegmentCache;
@@ -43,6 +44,7 @@ pub use js::source::diagnostic::{Diagnostic, Fix, Severity};
 pub use js::source::{Source, Sources};
 pub use js::text::closest;
 pub use program::{Program, ProgramError, ProgramHash, WorkerDefinition};
+pub use protocol::{CallContext, FailedMessage, HandlerFailure, KeyOrigin};
 pub use snapshot::SnapshotError;
 pub use turn::{
     Command, Effect, Input, Labels, Note, Notes, Outcome, TracedTurn, Turn, TurnContext, Used,

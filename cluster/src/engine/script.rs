@@ -219,7 +219,10 @@ impl Run for ScriptRun {
                         .push(format!("unhandled rejection: {line}"));
                 }
                 vm::Note::KeyReused(line) => ran.remarks.notes.push(line),
-                vm::Note::Ignored => {}
+                vm::Note::Ignored
+                | vm::Note::Call { .. }
+                | vm::Note::HandlerFailed(_)
+                | vm::Note::Suspended => {}
             }
         }
         ran

@@ -14,6 +14,7 @@ pub mod builtins;
 pub mod bytecode;
 pub mod codes;
 pub mod data;
+pub mod edition;
 pub mod error;
 pub mod heap;
 pub mod image;

@@ -6,7 +6,7 @@
 //! to it at a `SetSemantics` entry in its own log.
 
 /// The newest version that this binary supports.
-pub const LATEST: u32 = 4;
+pub const LATEST: u32 = 5;
 
 /// The oldest version that this binary supports.
 pub const OLDEST: u32 = 1;
@@ -135,5 +135,31 @@ predicates! {
         groups_shards,
         /// A large instance is stored in segments, and its hash is computed from theirs.
         segments_instances,
+    }
+    5 => {
+        /// History records the semantics version of each turn, so that a replay never has to infer it.
+        records_semantics,
+        /// Turn seeds and webhook secrets derive from the entry's entropy through a one-way function.
+        hides_entropy,
+        /// Programs can have an edition other than the first.
+        runs_editions,
+        /// The system group stores the project to which each worker belongs.
+        tracks_projects,
+        /// An idempotency key derives from its cause and its request instead of a counter, so it survives a restore.
+        derives_keys_from_causes,
+        /// History records the context and the outcome of each call.
+        records_calls,
+        /// Failed handlers and unresolved side effects are counted and indexed, and no failed message is lost.
+        reports_failures,
+        /// A run can be suspended by a bug, and resumed.
+        suspends_runs,
+        /// An attempt whose service process dies counts towards `attempts`, and is followed by a backoff.
+        counts_lost_attempts,
+        /// The retry of a call whose handler has failed runs the handler again.
+        retries_failed_handlers,
+        /// A duration can have a fraction, as in `"1.5h"`.
+        accepts_fractional_durations,
+        /// Options select what `idle` does to a saga, and whether a child's `timeout` waits for its undos.
+        has_timeout_options,
     }
 }

@@ -18,6 +18,7 @@ use js::bytecode::Code;
 use js::bytecode::standard::Standard;
 use js::bytecode::verify::VerifyError;
 use js::data::Data;
+use js::edition::Edition;
 use js::limits::{Limit, Limits};
 use js::machine::memory::MemoryPool;
 use js::source::{Source, Sources, Span};
@@ -27,6 +28,9 @@ pub const PROGRAM_VERSION: u8 = 3;
 
 /// The version of a program that uses standard JavaScript. Its [`Standard`] tables follow the content.
 pub const STANDARD_PROGRAM_VERSION: u8 = 4;
+
+/// The version of a standard program that does not have the first edition. Its [`Edition`] follows the tables.
+pub const EDITION_PROGRAM_VERSION: u8 = 5;
 
 /// The identity of a program: the BLAKE3 hash of its encoding.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -101,7 +105,7 @@ pub enum ProgramError {
     TooLarge(String),
     /// The program has an unsupported format version.
     #[error(
-        "unsupported program format {found}; this version reads formats {PROGRAM_VERSION} and {STANDARD_PROGRAM_VERSION}"
+        "unsupported program format {found}; this version reads formats {PROGRAM_VERSION} to {EDITION_PROGRAM_VERSION}"
     )]
     Version {
         /// The version found.
@@ -220,6 +224,12 @@ impl Program {
         self.content.code.standard.is_some()
     }
 
+    /// Returns the program's edition. Editions do not affect restricted programs, which all have the first.
+    pub fn edition(&self) -> Edition {
+        let standard = self.content.code.standard.as_ref();
+        standard.map_or(Edition::First, |standard| standard.edition)
+    }
+
     /// Returns the program's hash.
     pub fn hash(&self) -> ProgramHash {
         self.hash
@@ -238,15 +248,18 @@ impl Program {
         let Some((version, content)) = bytes.split_first() else {
             return Err(ProgramError::Malformed("the input is empty".to_owned()));
         };
-        if !matches!(*version, PROGRAM_VERSION | STANDARD_PROGRAM_VERSION) {
+        if !matches!(*version, PROGRAM_VERSION..=EDITION_PROGRAM_VERSION) {
             return Err(ProgramError::Version { found: *version });
         }
         let decoded = postcard::take_from_bytes::<Content>(content);
         let malformed = |error: postcard::Error| ProgramError::Malformed(error.to_string());
         let (mut content, mut rest) = decoded.map_err(malformed)?;
-        if *version == STANDARD_PROGRAM_VERSION {
-            let standard: Standard;
+        if *version >= STANDARD_PROGRAM_VERSION {
+            let mut standard: Standard;
             (standard, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
+            if *version == EDITION_PROGRAM_VERSION {
+                (standard.edition, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
+            }
             content.code.standard = Some(Box::new(standard));
         }
         if !rest.is_empty() {
@@ -367,6 +380,10 @@ impl Program {
 
 fn encode(content: &Content) -> Result<Vec<u8>, ProgramError> {
     let encoded = match &content.code.standard {
+        Some(standard) if standard.edition != Edition::First => postcard::to_extend(
+            &(content, standard, standard.edition),
+            vec![EDITION_PROGRAM_VERSION],
+        ),
         Some(standard) => postcard::to_extend(&(content, standard), vec![STANDARD_PROGRAM_VERSION]),
         None => postcard::to_extend(content, vec![PROGRAM_VERSION]),
     };

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
-use super::{CallId, Intent, KeptState, PendingExit, Target};
+use super::{CallContext, CallId, HandlerFailure, Intent, KeptState, PendingExit, Target};
 use js::data::{Address, Data};
 use js::error::ScriptError;
 use js::limits::Limits;
@@ -286,7 +286,7 @@ impl Effect {
 }
 
 /// A history entry that is not an effect.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Note {
     /// No wait accepted the message, and it was dropped.
     Dropped,
@@ -302,6 +302,17 @@ pub enum Note {
     Unhandled(String),
     /// A request took the idempotency key of an equal request whose outcome is unknown.
     KeyReused(String),
+    /// The context of a request or child that the turn has started, unless it is the default one.
+    Call {
+        /// The position of its effect in [`Turn::effects`].
+        effect: u32,
+        /// Its context.
+        context: Box<CallContext>,
+    },
+    /// A handler has failed.
+    HandlerFailed(Box<HandlerFailure>),
+    /// The turn has trapped, and the host must keep its input and suspend the run until an operator resumes it.
+    Suspended,
 }
 
 /// The resources that a turn used.

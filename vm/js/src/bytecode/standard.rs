@@ -5,6 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::edition::Edition;
 use crate::source::Span;
 
 /// The parts of a program that uses standard JavaScript.
@@ -18,6 +19,9 @@ pub struct Standard {
     pub statements: Vec<Statement>,
     /// The encoded [`Base`](crate::image::Base). It is empty until the build stage has run.
     pub base: Vec<u8>,
+    /// The program's edition, which follows these tables in format 5.
+    #[serde(skip)]
+    pub edition: Edition,
 }
 
 /// The source of a file.

@@ -1,0 +1,74 @@
+//! Editions. An edition fixes the defaults of async and class workers, so that better ones do not break released
+//! programs. It is chosen when a program is compiled, and a run changes it only by migration.
+//!
+//! The table below is the complete list of differences. Check one of its predicates instead of comparing editions.
+
+use serde::{Deserialize, Serialize};
+
+/// The edition of a program. Editions are stored, so variants are only ever appended.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Edition {
+    /// The edition of programs that name none.
+    #[default]
+    First,
+    /// The edition of new projects.
+    Second,
+}
+
+impl Edition {
+    /// The newest edition.
+    pub const LATEST: Edition = Edition::Second;
+
+    /// Returns the edition with a number, if it exists.
+    #[must_use]
+    pub const fn from_number(number: u32) -> Option<Edition> {
+        match number {
+            1 => Some(Edition::First),
+            2 => Some(Edition::Second),
+            _ => None,
+        }
+    }
+
+    /// Returns the number by which scripts and manifests name the edition.
+    #[must_use]
+    pub const fn number(self) -> u32 {
+        self as u32 + 1
+    }
+}
+
+macro_rules! predicates {
+    ($($since:ident => { $($(#[$doc:meta])* $name:ident,)* })*) => {
+        impl Edition {
+            $($(
+                $(#[$doc])*
+                #[must_use]
+                pub const fn $name(self) -> bool {
+                    self.number() >= Edition::$since.number()
+                }
+            )*)*
+        }
+    };
+}
+
+predicates! {
+    Second => {
+        /// Scripts can use `step`.
+        has_steps,
+        /// Keys are renewed only by an undo that is known to cover them. If a key is ambiguous, the run is suspended.
+        never_guesses_keys,
+        /// An undo waits for the calls that its saga has in flight.
+        awaits_calls_before_undos,
+        /// An uncaught engine error or an exceeded limit suspends the run instead of failing it.
+        suspends_on_bugs,
+        /// The answer to a one-way call is discarded instead of being delivered as a message.
+        discards_one_way_answers,
+        /// A timeout aborts its attempt, so that the retry runs the service's handler again.
+        aborts_timed_out_attempts,
+        /// Cancelling a caller cancels the handler that it waits for.
+        cancels_called_handlers,
+        /// Cancelling a class instance cancels its handlers and keeps its fields.
+        keeps_fields_on_cancel,
+        /// A value crosses a call between workers intact, or is refused.
+        preserves_values,
+    }
+}

@@ -1,0 +1,55 @@
+//! The facts about calls and handlers that a turn reports for history and monitoring.
+
+use serde::{Deserialize, Serialize};
+
+use js::data::{Address, Data};
+use js::error::ScriptError;
+
+/// The reason why a request has its idempotency key. Variants are only ever appended: they are stored.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum KeyOrigin {
+    /// No earlier request of the run has used it.
+    #[default]
+    New,
+    /// The script chose it.
+    Explicit,
+    /// A retry of its step or `attempt` repeats the request.
+    Repeated,
+    /// It belonged to an equal request whose outcome the script did not learn.
+    Inherited,
+    /// It replaces a key whose request was undone.
+    Renewed,
+}
+
+/// The context in which a script made a request. A plain request with a new key has the default context.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CallContext {
+    /// The name of the `step` that made the request, or whose undo made it.
+    pub step: Option<String>,
+    /// Whether an undo made the request.
+    pub is_undo: bool,
+    /// Why the request has its key.
+    pub key_origin: KeyOrigin,
+}
+
+/// A handler that has ended with an error, unless its turn trapped.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct HandlerFailure {
+    /// The name of the method.
+    pub handler: String,
+    /// The error.
+    pub error: ScriptError,
+    /// The handler's message, if no caller receives the error.
+    pub message: Option<FailedMessage>,
+}
+
+/// A message whose handler has failed after its first turn.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct FailedMessage {
+    /// The id of the message. If it is delivered again under this id, its requests get the same keys.
+    pub id: [u8; 16],
+    /// The sender; `None` for a client.
+    pub sender: Option<Address>,
+    /// The message.
+    pub body: Data,
+}
