@@ -5,7 +5,7 @@ use smallvec::SmallVec;
 use super::Scheduler;
 use crate::commands::instruction::Retry;
 use crate::commands::options::{
-    Backoff, DEFAULT_ATTEMPTS, DEFAULT_BACKOFF, DURATION_FORMS, duration_ms,
+    Backoff, DEFAULT_ATTEMPTS, DEFAULT_BACKOFF, DURATION_FORMS, duration_ms_under,
 };
 use js::codes;
 use js::data::value::{NodeId, Value};
@@ -131,7 +131,8 @@ impl<'p> Scheduler<'_, 'p> {
     /// Converts a duration to milliseconds. It is rounded up, and a negative one becomes 0.
     pub(super) fn duration(&mut self, role: &str, value: &Value<'p>) -> Result<u64, Trap> {
         let text = value.as_text().and_then(|text| text.as_ascii());
-        let message = match (value.as_number(), text.and_then(duration_ms)) {
+        let parsed = text.and_then(|text| duration_ms_under(text, self.setting.context.semantics));
+        let message = match (value.as_number(), parsed) {
             (_, Some(time_ms)) => return Ok(time_ms),
             (Some(number), _) if number <= DELAY_MAX_MS => return Ok(number.ceil() as u64),
             (Some(number), _) if !number.is_nan() => {

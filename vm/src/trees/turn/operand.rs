@@ -6,7 +6,7 @@ use smallvec::SmallVec;
 
 use super::Run;
 use crate::commands::instruction::{Handle, Operand, OperandIndex};
-use crate::commands::options::{DURATION_FORMS, duration_ms};
+use crate::commands::options::{DURATION_FORMS, duration_ms_under};
 use crate::protocol::{key_text_for, limiter_of};
 use crate::trees::{Slot, item_of};
 use js::codes;
@@ -84,7 +84,10 @@ impl<'a> Run<'a> {
         let Some(text) = time.as_text() else {
             return Ok(time);
         };
-        if let Some(time_ms) = text.as_ascii().and_then(duration_ms) {
+        if let Some(time_ms) = text
+            .as_ascii()
+            .and_then(|text| duration_ms_under(text, self.semantics))
+        {
             return Ok(Value::number(time_ms as f64));
         }
         let found = self.describe(&time);
