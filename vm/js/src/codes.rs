@@ -40,6 +40,8 @@ codes! {
     IMPORT_NOT_TEXT = "E0124" "file is not valid UTF-8";
     EXPORT_AMBIGUOUS = "E0125" "ambiguous export";
     CHANGING_NAMESPACE = "E0126" "module namespace with mutable exports used as a value";
+    BAD_EDITION = "E0127" "invalid edition directive";
+    BAD_MANIFEST = "E0128" "invalid project manifest";
 
     HOST_MISUSE = "E0201" "command, ref or handle used as a value";
     CAPTURE_ASSIGNED = "E0202" "assignment to a captured variable at run time";
@@ -126,6 +128,12 @@ codes! {
     LOSER_CONTINUES = "W0024" "loser of `Promise.race` continues";
     CHANGING_RETRY = "W0025" "time or randomness in a retried request";
     DAEMON_WITHOUT_STATE = "W0026" "daemon function without `state`";
+    ANSWER_AS_MESSAGE = "W0027" "answer to a one-way call arrives as a message";
+    SPENT_KEY = "W0028" "retried saga reuses the key of an undone call";
+    REPEATED_EFFECT = "W0029" "retry repeats a side effect";
+    VALUE_CHANGES = "W0030" "value changes on its way to another worker";
+    INVALID_API_USE = "W0031" "invalid duration, option or global";
+    RETRY_JOINS_ATTEMPT = "W0032" "retry waits for the attempt that timed out";
 }
 
 /// The code of the error with which a cancelled run ends.

@@ -32,6 +32,7 @@ pub(super) fn compile(
 ) -> Result<Module, Vec<Diagnostic>> {
     let mut linked = Linker::new(graph.sources.clone());
     if is_standard {
+        linked.code.standard.get_or_insert_default().edition = graph.edition;
         linked.link_exports(graph, limits);
     }
     for file in &graph.order {

@@ -7,15 +7,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use vm::bytecode::standard::FileOrigin;
-use vm::codes;
 use vm::limits::{BuildLimit, BuildLimits};
 use vm::source::diagnostic::Diagnostic;
 use vm::source::{PACKAGE_PREFIX, RUNTIME_PREFIX, Source, Sources, Span};
+use vm::{Edition, codes};
 
 use super::files::{FileError, Files};
 use super::resolve::{Location, Resolver, Unresolved};
 use super::{Rejected, errors, path};
-use crate::syntax::{ModuleRequest, RequestKind, requests};
+use crate::syntax::{EditionDirective, ModuleRequest, RequestKind, Requests, requests};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Graph {
@@ -29,6 +29,8 @@ pub(crate) struct Graph {
     pub(crate) kinds: Vec<FileKind>,
     /// Whether the program needs standard JavaScript because it has packages, JSON files or an import cycle.
     pub(crate) needs_standard: bool,
+    /// The edition of all files, which the entry file selects.
+    pub(crate) edition: Edition,
 }
 
 /// The format and the source of a file.
@@ -77,6 +79,8 @@ pub(super) struct Loader<'f> {
     pub(super) diagnostics: Vec<Diagnostic>,
     /// The packages with a reported import. A package that needs Node usually has many such imports.
     reported: BTreeSet<usize>,
+    /// The edition directives, each with the index of its file.
+    directives: Vec<(usize, EditionDirective)>,
 }
 
 impl Graph {
@@ -105,6 +109,7 @@ impl Graph {
         };
         loader.add(location, text, true);
         loader.follow();
+        loader.select_edition();
         Ok((loader.graph, loader.diagnostics))
     }
 }
@@ -131,6 +136,7 @@ impl<'f> Loader<'f> {
             open: Vec::new(),
             diagnostics: Vec::new(),
             reported: BTreeSet::new(),
+            directives: Vec::new(),
         }
     }
 
@@ -142,7 +148,11 @@ impl<'f> Loader<'f> {
         };
         usage.files += 1;
         usage.bytes += source.text.len() as u64;
-        let (format, mut requests) = self.scan(&location, &source, is_entry);
+        let (format, found) = self.scan(&location, &source, is_entry);
+        let mut requests = match format {
+            FileFormat::CommonJs => found.requires,
+            FileFormat::Module | FileFormat::Json => found.imports,
+        };
         let kind = FileKind { format, origin };
         let file = self.graph.imports.len();
         let base = self.graph.sources.add(source);
@@ -152,6 +162,10 @@ impl<'f> Loader<'f> {
         self.numbers.insert(location.clone(), file);
         for request in &mut requests {
             request.span = request.span.shifted(base);
+        }
+        for mut directive in found.editions {
+            directive.span = directive.span.shifted(base);
+            self.directives.push((file, directive));
         }
         self.open.push(OpenFile {
             file,
@@ -167,10 +181,10 @@ impl<'f> Loader<'f> {
         location: &Location,
         source: &Source,
         is_entry: bool,
-    ) -> (FileFormat, Vec<ModuleRequest>) {
+    ) -> (FileFormat, Requests) {
         let extension = path::extension(&location.path);
         if extension == Some("json") && !is_entry {
-            return (FileFormat::Json, Vec::new());
+            return (FileFormat::Json, Requests::default());
         }
         let found = requests(source, self.limits);
         let is_module = match extension {
@@ -184,9 +198,30 @@ impl<'f> Loader<'f> {
             }
         };
         if is_module {
-            (FileFormat::Module, found.imports)
+            (FileFormat::Module, found)
         } else {
-            (FileFormat::CommonJs, found.requires)
+            (FileFormat::CommonJs, found)
+        }
+    }
+
+    /// Applies the first directive of the entry file, and reports the directives that contradict the result.
+    fn select_edition(&mut self) {
+        for (at, (file, directive)) in self.directives.iter().enumerate() {
+            match directive.edition() {
+                Err(error) => self.diagnostics.push(*error),
+                Ok(edition) if (at, *file) == (0, 0) => self.graph.edition = edition,
+                Ok(edition) if edition == self.graph.edition => {}
+                Ok(edition) => {
+                    let (named, used) = (edition.number(), self.graph.edition.number());
+                    let message = format!(
+                        "this file names edition {named}, but the program has edition {used}"
+                    );
+                    let hint = "a program has the edition of its entry file; name the same edition in both, or deploy \
+                                this file separately and address its workers by name";
+                    let error = Diagnostic::error(codes::BAD_EDITION, directive.span, message);
+                    self.diagnostics.push(error.with_hint(hint));
+                }
+            }
         }
     }
 

@@ -2,6 +2,7 @@
 //!
 //! No input can make the parser overflow the stack, and every syntax error has a source location.
 
+mod directives;
 mod nesting;
 mod parameters;
 pub(crate) mod parsed;
@@ -15,8 +16,9 @@ use vm::limits::{BuildLimit, BuildLimits};
 use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
 
+pub(crate) use directives::EditionDirective;
 pub(crate) use parameters::{HELPERS, parameter_for};
-pub(crate) use requests::{ModuleRequest, RequestKind, requests, required_specifier};
+pub(crate) use requests::{ModuleRequest, RequestKind, Requests, requests, required_specifier};
 
 /// The prefix of a comment that suppresses a lint.
 pub(crate) const IGNORE: &str = "troupe-ignore";

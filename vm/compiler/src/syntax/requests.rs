@@ -10,6 +10,7 @@ use oxc_span::SourceType;
 use vm::limits::BuildLimits;
 use vm::source::{Source, Span};
 
+use super::directives::{EditionDirective, edition_directives};
 use super::{check_nesting, may_be_commonjs, parse_options, source_type};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +28,7 @@ pub(crate) enum RequestKind {
     Require,
 }
 
-/// The modules that a file requests, other than `troupe`.
+/// The edition and the modules that a file requests, other than `troupe`.
 #[derive(Default)]
 pub(crate) struct Requests {
     pub(crate) imports: Vec<ModuleRequest>,
@@ -35,6 +36,7 @@ pub(crate) struct Requests {
     pub(crate) requires: Vec<ModuleRequest>,
     /// Whether the file has `import`, `export` or `import.meta`.
     pub(crate) has_module_syntax: bool,
+    pub(crate) editions: Vec<EditionDirective>,
 }
 
 /// Returns a file's requests. There are none if the file cannot be parsed.
@@ -60,6 +62,7 @@ pub(crate) fn requests(source: &Source, limits: &BuildLimits) -> Requests {
     if parsed.panicked || parsed.diagnostics.has_errors() {
         return requests;
     }
+    requests.editions = edition_directives(&parsed.program, source.is_package());
     let specifiers = parsed.program.body.iter().filter_map(specifier);
     let files = specifiers.filter(|specifier| specifier.value != "troupe");
     requests
