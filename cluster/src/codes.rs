@@ -46,6 +46,8 @@ pub const WRONG_INCARNATION: &str = "E-wrong-incarnation";
 pub const BAD_PROGRAM: &str = "E-bad-program";
 /// A later deploy replaced the target program during a migration.
 pub const SUPERSEDED: &str = "E-superseded";
+/// A suspended run cannot migrate to the deployed program, and stays suspended.
+pub const NOT_RESUMED: &str = "E-not-resumed";
 /// The program is not installed in this shard.
 pub const UNKNOWN_PROGRAM: &str = "E-unknown-program";
 /// The bytes do not encode a script value.

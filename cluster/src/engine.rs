@@ -20,7 +20,7 @@ use vm::{CallId, Intent};
 
 use crate::limits::FAILURE_TEXT_BYTES_MAX;
 use crate::message::Body;
-use crate::record::{Failure, KeptState, LabelsRecord, TurnInput};
+use crate::record::{Failure, HandlerError, KeptState, LabelsRecord, TurnInput};
 
 /// A loader of programs.
 pub trait Engine: Send + Sync {
@@ -36,6 +36,11 @@ pub trait Program: Send + Sync {
     /// Returns whether the program uses standard JavaScript, which needs semantics version 4.
     fn is_standard(&self) -> bool {
         false
+    }
+
+    /// Returns the program's edition.
+    fn edition(&self) -> vm::Edition {
+        vm::Edition::First
     }
 
     /// Returns the names of the exported workers.
@@ -139,6 +144,8 @@ pub struct WorkerFacts {
     pub class: bool,
     /// Whether the worker is an async function or a class.
     pub is_async: bool,
+    /// Whether the worker receives values that JSON cannot express.
+    pub preserves_values: bool,
 }
 
 impl WorkerFacts {
@@ -186,7 +193,12 @@ pub trait Run: Send {
     }
 
     /// Returns the side effects that would be left unresolved if the run ended now without a turn.
-    fn abandoned(&self) -> Vec<String> {
+    fn abandoned(&self) -> Vec<vm::Unresolved> {
+        Vec::new()
+    }
+
+    /// Returns the side effects that the run's turns have left unresolved, merged by kind and line.
+    fn unresolved(&self) -> Vec<vm::Unresolved> {
         Vec::new()
     }
 
@@ -416,6 +428,14 @@ pub struct Remarks {
     pub unhandled_rejections: u32,
     /// Whether semantics before version 4 would have produced a different state.
     pub needs_version_4: bool,
+    /// Whether the trap of this turn suspends the run.
+    pub suspends: bool,
+    /// The error message, if the input is the reply of a failed call.
+    pub call_error: Option<String>,
+    /// The contexts of calls by the position of their effect, except for default ones.
+    pub contexts: Vec<(u32, vm::CallContext)>,
+    /// The handlers that ended with an error, each with its message if no caller receives the error.
+    pub failed_handlers: Vec<(HandlerError, Option<vm::FailedMessage>)>,
 }
 
 impl Remarks {

@@ -16,7 +16,7 @@ use transport::{
 use vm::reactive::Part;
 
 use crate::message::ProgramId;
-use crate::record::{DisplayStatus, HistoryRecord};
+use crate::record::{DisplayStatus, HistoryRecord, LAST_UNRECORDED_SEMANTICS, StepDetails};
 use crate::store::VALUE_BYTES_MAX;
 
 pub use reading::QueryError;
@@ -76,6 +76,7 @@ pub(crate) const LABELLED: u8 = b'Y';
 pub(crate) const WEBHOOK_SECRET: u8 = b'Q';
 pub(crate) const PENDING_MIGRATION: u8 = b'Z';
 pub(crate) const INDEX: u8 = b'3';
+pub(crate) const KEPT_INPUT: u8 = b'!';
 pub(crate) const ISOLATION: u8 = b'~';
 
 /// Prefixes within [`ISOLATION`].
@@ -85,6 +86,9 @@ pub(crate) const LANE_JOBS: [u8; 2] = [ISOLATION, 2];
 pub(crate) const CONTROLS: [u8; 2] = [ISOLATION, 3];
 pub(crate) const QUOTAS: [u8; 2] = [ISOLATION, 4];
 pub(crate) const POOL: [u8; 2] = [ISOLATION, 5];
+
+/// The semantics version that was active before steps began to record theirs.
+pub(crate) const UNRECORDED_SEMANTICS: [u8; 2] = [SEMANTICS, 0];
 
 /// The end of a group's range, stored with its first shard once the group has split.
 pub(crate) const GROUP_END: [u8; 1] = [b'0'];
@@ -111,27 +115,51 @@ pub(crate) fn decode_record<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Deco
 }
 
 /// Encodes a history step, followed by the delay between its input and its execution if that is known. Such a step
-/// omits the client's call id (`TurnInput::omit_client_call`).
+/// omits the client's call id (`TurnInput::omit_client_call`). Since semantics version 5, its details follow.
 pub(crate) fn encode_step(step: &HistoryRecord, executed: Option<HybridTime>) -> Bytes {
     match executed {
         Some(executed) => {
             let sent = step.stamp.time.packed();
-            encode_record(&(step, executed.packed().saturating_sub(sent)))
+            let (later, semantics) = (
+                executed.packed().saturating_sub(sent),
+                *step.details.semantics.end(),
+            );
+            if vm::semantics::records_semantics(semantics) {
+                encode_record(&(step, later, semantics, &step.details.facts))
+            } else {
+                encode_record(&(step, later))
+            }
         }
         None => encode_record(step),
     }
 }
+
+/// The first semantics version whose steps have an execution time.
+const FIRST_TIMED_SEMANTICS: u32 = 3;
 
 /// Decodes the output of [`encode_step`].
 pub(crate) fn decode_step(
     bytes: &[u8],
 ) -> Result<(HistoryRecord, Option<HybridTime>), DecodeError> {
     let max = 2 * VALUE_BYTES_MAX;
-    let (step, rest) = codec::decode_first::<HistoryRecord>(bytes, max)?;
+    let (mut step, rest) = codec::decode_first::<HistoryRecord>(bytes, max)?;
     if rest.is_empty() {
+        step.details.semantics = vm::semantics::OLDEST..=FIRST_TIMED_SEMANTICS - 1;
         return Ok((step, None));
     }
-    let (mut step, later) = codec::decode::<(HistoryRecord, u64)>(bytes, max)?;
+    let malformed = |error: postcard::Error| DecodeError::Malformed {
+        reason: error.to_string(),
+    };
+    let (later, rest) = postcard::take_from_bytes::<u64>(rest).map_err(malformed)?;
+    if rest.is_empty() {
+        step.details.semantics = FIRST_TIMED_SEMANTICS..=LAST_UNRECORDED_SEMANTICS;
+    } else {
+        let (version, facts) = postcard::from_bytes::<(u32, _)>(rest).map_err(malformed)?;
+        step.details = StepDetails {
+            semantics: version..=version,
+            facts,
+        };
+    }
     step.input.restore_client_call();
     let executed = step.stamp.time.packed().saturating_add(later);
     Ok((step, Some(HybridTime::from_packed(executed))))
@@ -344,6 +372,11 @@ pub(crate) fn paused_schedule(name: &Address) -> Vec<u8> {
 /// The key of the secret from which the shard derives webhook tokens.
 pub(crate) fn webhook_secret() -> Vec<u8> {
     Key::new(WEBHOOK_SECRET).0
+}
+
+/// The key of the input on which a run was suspended.
+pub(crate) fn kept_input(slot: u64) -> Vec<u8> {
+    Key::new(KEPT_INPUT).number(slot).0
 }
 
 pub(crate) fn labels(slot: u64) -> Vec<u8> {

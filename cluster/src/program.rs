@@ -16,9 +16,21 @@ pub(crate) struct Inspected {
     pub subscriptions: Vec<(String, Subscription)>,
 }
 
-/// Rejects a standard program under a semantics version that cannot run it. A node of an earlier release could not read
+/// Rejects a program under a semantics version that cannot run it. A node of an earlier release could not read
 /// the program, so storing it would prevent a rollback of the upgrade.
-pub(crate) fn check_semantics(is_standard: bool, semantics: u32) -> Result<(), Rejection> {
+pub(crate) fn check_semantics(
+    is_standard: bool,
+    edition: vm::Edition,
+    semantics: u32,
+) -> Result<(), Rejection> {
+    if edition != vm::Edition::First && !vm::semantics::runs_editions(semantics) {
+        let message = format!(
+            "the script has edition {}, which needs semantics version 5, but version {semantics} is active; finish \
+             the upgrade of all nodes and deploy again",
+            edition.number()
+        );
+        return Err(Rejection::new(codes::SEMANTICS, message));
+    }
     if !is_standard || vm::semantics::runs_standard_programs(semantics) {
         return Ok(());
     }
@@ -36,7 +48,7 @@ pub(crate) fn inspect(bytes: &[u8], semantics: u32) -> Result<Inspected, Rejecti
     let id = ProgramId(*blake3::hash(bytes).as_bytes());
     match script::decode(bytes) {
         Ok(program) => {
-            check_semantics(program.is_standard(), semantics)?;
+            check_semantics(program.is_standard(), program.edition(), semantics)?;
             let exported = || program.workers().filter(|worker| worker.exported);
             let subscription = |worker: &vm::WorkerDefinition| {
                 let subscription = worker.options.subscribe.clone()?;

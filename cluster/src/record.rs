@@ -3,6 +3,7 @@
 //! Every record is encoded as a version byte followed by postcard. `keys` defines their keys.
 
 mod display_status;
+mod facts;
 mod failure;
 mod index;
 mod isolation;
@@ -21,11 +22,14 @@ use vm::reactive::Part;
 use crate::limits::BODY_BYTES_MAX;
 use crate::message::{Body, Message, ProgramId};
 
-pub(crate) use display_status::CountProgress;
+pub(crate) use display_status::{CountProgress, UNTIL_CAUGHT_UP, UNTIL_RESUMED};
 pub use display_status::{DisplayStatus, InstanceCounts};
+pub use facts::{
+    CallRecord, Fact, HandlerError, LAST_UNRECORDED_SEMANTICS, RecordedRequest, StepDetails,
+};
 pub use failure::{Failure, StackLine};
 pub(crate) use index::OpenActivity;
-pub use index::{Activity, ProblemKey, ProblemMember};
+pub use index::{Activity, ProblemKey, ProblemKind, ProblemMember};
 pub use isolation::{Allowance, ControlRecord, Fence, LaneRecord, Quota, QuotaRecord};
 pub use labels::LabelsRecord;
 pub(crate) use meta::Meta;
@@ -245,6 +249,8 @@ pub enum TurnOutcome {
     Trapped(Failure),
     /// The run was killed.
     Killed,
+    /// A bug rolled the turn back, and the run keeps the input until an operator resumes it.
+    Suspended(Failure),
 }
 
 /// One step of an instance's history.
@@ -268,6 +274,9 @@ pub struct HistoryRecord {
     pub effects_hash: [u8; 16],
     /// Lines of `console.log`.
     pub console: Vec<String>,
+    /// The semantics version and facts, which `keys::encode_step` appends to the other fields.
+    #[serde(skip)]
+    pub details: StepDetails,
 }
 
 impl HistoryRecord {
@@ -529,7 +538,7 @@ pub struct InstanceRecord {
     pub output: Span,
     /// The number of consecutive failures.
     pub failures: u32,
-    /// The end of the current backoff, in milliseconds of shard time.
+    /// The end of the current backoff, in milliseconds of shard time, or `UNTIL_RESUMED` or `UNTIL_CAUGHT_UP`.
     pub backoff_until_ms: Option<u64>,
     /// Whether it is paused.
     pub is_paused: bool,
@@ -560,7 +569,7 @@ pub struct InstanceRecord {
 }
 
 impl InstanceRecord {
-    /// Returns whether the run is paused or backing off, so that its inputs must wait.
+    /// Returns whether the run is paused, backing off or stopped by a bug, so that its inputs must wait.
     #[must_use]
     pub fn is_suspended(&self) -> bool {
         self.is_paused || self.backoff_until_ms.is_some()
@@ -569,7 +578,12 @@ impl InstanceRecord {
     /// Returns the status shown to users.
     #[must_use]
     pub fn display_status(&self) -> DisplayStatus {
-        DisplayStatus::new(self.status, self.is_paused, self.backoff_until_ms.is_some())
+        DisplayStatus::new(self.status, self.is_paused, self.backoff_until_ms)
+    }
+
+    /// Returns whether a bug has suspended the run, or the run is still processing the inputs that it held since.
+    pub(crate) fn is_in_suspension(&self) -> bool {
+        matches!(self.backoff_until_ms, Some(UNTIL_RESUMED | UNTIL_CAUGHT_UP))
     }
 }
 

@@ -45,8 +45,8 @@ pub struct Replay<'a> {
     programs: BTreeMap<ProgramId, Arc<dyn Program>>,
     run: Option<(RunId, Box<dyn Run>)>,
     restarts: bool,
-    /// Whether the run's program is a standard program, which older semantics versions never ran.
-    is_standard: bool,
+    /// The oldest semantics version that can run the run's program.
+    semantics_min: u32,
     /// Whether a recorded program was replaced by a different one.
     is_changed: bool,
     /// The timers set since the replay started, with their due times.
@@ -81,7 +81,7 @@ impl<'a> Replay<'a> {
             programs: BTreeMap::new(),
             run: None,
             restarts: false,
-            is_standard: false,
+            semantics_min: vm::semantics::OLDEST,
             is_changed: false,
             timers: BTreeMap::new(),
             subscriptions: BTreeMap::new(),
@@ -123,7 +123,7 @@ impl<'a> Replay<'a> {
         let run = run.map_err(|reason| ReplayError::Unreadable { program, reason })?;
         let facts = known.worker(&frame.worker);
         self.restarts = facts.is_some_and(|facts| facts.restarts);
-        self.is_standard = known.is_standard();
+        self.semantics_min = oldest_semantics(known.is_standard(), known.edition());
         self.run = Some((frame.run, run));
         Ok(())
     }
@@ -201,7 +201,7 @@ impl<'a> Replay<'a> {
             input,
             record,
             limits.unwrap_or(&self.limits),
-            self.is_standard,
+            self.semantics_min,
         );
         self.turns += 1;
         note_timers(&mut self.timers, &record.input, &ran.effects);
@@ -255,7 +255,7 @@ impl<'a> Replay<'a> {
         let known = self.programs.get(&program).ok_or_else(|| missing.clone())?;
         let started = known.start(worker, &self.address, run.0).ok_or(missing)?;
         self.restarts = known.worker(worker).is_some_and(|facts| facts.restarts);
-        self.is_standard = known.is_standard();
+        self.semantics_min = oldest_semantics(known.is_standard(), known.edition());
         self.run = Some((run, started));
         Ok(())
     }
@@ -300,41 +300,46 @@ fn note_subscriptions(open: &mut Subscriptions, input: &TurnInput, effects: &[Ef
     }
 }
 
-/// Replays a turn and returns whether it matches the record. History does not store the semantics version, so earlier
-/// versions are tried if the latest gives a different result.
+/// Returns the oldest semantics version that can run a program. A program that replaces a recorded one may need a newer
+/// version than the recorded turns had.
+#[must_use]
+pub fn oldest_semantics(is_standard: bool, edition: vm::Edition) -> u32 {
+    use vm::semantics::{LATEST, OLDEST, runs_editions, runs_standard_programs};
+    let runs = |version: &u32| {
+        (!is_standard || runs_standard_programs(*version))
+            && (edition == vm::Edition::First || runs_editions(*version))
+    };
+    (OLDEST..LATEST).find(runs).unwrap_or(LATEST)
+}
+
+/// Replays a turn and returns whether it matches the record. If an old step may have run under several semantics
+/// versions, the newest one that reproduces its effects is used.
 fn replay_turn(
     run: &mut Box<dyn Run>,
     input: Input<'_>,
     record: &HistoryRecord,
     limits: &Limits,
-    is_standard: bool,
+    semantics_min: u32,
 ) -> (TurnResult, bool) {
-    let context = Context {
+    let context = |semantics| Context {
         now_ms: record.time_ms,
         seed: record.seed,
         limits,
-        input: Some(record.stamp.id.0),
-        semantics: vm::semantics::LATEST,
+        input: vm::semantics::has_step_keys(semantics).then_some(record.stamp.id.0),
+        semantics,
     };
-    let before = run.copy();
-    let ran = run.turn(input, &context);
-    if is_recorded(&ran, record) {
-        return (ran, true);
-    }
-    let older = (vm::semantics::OLDEST..vm::semantics::LATEST).rev();
-    for semantics in
-        older.filter(|version| !is_standard || vm::semantics::runs_standard_programs(*version))
-    {
-        let context = Context {
-            // Version 1 had no input ids.
-            input: context
-                .input
-                .filter(|_| vm::semantics::has_step_keys(semantics)),
-            semantics,
-            ..context
-        };
+    let versions = &record.details.semantics;
+    let [oldest, newest] =
+        [versions.start(), versions.end()].map(|version| semantics_min.max(*version));
+    let before = (oldest < newest).then(|| run.copy());
+    let ran = run.turn(input, &context(newest));
+    let is_same = is_recorded(&ran, record);
+    let Some(before) = before.filter(|_| !is_same) else {
+        return (ran, is_same);
+    };
+    for semantics in (oldest..newest).rev() {
         let mut earlier = before.copy();
-        let ran = earlier.turn(input, &context);
+        let ran = earlier.turn(input, &context(semantics));
         if is_recorded(&ran, record) {
             *run = earlier;
             return (ran, true);
@@ -357,7 +362,9 @@ fn is_same_end(ran: &TurnResult, recorded: &TurnOutcome) -> bool {
             true
         }
         (End::Failed(now), TurnOutcome::Failed(then))
-        | (End::Trapped(now), TurnOutcome::Trapped(then)) => now.failure == *then,
+        | (End::Trapped(now), TurnOutcome::Trapped(then) | TurnOutcome::Suspended(then)) => {
+            now.failure == *then
+        }
         _ => false,
     }
 }

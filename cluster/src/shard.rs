@@ -175,6 +175,8 @@ pub(crate) struct Records {
     pub(crate) events: Option<Vec<Event>>,
     pub(crate) now_ms: u64,
     pub(crate) entropy: [u8; 16],
+    /// Whether the entropy is the seed of a test; see [`Shard::use_test_seeds`].
+    pub(crate) has_test_seeds: bool,
     /// Cached, because every `Http` request needs it and its block in the store may also hold a large program.
     pub(crate) webhook_secret: Option<query::WebhookSecret>,
     /// Instructions charged to the current command.
@@ -289,6 +291,7 @@ impl Records {
             events: None,
             now_ms: meta.time_ms,
             entropy: [0; 16],
+            has_test_seeds: false,
             webhook_secret: query::webhook_secret(&*store)?,
             spent: 0,
             share: query::share(&*store)?,
@@ -415,6 +418,12 @@ impl Shard {
     /// them. Other actions are always produced.
     pub fn observe(&mut self, observed: bool) {
         self.workers.outbox.records.observed = observed;
+    }
+
+    /// Derives turn seeds alike under all semantics versions, so that a seeded test always draws the same numbers. Such
+    /// seeds reveal the entropy, so a replica must never call this.
+    pub fn use_test_seeds(&mut self) {
+        self.workers.outbox.records.has_test_seeds = true;
     }
 
     /// Sets the memory budget for decoded instances, from the next entry on. It affects only speed.

@@ -13,6 +13,7 @@ mod lists;
 mod node;
 mod past;
 mod quota;
+mod resume;
 mod schedules;
 mod secrets;
 
@@ -24,7 +25,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum, ValueHint};
 use server::config::expand_home;
 
 pub use backup::{BackupArguments, RestoreArguments};
-pub use calls::CallsCommand;
+pub use calls::{CallsCommand, ResolveCommand};
 pub use cancel::CancelArguments;
 pub use dead_letters::{
     DeadLetterArguments, DeadLetterFilterArguments, DeadLettersArguments, DeadLettersCommand,
@@ -40,6 +41,7 @@ pub use past::{
     VerifyArguments,
 };
 pub use quota::{Limit, QuotaArguments, QuotaCommand};
+pub use resume::{RestartArguments, ResumeArguments};
 pub use schedules::{BackfillArguments, ScheduleArguments, SchedulesArguments, SchedulesCommand};
 pub use secrets::SecretsCommand;
 
@@ -124,22 +126,22 @@ pub enum Command {
     Cancel(CancelArguments),
     /// Pause an instance, or all instances of a worker; messages queue until `troupe resume`
     Pause(TargetArguments),
-    /// Resume a paused instance, or all paused instances of a worker
-    Resume(TargetArguments),
+    /// Resume paused instances, or suspended runs after their bug is fixed
+    Resume(ResumeArguments),
     /// Limit a namespace's running instances, turns (processed inputs) per second and storage
     #[command(subcommand)]
     Quota(QuotaCommand),
     /// Restart an instance on the currently deployed script, keeping its state
     #[command(after_help = RESTART_HELP)]
-    Restart(InstanceArguments),
+    Restart(RestartArguments),
     /// Permanently remove an instance with its history, output, replies and dead letters
     Erase(EraseArguments),
-    /// Retry, answer or fail an instance's pending call to a service; `troupe get` lists the calls
+    /// List an instance's calls, or retry, answer or fail a pending one
     #[command(subcommand)]
     Calls(CallsCommand),
     /// List instances or deployed workers
     List(ListArguments),
-    /// Group the failed and backing-off instances by worker, error code and line
+    /// Group failed and suspended runs, handler errors and unresolved side effects by their line
     Problems(ProblemsArguments),
     /// Show the turns, starts and failures per minute
     Activity(ActivityArguments),

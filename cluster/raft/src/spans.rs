@@ -9,7 +9,7 @@ use std::sync::Arc;
 use cluster::Parcel;
 use cluster::action::{SettledEvent, TurnEvent};
 use cluster::command::Command;
-use cluster::record::{MessageFate, TurnOutcome};
+use cluster::record::{CallRecord, Fact, MessageFate, TurnOutcome};
 use transport::span::{Attribute, Span, SpanSink};
 use transport::{HopKind, MessageId, ShardId, Stamp};
 
@@ -108,6 +108,7 @@ impl Committed for Command {
             Command::Pause(request) => commit(&request.gateway.stamp, times, sink),
             Command::Schedule(request) => commit(&request.gateway.stamp, times, sink),
             Command::Restart(request) => commit(&request.gateway.stamp, times, sink),
+            Command::Resume(request) => commit(&request.gateway.stamp, times, sink),
             Command::Deliver(deliver) => {
                 for (bytes, number) in deliver.parcels.iter().zip(deliver.first..) {
                     if let Ok(parcel) = Parcel::decode(bytes) {
@@ -235,11 +236,74 @@ pub(crate) fn turn(event: &TurnEvent, times: (u64, u64), sink: &dyn SpanSink) {
     span.attributes.push(("troupe.step", step));
     let instructions = Attribute::Integer(event.instructions as i64);
     span.attributes.push(("troupe.instructions", instructions));
-    span.error = match &event.outcome {
-        TurnOutcome::Failed(failure) | TurnOutcome::Trapped(failure) => {
-            Some(format!("{}: {}", failure.code, failure.message))
+    let mut add = |name, text: String| {
+        if !text.is_empty() {
+            span.attributes.push((name, Attribute::Text(text)));
         }
-        _ => None,
     };
+    let calls = event.facts.iter().filter_map(|fact| match fact {
+        Fact::Call(call) => Some(describe(call)),
+        _ => None,
+    });
+    add(
+        "troupe.calls",
+        calls.take(CALLS_MAX).collect::<Vec<_>>().join("; "),
+    );
+    add("troupe.unresolved", event.unresolved.join("; "));
+    if let Some(number) = event.answered_call {
+        add("troupe.call", format!("#{}", number as u32));
+        add(
+            "troupe.call.outcome",
+            if event.call_error.is_some() {
+                "failed"
+            } else {
+                "succeeded"
+            }
+            .to_owned(),
+        );
+        add(
+            "troupe.call.error",
+            event.call_error.clone().unwrap_or_default(),
+        );
+    }
+    if let TurnOutcome::Suspended(_) = event.outcome {
+        add("troupe.outcome", "suspended".to_owned());
+    }
+    span.error = error_of(event);
     sink.record(span);
+}
+
+/// The maximum number of calls that the span of a turn names.
+const CALLS_MAX: usize = 16;
+
+/// Describes a call without its arguments, which may be personal data.
+fn describe(call: &CallRecord) -> String {
+    let parts = [
+        // The high bits of the number are flags.
+        call.number.map(|number| format!("#{}", number as u32)),
+        Some(call.target.clone()),
+        call.request.method(),
+        call.context
+            .step
+            .as_ref()
+            .map(|step| format!("step={step}")),
+        call.context.is_undo.then(|| "undo".to_owned()),
+        call.key.map(|_| format!("key={}", call.key_origin())),
+    ];
+    parts.into_iter().flatten().collect::<Vec<_>>().join(" ")
+}
+
+fn error_of(event: &TurnEvent) -> Option<String> {
+    let failure = match &event.outcome {
+        TurnOutcome::Failed(failure)
+        | TurnOutcome::Trapped(failure)
+        | TurnOutcome::Suspended(failure) => Some(failure),
+        _ => event.facts.iter().find_map(|fact| match fact {
+            Fact::HandlerFailed(failed) => Some(&failed.error),
+            _ => None,
+        }),
+    };
+    failure
+        .map(|failure| format!("{}: {}", failure.code, failure.message))
+        .or_else(|| event.unresolved.first().cloned())
 }

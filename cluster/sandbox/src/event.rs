@@ -71,6 +71,15 @@ pub enum Event {
         /// Time of the restart, if any.
         restarts_at_ms: Option<u64>,
     },
+    /// A bug suspended a run.
+    Suspended {
+        /// Time of the event.
+        at_ms: u64,
+        /// The instance.
+        worker: Address,
+        /// The error.
+        error: ScriptError,
+    },
     /// A reply was dropped because the caller no longer waited for it.
     Late {
         /// Time of the event.
@@ -136,7 +145,9 @@ impl Log {
             _ => {}
         }
         let event = converted(started_ms, at_ms, event);
-        if let Some(Event::Failed { worker, error, .. }) = &event {
+        if let Some(Event::Failed { worker, error, .. } | Event::Suspended { worker, error, .. }) =
+            &event
+        {
             self.failures.insert(worker.clone(), error.clone());
         }
         self.events.extend(event);
@@ -212,6 +223,11 @@ fn converted(started_ms: u64, at_ms: u64, event: ShardEvent) -> Option<Event> {
 /// Converts the events that only inform the user.
 fn diagnostic(at_ms: u64, event: ShardEvent) -> Option<Event> {
     Some(match event {
+        ShardEvent::Suspended { instance, failure } => Event::Suspended {
+            at_ms,
+            worker: instance,
+            error: script_error(&failure, None),
+        },
         ShardEvent::Late { to, body } => Event::Late {
             at_ms,
             to,

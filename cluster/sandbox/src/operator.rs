@@ -4,7 +4,7 @@
 use cluster::ProgramId;
 use cluster::Shard;
 use cluster::command::{
-    Command, GatewayHeader, GatewaySequence, KillRequest, Migrate, RestartRequest,
+    Command, GatewayHeader, GatewaySequence, KillRequest, Migrate, RestartRequest, ResumeRequest,
 };
 use cluster::outcome::{Migrated, Outcome};
 use transport::{Address, GatewayOrigin, HybridTime, Incarnation, MessageId, NodeId, Stamp};
@@ -41,6 +41,21 @@ impl<O: ExternalServices> Sandbox<O> {
             target: target.clone(),
         };
         self.apply_entry(vec![Command::Restart(request)])?;
+        self.settle()
+    }
+
+    /// Resumes a suspended run. With a plan, the run first migrates to the plan's target program, which must be deployed.
+    ///
+    /// # Errors
+    /// Fails if the instance is not running, or the migration is refused.
+    pub fn resume(&mut self, target: &Address, plan: Option<&Plan>) -> Result<(), SandboxError> {
+        let request = ResumeRequest {
+            gateway: self.header(),
+            target: target.clone(),
+            migration: plan.map(|plan| (ProgramId(plan.to().0), plan.encode().into())),
+        };
+        self.turns = 0;
+        self.apply_entry(vec![Command::Resume(request)])?;
         self.settle()
     }
 
@@ -86,6 +101,7 @@ impl<O: ExternalServices> Sandbox<O> {
         self.shard = Shard::open(SHARD, self.shard.into_store())?;
         self.shard.observe(true);
         self.shard.collect_events();
+        self.shard.use_test_seeds();
         self.pending_requests.clear();
         self.open_requests.clear();
         self.timer_ms = None;

@@ -4,7 +4,7 @@
 
 use cluster::ShardError;
 use cluster::query;
-use cluster::record::{Failure, InstanceStatus};
+use cluster::record::{DisplayStatus, Failure, InstanceStatus};
 use transport::Address;
 use vm::{Data, Program, ScriptError};
 
@@ -18,7 +18,7 @@ pub struct InstanceSummary {
     pub status: Status,
     /// The value that the script passed to `complete`, or `undefined`.
     pub result: Data,
-    /// The error, if it failed.
+    /// The error, if it failed or is suspended.
     pub error: Option<ScriptError>,
     /// The values of the open `withState` blocks, outermost first.
     pub state: Vec<Data>,
@@ -29,6 +29,8 @@ pub struct InstanceSummary {
 pub enum Status {
     /// Waiting for a message or a timer.
     Waiting,
+    /// Stopped by a bug until it is resumed.
+    Suspended,
     /// Completed successfully.
     Completed,
     /// Failed, and will not restart automatically.
@@ -44,6 +46,7 @@ impl Status {
     pub fn as_str(self) -> &'static str {
         match self {
             Status::Waiting => "waiting",
+            Status::Suspended => "suspended",
             Status::Completed => "completed",
             Status::Failed => "failed",
             Status::Killed => "killed",
@@ -99,7 +102,10 @@ impl<O: ExternalServices> Sandbox<O> {
         let other = self.other_program(program, &view)?;
         let state = query::open_states(other.as_ref().unwrap_or(program), &view)
             .map_err(ShardError::from)?;
-        let status = Status::of(view.status, view.error.as_ref());
+        let status = match view.display_status() {
+            DisplayStatus::Suspended => Status::Suspended,
+            _ => Status::of(view.status, view.error.as_ref()),
+        };
         Ok(Some(InstanceSummary {
             state,
             ..self.summary(instance, status, view.result.as_ref())
@@ -127,7 +133,7 @@ impl<O: ExternalServices> Sandbox<O> {
         status: Status,
         result: Option<&cluster::Body>,
     ) -> InstanceSummary {
-        let failed = status == Status::Failed;
+        let failed = matches!(status, Status::Failed | Status::Suspended);
         let error = self.log.failures.get(instance).filter(|_| failed);
         InstanceSummary {
             status,

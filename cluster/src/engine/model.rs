@@ -121,6 +121,7 @@ impl Program for ModelProgram {
             class: false,
             labelled: false,
             is_async: false,
+            preserves_values: false,
         })
     }
 

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::codes;
 use crate::message::Body;
-use crate::record::{Failure, KeptState, LabelsRecord, StackLine};
+use crate::record::{Failure, HandlerError, KeptState, LabelsRecord, StackLine};
 
 /// The engine for compiled scripts.
 #[derive(Clone, Copy, Debug, Default)]
@@ -99,11 +99,16 @@ impl Program for Script {
             labelled: worker.has_labels(),
             class: worker.class().is_some(),
             is_async: worker.is_async(),
+            preserves_values: self.0.edition().preserves_values() && worker.is_async(),
         })
     }
 
     fn is_standard(&self) -> bool {
         self.0.is_standard()
+    }
+
+    fn edition(&self) -> vm::Edition {
+        self.0.edition()
     }
 
     fn exported(&self) -> Vec<String> {
@@ -186,6 +191,7 @@ impl Run for ScriptRun {
             input: context.input,
             semantics: context.semantics,
         };
+        let call_error = call_error(&input);
         let turn = vm::turn(&self.program, &mut self.worker, input, &context);
         self.exited_state = turn.last_state;
         let mut ran = TurnResult {
@@ -198,6 +204,7 @@ impl Run for ScriptRun {
             instructions: turn.used.instructions,
             remarks: Remarks {
                 needs_version_4: turn.needs_saga_tracking,
+                call_error,
                 ..Remarks::default()
             },
         };
@@ -207,23 +214,7 @@ impl Run for ScriptRun {
             super::exit::store_value(thrown);
         }
         for note in turn.notes {
-            match note {
-                vm::Note::Dropped => ran.dropped = true,
-                vm::Note::Late => ran.late = true,
-                vm::Note::Console(line) => ran.console.push(line),
-                vm::Note::Unresolved(line) => ran.remarks.unresolved.push(line),
-                vm::Note::Unhandled(line) => {
-                    ran.remarks.unhandled_rejections += 1;
-                    ran.remarks
-                        .notes
-                        .push(format!("unhandled rejection: {line}"));
-                }
-                vm::Note::KeyReused(line) => ran.remarks.notes.push(line),
-                vm::Note::Ignored
-                | vm::Note::Call { .. }
-                | vm::Note::HandlerFailed(_)
-                | vm::Note::Suspended => {}
-            }
+            add_note(&mut ran, note);
         }
         ran
     }
@@ -262,9 +253,12 @@ impl Run for ScriptRun {
         self.worker.may_call_services()
     }
 
-    fn abandoned(&self) -> Vec<String> {
-        let abandoned = self.worker.abandoned(&self.program);
-        abandoned.iter().map(ToString::to_string).collect()
+    fn abandoned(&self) -> Vec<vm::Unresolved> {
+        self.worker.abandoned(&self.program)
+    }
+
+    fn unresolved(&self) -> Vec<vm::Unresolved> {
+        self.worker.unresolved()
     }
 
     fn has_work_to_undo(&self) -> bool {
@@ -341,6 +335,53 @@ impl Run for ScriptRun {
     fn as_any(&self) -> &dyn std::any::Any {
         self
     }
+}
+
+fn add_note(ran: &mut TurnResult, note: vm::Note) {
+    let remarks = &mut ran.remarks;
+    match note {
+        vm::Note::Dropped => ran.dropped = true,
+        vm::Note::Late => ran.late = true,
+        vm::Note::Console(line) => ran.console.push(line),
+        vm::Note::Unresolved(line) => remarks.unresolved.push(line),
+        vm::Note::Unhandled(line) => {
+            remarks.unhandled_rejections += 1;
+            remarks.notes.push(format!("unhandled rejection: {line}"));
+        }
+        vm::Note::KeyReused(line) => remarks.notes.push(line),
+        vm::Note::Call { effect, context } => remarks.contexts.push((effect, *context)),
+        vm::Note::HandlerFailed(failed) => {
+            let mut error = failure(&failed.error);
+            truncate_message(&mut error.message);
+            let error = HandlerError {
+                handler: failed.handler,
+                error,
+                is_dead_letter: failed.message.is_some(),
+            };
+            remarks.failed_handlers.push((error, failed.message));
+        }
+        vm::Note::Suspended => remarks.suspends = true,
+        vm::Note::Ignored => {}
+    }
+}
+
+fn call_error(input: &vm::Input) -> Option<String> {
+    let vm::Input::Reply {
+        body: vm::Data::Error(error),
+        ..
+    } = input
+    else {
+        return None;
+    };
+    let message = error
+        .properties()
+        .get(&"message".into())
+        .and_then(vm::Data::as_text);
+    Some(
+        message
+            .map(vm::text::Text::to_string_lossy)
+            .unwrap_or_default(),
+    )
 }
 
 fn script_address(address: &Address) -> ScriptAddress {

@@ -8,7 +8,7 @@ use transport::{Address, Incarnation, MessageId, RunId, ShardId, Stamp};
 use crate::entries::dispatch::Dispatch;
 use crate::entries::outcome::Outcome;
 use crate::message::Body;
-use crate::record::{InstanceStatus, MessageFate, TurnOutcome};
+use crate::record::{Fact, InstanceStatus, MessageFate, TurnOutcome};
 
 /// The result of applying one entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -144,6 +144,14 @@ pub struct TurnEvent {
     pub instructions: u64,
     /// The number of promises that the turn rejected and left without a listener.
     pub unhandled_rejections: u32,
+    /// The calls that the turn made or abandoned, and the handlers that failed.
+    pub facts: Vec<Fact>,
+    /// The side effects that the turn left unresolved.
+    pub unresolved: Vec<String>,
+    /// The number of the call to which the input is the reply.
+    pub answered_call: Option<u64>,
+    /// The error message, if that call failed.
+    pub call_error: Option<String>,
     /// Shard time in milliseconds.
     pub time_ms: u64,
 }

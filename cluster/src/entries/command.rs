@@ -107,6 +107,33 @@ pub enum Command {
     Select(ShardId),
     /// Make the group's upper shards a new group. Requires semantics version 4.
     Split(Split),
+    /// Resume a suspended or paused run. Requires semantics version 5.
+    Resume(ResumeRequest),
+    /// Remove an instance's handler errors and unresolved side effects from the problem groups. Requires semantics
+    /// version 5.
+    Dismiss(DismissRequest),
+}
+
+/// A request to resume a run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ResumeRequest {
+    /// The gateway header.
+    pub gateway: GatewayHeader,
+    /// The instance.
+    pub target: Address,
+    /// The program to which a suspended run must migrate first, and the encoded plan.
+    pub migration: Option<(ProgramId, Bytes)>,
+}
+
+/// A request to dismiss the problems of an instance.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DismissRequest {
+    /// The gateway header.
+    pub gateway: GatewayHeader,
+    /// The instance.
+    pub target: Address,
+    /// The id of the only group from which to remove it.
+    pub problem: Option<String>,
 }
 
 /// The division of a group. It has no effect unless `at` is in the group and not its first shard.

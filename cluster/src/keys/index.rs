@@ -11,13 +11,15 @@ use crate::record::{DisplayStatus, ProblemKey};
 /// The key of the progress of the initial build.
 pub(crate) const PROGRESS: [u8; 1] = [INDEX];
 const BY_START: [u8; 2] = [INDEX, 1];
-const PROBLEMS: [u8; 2] = [INDEX, 2];
+/// The prefix of all problem groups.
+pub(crate) const PROBLEMS: [u8; 2] = [INDEX, 2];
 const PROBLEM_MEMBERS: [u8; 2] = [INDEX, 3];
 /// The prefix of each worker's activity in the current minute.
 pub(crate) const OPEN_ACTIVITY: [u8; 2] = [INDEX, 4];
 const PAST_ACTIVITY: [u8; 2] = [INDEX, 5];
 /// The prefix of the records that list the activity keys of each past minute.
 pub(crate) const ACTIVITY_EXPIRY: [u8; 2] = [INDEX, 6];
+const INCIDENTS: [u8; 2] = [INDEX, 7];
 
 /// The worker name under which the entries of a whole namespace are stored. No real name is empty.
 pub(crate) const ALL_WORKERS: &str = "";
@@ -126,7 +128,7 @@ fn of_problem(section: [u8; 2], group: &ProblemKey) -> Vec<u8> {
         .as_ref()
         .map_or(("", 0), |(file, line)| (file, *line));
     let key = Key(section.to_vec()).address(&group.worker);
-    let key = key.bytes(&[group.status as u8]).text(&group.code);
+    let key = key.bytes(&[group.kind as u8]).text(&group.code);
     key.text(file).short(line).0
 }
 
@@ -141,4 +143,9 @@ pub(crate) fn past_activity(namespace: &Namespace, worker: &str) -> Vec<u8> {
         .namespace(namespace)
         .text(worker)
         .0
+}
+
+/// The key of an instance's handler errors and unresolved side effects.
+pub(crate) fn incidents(slot: u64) -> Vec<u8> {
+    Key(INCIDENTS.to_vec()).number(slot).0
 }

@@ -37,7 +37,7 @@ pub struct InstanceView {
     pub mailbox: u64,
     /// The number of consecutive failures.
     pub failures: u32,
-    /// The end of the current backoff, in milliseconds of shard time.
+    /// As in [`InstanceRecord::backoff_until_ms`].
     pub backoff_until_ms: Option<u64>,
     /// Whether it is paused.
     pub is_paused: bool,
@@ -57,7 +57,14 @@ impl InstanceView {
     /// Returns the status shown to users.
     #[must_use]
     pub fn display_status(&self) -> DisplayStatus {
-        DisplayStatus::new(self.status, self.is_paused, self.backoff_until_ms.is_some())
+        DisplayStatus::new(self.status, self.is_paused, self.backoff_until_ms)
+    }
+
+    /// Returns the end of the current backoff, in milliseconds of shard time. A suspension has none.
+    #[must_use]
+    pub fn restarts_at_ms(&self) -> Option<u64> {
+        self.backoff_until_ms
+            .filter(|until_ms| *until_ms < crate::record::UNTIL_CAUGHT_UP)
     }
 }
 
@@ -161,9 +168,29 @@ pub fn history(
         Some(&keys::history(record.slot, u64::MAX)),
         limit.min(PAGE_ROWS_MAX),
     )?;
-    page.iter()
-        .map(|(key, bytes)| Ok((number_of(key)?, crate::keys::step(key, bytes)?.0)))
-        .collect()
+    let mut steps = Vec::with_capacity(page.len());
+    let mut bound = None;
+    for (key, bytes) in &page {
+        let (mut step, _) = keys::step(key, bytes)?;
+        let (oldest, newest) = step.details.semantics.clone().into_inner();
+        if oldest < newest {
+            let bound = match bound {
+                Some(bound) => bound,
+                None => *bound.insert(unrecorded_semantics(reader)?),
+            };
+            step.details.semantics = oldest..=bound.clamp(oldest, newest);
+        }
+        steps.push((number_of(key)?, step));
+    }
+    Ok(steps)
+}
+
+/// Returns the newest version under which this shard has written steps that do not record theirs.
+fn unrecorded_semantics(reader: &dyn StateRead) -> Result<u32, QueryError> {
+    match reader.get(&keys::UNRECORDED_SEMANTICS)? {
+        Some(bytes) => decode(&keys::UNRECORDED_SEMANTICS, &bytes),
+        None => super::settings::semantics(reader),
+    }
 }
 
 /// Returns the last frame (snapshot in history) at or before step `at`, with its step number. Returns `None` if no

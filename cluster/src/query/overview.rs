@@ -1,4 +1,4 @@
-//! Reads the groups of failed instances and the activity per minute. Neither query reads an instance.
+//! Reads the problem groups and the activity per minute. No query here reads an instance.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use transport::Namespace;
 
-use super::listing::index_progress;
+use super::listing::{Order, Position, Search, SearchResult, index_progress};
 use crate::keys::index::{self as index_keys, ALL_WORKERS};
-use crate::keys::{QueryError, decode, number_of};
+use crate::keys::{self, QueryError, decode, number_of};
 use crate::limits::PAGE_ROWS_MAX;
 use crate::record::{Activity, CountProgress, OpenActivity, ProblemKey, ProblemMember};
-use crate::store::{StateRead, prefix_end};
+use crate::store::{StateRead, prefix_end, successor};
 
 /// The maximum number of problem groups in a response.
 pub const PROBLEMS_MAX: usize = 100;
@@ -70,6 +70,86 @@ pub fn problems(
         is_more: page.len() > PROBLEMS_MAX,
         is_indexing,
     })
+}
+
+/// Returns the public id of a problem group, which is the same in every shard.
+#[must_use]
+pub fn problem_id(group: &ProblemKey) -> String {
+    transport::hex(&blake3::hash(&index_keys::problem(group)).as_bytes()[..6])
+}
+
+/// Returns the problem groups of all namespaces, with their sizes.
+pub fn problem_sizes(reader: &dyn StateRead) -> Result<Vec<(ProblemKey, u64)>, QueryError> {
+    groups_under(reader, &index_keys::PROBLEMS)
+}
+
+fn groups_under(
+    reader: &dyn StateRead,
+    prefix: &[u8],
+) -> Result<Vec<(ProblemKey, u64)>, QueryError> {
+    const GROUPS_MAX: usize = 20 * PAGE_ROWS_MAX;
+    let page = reader.scan(prefix, prefix_end(prefix).as_deref(), GROUPS_MAX)?;
+    page.iter().map(|(key, bytes)| decode(key, bytes)).collect()
+}
+
+/// Returns the next instances of the problem group with this id. Their positions have the time of the failure instead
+/// of the start. Of the filter, it tests only the worker and the labels.
+pub fn problem_members(
+    reader: &dyn StateRead,
+    id: &str,
+    search: &Search,
+) -> Result<SearchResult, QueryError> {
+    let filter = &search.filter;
+    let mut found = SearchResult {
+        is_indexing: index_progress(reader)? != CountProgress::All,
+        ..SearchResult::default()
+    };
+    let groups = groups_under(
+        reader,
+        &of_worker(
+            index_keys::problems(&filter.namespace),
+            filter.worker.as_deref(),
+        ),
+    )?;
+    let Some((group, _)) = groups.iter().find(|(group, _)| problem_id(group) == id) else {
+        return Ok(found);
+    };
+    let prefix = index_keys::problem_members(group);
+    let after = search.after.as_ref().map(|after| {
+        index_keys::with_instance(
+            index_keys::with_time(&prefix, after.started_ms),
+            &after.address,
+        )
+    });
+    let end = prefix_end(&prefix);
+    let page = if search.order == Order::Newest {
+        reader.scan_back(&prefix, after.or(end).as_deref(), search.limit)?
+    } else {
+        reader.scan(
+            &after.map_or(prefix, |after| successor(&after)),
+            end.as_deref(),
+            search.limit,
+        )?
+    };
+    for (key, bytes) in &page {
+        let member: ProblemMember = decode(key, bytes)?;
+        let Ok(address) = group.worker.with_key(member.key) else {
+            continue;
+        };
+        let mut has_labels = true;
+        for (name, value) in &filter.labels {
+            has_labels &= reader
+                .get(&keys::labelled((name, value), &address))?
+                .is_some();
+        }
+        let position = Position {
+            started_ms: member.at_ms,
+            address,
+        };
+        found.stopped_at = (page.len() == search.limit).then(|| position.clone());
+        found.positions.extend(has_labels.then_some(position));
+    }
+    Ok(found)
 }
 
 /// Returns the activity of a namespace or worker from the minute `first` on, by the number of minutes since 1970.

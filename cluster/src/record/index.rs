@@ -5,14 +5,78 @@ use transport::Address;
 
 use super::DisplayStatus;
 
-/// The properties that the failed or backing-off instances of one group share.
+/// The reason why the instances of a group need attention. A kind that is also a status has the same discriminant and
+/// encoding as that status.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "u8", into = "u8")]
+pub enum ProblemKind {
+    /// The run failed and restarts after a backoff.
+    BackingOff = 3,
+    /// The run failed and will not restart.
+    Failed = 5,
+    /// A bug has suspended the run.
+    Suspended = 7,
+    /// A handler ended with an error.
+    HandlerFailed = 64,
+    /// A side effect was not undone, or its outcome is unknown.
+    Unresolved = 65,
+}
+
+impl ProblemKind {
+    const ALL: [ProblemKind; 5] = [
+        Self::BackingOff,
+        Self::Failed,
+        Self::Suspended,
+        Self::HandlerFailed,
+        Self::Unresolved,
+    ];
+
+    /// Returns the kind of problem that every instance with this status has.
+    #[must_use]
+    pub fn of(status: DisplayStatus) -> Option<ProblemKind> {
+        Self::ALL
+            .into_iter()
+            .find(|kind| *kind as u8 == status as u8)
+    }
+
+    /// Returns the kind's name in the API.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::BackingOff => "backing-off",
+            Self::Failed => "failed",
+            Self::Suspended => "suspended",
+            Self::HandlerFailed => "handler-failed",
+            Self::Unresolved => "unresolved",
+        }
+    }
+}
+
+impl From<ProblemKind> for u8 {
+    fn from(kind: ProblemKind) -> u8 {
+        kind as u8 - 1
+    }
+}
+
+impl TryFrom<u8> for ProblemKind {
+    type Error = &'static str;
+
+    fn try_from(encoded: u8) -> Result<ProblemKind, Self::Error> {
+        Self::ALL
+            .into_iter()
+            .find(|kind| u8::from(*kind) == encoded)
+            .ok_or("unknown kind of problem")
+    }
+}
+
+/// The properties that the instances of one problem group share.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ProblemKey {
     /// The worker, as an address without a key.
     pub worker: Address,
-    /// `Failed` or `BackingOff`.
-    pub status: DisplayStatus,
-    /// The error code.
+    /// The kind of problem.
+    pub kind: ProblemKind,
+    /// The error code, or the kind of an unresolved side effect.
     pub code: String,
     /// The file and line of the innermost stack frame, if a script ran.
     pub location: Option<(String, u32)>,

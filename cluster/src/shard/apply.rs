@@ -140,6 +140,8 @@ impl Shard {
             }
             Command::Schedule(request) => commands::schedule::apply(self, request),
             Command::Restart(request) => commands::restart::apply(self, request),
+            Command::Resume(request) => commands::resume::apply(self, request),
+            Command::Dismiss(request) => commands::dismiss::apply(self, request),
             Command::Erase(erase) => commands::erase::apply(&mut self.workers, erase),
             Command::Migrate(migrate) => commands::migrate::apply(&mut self.workers, migrate),
             Command::Share(share) => commands::slice::share(&mut self.workers, *share),
@@ -199,6 +201,14 @@ impl Workers {
 impl Records {
     pub(crate) fn set_semantics(&mut self, version: u32) {
         if version > self.semantics {
+            if vm::semantics::records_semantics(version)
+                && !vm::semantics::records_semantics(self.semantics)
+            {
+                self.store.put(
+                    &keys::UNRECORDED_SEMANTICS,
+                    keys::encode_record(&self.semantics),
+                );
+            }
             self.semantics = version;
             let record = keys::encode_record(&version);
             self.store.put(&[keys::SEMANTICS], record);

@@ -89,7 +89,7 @@ impl Shard {
             if held.is_none()
                 && let Some(program) = system.program(*id)?
             {
-                if program.first() == Some(&vm::program::STANDARD_PROGRAM_VERSION) {
+                if program.first() >= Some(&vm::program::STANDARD_PROGRAM_VERSION) {
                     missing.push(Command::SetSemantics(state.semantics));
                 }
                 missing.push(Command::Install(Install { program }));

@@ -4,6 +4,7 @@ pub(super) mod activity;
 pub(super) mod cache;
 pub(super) mod channels;
 pub(super) mod incarnations;
+mod incidents;
 pub(super) mod index;
 pub(super) mod instance_counts;
 pub(super) mod lanes;

@@ -1,4 +1,4 @@
-//! Types for listing and resolving an instance's open service calls.
+//! Types for the calls of an instance: their records, and the resolution of open ones.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -65,6 +65,96 @@ pub struct StepCallView {
     /// and if a worker replied in a later step than the one that received the call.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_ms: Option<u64>,
+    /// For a reply: `succeeded` or `failed`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outcome: Option<String>,
+    /// The error, if the call failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<CallErrorView>,
+}
+
+/// A call to a service or worker, or the start of a child.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct CallRequestView {
+    /// The call's id; absent if the run does not wait for a reply.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
+    /// The recipient, as `NAME` or `NAME/KEY`.
+    pub target: String,
+    /// The `type` of the message. For an HTTP request, its method, host and path.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub method: Option<String>,
+    /// The `args` of the message, or else the whole message. Absent for HTTP requests and those over 512 bytes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub arguments: Option<crate::JsonText>,
+    /// The idempotency key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
+    /// Why the call has this key: `new`, `explicit`, `repeated` (by a retry), `inherited` (from an equal call with an
+    /// unknown outcome) or `renewed` (after an undo).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_origin: Option<String>,
+    /// The name of the `step` that made the call, or whose undo made it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub step_name: Option<String>,
+    /// Whether an undo made the call.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_undo: bool,
+}
+
+impl CallRequestView {
+    /// Returns the target and method, such as `Bank.charge`.
+    #[must_use]
+    pub fn name(&self) -> String {
+        match &self.method {
+            Some(method) if self.target == "Http" => method.clone(),
+            Some(method) => format!("{}.{method}", self.target),
+            None => self.target.clone(),
+        }
+    }
+}
+
+/// A call with its outcome.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct CallRecordView {
+    /// The request.
+    #[serde(flatten)]
+    pub request: CallRequestView,
+    /// The history step that made the call. If that step is not known, the step of the reply.
+    pub step: u64,
+    /// The time of that step, in Unix milliseconds.
+    pub started_ms: u64,
+    /// The time of the outcome, in Unix milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ended_ms: Option<u64>,
+    /// The number of attempts that history shows. After the fourth, it omits most of them.
+    pub attempts: u32,
+    /// `open`, `succeeded`, `failed`, `unknown` (the run stopped waiting) or `sent` (the run expects no reply).
+    pub outcome: String,
+    /// The error, if the call failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<CallErrorView>,
+}
+
+/// The calls of one run.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct CallRecordPage {
+    /// The calls, oldest first.
+    pub calls: Vec<CallRecordView>,
+    /// Whether calls may be missing, because the run is long or its history was pruned.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_partial: bool,
+    /// Whether a restart runs the code of these calls again. It does not for a class or a daemon's command tree.
+    pub repeats_on_restart: bool,
+}
+
+impl CallRecordPage {
+    /// Returns the calls that a restart would make again.
+    pub fn repeated(&self) -> impl Iterator<Item = &CallRecordView> {
+        self.calls
+            .iter()
+            .filter(|call| self.repeats_on_restart && !call.request.is_undo)
+    }
 }
 
 /// A failed attempt to call a service.

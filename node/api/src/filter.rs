@@ -10,7 +10,7 @@ pub struct InstanceFilter {
     /// The worker's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub worker: Option<String>,
-    /// The status: `waiting`, `paused`, `backing-off`, `completed`, `failed`, `killed` or `cancelled`.
+    /// The status: `waiting`, `paused`, `backing-off`, `suspended`, `completed`, `failed`, `killed` or `cancelled`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status: Option<String>,
     /// The labels, in query string syntax: `status=paid&city=Bern`.
@@ -31,6 +31,9 @@ pub struct InstanceFilter {
     /// The code of the instance's last error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub code: Option<String>,
+    /// The id of a group in `/v1/problems`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
 }
 
 /// The order of a list of instances.

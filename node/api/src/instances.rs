@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{AttemptView, CallView, JsonText, ReactiveView, StepCallView};
+use super::{AttemptView, CallRequestView, CallView, JsonText, ReactiveView, StepCallView};
 
 /// The body of `POST /v1/workers/{name}/instances`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -34,7 +34,7 @@ pub struct InstanceView {
     pub key: String,
     /// The id of the current or last run.
     pub run: String,
-    /// The status: `waiting`, `paused`, `backing-off`, `completed`, `failed`, `killed` or `cancelled`.
+    /// The status: `waiting`, `paused`, `backing-off`, `suspended`, `completed`, `failed`, `killed` or `cancelled`.
     pub status: String,
     /// The number of the instance's latest history step. Each processed input, such as a message, adds one step.
     pub step: u64,
@@ -52,13 +52,19 @@ pub struct InstanceView {
     pub program: String,
     /// The shard that stores the instance.
     pub shard: u32,
+    /// The edition of the program; absent for a command tree or a reactive function.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edition: Option<u32>,
+    /// Whether the worker is a class.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_class: bool,
     /// The node that led the shard at the time of the read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
     /// The value passed to `complete`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub result: Option<JsonText>,
-    /// The error that failed the run, or the last error of a daemon that is still running.
+    /// The error that failed or suspended the run, or the last error of a daemon that is still running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ErrorView>,
     /// Whether the run is undoing (compensating) saga steps.
@@ -241,7 +247,7 @@ pub struct InstanceSummary {
     pub name: String,
     /// The instance's key.
     pub key: String,
-    /// The status: `waiting`, `paused`, `backing-off`, `completed`, `failed`, `killed` or `cancelled`.
+    /// The status: `waiting`, `paused`, `backing-off`, `suspended`, `completed`, `failed`, `killed` or `cancelled`.
     pub status: String,
     /// The number of the instance's latest step.
     pub step: u64,
@@ -322,7 +328,8 @@ pub struct HistoryEvent {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<JsonText>,
     /// The outcome: `taken` (processed), `dropped`, `late` (the call had ended), `completed`, `failed`, `undone` (the
-    /// script threw and the turn was rolled back), `killed` or `cancelled`. For an `attempt`, a description instead.
+    /// script threw and the turn was rolled back), `suspended`, `killed` or `cancelled`. For an `attempt`, a
+    /// description instead.
     pub outcome: String,
     /// Console output, dropped messages and errors.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -335,12 +342,36 @@ pub struct HistoryEvent {
     /// For a `reply` or `progress`: the call.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub call: Option<StepCallView>,
+    /// The calls that the step made.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub calls: Vec<CallRequestView>,
+    /// The ids of the calls for which the run stopped waiting, such as after a timeout.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub abandoned: Vec<String>,
+    /// The handlers that ended with an error.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub handler_errors: Vec<HandlerErrorView>,
+    /// The semantics version of the step, if it is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub semantics: Option<u32>,
     /// For an `attempt`: the fields of `outcome`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attempt: Option<AttemptView>,
     /// The error, if the step failed or was rolled back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ErrorView>,
+}
+
+/// The error of a handler.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct HandlerErrorView {
+    /// The name of the method.
+    pub handler: String,
+    /// The error.
+    pub error: ErrorView,
+    /// Whether the handler's message became a dead letter, because no caller received the error.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_dead_letter: bool,
 }
 
 /// A page of history.

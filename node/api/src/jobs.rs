@@ -101,7 +101,7 @@ pub struct MigrationPage {
 pub enum BatchAction {
     /// Pause each instance; its messages queue
     Pause,
-    /// Resume each paused instance
+    /// Resume each paused instance, and each suspended one on the deployed script
     Resume,
     /// Restart each instance on the deployed script, keeping its state
     Restart,
@@ -109,6 +109,8 @@ pub enum BatchAction {
     Cancel,
     /// End each instance at once
     Kill,
+    /// Remove each instance's handler errors and unresolved side effects from the problems
+    Dismiss,
 }
 
 /// The body of `POST /v1/batches`. It must have exactly one of `filter`, `instances` and `selection`.
@@ -155,6 +157,9 @@ pub struct BatchView {
     pub examples: Vec<String>,
     /// The first 1,000 failures. Lists of batches omit them.
     pub failures: Vec<BatchFailure>,
+    /// For a restart: the calls that the first 100 instances would repeat, with their numbers.
+    #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub repeated_calls: std::collections::BTreeMap<String, u64>,
 }
 
 /// An instance for which the action of a batch failed.

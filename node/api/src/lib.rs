@@ -26,7 +26,10 @@ mod services;
 mod versions;
 
 pub use access::{IdentityView, InfoView, NamespacePage, SignInProvider, SignInToken, SignInView};
-pub use calls::{AttemptView, CallErrorView, CallView, FailCallRequest, StepCallView};
+pub use calls::{
+    AttemptView, CallErrorView, CallRecordPage, CallRecordView, CallRequestView, CallView,
+    FailCallRequest, StepCallView,
+};
 pub use cluster::clock::{AdvanceClock, ClockView};
 pub use cluster::groups::{GroupView, ShardRange, SplitRequest, SplitView};
 pub use cluster::{
@@ -42,8 +45,8 @@ pub use filter::{InstanceFilter, InstanceOrder};
 pub use health::{FailingSubscription, Readiness};
 pub use instances::overview::{ActivityMinute, ActivityPage, ProblemGroup, ProblemPage};
 pub use instances::{
-    CountPage, CountView, ErrorView, FrameView, HistoryEvent, HistoryPage, InstancePage,
-    InstanceSummary, InstanceView, LineView, OpenWaitView, OutboxMessage, OutboxPage,
+    CountPage, CountView, ErrorView, FrameView, HandlerErrorView, HistoryEvent, HistoryPage,
+    InstancePage, InstanceSummary, InstanceView, LineView, OpenWaitView, OutboxMessage, OutboxPage,
     QueryResultView, SizeView, StackFrame, StackView, StartRequest, UnresolvedView,
 };
 pub use isolation::{BacklogPage, BacklogView, QuotaLimits, QuotaView, WorkerActionView};

@@ -89,7 +89,8 @@ pub struct RunResult {
     pub instance: String,
     /// The run's id.
     pub run: String,
-    /// `completed`, `failed`, `killed`, `cancelled` or `restarted`; before the end, `waiting`, `paused` or `backing-off`.
+    /// `completed`, `failed`, `killed`, `cancelled` or `restarted`; before the end, `waiting`, `paused`,
+    /// `backing-off` or `suspended`.
     pub status: String,
     /// The result of a completed run, if it has one.
     #[serde(
@@ -107,6 +108,9 @@ impl RunResult {
     /// Returns whether the run has ended.
     #[must_use]
     pub fn has_ended(&self) -> bool {
-        !matches!(self.status.as_str(), "waiting" | "paused" | "backing-off")
+        !matches!(
+            self.status.as_str(),
+            "waiting" | "paused" | "backing-off" | "suspended"
+        )
     }
 }

@@ -7,6 +7,16 @@ use super::InstanceArguments;
 /// `troupe calls`
 #[derive(Debug, Subcommand)]
 pub enum CallsCommand {
+    /// List the calls of an instance's latest run, with their keys and outcomes
+    List(super::InstanceArguments),
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    Resolve(ResolveCommand),
+}
+
+/// The commands that act on a pending call.
+#[derive(Debug, Subcommand)]
+pub enum ResolveCommand {
     /// Resend a pending call to its service now, with the same idempotency key
     Retry(OpenCallArguments),
     /// Complete a pending call with a reply that you provide, as if the service had sent it

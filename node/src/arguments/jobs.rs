@@ -44,7 +44,7 @@ pub struct BatchArguments {
     #[arg(value_enum)]
     pub action: BatchAction,
     /// Instances as `NAME/KEY`, instead of a filter
-    #[arg(value_name = "INSTANCE", group = "target", conflicts_with_all = ["worker", "status", "labels", "since", "before", "key_prefix", "program", "code"])]
+    #[arg(value_name = "INSTANCE", group = "target", conflicts_with_all = ["worker", "status", "labels", "since", "before", "key_prefix", "program", "code", "problem"])]
     pub instances: Vec<String>,
     /// Select only instances of this worker
     #[arg(long, value_name = "NAME", group = "target")]
@@ -70,6 +70,9 @@ pub struct BatchArguments {
     /// Select only instances whose last error has this code
     #[arg(long, value_name = "CODE", group = "target")]
     pub code: Option<String>,
+    /// Select only the instances of this group of `troupe problems`
+    #[arg(long, value_name = "ID", group = "target")]
+    pub problem: Option<String>,
     /// Count the selected instances without changing them
     #[arg(long)]
     pub dry_run: bool,

@@ -8,7 +8,7 @@ use cluster::record::DisplayStatus;
 use super::{ClientArguments, label};
 
 /// The flags that select or order instances.
-const FILTER_FLAGS: [&str; 9] = [
+const FILTER_FLAGS: [&str; 10] = [
     "status",
     "labels",
     "since",
@@ -16,6 +16,7 @@ const FILTER_FLAGS: [&str; 9] = [
     "key_prefix",
     "program",
     "code",
+    "problem",
     "order",
     "limit",
 ];
@@ -46,6 +47,9 @@ pub struct ListArguments {
     /// List only instances whose last error has this code
     #[arg(long, value_name = "CODE")]
     pub code: Option<String>,
+    /// List only the instances of this group of `troupe problems`
+    #[arg(long, value_name = "ID")]
+    pub problem: Option<String>,
     /// Order of the list [default: address]
     #[arg(long, value_enum)]
     pub order: Option<InstanceOrder>,

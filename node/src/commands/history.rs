@@ -13,8 +13,11 @@ pub(super) mod trace;
 pub(super) mod verify;
 pub(super) mod when;
 
-use api::HistoryPage;
+use std::collections::BTreeMap;
 
+use api::{HistoryEvent, HistoryPage};
+
+use super::services::calls::records;
 use crate::arguments::{Output, PageArguments};
 use crate::client::{Client, instance_path, segment};
 use crate::{output, timestamps};
@@ -43,6 +46,7 @@ pub(super) fn run(arguments: &PageArguments) -> anyhow::Result<()> {
     if arguments.instance.client.output == Output::Json {
         return output::json(&all);
     }
+    let mut names = BTreeMap::new();
     let rows = all.events.iter().map(|event| {
         let message = event
             .message
@@ -55,7 +59,7 @@ pub(super) fn run(arguments: &PageArguments) -> anyhow::Result<()> {
             event.input.clone(),
             event.from.clone().unwrap_or_default(),
             event.outcome.clone(),
-            cell(&message, &event.notes),
+            cell(&message, &lines(event, &mut names)),
         ]
     });
     output::table(
@@ -66,6 +70,32 @@ pub(super) fn run(arguments: &PageArguments) -> anyhow::Result<()> {
         eprintln!("more results are available; raise --limit");
     }
     Ok(())
+}
+
+/// Lists the outcome that a step received, its notes, and its calls. `names` has the earlier calls by their ids.
+fn lines(event: &HistoryEvent, names: &mut BTreeMap<String, String>) -> Vec<String> {
+    let name = |id: &String| names.get(id).map_or("the call", String::as_str);
+    let answered = event.call.iter().filter_map(|call| {
+        Some(format!(
+            "{} {}",
+            name(&call.id),
+            records::outcome(call.outcome.as_ref()?, call.error.as_ref())
+        ))
+    });
+    let abandoned = event
+        .abandoned
+        .iter()
+        .map(|id| format!("stopped waiting for {}", name(id)));
+    let mut lines: Vec<String> = answered
+        .chain(abandoned)
+        .chain(event.notes.iter().cloned())
+        .collect();
+    for call in &event.calls {
+        names.extend(call.id.clone().map(|id| (id, call.name())));
+        let verb = if call.id.is_some() { "calls" } else { "sends" };
+        lines.push(format!("{verb} {}", records::describe(call)));
+    }
+    lines
 }
 
 /// Formats a message, followed by the step's console output and errors.

@@ -14,6 +14,7 @@ mod history;
 mod instances;
 mod json;
 mod local;
+mod resume;
 mod services;
 
 /// Runs a command. The exit code is 0 on success, 1 on failure and 2 for invalid usage.
@@ -58,8 +59,7 @@ fn dispatch(command: &Command) -> anyhow::Result<ExitCode> {
         Command::Cancel(arguments) => instances::cancel::run(arguments)?,
         Command::Pause(target) if target.all => all_instances::pause(&target.instance)?,
         Command::Pause(target) => instances::pause::run(&target.instance)?,
-        Command::Resume(target) if target.all => all_instances::resume(&target.instance)?,
-        Command::Resume(target) => instances::pause::resume(&target.instance)?,
+        Command::Resume(arguments) => return resume::run(arguments),
         Command::Quota(command) => cluster::quota::run(command)?,
         Command::Restart(arguments) => instances::restart::run(arguments)?,
         Command::Erase(arguments) => instances::erase::run(arguments)?,

@@ -145,6 +145,19 @@ impl Shared {
         ));
     }
 
+    /// Resumes a worker's suspended runs, which shows that the test expected their errors.
+    fn resume(&self, ctx: &Ctx<'_>, id: u32, fixed: Option<u32>) -> Result<()> {
+        let script = fixed.and_then(|at| self.bundle.scripts.get(at as usize));
+        self.inspect(ctx, id, |_| ())?;
+        self.with(ctx, id, |worker| {
+            worker.resume(script.map(|fixed| &fixed.script))
+        })?;
+        if let (Some(at), Some(tested)) = (fixed, self.workers.borrow_mut().get_mut(id as usize)) {
+            tested.script = at as usize;
+        }
+        Ok(())
+    }
+
     fn start(&self, ctx: &Ctx<'_>, script: u32, options: TestOptions) -> Result<u32> {
         let at = script as usize;
         let Some(script) = self.bundle.scripts.get(at) else {
@@ -192,6 +205,9 @@ pub(super) fn install<'js>(ctx: &Ctx<'js>, shared: &Rc<Shared>) -> Result<Object
     install_calls(ctx, &native, shared)?;
     install_views(ctx, &native, shared)?;
     install_status(ctx, &native, shared)?;
+    let own = shared.clone();
+    let resume = move |ctx: Ctx<'js>, id: u32, fixed: Option<u32>| own.resume(&ctx, id, fixed);
+    define(ctx, &native, "resume", resume)?;
     ctx.globals().set("__troupe", native.clone())?;
     let closest = |name: String, names: Vec<String>| {
         let names = names.iter().map(String::as_str);

@@ -46,10 +46,21 @@ pub fn migrate(
     unconverted: Option<&Worker>,
     context: &TurnContext<'_>,
 ) -> Result<Migrated, Blocker> {
-    if plan.from != old.hash() || plan.to != new.hash() || worker.core.phase != Phase::Waiting {
+    if plan.from != old.hash() || plan.to != new.hash() || worker.core.phase == Phase::Ended {
         return Err(Blocker::Incompatible(
             "the plan belongs to another program".to_owned(),
         ));
+    }
+    // A run that was suspended in its first turn has done nothing yet.
+    if worker.core.phase == Phase::New {
+        let worker = Worker::new(new, &plan.worker, worker.identity().clone());
+        return Ok(Migrated {
+            worker: worker.map_err(|error| Blocker::Incompatible(error.to_string()))?,
+            effects: Vec::new(),
+            used: Used::default(),
+            is_converted: false,
+            reset: Vec::new(),
+        });
     }
     match &plan.tasks {
         Some(tasks) if !worker.waits_for_slot(old) => heaps::migrate(

@@ -20,7 +20,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::placement::Placement;
 use cluster::query::{self, HistorySize, QueryError};
-use cluster::record::InstanceCounts;
+use cluster::record::{InstanceCounts, ProblemKind};
 use cluster::store::{StateRead, StateReader};
 use cluster::system::MemberState;
 use cluster::{Command, Outcome, SystemCommand, SystemOutcome, SystemState};
@@ -337,6 +337,21 @@ impl Groups {
             let counted = query::instance_counts(&*reader, None, None);
             for (name, instance_counts) in counted.ok().flatten().unwrap_or_default() {
                 all.entry(name).or_default().add(&instance_counts);
+            }
+        }
+        all
+    }
+
+    /// Returns the unresolved side effects by worker and kind in the shards that this node leads. Each instance counts
+    /// once per line.
+    #[must_use]
+    pub fn unresolved(&self) -> BTreeMap<(Address, String), u64> {
+        let mut all = BTreeMap::new();
+        for reader in readers(&self.router().led()) {
+            for (group, size) in query::overview::problem_sizes(&*reader).unwrap_or_default() {
+                if group.kind == ProblemKind::Unresolved {
+                    *all.entry((group.worker, group.code)).or_default() += size;
+                }
             }
         }
         all

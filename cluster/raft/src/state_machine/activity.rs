@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use cluster::Action;
-use cluster::record::{Failure, InstanceStatus, MessageFate, TurnOutcome};
+use cluster::action::TurnEvent;
+use cluster::record::{Fact, Failure, InstanceStatus, MessageFate, TurnOutcome};
 use transport::{Address, Namespace, RunId};
 
 /// The counters of one worker name.
@@ -34,6 +35,37 @@ pub struct WorkerActivity {
     pub dead_letters: u64,
     /// Promises that were rejected while they had no listener.
     pub unhandled_rejections: u64,
+    /// Handlers that ended with an error.
+    pub handler_errors: u64,
+    /// Turns that suspended their run.
+    pub suspensions: u64,
+    /// Calls that ended with an error.
+    pub failed_calls: u64,
+}
+
+impl WorkerActivity {
+    fn add_turn(&mut self, turn: &TurnEvent, has_run_ended: bool) {
+        self.turns += 1;
+        self.instructions += turn.instructions;
+        self.unhandled_rejections += u64::from(turn.unhandled_rejections);
+        self.dead_letters += u64::from(turn.is_dead_letter);
+        if let TurnOutcome::Suspended(_) = turn.outcome {
+            self.suspensions += 1;
+            self.failures += 1;
+            return;
+        }
+        self.failed_calls += u64::from(turn.call_error.is_some());
+        let mut has_failed_handler = false;
+        for fact in &turn.facts {
+            if let Fact::HandlerFailed(failed) = fact {
+                has_failed_handler = true;
+                self.handler_errors += 1;
+                self.dead_letters += u64::from(failed.is_dead_letter);
+            }
+        }
+        self.failures += u64::from(has_failed_handler || has_failed(&turn.outcome));
+        self.restarts += u64::from(has_failed(&turn.outcome) && !has_run_ended);
+    }
 }
 
 type Names = BTreeMap<Namespace, BTreeMap<String, WorkerActivity>>;
@@ -58,15 +90,7 @@ impl Activity {
         for action in actions {
             match action {
                 Action::Turn(turn) => {
-                    let counts = of(&mut names, &turn.instance);
-                    counts.turns += 1;
-                    counts.instructions += turn.instructions;
-                    counts.unhandled_rejections += u64::from(turn.unhandled_rejections);
-                    counts.dead_letters += u64::from(turn.is_dead_letter);
-                    if has_failed(&turn.outcome) {
-                        counts.failures += 1;
-                        counts.restarts += u64::from(!ended.contains(&turn.run));
-                    }
+                    of(&mut names, &turn.instance).add_turn(turn, ended.contains(&turn.run));
                 }
                 Action::RunEnded(ended) => {
                     let counts = of(&mut names, &ended.instance);

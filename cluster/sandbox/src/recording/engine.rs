@@ -33,8 +33,8 @@ pub(super) struct Runs {
     pub(super) instances: BTreeSet<String>,
     /// The recorded runs of each instance that have yet to start in the simulation, in order.
     pub(super) starts: Mutex<BTreeMap<String, Vec<RunStart>>>,
-    /// Seed and input id of each turn, by run and number of preceding turns.
-    pub(super) seeds: BTreeMap<(Bytes16, u64), (Bytes16, Bytes16)>,
+    /// Seed, input id and semantics version of each turn, by run and number of preceding turns.
+    pub(super) seeds: BTreeMap<(Bytes16, u64), (Bytes16, Bytes16, u32)>,
     /// Actual firing time of each timer, by run and timer number. Timers fire slightly after they are due.
     pub(super) fired: BTreeMap<(Bytes16, u64), u64>,
     /// The updates that recorded runs received from their subscriptions, as (run, subscription number, version).
@@ -60,8 +60,11 @@ impl Runs {
     /// number of earlier turns of the run.
     pub(super) fn add_step(&mut self, step: &Step, turns: u64) {
         let run = step.run.0;
-        let seed_and_id = (step.seed.0, step.id.0);
-        self.seeds.entry((run, turns)).or_insert(seed_and_id);
+        self.seeds.entry((run, turns)).or_insert((
+            step.seed.0,
+            step.id.0,
+            step.recorded_semantics(),
+        ));
         match step.input {
             RecordedInput::Timer { timer } => drop(self.fired.insert((run, timer), step.time)),
             RecordedInput::Told { watch, version, .. } => {
@@ -126,6 +129,7 @@ impl Recorded {
             run,
             turns,
             carried_over: None,
+            semantics_min: cluster::replay::oldest_semantics(self.is_standard(), self.edition()),
             pending_effects: None,
             runs: Arc::clone(&self.runs),
         }
@@ -139,6 +143,10 @@ impl Program for Recorded {
 
     fn is_standard(&self) -> bool {
         self.script.is_standard()
+    }
+
+    fn edition(&self) -> vm::Edition {
+        self.script.edition()
     }
 
     fn exported(&self) -> Vec<String> {
@@ -219,6 +227,8 @@ struct RecordedRun {
     inner: Option<Box<dyn Run>>,
     run: [u8; 16],
     turns: u64,
+    /// The oldest semantics version that can run its program.
+    semantics_min: u32,
     /// For a restarted run: the `withState` values carried over from the previous run.
     carried_over: Option<Vec<KeptState>>,
     /// For a run resumed midway: the effects that restore its timers and subscriptions. They replace its first turn.
@@ -240,13 +250,14 @@ impl Run for RecordedRun {
         if !self.runs.is_genuine(self.run, &input) {
             return TurnResult::waiting();
         }
-        let seed_and_id = self.runs.seeds.get(&(self.run, self.turns)).copied();
-        let (seed, id) =
-            seed_and_id.map_or((context.seed, context.input), |(seed, id)| (seed, Some(id)));
-        let context = Context {
-            seed,
-            input: id,
-            ..*context
+        let context = match self.runs.seeds.get(&(self.run, self.turns)) {
+            Some(&(seed, id, semantics)) => Context {
+                seed,
+                input: Some(id),
+                semantics: semantics.max(self.semantics_min),
+                ..*context
+            },
+            None => *context,
         };
         let carried_over = self.carried_over.take();
         let input = match (input, &carried_over) {
@@ -316,6 +327,7 @@ impl Run for RecordedRun {
             inner: self.inner.as_ref().map(|run| run.copy()),
             run: self.run,
             turns: self.turns,
+            semantics_min: self.semantics_min,
             carried_over: self.carried_over.clone(),
             pending_effects: self.pending_effects.clone(),
             runs: Arc::clone(&self.runs),

@@ -480,6 +480,7 @@ impl ForkSetup {
             outcome: Outcome::Waiting,
             sent: Vec::new(),
             left: String::new(),
+            semantics: Some(vm::semantics::LATEST),
             run: RunId([0; 16]),
             seed: RunId([0; 16]),
             id: MessageId([0; 16]),

@@ -70,7 +70,7 @@ fn restart(worker: &Worker, program: &Program, step: &Step, counts: Counts) -> O
         seed: step.seed.0,
         limits: &limits,
         input: Some(step.id.0),
-        semantics: vm::semantics::LATEST,
+        semantics: step.semantics_for(program),
     };
     let input = vm::Input::Restart {
         config: worker.config().clone(),

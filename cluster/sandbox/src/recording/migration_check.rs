@@ -300,7 +300,9 @@ impl MigrationCheck<'_> {
         }
         let step = steps[one.after].step;
         let errors = simulation.events().iter().filter_map(|event| match event {
-            Event::Failed { worker, error, .. } => Some((worker, error)),
+            Event::Failed { worker, error, .. } | Event::Suspended { worker, error, .. } => {
+                Some((worker, error))
+            }
             _ => None,
         });
         let mut new = errors.filter(|(_, error)| self.is_new_error(error));

@@ -175,6 +175,23 @@ pub struct Step {
     pub seed: RunId,
     /// The id of the input.
     pub id: MessageId,
+    /// The semantics version of the turn; absent in the recordings of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub semantics: Option<u32>,
+}
+
+impl Step {
+    /// Returns the semantics version under which `program` replays this step.
+    #[must_use]
+    pub fn semantics_for(&self, program: &vm::Program) -> u32 {
+        let oldest = cluster::replay::oldest_semantics(program.is_standard(), program.edition());
+        self.recorded_semantics().max(oldest)
+    }
+
+    fn recorded_semantics(&self) -> u32 {
+        self.semantics
+            .unwrap_or(cluster::record::LAST_UNRECORDED_SEMANTICS)
+    }
 }
 
 /// An input of an instance.

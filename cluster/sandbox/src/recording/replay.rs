@@ -207,7 +207,7 @@ impl ReplayedInstance {
             seed: step.seed.0,
             limits,
             input: Some(step.id.0),
-            semantics: vm::semantics::LATEST,
+            semantics: step.semantics_for(&self.program),
         };
         let before = self.worker.clone();
         if let vm::Input::Timer { timer } = &input {
@@ -226,7 +226,8 @@ impl ReplayedInstance {
             ),
             vm::Outcome::KilledSelf => (Status::Killed, Outcome::Killed),
             vm::Outcome::Failed { error } | vm::Outcome::Trapped { error } => {
-                let status = match self.continues_after(&error, limits) {
+                let status = match self.continues_after(&error, &context) {
+                    _ if shown.turn.notes.contains(&vm::Note::Suspended) => Status::Suspended,
                     true => Status::Waiting,
                     false => Status::Failed,
                 };
@@ -258,13 +259,13 @@ impl ReplayedInstance {
     }
 
     /// Returns whether the run continues after this failure.
-    fn continues_after(&self, error: &ScriptError, limits: &Limits) -> bool {
+    fn continues_after(&self, error: &ScriptError, context: &TurnContext<'_>) -> bool {
         let name = self.worker.name();
         let worker = self.program.worker(name);
         worker.is_some_and(|worker| worker.options.restart.policy == RestartPolicy::OnFailure)
             && !self
                 .program
-                .forbids_restart(name, error, limits, vm::semantics::LATEST)
+                .forbids_restart(name, error, context.limits, context.semantics)
     }
 }
 

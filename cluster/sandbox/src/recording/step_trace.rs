@@ -93,7 +93,7 @@ pub fn trace_step(
         seed: step.seed.0,
         limits: &limits,
         input: Some(step.id.0),
-        semantics: vm::semantics::LATEST,
+        semantics: step.semantics_for(program),
     };
     let shown = vm::turn_stepped(program, &mut worker, vm_input, &context, statement);
     let mut sent = sent(program, &worker, &shown, step.time);

@@ -39,6 +39,7 @@ pub fn step_without_input(of: &Address, number: u64, record: &HistoryRecord) -> 
         run: record.run,
         seed: RunId(record.seed),
         id: record.stamp.id,
+        semantics: Some(*record.details.semantics.end()),
     }
 }
 

@@ -32,6 +32,7 @@ mod options;
 mod overrides;
 mod publish;
 mod record;
+mod resume;
 mod running;
 mod script;
 #[cfg(test)]
@@ -131,6 +132,9 @@ pub enum TestError {
         /// The reason.
         why: &'static str,
     },
+    /// No run is suspended, or a run cannot migrate to the fixed script.
+    #[error("cannot resume: {0}")]
+    NotResumed(String),
     /// An instance that is not part of the test.
     #[error("`{address}` is neither the worker under test nor one of its children; {known}")]
     UnknownChild {

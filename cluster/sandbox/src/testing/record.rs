@@ -151,6 +151,11 @@ impl Record {
                 error,
                 restarts_at_ms,
             }),
+            Event::Suspended {
+                at_ms,
+                worker,
+                error,
+            } => self.add_suspension(at_ms, worker, error),
             Event::Console { worker, line, .. }
                 if functions.contains(worker.name()) || self.is_under_test(root, &worker) =>
             {
@@ -162,6 +167,15 @@ impl Record {
             | Event::Failed { .. }
             | Event::Console { .. } => {}
         }
+    }
+
+    fn add_suspension(&mut self, at_ms: u64, worker: Address, error: ScriptError) {
+        self.failures.push(Failure {
+            at_ms,
+            worker,
+            error,
+            restarts_at_ms: None,
+        });
     }
 
     fn add_sent(&mut self, root: &Address, sent: Emitted) {

@@ -82,9 +82,11 @@ impl Running {
         }
     }
 
-    /// Returns the current VM state of an instance.
+    /// Returns the current VM state of an instance, unless it ended before the script was fixed.
     pub(super) fn worker(&self, instance: &Address) -> Option<Worker> {
-        let view = self.view(instance)?;
+        let view = self
+            .view(instance)
+            .filter(|view| view.program.0 == self.program.hash().0)?;
         read(query::run(&self.program, &view))
     }
 

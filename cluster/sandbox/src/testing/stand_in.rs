@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::engine::{
-    Context, Effect, Engine, Input, Program, Run, Target, Thrown, TurnResult, WorkerFacts, script,
+    Context, Effect, Engine, Input, MigratedRun, Migration, Program, Run, Target, Thrown,
+    TurnResult, WorkerFacts, script,
 };
 use cluster::message::Body;
 use cluster::record::{Failure, KeptState, LabelsRecord};
@@ -33,9 +34,15 @@ pub(super) struct TestEngine {
 }
 
 impl Engine for TestEngine {
-    /// Returns the stub program if `bytes` is `PROGRAM`. Any other bytes are the already decoded program under test.
+    /// Returns the stub program if `bytes` is `PROGRAM`. The program under test is already decoded, unlike a fix.
     fn load(&self, bytes: &[u8]) -> Result<Arc<dyn Program>, String> {
-        let script = (bytes != PROGRAM).then(|| script::decoded(Arc::clone(&self.program)));
+        let script = if bytes == PROGRAM {
+            None
+        } else if *blake3::hash(bytes).as_bytes() == self.program.hash().0 {
+            Some(script::decoded(Arc::clone(&self.program)))
+        } else {
+            Some(script::ScriptEngine.load(bytes)?)
+        };
         let overrides = self.overrides.clone();
         Ok(Arc::new(Tested { script, overrides }))
     }
@@ -60,6 +67,18 @@ impl Program for Tested {
             Some(script) => script.worker(name),
             None => Some(WorkerFacts::default()),
         }
+    }
+
+    fn edition(&self) -> vm::Edition {
+        self.script
+            .as_ref()
+            .map(|script| script.edition())
+            .unwrap_or_default()
+    }
+
+    fn migration(&self, plan: &[u8]) -> Result<Box<dyn Migration>, String> {
+        let script = self.script.as_ref().ok_or("a stand-in cannot migrate")?;
+        Ok(Box::new(TestedMigration(script.migration(plan)?)))
     }
 
     fn exported(&self) -> Vec<String> {
@@ -119,6 +138,31 @@ impl Program for Tested {
             (None, None) => return Err("not the snapshot of a stand-in".to_owned()),
         };
         Ok(self.run(kind))
+    }
+}
+
+struct TestedMigration(Box<dyn Migration>);
+
+impl Migration for TestedMigration {
+    fn migrate(
+        &self,
+        run: &dyn Run,
+        unconverted: Option<&[u8]>,
+        context: &Context<'_>,
+    ) -> Result<MigratedRun, String> {
+        let Some(TestedRun {
+            kind: Kind::Script(run),
+            overrides,
+        }) = run.as_any().downcast_ref()
+        else {
+            return Err("a stand-in cannot migrate".to_owned());
+        };
+        let mut moved = self.0.migrate(&**run, unconverted, context)?;
+        moved.run = Box::new(TestedRun {
+            kind: Kind::Script(moved.run),
+            overrides: overrides.clone(),
+        });
+        Ok(moved)
     }
 }
 

@@ -366,6 +366,14 @@ fn event_text(event: &Event) -> Option<String> {
     Some(match event {
         Event::Sent { .. } => event.to_line()?,
         Event::Spawned { .. } => return None,
+        Event::Suspended {
+            at_ms,
+            worker,
+            error,
+        } => format!(
+            "# {at_ms} {worker} suspended ({}: {})",
+            error.code, error.message
+        ),
         Event::DeadLetter {
             at_ms,
             to,

@@ -15,7 +15,7 @@ use crate::message::{Body, Message};
 use crate::record::Meta;
 use crate::record::{
     DeadLetter, Failure, HistoryRecord, InstanceRecord, MessageFate, MessageRecord, OutputRecord,
-    ReplyRecord, StoredMessage, TurnInput, TurnOutcome,
+    ReplyRecord, StepDetails, StoredMessage, TurnInput, TurnOutcome,
 };
 use crate::shard::history::frames::remove_frame;
 use crate::shard::state::cache::Instance;
@@ -35,7 +35,7 @@ impl Records {
         instance: &mut Instance,
         trigger: &TurnTrigger,
         seed: [u8; 16],
-        done: &EffectsSummary,
+        done: &mut EffectsSummary,
         outcome: &TurnOutcome,
         console: Vec<String>,
     ) -> Result<(), ShardError> {
@@ -58,8 +58,13 @@ impl Records {
             effects: done.count,
             effects_hash: done.hash,
             console,
+            details: StepDetails {
+                semantics: self.semantics..=self.semantics,
+                facts: std::mem::take(&mut done.facts),
+            },
         };
         let bytes = keys::encode_step(&history, done.at);
+        done.facts = history.details.facts;
         record.chain = linked(&record.chain, keys::HISTORY, &bytes);
         self.meta.history_bytes += step_bytes(&bytes);
         if let Some(quota) = self.quotas.get_mut(record.address.namespace()) {
@@ -101,12 +106,13 @@ impl Records {
         outcome: &TurnOutcome,
         notes: Vec<String>,
     ) -> Result<(), ShardError> {
-        let nothing = EffectsSummary {
+        let mut nothing = EffectsSummary {
+            facts: Vec::new(),
             at: self.time_of_turn(),
             count: 0,
             hash: [0; 16],
         };
-        self.note_turn(instance, trigger, [0; 16], &nothing, outcome, notes)?;
+        self.note_turn(instance, trigger, [0; 16], &mut nothing, outcome, notes)?;
         let record = &instance.record;
         let fate = MessageFate::Applied {
             run: record.run,

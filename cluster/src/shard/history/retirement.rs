@@ -130,6 +130,7 @@ impl Workers {
     ) -> Result<(), ShardError> {
         let (records, record) = (&mut self.outbox.records, &instance.record);
         records.set_labels(record, &LabelsRecord::default())?;
+        records.remove_incidents(record, |_| true)?;
         self.cache
             .remove(handle, instance, records, &mut self.counts);
         self.notify_removed(&record.address, &record.cause)

@@ -135,6 +135,7 @@ impl Workers {
             );
         }
         record.is_paused = false;
+        self.outbox.records.discard_suspension(record);
         self.cancel_unread(record);
         if let Some(due_ms) = record.backoff_until_ms.take() {
             self.timers.cancel(

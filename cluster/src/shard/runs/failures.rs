@@ -130,6 +130,9 @@ impl Workers {
         let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(());
         };
+        if instance.record.is_in_suspension() {
+            return self.catch_up(handle, instance);
+        }
         let due = instance.record.backoff_until_ms;
         let running = instance.record.status == InstanceStatus::Running;
         // A pause outlasts a backoff; resuming calls this function again.
@@ -170,6 +173,9 @@ impl Workers {
         handle: CacheHandle,
         mut instance: Box<Instance>,
     ) -> Result<(), ShardError> {
+        if instance.record.is_in_suspension() {
+            return self.catch_up(handle, instance);
+        }
         if let Some(due_ms) = instance.record.backoff_until_ms {
             let address = instance.record.address.clone();
             self.cache.put(handle, instance);

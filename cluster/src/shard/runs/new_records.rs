@@ -133,6 +133,9 @@ impl Records {
         run: RunId,
         run_number: u64,
     ) -> Result<(), ShardError> {
+        if spawn.program != record.program {
+            self.remove_handler_errors(record)?;
+        }
         // The start time is part of the index keys of the labels.
         self.index_labels(record, false)?;
         let old = record.clone();

@@ -67,7 +67,7 @@ impl Programs {
         semantics: u32,
     ) -> Result<ProgramId, Rejection> {
         let program = self.engine.load(bytes).map_err(|reason| invalid(&reason))?;
-        check_semantics(program.is_standard(), semantics)?;
+        check_semantics(program.is_standard(), program.edition(), semantics)?;
         let id = ProgramId(*blake3::hash(bytes).as_bytes());
         self.cache(id, program);
         store.put(&keys::program(id), bytes.clone());

@@ -16,12 +16,12 @@ impl Records {
     /// Returns whether a run whose turn was rolled back must undo its sagas before it fails. If the turn ends the run
     /// without undoing them, adds the unresolved steps to its remarks.
     pub(in crate::shard) fn prepare_end(
-        &self,
+        &mut self,
         instance: &Instance,
         trigger: &TurnTrigger,
         ran: &mut TurnResult,
         restarts: bool,
-    ) -> bool {
+    ) -> Result<bool, ShardError> {
         let fails = matches!(ran.end, End::Trapped(_)) && !restarts;
         let must_undo = fails
             && vm::semantics::tracks_sagas(self.semantics)
@@ -31,9 +31,11 @@ impl Records {
                 .as_ref()
                 .is_some_and(|run| run.has_work_to_undo());
         if fails && !must_undo || matches!(ran.end, End::KilledSelf) {
-            ran.remarks.unresolved.extend(self.abandoned(instance));
+            ran.remarks
+                .unresolved
+                .extend(self.report_abandoned(instance)?);
         }
-        must_undo
+        Ok(must_undo)
     }
 
     /// Stores the error of a run that must undo its sagas first, and returns the input that starts the undos.
@@ -72,8 +74,15 @@ impl Records {
             .map(Thrown::from)
     }
 
+    /// Adds the side effects that an ending run abandons to the problem groups, and returns their lines for history.
+    fn report_abandoned(&mut self, instance: &Instance) -> Result<Vec<String>, ShardError> {
+        let abandoned = self.abandoned(instance);
+        self.update_unresolved(&instance.record, &[], &abandoned)?;
+        Ok(abandoned.iter().map(ToString::to_string).collect())
+    }
+
     /// Returns the side effects that a loaded run leaves unresolved if it ends now.
-    fn abandoned(&self, instance: &Instance) -> Vec<String> {
+    fn abandoned(&self, instance: &Instance) -> Vec<vm::Unresolved> {
         let is_running = instance.record.status == InstanceStatus::Running;
         let run = instance
             .run
@@ -93,7 +102,7 @@ impl Outbox {
         if instance.record.status == InstanceStatus::Running {
             self.load_run(instance)?;
         }
-        let notes = self.records.abandoned(instance);
+        let notes = self.records.report_abandoned(instance)?;
         self.records
             .note_step(instance, trigger, &TurnOutcome::Killed, notes)
     }

@@ -116,6 +116,7 @@ impl Records {
         instance: &Address,
         input: &TurnInput,
         outcome: &TurnOutcome,
+        has_failed_handler: bool,
     ) {
         if !self.index.is_enabled() {
             return;
@@ -128,7 +129,8 @@ impl Records {
         ));
         activity.failures += u64::from(match outcome {
             TurnOutcome::Failed(failure) => failure.code != vm::CANCELLED,
-            outcome => matches!(outcome, TurnOutcome::Trapped(_)),
+            TurnOutcome::Trapped(_) | TurnOutcome::Suspended(_) => true,
+            _ => has_failed_handler,
         });
     }
 

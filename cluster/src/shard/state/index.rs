@@ -1,4 +1,4 @@
-//! Indexes a shard's instances by start time, and groups those that have failed or are backing off.
+//! Indexes a shard's instances by start time, and groups those that have failed, are backing off or are suspended.
 //!
 //! The entries of an instance are a function of its record and labels, so they do not depend on how commands are
 //! batched. They match the stored records up to the key that the initial build has reached. A turn that changes neither
@@ -14,7 +14,7 @@ use crate::keys::{self, decode};
 use crate::limits::PAGE_BYTES_MAX;
 use crate::message::ProgramId;
 use crate::record::{
-    CountProgress, DisplayStatus, Failure, InstanceRecord, ProblemKey, ProblemMember,
+    CountProgress, DisplayStatus, Failure, InstanceRecord, ProblemKey, ProblemKind, ProblemMember,
 };
 use crate::shard::state::queue::Job;
 use crate::shard::{Records, ShardError, Workers};
@@ -79,11 +79,11 @@ impl ErrorFacets {
     #[cold]
     fn of(record: &InstanceRecord, error: &Failure) -> Box<ErrorFacets> {
         let (status, code) = (record.display_status(), truncated(&error.code));
-        let problem = || {
+        let problem = |kind| {
             let frame = error.stack.first();
             let group = ProblemKey {
                 worker: record.address.without_key(),
-                status,
+                kind,
                 code: code.to_owned(),
                 location: frame.map(|frame| (truncated(&frame.file).to_owned(), frame.line)),
             };
@@ -94,10 +94,10 @@ impl ErrorFacets {
             };
             (group, member)
         };
-        let is_problem = matches!(status, DisplayStatus::Failed | DisplayStatus::BackingOff);
+
         Box::new(ErrorFacets {
             code: code.to_owned(),
-            problem: is_problem.then(problem),
+            problem: ProblemKind::of(status).map(problem),
         })
     }
 }
@@ -154,20 +154,41 @@ impl Index {
             // With `put_new`, a short run leaves no tombstones among the waiting instances.
             store.put_new(&key, program.clone());
         }
-        if let Some(problem @ (group, member)) = facets.problem() {
-            store.put_new(&member_key(problem, address), keys::encode_record(member));
-            *self.growth.entry(group.clone()).or_default() += 1;
+        if let Some(problem) = facets.problem() {
+            self.join_group(store, address, problem);
         }
+    }
+
+    pub(super) fn join_group(
+        &mut self,
+        store: &mut dyn StateStore,
+        address: &Address,
+        problem: &(ProblemKey, ProblemMember),
+    ) {
+        store.put_new(
+            &member_key(problem, address),
+            keys::encode_record(&problem.1),
+        );
+        *self.growth.entry(problem.0.clone()).or_default() += 1;
     }
 
     fn remove(&mut self, store: &mut dyn StateStore, address: &Address, facets: &Facets) {
         for key in facets.keys(address) {
             store.delete(&key);
         }
-        if let Some(problem @ (group, _)) = facets.problem() {
-            store.delete(&member_key(problem, address));
-            *self.growth.entry(group.clone()).or_default() -= 1;
+        if let Some(problem) = facets.problem() {
+            self.leave_group(store, address, problem);
         }
+    }
+
+    pub(super) fn leave_group(
+        &mut self,
+        store: &mut dyn StateStore,
+        address: &Address,
+        problem: &(ProblemKey, ProblemMember),
+    ) {
+        store.delete(&member_key(problem, address));
+        *self.growth.entry(problem.0.clone()).or_default() -= 1;
     }
 
     /// Writes the sizes of the problem groups that the entry changed.

@@ -29,6 +29,12 @@ impl Workers {
             self.cache.put(handle, instance);
             return Ok(());
         }
+        if vm::semantics::suspends_runs(self.outbox.records.semantics) {
+            let now_ms = self.outbox.records.now_ms;
+            record
+                .timers
+                .retain(|set| set.timer != timer || set.due_ms > now_ms);
+        }
         let cause = record.cause.clone();
         let stamp = self
             .outbox
@@ -58,7 +64,10 @@ impl Workers {
             self.cache.put(handle, instance);
             return Ok(());
         };
-        instance.record.timers.remove(at);
+        // A suspended run needs the due time, to order the timer among its other held inputs.
+        if !instance.record.is_in_suspension() {
+            instance.record.timers.remove(at);
+        }
         if instance.record.is_suspended() {
             instance.record.retry_timers.push(timer);
             self.cache.put(handle, instance);

@@ -12,10 +12,11 @@ use crate::engine::{Effect, Target};
 use crate::hash::Parts;
 use crate::limits::PARCEL_BYTES_MAX;
 use crate::message::{Body, Cancel, ChildCall, Kill, Message, Parcel, Spawn};
-use crate::record::{Failure, InstanceRecord, TimerRecord};
+use crate::record::{Fact, Failure, InstanceRecord, TimerRecord};
 use crate::shard::state::cache::Instance;
 use crate::shard::state::timers::TimerKind;
 use crate::shard::turns::events::Event;
+use crate::shard::turns::facts::FactLog;
 use crate::shard::turns::turn::TurnTrigger;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
@@ -24,6 +25,7 @@ pub(crate) struct EffectsSummary {
     pub at: Option<HybridTime>,
     pub count: u32,
     pub hash: [u8; 16],
+    pub facts: Vec<Fact>,
 }
 
 impl Workers {
@@ -32,6 +34,7 @@ impl Workers {
         instance: &mut Instance,
         trigger: &TurnTrigger,
         effects: Vec<Effect>,
+        mut log: FactLog,
     ) -> Result<EffectsSummary, ShardError> {
         let (at, count) = (self.outbox.records.time_of_turn(), effects.len() as u32);
         let hash = effects_hash(&effects);
@@ -47,12 +50,20 @@ impl Workers {
                         self.outbox
                             .records
                             .effect_stamp(record, &trigger.stamp, ordinal as u32);
+                    if vm::semantics::records_calls(self.outbox.records.semantics) {
+                        log.add_effect(ordinal as u32, stamp.id, &effect);
+                    }
                     self.outbox
                         .send_effect(record, stamp, trigger.hops + 1, effect)?;
                 }
             }
         }
-        Ok(EffectsSummary { at, count, hash })
+        Ok(EffectsSummary {
+            at,
+            count,
+            hash,
+            facts: log.facts,
+        })
     }
 
     fn set_timer(&mut self, record: &mut InstanceRecord, timer: u64, due_ms: u64, cause: &Stamp) {

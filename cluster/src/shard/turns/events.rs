@@ -65,6 +65,13 @@ pub enum Event {
         /// When the instance continues, in milliseconds of shard time; `None` if its run has ended.
         restarts_at_ms: Option<u64>,
     },
+    /// A bug suspended a run.
+    Suspended {
+        /// The instance.
+        instance: Address,
+        /// The error.
+        failure: Failure,
+    },
     /// A reply came after its call had ended, and was dropped.
     Late {
         /// The caller.

@@ -104,20 +104,20 @@ impl Workers {
         Ok(())
     }
 
-    /// Delivers a cancellation to a run, which also ends any pause or backoff.
+    /// Delivers a cancellation to a run, which also ends any pause, backoff or suspension.
     pub(crate) fn cancel(
         &mut self,
         target: &Address,
         (stamp, from): (Stamp, Option<Address>),
     ) -> Result<(), ShardError> {
-        let Some((handle, mut instance)) = self.take(target)? else {
+        let Some((handle, instance)) = self.take(target)? else {
             return Ok(());
         };
-        let record = &mut *instance.record;
-        record.is_paused = false;
-        record.backoff_until_ms = None;
-        let trigger = TurnTrigger::input(stamp, TurnInput::Cancel { from });
-        self.turn(handle, instance, &trigger)
+        self.deliver_cancel(
+            handle,
+            instance,
+            TurnTrigger::input(stamp, TurnInput::Cancel { from }),
+        )
     }
 }
 

@@ -10,12 +10,13 @@ use transport::{HopKind, MessageId, RunOrigin, Stamp};
 use vm::{CallId, Intent};
 
 use crate::codes;
-use crate::engine::{Context, End, Input, Program, Run, TurnResult};
+use crate::engine::{Context, End, Input, Program, Run, TurnResult, WorkerFacts};
 use crate::entries::action::{Action, TurnEvent};
 use crate::keys::QueryError;
 use crate::message::Message;
-use crate::record::{Failure, InstanceRecord, TurnInput, TurnOutcome};
+use crate::record::{Fact, Failure, InstanceRecord, TurnInput, TurnOutcome};
 use crate::shard::state::cache::{CacheHandle, Instance};
+use crate::shard::turns::facts::FactLog;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
 /// The input of a turn, with its stamp and delivery details.
@@ -132,6 +133,16 @@ impl TurnTrigger {
         })
     }
 
+    /// Returns whether a run can be suspended on this input. A restart with state fails instead, which keeps that state
+    /// safe, and a cancellation must always make progress.
+    fn can_suspend(&self) -> bool {
+        match &self.input {
+            TurnInput::Restart { states, .. } => states.as_ref().is_none_or(Vec::is_empty),
+            TurnInput::Cancel { .. } => false,
+            _ => true,
+        }
+    }
+
     fn engine_input(&self) -> Input<'_> {
         Input::of(&self.input).expect("an end from outside runs no script")
     }
@@ -154,13 +165,14 @@ impl Workers {
         self.outbox.load_run(&mut instance)?;
         instance.record.step += 1;
         let cause = std::mem::replace(&mut instance.record.cause, trigger.stamp.clone());
-        let seed = self.outbox.records.seed(instance.record.step);
+        let seed = self.outbox.records.seed(&instance.record);
         let run = instance.run.as_deref();
         // If the turn fails, the copy tells which calls it has abandoned, and a worker that restarts returns to it.
         let copy = run.filter(|run| facts.restarts || run.may_call_services());
         let copy = copy.map(Run::copy);
         let held_calls = self.outbox.records.held_calls(&instance);
         let was_in_handler = run.is_some_and(|run| run.has_running_handler());
+        let unresolved = run.map(Run::unresolved).unwrap_or_default();
         let mut ran = self.outbox.records.execute(&mut instance, trigger, seed);
         self.outbox.records.spent = self.outbox.records.spent.saturating_add(ran.instructions);
         if matches!(ran.end, End::Deferred) {
@@ -172,15 +184,23 @@ impl Workers {
             instance.record.mailbox.offered = instance.record.mailbox.first;
         }
         self.outbox.records.emit_notes(&instance, trigger, &ran);
-        let records = &self.outbox.records;
+        if ran.remarks.suspends
+            && let End::Trapped(thrown) = ran.end.clone()
+        {
+            self.record_turn(&mut instance, trigger, seed, &mut ran, &facts)?;
+            self.suspend(handle, instance, trigger, thrown);
+            return Ok(());
+        }
+        let records = &mut self.outbox.records;
+        records.note_unresolved(&instance, &unresolved)?;
         let open = records.unanswered_after(&instance, held_calls, trigger, &ran);
         let survivor = copy.as_deref().filter(|_| facts.restarts);
         let survivor = survivor.or(instance.run.as_deref());
         let survivor = survivor.filter(|_| !facts.restarts_from_start);
         let abandoned = records.abandoned_calls(copy.as_deref(), &ran, survivor);
         let before = copy.filter(|_| facts.restarts);
-        let must_undo = records.prepare_end(&instance, trigger, &mut ran, facts.restarts);
-        self.record_turn(&mut instance, trigger, seed, &mut ran)?;
+        let must_undo = records.prepare_end(&instance, trigger, &mut ran, facts.restarts)?;
+        self.record_turn(&mut instance, trigger, seed, &mut ran, &facts)?;
         self.outbox.send_withdrawals(&instance.record, abandoned)?;
         if must_undo && let End::Trapped(thrown) = ran.end {
             self.outbox
@@ -230,22 +250,56 @@ impl Workers {
         trigger: &TurnTrigger,
         seed: [u8; 16],
         ran: &mut TurnResult,
+        worker: &WorkerFacts,
     ) -> Result<(), ShardError> {
-        let mut done = self.perform(instance, trigger, std::mem::take(&mut ran.effects))?;
+        let mut log = FactLog::new(std::mem::take(&mut ran.remarks.contexts), worker.is_async);
+        let has_failed_handler = !ran.remarks.failed_handlers.is_empty();
+        if has_failed_handler {
+            self.outbox.records.report_handler_errors(
+                &instance.record,
+                &mut ran.remarks,
+                &mut log,
+            )?;
+        }
+        let mut done = self.perform(instance, trigger, std::mem::take(&mut ran.effects), log)?;
         done.hash = ran.remarks.mark(done.hash);
         let outcome = outcome_of(ran);
         let mut notes = std::mem::take(&mut ran.console);
         notes.append(&mut ran.remarks.notes);
-        notes.append(&mut ran.remarks.unresolved);
+        notes.extend_from_slice(&ran.remarks.unresolved);
         let records = &mut self.outbox.records;
-        records.note_turn(instance, trigger, seed, &done, &outcome, notes)?;
-        records.count_turn(&instance.record.address, &trigger.input, &outcome);
-        records.announce_turn(&instance.record, trigger, outcome, ran);
+        if let (true, TurnInput::Message { .. }, TurnOutcome::Trapped(error)) =
+            (worker.class, &trigger.input, &outcome)
+        {
+            records.add_handler_error(&instance.record, error)?;
+        }
+        records.note_turn(instance, trigger, seed, &mut done, &outcome, notes)?;
+        records.count_turn(
+            &instance.record.address,
+            &trigger.input,
+            &outcome,
+            has_failed_handler,
+        );
+        records.announce_turn(&instance.record, trigger, outcome, ran, done.facts);
         Ok(())
     }
 }
 
 impl Records {
+    /// Updates the problem groups if a turn has changed the run's unresolved side effects.
+    fn note_unresolved(
+        &mut self,
+        instance: &Instance,
+        before: &[vm::Unresolved],
+    ) -> Result<(), ShardError> {
+        match instance.run.as_deref().map(Run::unresolved) {
+            Some(after) if after != before => {
+                self.update_unresolved(&instance.record, before, &after)
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Asks the leader to report the turn to waiting clients and to tracing, if [`crate::Shard::observe`] is enabled.
     fn announce_turn(
         &mut self,
@@ -253,6 +307,7 @@ impl Records {
         trigger: &TurnTrigger,
         outcome: TurnOutcome,
         ran: &TurnResult,
+        facts: Vec<Fact>,
     ) {
         if self.observed {
             let is_message = matches!(trigger.input, TurnInput::Message { .. });
@@ -265,6 +320,13 @@ impl Records {
                 outcome,
                 instructions: ran.instructions,
                 unhandled_rejections: ran.remarks.unhandled_rejections,
+                facts,
+                unresolved: ran.remarks.unresolved.clone(),
+                answered_call: match &trigger.input {
+                    TurnInput::Reply { call, .. } => Some(call.number),
+                    _ => None,
+                },
+                call_error: ran.remarks.call_error.clone(),
                 time_ms: self.now_ms,
             }));
         }
@@ -301,6 +363,7 @@ impl Records {
             if vm::semantics::bounds_steps(self.semantics) {
                 ran.end.truncate_message();
             }
+            ran.remarks.suspends &= trigger.can_suspend();
             ran
         }));
         result.unwrap_or_else(|panic| {
@@ -320,8 +383,14 @@ impl Records {
     }
 
     /// Derives a turn's seed from the entry's entropy and the step. The engine mixes in the run id.
-    fn seed(&self, step: u64) -> [u8; 16] {
-        let mut seed = self.entropy;
+    fn seed(&self, record: &InstanceRecord) -> [u8; 16] {
+        let (mut seed, step) = (self.entropy, record.step);
+        if vm::semantics::hides_entropy(self.semantics) && !self.has_test_seeds {
+            // Recordings contain seeds, so a seed must reveal neither the entropy nor the seed of another turn.
+            let input = [self.entropy, record.run.0, u128::from(step).to_le_bytes()];
+            seed.copy_from_slice(&blake3::hash(input.as_flattened()).as_bytes()[..16]);
+            return seed;
+        }
         for (byte, mix) in seed.iter_mut().zip(step.to_le_bytes()) {
             *byte ^= mix;
         }
@@ -405,6 +474,9 @@ fn outcome_of(ran: &TurnResult) -> TurnOutcome {
         End::Deferred | End::Waiting => TurnOutcome::Waiting,
         End::Completed(_) => TurnOutcome::Completed,
         End::Failed(thrown) => TurnOutcome::Failed(thrown.failure.clone()),
+        End::Trapped(thrown) if ran.remarks.suspends => {
+            TurnOutcome::Suspended(thrown.failure.clone())
+        }
         End::Trapped(thrown) => TurnOutcome::Trapped(thrown.failure.clone()),
         End::KilledSelf => TurnOutcome::Killed,
     }

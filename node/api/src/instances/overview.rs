@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The failed and backing-off instances, grouped by cause.
+/// The instances that need attention, grouped by cause.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ProblemPage {
     /// The groups, largest first; at most 100.
@@ -19,11 +19,15 @@ pub struct ProblemPage {
 /// The instances of a worker that have the same status, error code and line.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ProblemGroup {
+    /// The group's id. The filter `problem` selects exactly its instances.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub id: String,
     /// The worker's name.
     pub worker: String,
-    /// The status: `failed` or `backing-off`.
+    /// The status `failed`, `backing-off` or `suspended`; or, for any status, `handler-failed` or `unresolved`.
     pub status: String,
-    /// The error code.
+    /// The error code. For `unresolved`, the kind of side effect, such as `undo-failed`.
     pub code: String,
     /// The start of the latest error message.
     pub message: String,

@@ -216,6 +216,7 @@ impl GatewayError {
                 codes::RUNNING => (409, "the instance is already running"),
                 codes::SUPERSEDED => (409, "superseded by another deploy"),
                 codes::ENDED => (409, "the instance has ended"),
+                codes::NOT_RESUMED => (409, "the run cannot be resumed"),
                 codes::WORKER_PAUSED => (409, "the worker is paused"),
                 codes::QUOTA => (429, "the namespace has reached a quota"),
                 codes::KEY_FAILED => (422, "the worker's `key` function failed"),
@@ -280,6 +281,10 @@ fn refused_hint(code: &str) -> Option<&'static str> {
         }
         CLOCK_BUSY => {
             "let the handler return, or defer its request to simulate a service that does not answer"
+        }
+        codes::NOT_RESUMED => {
+            "deploy a fix that leaves the completed part of the run unchanged, or migrate with `troupe migrate` and its \
+             options first"
         }
         codes::BACKUP_GONE => "start a new backup by omitting `cut` and `from`",
         codes::RUNNING => "send it a message with `troupe send`, or stop it with `troupe kill`",

@@ -12,11 +12,11 @@ use cluster::codes;
 use cluster::limits::PAGE_ROWS_MAX;
 use cluster::outcome::Rejection;
 use cluster::query::listing::{Filter, Order, Position, Search};
-use cluster::record::InstanceCounts;
+use cluster::record::{DisplayStatus, InstanceCounts};
 use futures::future::try_join_all;
 use transport::{Address, Namespace, ShardId};
 
-use super::queries::{Counts, Find, ListRow, ListRows};
+use super::queries::{Counts, Find, ListRow, ListRows, ProblemMembers};
 use super::{Consistency, Gateway, GatewayError};
 pub use parse::address_cursor;
 
@@ -54,10 +54,17 @@ impl Gateway {
         filter: &api::InstanceFilter,
         cursor: Option<&str>,
     ) -> Result<(Vec<Address>, Option<String>), GatewayError> {
+        let problem = filter.problem.as_deref();
         let filter = self.parse_filter(namespace, filter)?;
-        let (rows, next) = self
-            .list_by_address(&filter, cursor, PAGE_ROWS_MAX, 0)
-            .await?;
+        let (rows, next) = if problem.is_some() {
+            let list = self
+                .list_by_time(&filter, problem, Order::Oldest, cursor, PAGE_ROWS_MAX)
+                .await?;
+            (list.rows, list.next)
+        } else {
+            self.list_by_address(&filter, cursor, PAGE_ROWS_MAX, 0)
+                .await?
+        };
         Ok((rows.into_iter().map(|row| row.view.address).collect(), next))
     }
 
@@ -72,10 +79,18 @@ impl Gateway {
         cursor: Option<&str>,
         limit: usize,
     ) -> Result<InstanceList, GatewayError> {
+        let problem = filter.problem.as_deref();
+        let order = if problem.is_some() && order == Order::Address {
+            Order::Newest
+        } else {
+            order
+        };
         let filter = self.parse_filter(namespace, filter)?;
         let limit = limit.clamp(1, PAGE_ROWS_MAX);
         if order != Order::Address {
-            return self.list_by_time(&filter, order, cursor, limit).await;
+            return self
+                .list_by_time(&filter, problem, order, cursor, limit)
+                .await;
         }
         let (rows, next) = self
             .list_by_address(&filter, cursor, limit, SNAPSHOTS_BYTES_MAX)
@@ -87,10 +102,11 @@ impl Gateway {
         })
     }
 
-    /// Merges the next positions of all shards.
+    /// Merges the next positions of all shards. The members of a problem group are ordered by the time of their failure.
     async fn list_by_time(
         &self,
         filter: &Filter,
+        problem: Option<&str>,
         order: Order,
         cursor: Option<&str>,
         limit: usize,
@@ -98,7 +114,12 @@ impl Gateway {
         let after = cursor
             .map(|cursor| parse::time_cursor(filter, cursor))
             .transpose()?;
-        if !self.supports(vm::semantics::indexes_instances) {
+        if self.precedes_status(filter) {
+            return Ok(InstanceList::default());
+        }
+        if !self.supports(vm::semantics::indexes_instances)
+            || problem.is_some() && !self.supports(vm::semantics::reports_failures)
+        {
             return Err(self.upgrade_in_progress());
         }
         let shards = self.shards();
@@ -110,7 +131,25 @@ impl Gateway {
             limit: limit + 1,
             work_max: (WORK_MAX / shards.len().max(1) as u64).max(SHARD_WORK_MIN),
         };
-        let find = |shard| self.query_shard(shard, Find(search.clone()), Consistency::Linearisable);
+        let find = |shard| {
+            let search = search.clone();
+            async move {
+                match problem.map(str::to_owned) {
+                    Some(id) => {
+                        self.query_shard(
+                            shard,
+                            ProblemMembers { id, search },
+                            Consistency::Linearisable,
+                        )
+                        .await
+                    }
+                    None => {
+                        self.query_shard(shard, Find(search), Consistency::Linearisable)
+                            .await
+                    }
+                }
+            }
+        };
         let found = try_join_all(shards.into_iter().map(find)).await?;
         let is_indexing = found.iter().any(|found| found.is_indexing);
         // Beyond the first position at which a shard stopped, the merge would lack that shard's instances.
@@ -139,6 +178,12 @@ impl Gateway {
         })
     }
 
+    /// Returns whether the filter has a status that no run can have yet, and that an older node could not decode.
+    fn precedes_status(&self, filter: &Filter) -> bool {
+        filter.status == Some(DisplayStatus::Suspended)
+            && !self.supports(vm::semantics::suspends_runs)
+    }
+
     async fn list_by_address(
         &self,
         filter: &Filter,
@@ -147,6 +192,9 @@ impl Gateway {
         snapshots_bytes: usize,
     ) -> Result<Page<ListRow>, GatewayError> {
         let start = address_cursor(&filter.namespace, filter.worker.as_deref(), cursor)?;
+        if self.precedes_status(filter) {
+            return Ok(Page::default());
+        }
         let is_indexed = self.supports(vm::semantics::indexes_instances);
         let (found, next) = self.walk_shards(filter, start, limit, is_indexed).await?;
         let (addresses, rows): (Vec<_>, Vec<_>) = found.into_iter().unzip();

@@ -93,6 +93,7 @@ pub(crate) fn turn_outcome(outcome: &TurnOutcome) -> (&'static str, Option<&Fail
         TurnOutcome::Failed(failure) if failure.code == vm::CANCELLED => ("cancelled", None),
         TurnOutcome::Failed(failure) => ("failed", Some(failure)),
         TurnOutcome::Trapped(failure) => ("undone", Some(failure)),
+        TurnOutcome::Suspended(failure) => ("suspended", Some(failure)),
         TurnOutcome::Killed => ("killed", None),
     }
 }
@@ -124,6 +125,7 @@ pub(crate) fn outcome_of(fate: &MessageFate) -> Option<Outcome> {
                 TurnOutcome::Late => "late",
                 TurnOutcome::Completed => "completed",
                 TurnOutcome::Failed(_) | TurnOutcome::Trapped(_) => "failed",
+                TurnOutcome::Suspended(_) => "suspended",
                 TurnOutcome::Killed => "killed",
             };
             Outcome {

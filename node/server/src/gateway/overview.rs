@@ -6,20 +6,21 @@ use std::collections::BTreeMap;
 use api::{
     ActivityMinute, ActivityPage, DeadLetterCounts, DeadLetterGroup, ProblemGroup, ProblemPage,
 };
+use cluster::command::{Command, DismissRequest};
 use cluster::query::LetterFilter;
-use cluster::query::overview::{EXAMPLES_MAX, PROBLEMS_MAX};
+use cluster::query::overview::{EXAMPLES_MAX, PROBLEMS_MAX, problem_id};
 use cluster::record::{Activity, ProblemKey, ProblemMember};
 use futures::future::try_join_all;
-use transport::Namespace;
+use transport::{Address, Namespace};
 
 use super::queries::{CountLetters, Minutes, Problems, ShardQuery};
-use super::{Consistency, Gateway, GatewayError};
+use super::{Consistency, Delivery, Gateway, GatewayError};
 
 /// The maximum number of dead letter groups in a response.
 const LETTER_GROUPS_MAX: usize = 100;
 
 impl Gateway {
-    /// Returns the largest groups of failed and backing-off instances.
+    /// Returns the largest groups of instances that need attention.
     ///
     /// # Errors
     /// If the name is invalid, a shard cannot be read, or a node runs an earlier release.
@@ -52,6 +53,23 @@ impl Gateway {
             is_more,
             indexing,
         })
+    }
+
+    /// Removes an instance's handler errors and unresolved side effects from one problem group, or from all.
+    pub(crate) async fn dismiss(
+        &self,
+        target: &Address,
+        problem: Option<String>,
+        delivery: &Delivery,
+    ) -> Result<(), GatewayError> {
+        let gateway = self.header(delivery.trace.as_ref(), None)?;
+        let stamp = gateway.stamp.clone();
+        let command = Command::Dismiss(DismissRequest {
+            gateway,
+            target: target.clone(),
+            problem,
+        });
+        self.admit(target, delivery, stamp, command).await.map(drop)
     }
 
     /// Returns the activity per minute, from the minute that contains `from_ms` on, for a day at most.
@@ -144,10 +162,12 @@ fn problem_view(
     examples.sort_by_key(|member| Reverse(member.at_ms));
     examples.truncate(EXAMPLES_MAX);
     let latest = examples.first()?;
+    let id = problem_id(&key);
     let (file, line) = key.location.unzip();
     Some(ProblemGroup {
+        id,
         worker: key.worker.name().to_owned(),
-        status: key.status.as_str().to_owned(),
+        status: key.kind.as_str().to_owned(),
         code: key.code,
         message: latest.message.clone(),
         file,

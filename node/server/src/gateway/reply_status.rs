@@ -72,7 +72,10 @@ fn status_without_reply(
             });
         }
     };
-    if !matches!(outcome, TurnOutcome::Waiting | TurnOutcome::Completed) {
+    if !matches!(
+        outcome,
+        TurnOutcome::Waiting | TurnOutcome::Completed | TurnOutcome::Suspended(_)
+    ) {
         return Ok(ReplyStatus::Refused(Box::new(record)));
     }
     let Some(view) = query::instance(reader, &record.to)? else {

@@ -153,7 +153,7 @@ impl Items for Reader {
         };
         let gateway = self.context.gateway()?;
         gateway
-            .query_shard(self.shard, steps, Consistency::Linearisable)
+            .history(self.shard, steps, Consistency::Linearisable)
             .await
     }
 

@@ -22,7 +22,7 @@ use transport::{Address, NodeId, ShardId};
 
 use super::request::{Parameters, PathParameters, WaitName, delivery};
 use super::{Context, views};
-use crate::gateway::{Consistency, GatewayError, KillCall};
+use crate::gateway::{Consistency, GatewayError, KillCall, ResumePlans};
 
 /// `?consistency=&details=`
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
@@ -118,16 +118,35 @@ pub(super) async fn pause(
     path: PathParameters,
     headers: HeaderMap,
 ) -> Result<Json<InstanceView>, GatewayError> {
-    set_paused(&context, &path, &headers, true).await
+    let target = instance_address(&context, &path).await?;
+    let delivery = delivery(&headers, WaitName::Commit)?;
+    context.gateway()?.pause(&target, true, &delivery).await?;
+    show(&context, &target, Consistency::Linearisable).await
+}
+
+/// `?keep_program=`
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub(super) struct ResumeParameters {
+    /// Resumes a suspended run on its own program, instead of migrating it to the deployed one.
+    #[serde(default)]
+    keep_program: bool,
 }
 
 /// `POST /v1/workers/{name}/instances/{key}/resume`
 pub(super) async fn resume(
     State(context): State<Context>,
     path: PathParameters,
+    Parameters(parameters): Parameters<ResumeParameters>,
     headers: HeaderMap,
 ) -> Result<Json<InstanceView>, GatewayError> {
-    set_paused(&context, &path, &headers, false).await
+    let target = instance_address(&context, &path).await?;
+    let delivery = delivery(&headers, WaitName::Commit)?;
+    let plans = (!parameters.keep_program).then(ResumePlans::default);
+    context
+        .gateway()?
+        .resume(&target, plans.as_ref(), &delivery)
+        .await?;
+    show(&context, &target, Consistency::Linearisable).await
 }
 
 /// `POST /v1/workers/{name}/instances/{key}/restart`
@@ -145,18 +164,6 @@ pub(super) async fn restart(
     let dropped = leftovers.iter().flat_map(|leftovers| &leftovers.unresolved);
     view.unresolved.extend(dropped.map(views::unresolved));
     Ok(Json(view))
-}
-
-async fn set_paused(
-    context: &Context,
-    path: &PathParameters,
-    headers: &HeaderMap,
-    paused: bool,
-) -> Result<Json<InstanceView>, GatewayError> {
-    let target = instance_address(context, path).await?;
-    let delivery = delivery(headers, WaitName::Commit)?;
-    context.gateway()?.pause(&target, paused, &delivery).await?;
-    show(context, &target, Consistency::Linearisable).await
 }
 
 /// `DELETE /v1/workers/{name}/instances/{key}`

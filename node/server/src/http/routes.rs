@@ -88,7 +88,7 @@ fn instance_routes() -> Vec<Route> {
             get "/instances/counts" Read => lists::count,
                 countInstances "Counts instances by worker and status.";
             get "/problems" Read => lists::overview::problems,
-                listProblems "Groups the failed and backing-off instances by worker, error code and line.";
+                listProblems "Groups the instances that need attention by worker, error code and line.";
             get "/activity" Read => lists::overview::activity,
                 getActivity "Returns the turns, starts and failures per minute, for the last day.";
             get "/workers/{name}/instances/{key}" Read => instances::get,
@@ -104,7 +104,7 @@ fn instance_routes() -> Vec<Route> {
             post "/workers/{name}/instances/{key}/pause" Operate => instances::pause,
                 pauseInstance "Pauses an instance; its messages queue." [traced];
             post "/workers/{name}/instances/{key}/resume" Operate => instances::resume,
-                resumeInstance "Resumes a paused instance." [traced];
+                resumeInstance "Resumes a paused instance, or a suspended one on the deployed script." [traced];
             post "/workers/{name}/instances/{key}/restart" Operate => instances::restart,
                 restartInstance "Starts a new run in the deployed script, with the last run's state and mailbox."
                 [idempotent];
@@ -136,6 +136,8 @@ fn inspection_routes() -> Vec<Route> {
             get "/workers/{name}/instances/{key}/history" Read => history::page_or_stream,
                 getHistory "Returns the history of an instance, as a page or a stream."
                 [returns::<HistoryPage>, streams];
+            get "/workers/{name}/instances/{key}/calls" Read => instances::runs::calls,
+                listCalls "Lists the calls in the last 2,000 steps of a run, with their keys and outcomes.";
             get "/workers/{name}/instances/{key}/states" Read => replay::show,
                 getPastStates "Returns past states of an instance.";
             post "/workers/{name}/instances/{key}/states" Read => replay::show_with,

@@ -1,11 +1,13 @@
 //! Converts stored records to the types of the HTTP API.
 
 use api::{
-    AttemptView, HistoryEvent, InstanceSummary, InstanceView, JsonText, LineView, OpenWaitView,
-    OutboxMessage, ReactiveView, SourceView, StepCallView, StoryMessage, UnresolvedView,
+    AttemptView, HandlerErrorView, HistoryEvent, InstanceSummary, InstanceView, JsonText, LineView,
+    OpenWaitView, OutboxMessage, ReactiveView, SourceView, StoryMessage, UnresolvedView,
 };
 use cluster::query::InstanceView as Instance;
-use cluster::record::{HistoryRecord, MessageFate, OutputRecord, TurnInput, shown_status};
+use cluster::record::{
+    Fact, Failure, HistoryRecord, MessageFate, OutputRecord, TurnInput, shown_status,
+};
 use sandbox::recording::SourceLine;
 use transport::{Incarnation, ShardId};
 use vm::Data;
@@ -14,7 +16,7 @@ use vm::text::Text;
 use crate::gateway::outcomes::{data, failure, turn_outcome, value};
 use crate::gateway::queries::ListRow;
 use crate::gateway::{DecodedInstance, GatewayError, MessageInfo};
-use crate::inspection::{InstanceDetails, Relations, call_id};
+use crate::inspection::{InstanceDetails, Relations, call_records};
 
 fn key(address: &transport::Address) -> String {
     address.key().unwrap_or("default").to_owned()
@@ -44,6 +46,8 @@ pub fn instance(
         state: state.iter().map(value).collect::<Result<_, _>>()?,
         mailbox: instance.mailbox,
         deadlock: None,
+        edition: details.edition,
+        is_class: details.is_class,
         program: instance.program.to_string(),
         shard: shard.0,
         node,
@@ -195,33 +199,20 @@ pub fn summary(row: ListRow, shard: ShardId) -> InstanceSummary {
 pub fn event(step: u64, record: &HistoryRecord) -> Result<HistoryEvent, GatewayError> {
     let (input, from, message) = describe_input(record)?;
     let (mut outcome, error): (&str, _) = turn_outcome(&record.outcome);
-    let (mut attempt, mut call) = (None, None);
-    match &record.input {
-        TurnInput::Attempt { note, .. } => {
-            let (error, retry_ms) = cluster::parse_attempt_note(note);
-            attempt = Some(AttemptView {
-                error: error.to_owned(),
-                retry_ms,
-            });
-            outcome = note;
-        }
-        TurnInput::Reply { call: id, .. } | TurnInput::Progress { call: id, .. } => {
-            call = Some(StepCallView {
-                id: call_id(id),
-                started_ms: None,
-            });
-        }
-        _ => {}
+    let mut attempt = None;
+    if let TurnInput::Attempt { note, .. } = &record.input {
+        let (error, retry_ms) = cluster::parse_attempt_note(note);
+        attempt = Some(AttemptView {
+            error: error.to_owned(),
+            retry_ms,
+        });
+        outcome = note;
     }
     let trace = Some(&record.stamp.trace).filter(|trace| trace.is_sampled());
     let mut notes = record.console.clone();
-    notes.extend(error.map(|error| {
-        let location = error.stack.first();
-        let location = location.map(|at| format!(" at {}:{}:{}", at.file, at.line, at.column));
-        let location = location.unwrap_or_default();
-        format!("[{}] {}{location}", error.code, error.message)
-    }));
-    Ok(HistoryEvent {
+    notes.extend(error.map(error_line));
+    let versions = &record.details.semantics;
+    let mut event = HistoryEvent {
         step,
         run: record.run.to_string(),
         at_ms: record.time_ms,
@@ -233,10 +224,53 @@ pub fn event(step: u64, record: &HistoryRecord) -> Result<HistoryEvent, GatewayE
         notes,
         effects_hash: transport::hex(&record.effects_hash),
         trace: trace.map(|trace| transport::hex(&trace.trace_id)),
-        call,
+        call: call_records::answered_call(record),
+        calls: Vec::new(),
+        abandoned: Vec::new(),
+        handler_errors: Vec::new(),
+        semantics: (versions.start() == versions.end()).then_some(*versions.end()),
         attempt,
         error: error.map(failure),
-    })
+    };
+    add_facts(&mut event, record);
+    Ok(event)
+}
+
+fn add_facts(event: &mut HistoryEvent, record: &HistoryRecord) {
+    for fact in &record.details.facts {
+        match fact {
+            Fact::Call(call) => event.calls.push(call_records::request_view(record, call)),
+            Fact::Abandoned(number) => event.abandoned.push(call_records::id_in(record, *number)),
+            Fact::HandlerFailed(failed) => {
+                event.notes.push(format!(
+                    "handler `{}` failed: {}",
+                    failed.handler,
+                    error_line(&failed.error)
+                ));
+                event.handler_errors.push(HandlerErrorView {
+                    handler: failed.handler.clone(),
+                    error: failure(&failed.error),
+                    is_dead_letter: failed.is_dead_letter,
+                });
+            }
+            Fact::Truncated => event
+                .notes
+                .push("further calls of this step were not recorded".to_owned()),
+        }
+    }
+}
+
+fn error_line(error: &Failure) -> String {
+    let location = error
+        .stack
+        .first()
+        .map(|at| format!(" at {}:{}:{}", at.file, at.line, at.column));
+    format!(
+        "[{}] {}{}",
+        error.code,
+        error.message,
+        location.unwrap_or_default()
+    )
 }
 
 /// The names of the kinds of input.

@@ -15,10 +15,15 @@ use crate::gateway::queries::{LabelsOf, NextTimer};
 use crate::gateway::{Consistency, GatewayError};
 
 pub use open_calls::call_id;
+pub(crate) use open_calls::error_view;
 
 /// The details of an instance beyond its stored record.
 #[derive(Clone, Debug, Default)]
 pub struct InstanceDetails {
+    /// The edition, if the worker is an async function or a class.
+    pub edition: Option<u32>,
+    /// Whether the worker is a class.
+    pub is_class: bool,
     /// Whether the run is undoing saga steps.
     pub undoes: bool,
     /// The side effects that the run left unresolved.
@@ -52,16 +57,14 @@ impl Inspection {
     ) -> Result<InstanceDetails, GatewayError> {
         let Ok(program) = self.gateway.program(view.program, &view.address).await else {
             return Ok(InstanceDetails {
-                waits_until_ms: view.backoff_until_ms,
+                waits_until_ms: view.restarts_at_ms(),
                 ..InstanceDetails::default()
             });
         };
         let snapshot = view.snapshot.as_ref();
         let run = snapshot.and_then(|snapshot| script::run(&program, snapshot).ok());
         let states = run.as_ref().map(|run| run.kept_states(&program));
-        let has_labels = program
-            .worker(&view.worker)
-            .is_some_and(WorkerDefinition::has_labels);
+        let worker = program.worker(&view.worker);
         let waiting = run
             .as_ref()
             .filter(|_| view.status == InstanceStatus::Running);
@@ -72,6 +75,10 @@ impl Inspection {
         // Most instances have no timer. Skip the query for them, since the shard may be remote.
         let has_timer = waiting.is_some_and(|run| run.timers().next().is_some());
         Ok(InstanceDetails {
+            edition: worker
+                .filter(|worker| worker.is_async())
+                .map(|_| program.edition().number()),
+            is_class: worker.is_some_and(|worker| worker.class().is_some()),
             unresolved: run
                 .iter()
                 .flat_map(|run| unresolved(run, &program, view.status))
@@ -82,7 +89,7 @@ impl Inspection {
                 .flatten()
                 .map(|state| state.name)
                 .collect(),
-            labels: match has_labels {
+            labels: match worker.is_some_and(WorkerDefinition::has_labels) {
                 true => self.labels(view).await?,
                 false => LabelsRecord::default(),
             },
@@ -95,7 +102,7 @@ impl Inspection {
                 .and_then(|run| run.stacks(&program))
                 .unwrap_or_default(),
             size: waiting.and_then(|run| size(run, &program, view)),
-            waits_until_ms: match view.backoff_until_ms {
+            waits_until_ms: match view.restarts_at_ms() {
                 None if has_timer => self.next_timer(view).await?,
                 rests_until_ms => rests_until_ms,
             },

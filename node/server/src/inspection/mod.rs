@@ -2,6 +2,7 @@
 //!
 //! Past states are computed by replaying history on this node.
 
+pub(crate) mod call_records;
 mod consistent_cut;
 mod debug;
 mod details;

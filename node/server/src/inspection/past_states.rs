@@ -363,7 +363,7 @@ impl Inspection {
             limit,
         };
         self.gateway
-            .query_shard(shard, steps, Consistency::Linearisable)
+            .history(shard, steps, Consistency::Linearisable)
             .await
     }
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cluster::engine::script;
 use cluster::message::ProgramId;
-use cluster::record::{HistoryRecord, MessageFate, TurnInput};
+use cluster::record::{HistoryRecord, MessageFate, TurnInput, TurnOutcome};
 use cluster::replay::Subscriptions;
 use sandbox::recording::{
     self, Recording, RecordingError, Replay, RunInProgress, Step, Subscription,
@@ -240,6 +240,15 @@ impl Inspection {
         };
         let mut steps = Vec::from_iter(initial);
         for (number, record) in &replayed.steps {
+            // A resumed run receives the input again, in a later step.
+            if matches!(record.outcome, TurnOutcome::Suspended(_))
+                && replayed
+                    .steps
+                    .iter()
+                    .any(|(later, step)| later > number && step.stamp.id == record.stamp.id)
+            {
+                continue;
+            }
             let program = program_of(record);
             if let Some(program) = program {
                 self.load_recorded_program(gathered, shard, program).await?;

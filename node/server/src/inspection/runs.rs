@@ -90,7 +90,7 @@ impl Inspection {
         let shard = self.gateway.shard_of(address)?;
         let mut steps = self
             .gateway
-            .query_shard(shard, query, Consistency::Local)
+            .history(shard, query, Consistency::Local)
             .await?;
         Ok(steps.pop().filter(|(found, _)| *found == number))
     }

@@ -3,10 +3,14 @@
 //! A batch first stores the set of instances, so that it acts on exactly the set that a dry run showed. Each action has
 //! an idempotency key, so a node that takes over the batch restarts or ends no instance twice.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use api::{BatchAction, BatchFailure, BatchView, InstanceFilter, StartBatch};
 use bytes::Bytes;
+use cluster::codes;
+use cluster::outcome::Rejection;
+use cluster::record::DisplayStatus;
 use cluster::system::{Job, JobStatus};
 use futures::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
@@ -15,7 +19,8 @@ use transport::{Address, Namespace};
 
 use super::checkpoint::{Checkpoints, Progress, encode, is_running, unless_cancelled};
 use super::{Jobs, is_transient, view};
-use crate::gateway::{Delivery, GatewayError, KillCall};
+use crate::gateway::{Consistency, Delivery, GatewayError, KillCall, ResumePlans};
+use crate::inspection::Inspection;
 
 /// Limits on a selection, which every node holds in memory.
 const SELECTED_MAX: usize = 50_000;
@@ -23,6 +28,8 @@ const SELECTION_BYTES_MAX: usize = 4 << 20;
 const LISTED_MAX: usize = 1000;
 const FAILURES_MAX: usize = 1000;
 const EXAMPLES: usize = 10;
+/// The number of instances whose calls a restart lists, and the number of different calls.
+const REPEATS_MAX: usize = 100;
 /// The number of concurrent actions. More would delay client requests.
 const CONCURRENT: usize = 32;
 const CHECKPOINT_EVERY: Duration = Duration::from_secs(1);
@@ -45,6 +52,11 @@ impl Jobs {
         start: StartBatch,
         client: Option<&str>,
     ) -> Result<BatchView, GatewayError> {
+        if start.action == BatchAction::Dismiss
+            && !self.gateway.supports(vm::semantics::reports_failures)
+        {
+            return Err(self.gateway.upgrade_in_progress());
+        }
         let (filter, selection) = match (start.filter, start.instances.is_empty(), start.selection)
         {
             (Some(filter), true, None) => {
@@ -131,6 +143,9 @@ impl Jobs {
         let instances: Vec<String> = serde_json::from_slice(&selection).map_err(|error| {
             GatewayError::BadRequest(format!("cannot read the selection: {error}"))
         })?;
+        if request.action == BatchAction::Restart && checkpoints.progress.total == 0 {
+            checkpoints.progress.repeated_calls = self.repeated_calls(job, &instances).await;
+        }
         checkpoints.progress.total = instances.len() as u64;
         checkpoints.progress.examples = instances.iter().take(EXAMPLES).cloned().collect();
         checkpoints
@@ -144,8 +159,9 @@ impl Jobs {
             .skip(checkpoints.progress.done as usize);
         // After a cancellation, the actions in flight finish, so that the counts are exact.
         let remaining = remaining.take_while(|_| is_running(&self.gateway.system(), job));
+        let plans = &ResumePlans::default();
         let actions = stream::iter(remaining).map(|instance| async move {
-            let result = self.act(job, request.action, &instance).await;
+            let result = self.act(job, request, plans, &instance).await;
             (instance, result)
         });
         let mut results = actions.buffered(CONCURRENT);
@@ -194,10 +210,51 @@ impl Jobs {
         Ok(selection)
     }
 
+    /// Counts the calls that a restart of the first instances would repeat. It skips those that cannot be read.
+    async fn repeated_calls(&self, job: &Job, instances: &[String]) -> BTreeMap<String, u64> {
+        let inspection = Inspection::new(Arc::clone(&self.gateway));
+        let mut counts = BTreeMap::new();
+        for instance in instances.iter().take(REPEATS_MAX) {
+            if let Ok(target) = Address::parse(job.definition.namespace.clone(), instance)
+                && let Ok(calls) = inspection.call_records(&target, None).await
+            {
+                for call in calls.repeated() {
+                    let mut request = call.request.clone();
+                    request
+                        .target
+                        .truncate(request.target.find('/').unwrap_or(usize::MAX));
+                    let name = request.name();
+                    if counts.len() < REPEATS_MAX || counts.contains_key(&name) {
+                        *counts.entry(name).or_default() += 1;
+                    }
+                }
+            }
+        }
+        counts
+    }
+
+    /// Fails if a resumed run has hit a bug again.
+    async fn require_unsuspended(&self, target: &Address) -> Result<(), GatewayError> {
+        let view = self
+            .gateway
+            .latest_run(target, Consistency::Linearisable)
+            .await?;
+        let view = view.filter(|view| view.display_status() == DisplayStatus::Suspended);
+        let Some(error) = view.and_then(|view| view.error) else {
+            return Ok(());
+        };
+        let message = format!("suspended again: [{}] {:.200}", error.code, error.message);
+        Err(GatewayError::Refused(Rejection::new(
+            codes::NOT_RESUMED,
+            message,
+        )))
+    }
+
     async fn act(
         &self,
         job: &Job,
-        action: BatchAction,
+        request: &Request,
+        plans: &ResumePlans,
         instance: &str,
     ) -> Result<(), GatewayError> {
         let target = Address::parse(job.definition.namespace.clone(), instance)?;
@@ -206,12 +263,22 @@ impl Jobs {
             idempotency_key: Some(format!("batch-{}-{digest}", job.definition.id)),
             ..Delivery::default()
         };
-        match action {
+        match request.action {
             BatchAction::Pause => self.gateway.pause(&target, true, &delivery).await,
-            BatchAction::Resume => self.gateway.pause(&target, false, &delivery).await,
+            BatchAction::Resume => {
+                self.gateway.resume(&target, Some(plans), &delivery).await?;
+                self.require_unsuspended(&target).await
+            }
+            BatchAction::Dismiss => {
+                let problem = request
+                    .filter
+                    .as_ref()
+                    .and_then(|filter| filter.problem.clone());
+                self.gateway.dismiss(&target, problem, &delivery).await
+            }
             BatchAction::Restart => self.gateway.restart(&target, &delivery).await,
             BatchAction::Cancel | BatchAction::Kill => {
-                let undo = action == BatchAction::Cancel;
+                let undo = request.action == BatchAction::Cancel;
                 self.gateway
                     .kill(&KillCall {
                         target,
@@ -274,5 +341,6 @@ fn batch_view(job: &Job) -> Option<BatchView> {
         failed: progress.done.saturating_sub(progress.succeeded),
         examples: progress.examples,
         failures: progress.failures,
+        repeated_calls: progress.repeated_calls,
     })
 }

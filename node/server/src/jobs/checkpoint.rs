@@ -20,6 +20,7 @@ pub(super) struct Progress {
     pub(super) succeeded: u64,
     pub(super) examples: Vec<String>,
     pub(super) failures: Vec<BatchFailure>,
+    pub(super) repeated_calls: std::collections::BTreeMap<String, u64>,
     pub(super) migrated: Vec<MigratedView>,
     pub(super) error: Option<String>,
 }

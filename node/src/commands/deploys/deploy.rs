@@ -58,6 +58,11 @@ pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<Ex
         // The migration report already lists the instances that keep the old program.
         response.older.clear();
     }
+    let outdated = response.older.iter().map(|older| &older.name);
+    super::suspended::print_hints(
+        &client,
+        outdated.chain(response.migrated.iter().map(|migrated| &migrated.name)),
+    );
     crate::commands::services::show(&response.services);
     omit_unknown_services(&mut response);
     for remark in remarks(&client, &response)? {

@@ -7,5 +7,6 @@ pub(super) mod migration_report;
 pub(super) mod remedies;
 pub(super) mod rollback;
 pub(super) mod schedules;
+pub(super) mod suspended;
 pub(super) mod undeploy;
 pub(super) mod versions;

@@ -23,6 +23,9 @@ pub(in crate::commands) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
     output::line(&format!("status    {}", view.status));
     print_wait(&view);
     crate::commands::services::calls::listing::print(&view.calls);
+    if view.edition.is_some() && !arguments.local {
+        crate::commands::services::calls::records::print_inherited_keys(&arguments.instance);
+    }
     if view.undoes {
         output::line("undoing   the completed steps of a saga");
     }
@@ -31,11 +34,20 @@ pub(in crate::commands) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
     output::line(&format!("step      {}", view.step));
     output::line(&format!("mailbox   {}", view.mailbox));
     output::line(&format!("program   {}", view.program));
+    if let Some(edition) = view.edition {
+        output::line(&format!("edition   {edition}"));
+    }
     let node = view
         .node
+        .as_ref()
         .map(|node| format!(" on {node}"))
         .unwrap_or_default();
     output::line(&format!("shard     {}{node}", view.shard));
+    print_values(&view);
+    Ok(())
+}
+
+fn print_values(view: &InstanceView) {
     for state in &view.state {
         output::line(&format!("state     {state}"));
     }
@@ -64,7 +76,12 @@ pub(in crate::commands) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
     if let Some(error) = &view.error {
         output::line(&format!("error     {}", failure(error)));
     }
-    Ok(())
+    if view.status == "suspended" {
+        output::line(&format!(
+            "hint      deploy a fix, then run `troupe resume {}/{}`",
+            view.name, view.key
+        ));
+    }
 }
 
 fn print_wait(view: &InstanceView) {

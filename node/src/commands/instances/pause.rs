@@ -8,7 +8,7 @@ use crate::client::{Client, instance_path};
 use crate::output;
 
 pub(in crate::commands) fn run(arguments: &InstanceArguments) -> anyhow::Result<()> {
-    let view = post(arguments, "pause")?;
+    let view = post(arguments, "pause", "")?;
     if arguments.client.output == Output::Table {
         let (name, key) = (&view.name, &view.key);
         output::line(&format!(
@@ -19,17 +19,34 @@ pub(in crate::commands) fn run(arguments: &InstanceArguments) -> anyhow::Result<
     Ok(())
 }
 
-pub(in crate::commands) fn resume(arguments: &InstanceArguments) -> anyhow::Result<()> {
-    let view = post(arguments, "resume")?;
+pub(in crate::commands) fn resume(
+    arguments: &InstanceArguments,
+    keep_program: bool,
+) -> anyhow::Result<()> {
+    let view = post(
+        arguments,
+        "resume",
+        if keep_program {
+            "?keep_program=true"
+        } else {
+            ""
+        },
+    )?;
     if arguments.client.output == Output::Table {
         output::line(&format!("resumed   {}/{}", view.name, view.key));
         output::line(&format!("status    {}", view.status));
     }
+    if let Some(error) = view.error.filter(|_| view.status == "suspended") {
+        anyhow::bail!(
+            "the run was suspended again: {}\nhint: fix the script, deploy it, and resume again",
+            super::get::failure(&error)
+        );
+    }
     Ok(())
 }
 
-fn post(arguments: &InstanceArguments, action: &str) -> anyhow::Result<InstanceView> {
-    let path = format!("{}/{action}", instance_path(&arguments.instance));
+fn post(arguments: &InstanceArguments, action: &str, query: &str) -> anyhow::Result<InstanceView> {
+    let path = format!("{}/{action}{query}", instance_path(&arguments.instance));
     let view = Client::new(&arguments.client).post(&path, &(), None);
     let view: InstanceView =
         view.map_err(|error| all_instances::suggest(error, action, &arguments.instance))?;

@@ -2,11 +2,21 @@
 
 use api::InstanceView;
 
-use crate::arguments::{InstanceArguments, Output};
+use crate::arguments::{Output, RestartArguments};
 use crate::client::{Client, instance_path};
+use crate::commands::services::calls::records;
 use crate::output;
 
-pub(in crate::commands) fn run(arguments: &InstanceArguments) -> anyhow::Result<()> {
+pub(in crate::commands) fn run(
+    RestartArguments {
+        instance: arguments,
+        dry_run,
+    }: &RestartArguments,
+) -> anyhow::Result<()> {
+    let calls = records::read(arguments);
+    if *dry_run {
+        return preview(&calls?, arguments.client.output);
+    }
     let path = format!("{}/restart", instance_path(&arguments.instance));
     let view: InstanceView = Client::new(&arguments.client).post(&path, &(), None)?;
     if arguments.client.output == Output::Json {
@@ -18,6 +28,8 @@ pub(in crate::commands) fn run(arguments: &InstanceArguments) -> anyhow::Result<
     for state in &view.state {
         output::line(&format!("state     {state}"));
     }
+    // A client may restart an instance without the permission to read its calls.
+    calls.iter().for_each(print_repeated);
     super::get::unresolved(&view.unresolved);
     if view.unresolved.iter().any(api::UnresolvedView::has_undo) {
         output::line(
@@ -32,5 +44,35 @@ pub(in crate::commands) fn run(arguments: &InstanceArguments) -> anyhow::Result<
             super::get::failure(error)
         )),
         None => Ok(()),
+    }
+}
+
+fn preview(calls: &api::CallRecordPage, form: Output) -> anyhow::Result<()> {
+    if form == Output::Json {
+        return output::json(&calls.repeated().collect::<Vec<_>>());
+    }
+    print_repeated(calls);
+    output::line(&format!(
+        "a restart would repeat {}",
+        output::count(calls.repeated().count(), "recorded call")
+    ));
+    Ok(())
+}
+
+fn print_repeated(calls: &api::CallRecordPage) {
+    for call in calls.repeated() {
+        output::line(&format!(
+            "repeats   {}: {}",
+            records::describe(&call.request),
+            records::outcome(&call.outcome, call.error.as_ref())
+        ));
+    }
+    if calls.repeats_on_restart && calls.is_partial {
+        output::line(&format!("note      {}", records::PARTIAL));
+    }
+    if calls.repeated().next().is_some() {
+        output::line(
+            "note      a new run has new idempotency keys, so a service performs these calls again",
+        );
     }
 }

@@ -89,6 +89,11 @@ async fn report(gateway: &Gateway, turn: &TurnEvent) {
     for line in event.notes.iter().flat_map(|note| note.lines()) {
         output::line(&format!("{name}: {line}"));
     }
+    if matches!(turn.outcome, TurnOutcome::Suspended(_)) {
+        output::line(&format!(
+            "{name}: suspended; fix the script, then run `troupe resume {name}`"
+        ));
+    }
     if matches!(turn.outcome, TurnOutcome::Trapped(_)) && event.input == "message" {
         let message = event.message.as_ref().map_or("null", JsonText::as_str);
         let message = output::shortened(message, 100);

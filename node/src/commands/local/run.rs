@@ -24,7 +24,7 @@ const KEYS_SHOWN: usize = 5;
 /// The exit code for a compile error or an invalid argument.
 const USAGE: u8 = 2;
 
-/// Runs the instance. The exit code is 1 if the worker fails.
+/// Runs the instance. The exit code is 1 if the worker fails or any run is suspended.
 pub(in crate::commands) fn run(arguments: &RunArguments) -> anyhow::Result<ExitCode> {
     let (directory, entries) = ScriptRoot::of(std::slice::from_ref(&arguments.file))?;
     let compiled = match compiler::compile_files(&entries[0], &directory, &BuildLimits::default()) {
@@ -72,7 +72,10 @@ fn execute(
         }
     }
     output::line(&end.to_line());
-    let failed = end.status == Status::Failed;
+    let failed = end.status == Status::Failed
+        || events
+            .iter()
+            .any(|event| matches!(event, Event::Suspended { .. }));
     Ok(if failed {
         ExitCode::FAILURE
     } else {
@@ -104,15 +107,23 @@ fn print_event(event: &Event, compiled: &compiler::Compiled) {
             at_ms,
         } => {
             let resumption = restarts_at_ms.map(|at| format!("; resumes at {at} ms"));
-            let names = compiled.program.sources().iter();
-            let files: Vec<(&str, &vm::Source)> = names
-                .map(|source| source.name.as_str())
-                .zip(compiled.sources.iter())
-                .collect();
-            let shown = script_errors::rendered(error, &files, output::colours());
+            let shown = rendered(error, compiled);
             eprintln!(
                 "{worker} failed at {at_ms} ms{}\n{shown}\n",
                 resumption.unwrap_or_default()
+            );
+        }
+        Event::Suspended {
+            worker,
+            error,
+            at_ms,
+        } => {
+            eprintln!(
+                "{worker} was suspended at {at_ms} ms\n{}",
+                rendered(error, compiled)
+            );
+            eprintln!(
+                "note: no undo ran; in a cluster, deploy a fix and run `troupe resume {worker}`\n"
             );
         }
         Event::Late { to, message, at_ms } => {
@@ -120,6 +131,15 @@ fn print_event(event: &Event, compiled: &compiler::Compiled) {
         }
         Event::Sent { .. } | Event::Spawned { .. } => {}
     }
+}
+
+fn rendered(error: &vm::ScriptError, compiled: &compiler::Compiled) -> String {
+    let names = compiled.program.sources().iter();
+    let files: Vec<(&str, &vm::Source)> = names
+        .map(|source| source.name.as_str())
+        .zip(compiled.sources.iter())
+        .collect();
+    script_errors::rendered(error, &files, output::colours())
 }
 
 /// Warns if a cluster would reject the messages, or route them to several instances by key.

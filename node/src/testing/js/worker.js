@@ -68,6 +68,13 @@ class WorkerUnderTest {
     return this.#served();
   }
 
+  /** Resumes the suspended runs, after migrating all runs to the script that exports the worker `fixed`. */
+  resume(fixed) {
+    if (fixed !== undefined && !owners.has(fixed)) throw new TypeError(`\`resume\` needs a worker of the fixed script, got ${show(fixed)}`);
+    native.resume(this.#id, owners.get(fixed)?.script);
+    return this.#served();
+  }
+
   /** Replies to the oldest pending call to a service. */
   reply(service, body) {
     native.reply(this.#id, addressText(service), json(body, "an answer"));

@@ -234,3 +234,16 @@ fn a_record_of_another_format_version_is_reported() {
     let wanted = format!("encoded with version {}", transport::codec::VERSION - 1);
     assert!(rejected.contains(&wanted), "{rejected}");
 }
+
+#[test]
+fn a_seed_does_not_reveal_the_entropy_or_another_seed() {
+    let mut bench = Bench::new();
+    let seeds = ["Counter/a", "Counter/b"].map(|instance| {
+        bench.send(instance, &[]);
+        query::history(bench.shard.store(), &address(instance), 1, 1).unwrap()[0]
+            .1
+            .seed
+    });
+    assert_ne!(seeds[0][8..], [3; 8]);
+    assert_ne!(seeds[0][8..], seeds[1][8..]);
+}

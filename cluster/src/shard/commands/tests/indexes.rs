@@ -166,27 +166,37 @@ pub(super) fn check_indexes(shard: &Shard, seed: u64) -> usize {
             *expected
                 .entry((
                     view.address.without_key(),
-                    status,
+                    status.as_str(),
                     error.code.clone(),
                     location,
                 ))
                 .or_insert(0) += 1;
         }
     }
-    assert_eq!(entries(reader, 3) as u64, expected.values().sum::<u64>());
+
     let groups = overview::problems(reader, &Namespace::default(), None)
         .unwrap()
         .groups;
-    let groups = groups.into_iter().map(
-        |overview::Problem {
-             key,
-             instances,
-             examples,
-         }| {
-            assert_eq!(examples.len() as u64, instances.min(3));
-            ((key.worker, key.status, key.code, key.location), instances)
-        },
+    assert_eq!(
+        entries(reader, 3) as u64,
+        groups.iter().map(|group| group.instances).sum::<u64>()
     );
+    let groups = groups
+        .into_iter()
+        .filter(|group| group.key.kind <= crate::record::ProblemKind::Suspended)
+        .map(
+            |overview::Problem {
+                 key,
+                 instances,
+                 examples,
+             }| {
+                assert_eq!(examples.len() as u64, instances.min(3));
+                (
+                    (key.worker, key.kind.as_str(), key.code, key.location),
+                    instances,
+                )
+            },
+        );
     assert_eq!(groups.collect::<BTreeMap<_, _>>(), expected);
     rows.len()
 }

@@ -1,7 +1,7 @@
 //! Migrates running instances to another program.
 //!
 //! An instance is migrated completely or not at all. Afterwards its mailbox is offered again from the first message,
-//! and any backoff ends, because the new program may fix the failure.
+//! and any backoff ends, because the new program may fix the failure. A suspended run stays suspended.
 //!
 //! If a class cannot migrate in the middle of a handler, the shard stores the command, and tries again whenever a handler
 //! of that worker finishes on an old program. This also reaches an instance that is never idle.
@@ -19,6 +19,7 @@ use crate::message::ProgramId;
 use crate::query;
 use crate::record::{InstanceRecord, InstanceStatus, LabelsRecord, TurnInput, TurnOutcome};
 use crate::shard::state::cache::{CacheHandle, Instance};
+use crate::shard::turns::facts::FactLog;
 use crate::shard::turns::turn::TurnTrigger;
 use crate::shard::{Records, ShardError, Workers};
 use crate::store::{prefix_end, successor};
@@ -99,6 +100,30 @@ impl Workers {
         Ok(Ok(Migrated { moved, next }))
     }
 
+    /// Migrates one run if it is suspended on another program. Returns false if the migration is refused.
+    pub(in crate::shard) fn migrate_suspended(
+        &mut self,
+        address: &transport::Address,
+        to: ProgramId,
+        plan: &[u8],
+    ) -> Result<bool, ShardError> {
+        let program = self.outbox.installed(to)?.ok();
+        let Some(migration) = program.and_then(|program| program.migration(plan).ok()) else {
+            return Ok(false);
+        };
+        let Some((handle, instance)) = self.take(address)? else {
+            return Ok(false);
+        };
+        if instance.record.program == to || !instance.record.is_in_suspension() {
+            self.cache.put(handle, instance);
+            return Ok(true);
+        }
+        Ok(matches!(
+            self.migrate_one(handle, instance, to, &*migration)?,
+            Attempt::Moved(_)
+        ))
+    }
+
     /// Returns whether a later deploy has replaced the target program. Always false before semantics version 3.
     pub(in crate::shard) fn is_superseded(
         &mut self,
@@ -175,6 +200,7 @@ impl Workers {
             .worker(&instance.record.worker);
         // Skip an instance that will restart from the beginning after its backoff: it has no position to migrate.
         let restarts_from_start = instance.record.backoff_until_ms.is_some()
+            && !instance.record.is_in_suspension()
             && facts.is_some_and(|facts| facts.restarts_from_start);
         let moved = match restarts_from_start {
             true => None,
@@ -229,16 +255,19 @@ impl Workers {
         if postponed.is_none() {
             record.failures = 0;
         }
-        record.backoff_until_ms = None;
+        if !record.is_in_suspension() {
+            record.backoff_until_ms = None;
+        }
+        self.outbox.records.remove_handler_errors(record)?;
         *instance.run = Some(moved.run);
         self.start_idle_timer(&mut instance, &facts.unwrap_or_default());
-        let done = self.perform(&mut instance, &trigger, moved.effects)?;
+        let mut done = self.perform(&mut instance, &trigger, moved.effects, FactLog::default())?;
         let outcome = TurnOutcome::Waiting;
         self.outbox.records.note_turn(
             &mut instance,
             &trigger,
             [0; 16],
-            &done,
+            &mut done,
             &outcome,
             Vec::new(),
         )?;

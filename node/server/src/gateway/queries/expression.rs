@@ -208,7 +208,7 @@ fn step_arguments(
     let from = from.map(|from| Data::text(from.to_string()));
     let failed = matches!(
         record.outcome,
-        TurnOutcome::Failed(_) | TurnOutcome::Trapped(_)
+        TurnOutcome::Failed(_) | TurnOutcome::Trapped(_) | TurnOutcome::Suspended(_)
     );
     let fields = [
         ("states", Data::array(states.to_vec())?),
@@ -244,6 +244,7 @@ mod tests {
 
     fn record() -> HistoryRecord {
         HistoryRecord {
+            details: Default::default(),
             run: RunId([0; 16]),
             stamp: Stamp::root(MessageId([0; 16]), HybridTime::new(17, 0), None),
             input: TurnInput::Message {

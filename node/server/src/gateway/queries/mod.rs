@@ -8,6 +8,7 @@ mod flow;
 mod isolation;
 mod listing;
 pub(crate) mod migration_preview;
+mod records;
 pub(crate) mod select;
 pub mod wire;
 
@@ -34,6 +35,7 @@ pub use listing::{
 
 pub use details::{Deploys, LatestRun, Links, Mailbox, RequestBodies, SendTimes};
 pub use flow::{Missed, WaitsFor};
+pub use records::{DetailedHistory, ProblemMembers};
 
 /// A read-only query on a shard's state.
 pub trait ShardQuery: Serialize + DeserializeOwned + Send + Sync {

@@ -148,7 +148,7 @@ pub(in crate::gateway) fn decode_query(call: &[u8]) -> Result<IncomingQuery, Str
         LimitsSince ServedAt ServedBefore IsPaused Labelled LabelsOf NextTimer DefersMailbox CallbackToken
         ScheduledRun Requests InterimCondition
         Mailbox Links RequestBodies SendTimes Deploys LatestRun
-        Find ListRows Problems Minutes CountLetters BacklogOf OpenRequests
+        Find ListRows Problems Minutes CountLetters BacklogOf OpenRequests DetailedHistory ProblemMembers
     }
 }
 

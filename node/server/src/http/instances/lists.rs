@@ -17,7 +17,7 @@ use crate::http::{Context, views};
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct ListParameters {
-    /// The required status: `waiting`, `paused`, `backing-off`, `completed`, `failed`, `killed` or `cancelled`.
+    /// The status: `waiting`, `paused`, `backing-off`, `suspended`, `completed`, `failed`, `killed` or `cancelled`.
     status: Option<String>,
     /// The required labels, in query string syntax: `status=paid&city=Bern`.
     #[serde(rename = "where")]
@@ -32,6 +32,8 @@ pub(in crate::http) struct ListParameters {
     program: Option<String>,
     /// The required code of the instance's last error.
     code: Option<String>,
+    /// The id of a group in `/v1/problems`. Its instances are ordered by the time of their failure.
+    problem: Option<String>,
     /// The order: `address` (by shard, name and key; the default), or `newest` or `oldest` by start time.
     #[serde(default)]
     #[param(inline)]
@@ -54,6 +56,7 @@ impl ListParameters {
             key_prefix: self.key_prefix.clone(),
             program: self.program.clone(),
             code: self.code.clone(),
+            problem: self.problem.clone(),
         }
     }
 }

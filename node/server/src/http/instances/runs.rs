@@ -1,4 +1,4 @@
-//! `GET …/{key}/runs` and `…/{key}/mailbox`: the earlier runs of an instance, and the messages queued for it.
+//! `GET …/{key}/runs`, `/calls` and `/mailbox`: the runs of an instance, their calls, and the messages queued for it.
 
 use api::{MailboxMessage, MailboxPage, RunPage, RunView};
 use axum::Json;
@@ -127,4 +127,25 @@ fn message_view(queued: &QueuedMessage) -> Result<MailboxMessage, GatewayError> 
         message: outcomes::value(&message.body)?,
         deferred: queued.is_deferred,
     })
+}
+
+/// `?until=`
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http) struct CallParameters {
+    /// The last step to consider, which also selects the run (default: the latest step).
+    until: Option<u64>,
+}
+
+pub(in crate::http) async fn calls(
+    State(context): State<Context>,
+    path: PathParameters,
+    Parameters(parameters): Parameters<CallParameters>,
+) -> Result<Json<api::CallRecordPage>, GatewayError> {
+    let address = instance_address(&context, &path).await?;
+    context
+        .inspection()?
+        .call_records(&address, parameters.until)
+        .await
+        .map(Json)
 }

@@ -272,7 +272,8 @@ fn history_view(call: &CallId, service: &Address, steps: &[(u64, HistoryRecord)]
     }
 }
 
-fn error_view(reply: &Data, at_ms: u64) -> Option<CallErrorView> {
+/// Returns the error that a reply holds, if any.
+pub(crate) fn error_view(reply: &Data, at_ms: u64) -> Option<CallErrorView> {
     let Data::Error(error) = reply else {
         return None;
     };
@@ -280,11 +281,11 @@ fn error_view(reply: &Data, at_ms: u64) -> Option<CallErrorView> {
     let text = |name| Some(property(name)?.as_text()?.to_string_lossy());
     Some(CallErrorView {
         at_ms,
-        code: text("code")?,
+        code: text("code").unwrap_or_else(|| error.kind.name().to_owned()),
         status: match property("status") {
             Some(Data::Number(status)) => Some(*status as u16),
             _ => None,
         },
-        message: text("message")?,
+        message: text("message").unwrap_or_default(),
     })
 }

@@ -30,7 +30,9 @@ pub(in crate::commands) fn migrate(arguments: &MigrateArguments) -> anyhow::Resu
         restart: options.restart,
     };
     let started: MigrationView = client.post("/migrations", &request, None)?;
-    follow(&client, started, arguments.client.output)
+    let exit_code = follow(&client, started, arguments.client.output)?;
+    super::suspended::print_hints(&client, [&arguments.name]);
+    Ok(exit_code)
 }
 
 pub(in crate::commands) fn batch(arguments: &BatchArguments) -> anyhow::Result<ExitCode> {
@@ -53,6 +55,7 @@ pub(in crate::commands) fn batch(arguments: &BatchArguments) -> anyhow::Result<E
         key_prefix: arguments.key_prefix.clone(),
         program: arguments.program.clone(),
         code: arguments.code.clone(),
+        problem: arguments.problem.clone(),
     };
     let request = StartBatch {
         action: arguments.action,
@@ -61,8 +64,17 @@ pub(in crate::commands) fn batch(arguments: &BatchArguments) -> anyhow::Result<E
         selection: None,
         dry_run: arguments.dry_run,
     };
-    let started: BatchView = client.post("/batches", &request, None)?;
-    follow(&client, started, arguments.client.output)
+    run_batch(&client, &request, arguments.client.output)
+}
+
+/// Starts a batch, and prints its result once it has ended.
+pub(in crate::commands) fn run_batch(
+    client: &Client,
+    request: &StartBatch,
+    form: Output,
+) -> anyhow::Result<ExitCode> {
+    let started: BatchView = client.post("/batches", request, None)?;
+    follow(client, started, form)
 }
 
 pub(in crate::commands) fn run(arguments: &JobsArguments) -> anyhow::Result<ExitCode> {

@@ -84,6 +84,14 @@ impl Job for BatchView {
         if self.dry_run && !self.examples.is_empty() {
             output::line(&format!("for example {}", self.examples.join(", ")));
         }
+        if !self.repeated_calls.is_empty() {
+            output::line("new runs repeat these calls (counted in the first 100 instances):");
+            let calls = self.repeated_calls.iter();
+            output::table(
+                &["call", "times"],
+                calls.map(|(call, times)| vec![call.clone(), times.to_string()]),
+            );
+        }
         if !self.failures.is_empty() {
             let failures = self.failures.iter();
             let rows = failures.map(|failure| {

@@ -290,7 +290,7 @@ fn last_failure(client: &Client, instance: &str, last: u64) -> anyhow::Result<Op
         instance_path(instance)
     );
     let page: HistoryPage = client.get(&path)?;
-    let failed = |outcome: &str| outcome == "failed" || outcome == "undone";
+    let failed = |outcome: &str| matches!(outcome, "failed" | "undone" | "suspended");
     let events = page.events.iter().rev();
     Ok(events
         .clone()

@@ -99,6 +99,7 @@ fn path(arguments: &ListArguments) -> anyhow::Result<String> {
         ("key_prefix", arguments.key_prefix.clone()),
         ("program", arguments.program.clone()),
         ("code", arguments.code.clone()),
+        ("problem", arguments.problem.clone()),
         (
             "order",
             arguments.order.map(|order| order.as_str().to_owned()),
@@ -118,6 +119,7 @@ fn conditions(arguments: &ListArguments) -> Vec<String> {
         ("has a key that starts with", &arguments.key_prefix),
         ("runs the program", &arguments.program),
         ("has the error", &arguments.code),
+        ("has the problem", &arguments.problem),
     ];
     let others = others
         .into_iter()
@@ -147,7 +149,10 @@ fn count(client: &Client, arguments: &ListArguments) -> anyhow::Result<()> {
     if arguments.client.output == Output::Json {
         return output::json(&page);
     }
-    let statuses = DisplayStatus::ALL.map(DisplayStatus::as_str);
+    // Newer statuses come last, because scripts may parse the columns by position.
+    let mut statuses = DisplayStatus::ALL;
+    statuses.sort();
+    let statuses = statuses.map(DisplayStatus::as_str);
     let rows = page.workers.iter().map(|worker| {
         let count = |status: &str| worker.statuses.get(status).map_or(0, |count| *count);
         let mut row = vec![worker.name.clone(), worker.instances.to_string()];

@@ -28,11 +28,12 @@ pub(in crate::commands) fn problems(arguments: &ProblemsArguments) -> anyhow::Re
                 group.worker,
                 group.examples.first().map_or("", String::as_str)
             ),
+            group.id.clone(),
             output::fitting(group.message.lines().next().unwrap_or_default(), SHOWN),
         ]
     });
     match page.problems.is_empty() {
-        true => eprintln!("no instance has failed or is backing off"),
+        true => eprintln!("no instance has failed or needs attention"),
         false => output::table(
             &[
                 "instances",
@@ -41,6 +42,7 @@ pub(in crate::commands) fn problems(arguments: &ProblemsArguments) -> anyhow::Re
                 "at",
                 "last",
                 "example",
+                "id",
                 "message",
             ],
             rows,

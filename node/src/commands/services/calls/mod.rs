@@ -1,18 +1,26 @@
-//! `troupe calls`: retries, answers or fails a pending service call.
+//! `troupe calls`: lists the calls of a run, or retries, answers or fails a pending one.
 
 pub(in crate::commands) mod listing;
+pub(in crate::commands) mod records;
 
 use anyhow::bail;
 use api::{FailCallRequest, InstanceView};
 
-use crate::arguments::{CallsCommand, Output};
+use crate::arguments::{CallsCommand, Output, ResolveCommand};
 use crate::client::{Client, instance_path, segment};
 use crate::output;
 
 pub(in crate::commands) fn run(command: &CallsCommand) -> anyhow::Result<()> {
-    let (CallsCommand::Retry(which)
-    | CallsCommand::Answer { which, .. }
-    | CallsCommand::Fail { which, .. }) = command;
+    match command {
+        CallsCommand::List(arguments) => records::list(arguments),
+        CallsCommand::Resolve(command) => resolve(command),
+    }
+}
+
+fn resolve(command: &ResolveCommand) -> anyhow::Result<()> {
+    let (ResolveCommand::Retry(which)
+    | ResolveCommand::Answer { which, .. }
+    | ResolveCommand::Fail { which, .. }) = command;
     let client = Client::new(&which.instance.client);
     let instance = &which.instance.instance;
     let id = match &which.call {
@@ -21,12 +29,12 @@ pub(in crate::commands) fn run(command: &CallsCommand) -> anyhow::Result<()> {
     };
     let path = |order| format!("{}/calls/{}/{order}", instance_path(instance), segment(&id));
     let (done, view): (_, InstanceView) = match command {
-        CallsCommand::Retry(_) => ("retried", client.post(&path("retry"), &(), None)?),
-        CallsCommand::Answer { reply, .. } => {
+        ResolveCommand::Retry(_) => ("retried", client.post(&path("retry"), &(), None)?),
+        ResolveCommand::Answer { reply, .. } => {
             let reply = crate::commands::json::argument("the reply", reply)?;
             ("answered", client.post(&path("answer"), &reply, None)?)
         }
-        CallsCommand::Fail { message, .. } => {
+        ResolveCommand::Fail { message, .. } => {
             let message = message.clone();
             let request = FailCallRequest { message };
             ("failed", client.post(&path("fail"), &request, None)?)

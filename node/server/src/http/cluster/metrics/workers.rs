@@ -12,7 +12,7 @@ use prometheus_client::metrics::gauge::ConstGauge;
 /// The name (without `_total`), help text and value of a per-worker counter.
 type Counter = (&'static str, &'static str, fn(&WorkerActivity) -> u64);
 
-const COUNTERS: [Counter; 7] = [
+const COUNTERS: [Counter; 10] = [
     ("troupe_worker_turns", "Turns executed", |all| all.turns),
     (
         "troupe_worker_failures",
@@ -43,6 +43,21 @@ const COUNTERS: [Counter; 7] = [
         "troupe_worker_unhandled_rejections",
         "Promises that were rejected while they had no listener",
         |all| all.unhandled_rejections,
+    ),
+    (
+        "troupe_worker_handler_errors",
+        "Handlers that ended with an error",
+        |all| all.handler_errors,
+    ),
+    (
+        "troupe_worker_suspensions",
+        "Turns that suspended their run",
+        |all| all.suspensions,
+    ),
+    (
+        "troupe_worker_failed_calls",
+        "Calls that ended with an error",
+        |all| all.failed_calls,
     ),
 ];
 
@@ -104,6 +119,21 @@ pub(super) fn encode(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::R
             ];
             ConstGauge::new(count).encode(family.encode_family(&labels)?)?;
         }
+    }
+    encode_unresolved(out, groups)
+}
+
+fn encode_unresolved(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::Result {
+    let help = "Unresolved side effects that have not been dismissed";
+    let mut family =
+        out.encode_descriptor("troupe_unresolved_effects", help, None, MetricType::Gauge)?;
+    for ((worker, kind), count) in groups.unresolved() {
+        let labels = [
+            ("namespace", worker.namespace().as_str()),
+            ("worker", worker.name()),
+            ("kind", &kind),
+        ];
+        ConstGauge::new(count).encode(family.encode_family(&labels)?)?;
     }
     Ok(())
 }

@@ -1,0 +1,82 @@
+//! Fixes and resumes the suspended runs of a test, like `troupe deploy --migrate` followed by `troupe resume`.
+
+use std::sync::Arc;
+
+use cluster::record::{DisplayStatus, InstanceStatus};
+use transport::Address;
+use vm::migration::{AcceptedRisks, Plan, migrate};
+use vm::{Program, TurnContext};
+
+use super::running::Running;
+use super::{Script, TestError, TestWorker};
+
+impl TestWorker {
+    /// Resumes the worker and its children, if they are suspended. With `fixed`, all runs first migrate to that script.
+    ///
+    /// # Errors
+    /// Fails without a change if no run is suspended, or a run cannot migrate.
+    pub fn resume(&mut self, fixed: Option<&Script>) -> Result<(), TestError> {
+        let none = || TestError::NotResumed("no run is suspended".to_owned());
+        let running = self.running.as_mut().ok_or_else(none)?;
+        let all = std::iter::once(&running.root).chain(&self.record.children);
+        let mut runs: Vec<_> = all.filter_map(|address| running.view(address)).collect();
+        runs.retain(|run| run.status == InstanceStatus::Running);
+        if !runs
+            .iter()
+            .any(|run| run.display_status() == DisplayStatus::Suspended)
+        {
+            return Err(none());
+        }
+        if let Some(fixed) = fixed
+            .map(Script::program)
+            .filter(|fixed| fixed.hash() != self.program.hash())
+        {
+            let plans = runs.iter().map(|run| running.plan(&run.address, fixed));
+            let plans: Vec<Plan> = plans.collect::<Result<_, _>>()?;
+            running.sandbox.deploy(fixed, &[&self.name])?;
+            for (run, plan) in runs.iter().zip(&plans) {
+                running.sandbox.migrate(&run.address, &self.program, plan)?;
+            }
+            running.program = Arc::clone(fixed);
+            self.program = Arc::clone(fixed);
+        }
+        for run in &runs {
+            if running
+                .view(&run.address)
+                .is_some_and(|run| run.display_status() == DisplayStatus::Suspended)
+            {
+                running.sandbox.resume(&run.address, None)?;
+            }
+        }
+        self.settle()
+    }
+}
+
+impl Running {
+    /// Plans the migration of a run, and tries it on a copy.
+    fn plan(&self, instance: &Address, fixed: &Program) -> Result<Plan, TestError> {
+        let refused = |reason: &dyn std::fmt::Display| {
+            TestError::NotResumed(format!("{instance} cannot migrate: {reason}"))
+        };
+        let plan = Plan::new(
+            &self.program,
+            fixed,
+            instance.name(),
+            AcceptedRisks::default(),
+        )
+        .map_err(|error| refused(&error))?;
+        let settings = &self.sandbox.settings;
+        let context = TurnContext {
+            now_ms: self.sandbox.shard_ms(),
+            seed: [0; 16],
+            limits: &settings.limits,
+            input: Some([0; 16]),
+            semantics: settings.semantics,
+        };
+        if let Some(worker) = self.worker(instance) {
+            migrate((&self.program, fixed), &plan, &worker, None, &context)
+                .map_err(|blocker| refused(&blocker))?;
+        }
+        Ok(plan)
+    }
+}

@@ -1,0 +1,30 @@
+//! `Resume`: migrates a suspended run to the program with the fix, and continues it. If the migration is refused,
+//! nothing changes.
+
+use super::kill::require_running;
+use crate::codes;
+use crate::entries::command::ResumeRequest;
+use crate::entries::outcome::{Outcome, Rejection};
+use crate::shard::{Shard, ShardError};
+
+pub(crate) fn apply(shard: &mut Shard, request: &ResumeRequest) -> Result<Outcome, ShardError> {
+    let target = &request.target;
+    shard.request(&request.gateway, target, |workers| {
+        if let Some(rejection) =
+            require_running(workers, target)?.or_else(|| workers.outbox.worker_paused(target))
+        {
+            return Ok(Some(rejection));
+        }
+        if let Some((program, plan)) = &request.migration
+            && !workers.migrate_suspended(target, *program, plan)?
+        {
+            let message =
+                format!("{target} cannot migrate to the deployed program, and stays suspended");
+            return Ok(Some(Rejection::new(codes::NOT_RESUMED, message)));
+        }
+        workers.pause(target, false)?;
+        workers.end_suspension(target)?;
+        workers.run_queue()?;
+        Ok(None)
+    })
+}

@@ -1,0 +1,302 @@
+//! Suspends a run whose turn hit a bug, and resumes it.
+//!
+//! A suspended run holds its inputs where a paused one does: messages in its mailbox, and replies and timers in its
+//! record. The same limits therefore apply, and a kill or restart treats them in the same way. A resumed run first
+//! receives the input that suspended it, and then the others in the order of their times, one per job.
+
+use serde::{Deserialize, Serialize};
+use transport::{Address, HopKind, Stamp};
+use vm::Intent;
+
+use super::events::Event;
+use super::turn::TurnTrigger;
+use crate::engine::Thrown;
+use crate::keys::{self, decode};
+use crate::message::Message;
+use crate::record::{
+    Failure, InstanceRecord, InstanceStatus, MessageFate, TurnInput, UNTIL_CAUGHT_UP, UNTIL_RESUMED,
+};
+use crate::shard::state::cache::{CacheHandle, Instance};
+use crate::shard::state::queue::Job;
+use crate::shard::{Outbox, Records, ShardError, Workers};
+
+/// The input on which a run was suspended. Variants are only ever appended: they are stored.
+#[derive(Serialize, Deserialize)]
+enum KeptInput {
+    /// The next message in the mailbox.
+    Message,
+    /// The first held reply, progress report or update.
+    Reply,
+    /// A start or a timer.
+    Other {
+        stamp: Stamp,
+        input: Box<TurnInput>,
+        hops: u32,
+    },
+}
+
+impl Workers {
+    /// Suspends a run after its turn was rolled back.
+    pub(super) fn suspend(
+        &mut self,
+        handle: CacheHandle,
+        mut instance: Box<Instance>,
+        trigger: &TurnTrigger,
+        thrown: Thrown,
+    ) {
+        let records = &mut self.outbox.records;
+        let kept = keys::encode_record(&records.keep_input(&mut instance, trigger));
+        records
+            .store
+            .put(&keys::kept_input(instance.record.slot), kept);
+        records.store_frame(&mut instance);
+        records.emit_event(|| Event::Suspended {
+            instance: instance.record.address.clone(),
+            failure: thrown.failure.clone(),
+        });
+        instance.record.backoff_until_ms = Some(UNTIL_RESUMED);
+        instance.record.error = Some(thrown.failure);
+        self.cache.put(handle, instance);
+    }
+
+    /// Resumes a run if it is suspended. The kept input is delivered at once, so that the operator sees its result.
+    pub(crate) fn end_suspension(&mut self, address: &Address) -> Result<(), ShardError> {
+        let Some((handle, mut instance)) = self.take(address)? else {
+            return Ok(());
+        };
+        if instance.record.backoff_until_ms == Some(UNTIL_RESUMED) {
+            instance.record.backoff_until_ms = Some(UNTIL_CAUGHT_UP);
+            instance.record.error = None;
+        }
+        self.catch_up(handle, instance)
+    }
+
+    /// Delivers the next held input of a resumed run, or ends its suspension if only messages are left.
+    pub(in crate::shard) fn catch_up(
+        &mut self,
+        handle: CacheHandle,
+        mut instance: Box<Instance>,
+    ) -> Result<(), ShardError> {
+        if instance.record.backoff_until_ms == Some(UNTIL_CAUGHT_UP) && !instance.record.is_paused {
+            self.outbox.load_for_input(&mut instance)?;
+            if let Some(trigger) = self.outbox.records.next_held(&mut instance)? {
+                self.outbox
+                    .push(Job::BackoffEnded(instance.record.address.clone()));
+                return self.turn(handle, instance, &trigger);
+            }
+            instance.record.backoff_until_ms = None;
+            self.outbox.queue_wake(&mut instance);
+        }
+        self.cache.put(handle, instance);
+        Ok(())
+    }
+
+    /// Delivers a cancellation, ahead of any inputs that the run holds.
+    pub(super) fn deliver_cancel(
+        &mut self,
+        handle: CacheHandle,
+        mut instance: Box<Instance>,
+        trigger: TurnTrigger,
+    ) -> Result<(), ShardError> {
+        if !self.outbox.records.is_unstarted(&instance.record)? {
+            self.outbox.release_held(&mut instance)?;
+            return self.turn(handle, instance, &trigger);
+        }
+        // No script has run, so there is nothing to undo.
+        instance.record.step += 1;
+        instance.record.cause = trigger.stamp.clone();
+        let kill = TurnTrigger::input(trigger.stamp, TurnInput::Kill { from: None });
+        self.outbox.note_kill(&mut instance, &kill)?;
+        self.outbox.records.reject_mailbox(&mut instance)?;
+        let thrown = Failure::new(vm::CANCELLED, "the run was cancelled").into();
+        self.end_run(&mut instance, InstanceStatus::Killed, None, Some(&thrown))?;
+        self.cache.put(handle, instance);
+        Ok(())
+    }
+}
+
+impl Outbox {
+    /// Ends the pause, backoff or suspension of a run that is being cancelled. Its undos may wait for held replies.
+    fn release_held(&mut self, instance: &mut Instance) -> Result<(), ShardError> {
+        let needs_inputs = instance.record.is_in_suspension()
+            || instance.record.is_suspended()
+                && self
+                    .program_of(instance)?
+                    .edition()
+                    .awaits_calls_before_undos();
+        let record = &mut *instance.record;
+        record.is_paused = false;
+        record.backoff_until_ms = needs_inputs.then_some(UNTIL_CAUGHT_UP);
+        if needs_inputs {
+            self.push(Job::BackoffEnded(record.address.clone()));
+        }
+        Ok(())
+    }
+}
+
+impl Records {
+    fn keep_input(&mut self, instance: &mut Instance, trigger: &TurnTrigger) -> KeptInput {
+        let Some(message) = message_of(trigger, &instance.record.address) else {
+            return KeptInput::Other {
+                stamp: trigger.stamp.clone(),
+                input: Box::new(trigger.input.clone()),
+                hops: trigger.hops,
+            };
+        };
+        // This keeps a client waiting, and makes the retry of a call a duplicate.
+        self.note_message(&message, MessageFate::Waiting);
+        if !matches!(trigger.input, TurnInput::Message { .. }) {
+            instance.record.retry_replies.insert(0, message);
+            return KeptInput::Reply;
+        }
+        let mailbox = &mut instance.record.mailbox;
+        let number = trigger.number.unwrap_or(mailbox.next);
+        mailbox.next = mailbox.next.max(number + 1);
+        self.mailbox_return(instance, number, &message);
+        KeptInput::Message
+    }
+
+    fn kept_input(&self, record: &InstanceRecord) -> Result<Option<KeptInput>, ShardError> {
+        let key = keys::kept_input(record.slot);
+        Ok(self
+            .store
+            .get(&key)?
+            .map(|bytes| decode(&key, &bytes))
+            .transpose()?)
+    }
+
+    /// Returns whether the run was suspended in its first turn.
+    fn is_unstarted(&self, record: &InstanceRecord) -> Result<bool, ShardError> {
+        Ok(record.is_in_suspension()
+            && match self.kept_input(record)? {
+                Some(KeptInput::Other { input, .. }) => !matches!(*input, TurnInput::Timer { .. }),
+                _ => false,
+            })
+    }
+
+    /// Ends the suspension of a run that is ending.
+    pub(in crate::shard) fn discard_suspension(&mut self, record: &mut InstanceRecord) {
+        if record.is_in_suspension() {
+            record.backoff_until_ms = None;
+            self.store.delete(&keys::kept_input(record.slot));
+        }
+    }
+
+    /// Removes and returns the kept input, or else the oldest held one. Messages after the last reply and timer stay in
+    /// the mailbox.
+    fn next_held(&mut self, instance: &mut Instance) -> Result<Option<TurnTrigger>, ShardError> {
+        if let Some(trigger) = self.take_kept(instance)? {
+            return Ok(Some(trigger));
+        }
+        let InstanceRecord {
+            timers,
+            retry_timers,
+            retry_replies,
+            ..
+        } = &mut *instance.record;
+        let due_ms = |timer: &u64| {
+            timers
+                .iter()
+                .find(|set| set.timer == *timer)
+                .map_or(0, |set| set.due_ms)
+        };
+        // A migration may have postponed a timer that had fired.
+        retry_timers.retain(|timer| due_ms(timer) <= self.now_ms);
+        let timer_ms = retry_timers.first().map(due_ms);
+        let reply_time = retry_replies.first().map(|reply| reply.stamp.time);
+        if timer_ms.is_none() && reply_time.is_none() {
+            return Ok(None);
+        }
+        let precedes_timer =
+            |time: transport::HybridTime| timer_ms.is_none_or(|due_ms| time.millis() < due_ms);
+        let is_oldest = |message: &Message| {
+            precedes_timer(message.stamp.time)
+                && reply_time.is_none_or(|reply| message.stamp.time < reply)
+        };
+        if let Some(trigger) = self.take_message(instance, is_oldest)? {
+            return Ok(Some(trigger));
+        }
+        let record = &mut *instance.record;
+        if reply_time.is_some_and(precedes_timer) {
+            return Ok(take_reply(record));
+        }
+        let timer = record.retry_timers.remove(0);
+        let set = record
+            .timers
+            .extract_if(.., |set| set.timer == timer)
+            .next();
+        let cause = set.map_or_else(|| record.cause.clone(), |set| set.cause);
+        let stamp = self.input_stamp(record, &cause, HopKind::Timer);
+        Ok(Some(TurnTrigger::input(stamp, TurnInput::Timer { timer })))
+    }
+
+    fn take_kept(&mut self, instance: &mut Instance) -> Result<Option<TurnTrigger>, ShardError> {
+        let Some(kept) = self.kept_input(&instance.record)? else {
+            return Ok(None);
+        };
+        self.store.delete(&keys::kept_input(instance.record.slot));
+        match kept {
+            KeptInput::Message => self.take_message(instance, |_| true),
+            KeptInput::Reply => Ok(take_reply(&mut instance.record)),
+            KeptInput::Other {
+                stamp,
+                mut input,
+                hops,
+            } => {
+                if let TurnInput::Start { program, .. } | TurnInput::Restart { program, .. } =
+                    &mut *input
+                {
+                    *program = instance.record.program;
+                }
+                Ok(Some(TurnTrigger {
+                    hops,
+                    ..TurnTrigger::input(stamp, *input)
+                }))
+            }
+        }
+    }
+
+    fn take_message(
+        &mut self,
+        instance: &mut Instance,
+        is_wanted: impl Fn(&Message) -> bool,
+    ) -> Result<Option<TurnTrigger>, ShardError> {
+        if !instance
+            .run
+            .as_ref()
+            .is_some_and(|run| run.accepts_messages())
+        {
+            return Ok(None);
+        }
+        let Some((number, message)) = self.mailbox_take(instance)? else {
+            return Ok(None);
+        };
+        if !is_wanted(&message) {
+            self.mailbox_return(instance, number, &message);
+            return Ok(None);
+        }
+        Ok(Some(TurnTrigger {
+            number: Some(number),
+            ..self.trigger(message)
+        }))
+    }
+}
+
+fn take_reply(record: &mut InstanceRecord) -> Option<TurnTrigger> {
+    (!record.retry_replies.is_empty()).then(|| TurnTrigger::message(record.retry_replies.remove(0)))
+}
+
+fn message_of(trigger: &TurnTrigger, to: &Address) -> Option<Message> {
+    let TurnInput::Progress { from, body, call } = &trigger.input else {
+        return trigger.as_message(to);
+    };
+    Some(Message {
+        stamp: trigger.stamp.clone(),
+        from: from.clone(),
+        to: to.clone(),
+        program: None,
+        hops: trigger.hops,
+        body: body.clone(),
+        intent: Intent::Progress(*call),
+    })
+}

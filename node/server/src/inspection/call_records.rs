@@ -1,0 +1,257 @@
+//! Builds the records of a run's calls from its history, in which one step has the request and a later one the outcome.
+
+use std::collections::BTreeMap;
+
+use api::{CallRecordPage, CallRecordView, CallRequestView, JsonText, StepCallView};
+use cluster::record::{
+    CallRecord, Fact, HistoryRecord, InstanceStatus, RecordedRequest, TurnInput,
+};
+use transport::{Address, MessageId};
+use vm::CallId;
+
+use super::Inspection;
+use super::details::{call_id, error_view};
+use crate::gateway::{Consistency, GatewayError};
+
+/// The number of a run's latest steps that are searched for calls.
+const STEPS_MAX: u64 = 2000;
+/// The total size of the inputs after which the search stops.
+const INPUT_BYTES_MAX: usize = 32 << 20;
+/// The number of calls after which the search stops.
+const CALLS_MAX: usize = 10_000;
+
+impl Inspection {
+    /// Returns the calls that a run had made by the step `until`, which defaults to the latest one.
+    ///
+    /// # Errors
+    /// If the instance does not exist, or its shard or program cannot be read.
+    pub async fn call_records(
+        &self,
+        address: &Address,
+        until: Option<u64>,
+    ) -> Result<CallRecordPage, GatewayError> {
+        let Some(view) = self
+            .gateway
+            .latest_run(address, Consistency::Linearisable)
+            .await?
+        else {
+            return Err(self.gateway.unknown_instance(address).await);
+        };
+        let last = until.map_or(view.step, |until| until.min(view.step));
+        let mut calls = Calls::default();
+        if let Some(end) = self.step(address, last).await? {
+            let (first, _) = self.start_of_run(&view, &end).await?;
+            self.read_calls(
+                address,
+                first.max(last.saturating_sub(STEPS_MAX)),
+                last,
+                &mut calls,
+            )
+            .await?;
+            if end.1.run != view.run || view.status != InstanceStatus::Running {
+                calls
+                    .records
+                    .iter_mut()
+                    .for_each(|call| abandon(call, end.1.time_ms));
+            }
+        }
+        let program = self.gateway.program(view.program, address).await?;
+        Ok(CallRecordPage {
+            calls: calls.records,
+            is_partial: !calls.is_complete,
+            repeats_on_restart: program.worker(&view.worker).is_some_and(|worker| {
+                worker.class().is_none() && (worker.is_async() || !worker.options.daemon)
+            }),
+        })
+    }
+
+    async fn read_calls(
+        &self,
+        address: &Address,
+        mut next: u64,
+        last: u64,
+        calls: &mut Calls,
+    ) -> Result<(), GatewayError> {
+        let (shard, mut bytes) = (self.gateway.shard_of(address)?, 0);
+        while next <= last && bytes < INPUT_BYTES_MAX && calls.records.len() < CALLS_MAX {
+            let steps = self
+                .history(shard, address, next, (last + 1 - next) as usize)
+                .await?;
+            let Some((end, _)) = steps.last() else { break };
+            next = end + 1;
+            for (number, step) in &steps {
+                bytes += step.bytes();
+                calls.add(*number, step);
+            }
+        }
+        calls.is_complete &= next > last;
+        Ok(())
+    }
+}
+
+#[derive(Default)]
+struct Calls {
+    records: Vec<CallRecordView>,
+    by_number: BTreeMap<u64, usize>,
+    by_request: BTreeMap<MessageId, usize>,
+    is_complete: bool,
+}
+
+impl Calls {
+    fn add(&mut self, number: u64, step: &HistoryRecord) {
+        match &step.input {
+            TurnInput::Start { .. } | TurnInput::Restart { .. } => self.is_complete = true,
+            TurnInput::Attempt { note, .. } if cluster::parse_attempt_note(note).1.is_some() => {
+                if let Some(at) = step
+                    .stamp
+                    .cause
+                    .and_then(|request| self.by_request.get(&request))
+                {
+                    self.records[*at].attempts += 1;
+                }
+            }
+            TurnInput::Reply {
+                from: Some(from),
+                call,
+                ..
+            } if call.run == step.run.0 && !is_limiter(from) => {
+                let at = self
+                    .by_number
+                    .get(&call.number)
+                    .copied()
+                    .unwrap_or_else(|| {
+                        let request = CallRequestView {
+                            id: Some(call_id(call)),
+                            target: from.to_string(),
+                            ..CallRequestView::default()
+                        };
+                        self.push(number, step, Some(call.number), request)
+                    });
+                if let Some(StepCallView {
+                    outcome: Some(outcome),
+                    error,
+                    ..
+                }) = answered_call(step)
+                {
+                    let record = &mut self.records[at];
+                    (record.outcome, record.error, record.ended_ms) =
+                        (outcome, error, Some(step.time_ms));
+                }
+            }
+            _ => {}
+        }
+        for fact in &step.details.facts {
+            match fact {
+                Fact::Call(call) => self.add_attempt(number, step, call),
+                Fact::Abandoned(call) => {
+                    if let Some(at) = self.by_number.get(call) {
+                        abandon(&mut self.records[*at], step.time_ms);
+                    }
+                }
+                Fact::Truncated => self.is_complete = false,
+                Fact::HandlerFailed(_) => {}
+            }
+        }
+    }
+
+    fn add_attempt(&mut self, number: u64, step: &HistoryRecord, call: &CallRecord) {
+        let at = match call.number.and_then(|call| self.by_number.get(&call)) {
+            Some(&at) => {
+                let record = &mut self.records[at];
+                record.attempts += 1;
+                (record.outcome, record.error, record.ended_ms) = ("open".to_owned(), None, None);
+                at
+            }
+            None => self.push(number, step, call.number, request_view(step, call)),
+        };
+        self.by_request.insert(call.message, at);
+    }
+
+    fn push(
+        &mut self,
+        number: u64,
+        step: &HistoryRecord,
+        call: Option<u64>,
+        request: CallRequestView,
+    ) -> usize {
+        let at = self.records.len();
+        self.by_number.extend(call.map(|call| (call, at)));
+        self.records.push(CallRecordView {
+            request,
+            step: number,
+            started_ms: step.time_ms,
+            ended_ms: None,
+            attempts: 1,
+            outcome: if call.is_some() { "open" } else { "sent" }.to_owned(),
+            error: None,
+        });
+        at
+    }
+}
+
+fn is_limiter(address: &Address) -> bool {
+    address
+        .key()
+        .is_some_and(|key| key.starts_with(vm::worker::LIMITER_PREFIX))
+}
+
+fn abandon(call: &mut CallRecordView, at_ms: u64) {
+    if call.outcome == "open" {
+        (call.outcome, call.ended_ms) = ("unknown".to_owned(), Some(at_ms));
+    }
+}
+
+/// Returns the public id of a call of this step's run.
+pub(crate) fn id_in(step: &HistoryRecord, number: u64) -> String {
+    call_id(&CallId {
+        run: step.run.0,
+        number,
+    })
+}
+
+/// Returns the call to which the input of a step belongs, with its outcome if the input is the reply.
+pub(crate) fn answered_call(step: &HistoryRecord) -> Option<StepCallView> {
+    let (call, reply) = match &step.input {
+        TurnInput::Reply { call, body, .. } => (call, body.data().ok()),
+        TurnInput::Progress { call, .. } => (call, None),
+        _ => return None,
+    };
+    let error = reply
+        .as_ref()
+        .and_then(|reply| error_view(reply, step.time_ms));
+    let outcome = if error.is_some() {
+        "failed"
+    } else {
+        "succeeded"
+    };
+    Some(StepCallView {
+        id: call_id(call),
+        started_ms: None,
+        outcome: reply.map(|_| outcome.to_owned()),
+        error,
+    })
+}
+
+pub(crate) fn request_view(step: &HistoryRecord, call: &CallRecord) -> CallRequestView {
+    let method = call.request.method();
+    let message = match &call.request {
+        RecordedRequest::Message(body) | RecordedRequest::Child(Some(body)) => body.data().ok(),
+        _ => None,
+    };
+    let arguments = message.as_ref().map(|message| {
+        message
+            .property("args")
+            .filter(|_| method.is_some())
+            .unwrap_or(message)
+    });
+    CallRequestView {
+        id: call.number.map(|number| id_in(step, number)),
+        target: call.target.clone(),
+        method,
+        arguments: arguments.map(|arguments| JsonText::of(arguments.to_json())),
+        key: call.key.map(|key| transport::hex(&key.0)),
+        key_origin: call.key.map(|_| call.key_origin().to_owned()),
+        step_name: call.context.step.clone(),
+        is_undo: call.context.is_undo,
+    }
+}

@@ -1,0 +1,33 @@
+//! Arguments of `troupe resume` and `restart`.
+
+use clap::Args;
+
+use super::{InstanceArguments, TargetArguments};
+
+/// `troupe resume`
+#[derive(Debug, Args)]
+pub struct ResumeArguments {
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub target: TargetArguments,
+    /// Resume all suspended runs of the worker NAME, as a job
+    #[arg(long, conflicts_with = "all")]
+    pub suspended: bool,
+    /// Resume the runs of the worker NAME that were suspended at this line, as a job
+    #[arg(long, value_name = "FILE:LINE", conflicts_with = "all")]
+    pub at: Option<String>,
+    /// Resume a suspended run on its own program, instead of migrating it to the deployed one
+    #[arg(long, conflicts_with_all = ["all", "suspended", "at"])]
+    pub keep_program: bool,
+}
+
+/// `troupe restart`
+#[derive(Debug, Args)]
+pub struct RestartArguments {
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub instance: InstanceArguments,
+    /// List the calls that the new run would repeat, without restarting
+    #[arg(long)]
+    pub dry_run: bool,
+}
