@@ -294,6 +294,30 @@ groups:
             {{ $labels.troupe_cluster }} fail per second.
           runbook_url: docs/troubleshooting.md#troupeservicecallsfailing
 
+      - alert: TroupeRunsSuspended
+        expr: sum by (troupe_cluster, namespace, worker) (troupe_instances{status="suspended"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A bug has suspended runs of a Troupe worker.
+          description: >-
+            {{ $labels.namespace }}/{{ $labels.worker }} in {{ $labels.troupe_cluster }} has suspended runs, which
+            wait for a fix.
+          runbook_url: docs/troubleshooting.md#trouperunssuspended
+
+      - alert: TroupeUnresolvedEffects
+        expr: sum by (troupe_cluster, namespace, worker) (troupe_unresolved_effects{kind!="open-call"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: Side effects of a Troupe worker may need manual cleanup.
+          description: >-
+            {{ $labels.namespace }}/{{ $labels.worker }} in {{ $labels.troupe_cluster }} has undos that failed or
+            did not run.
+          runbook_url: docs/troubleshooting.md#troupeunresolvedeffects
+
       - alert: TroupeDeadLetters
         expr: sum by (troupe_cluster, namespace, worker) (increase(troupe_worker_dead_letters_total[15m])) > 0
         for: 1m

@@ -481,3 +481,35 @@ tests:
       - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeDeadLetters", alertstate="firing"})
         eval_time: 20m
         exp_samples: []
+
+  - name: TroupeRunsSuspended
+    interval: 1m
+    input_series:
+      - series: 'troupe_instances{troupe_cluster="a", namespace="n", worker="W", status="suspended"}'
+        values: _ 1x4 stale
+      - series: 'troupe_instances{troupe_cluster="b", namespace="n", worker="W", status="waiting"}'
+        values: 5x10
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeRunsSuspended", alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{troupe_cluster="a", namespace="n", worker="W", severity="warning"}', value: 1 }
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeRunsSuspended", alertstate="firing"})
+        eval_time: 8m
+        exp_samples: []
+
+  - name: TroupeUnresolvedEffects
+    interval: 1m
+    input_series:
+      - series: 'troupe_unresolved_effects{troupe_cluster="a", namespace="n", worker="W", kind="undo-failed"}'
+        values: _ 1x4 stale
+      - series: 'troupe_unresolved_effects{troupe_cluster="b", namespace="n", worker="W", kind="open-call"}'
+        values: 5x10
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeUnresolvedEffects", alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{troupe_cluster="a", namespace="n", worker="W", severity="warning"}', value: 1 }
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeUnresolvedEffects", alertstate="firing"})
+        eval_time: 8m
+        exp_samples: []
