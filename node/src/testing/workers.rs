@@ -493,7 +493,9 @@ fn emitted(all: &[Emitted]) -> String {
         // Include the idempotency key of each message that may be addressed to a service.
         let hex = |key: vm::StepKey| transport::hex(&key.0);
         let step = match emitted.intent {
-            Intent::Step(key) | Intent::Repeat(key) => format!(",\"key\":\"{}\"", hex(key)),
+            Intent::Step(key) | Intent::Repeat(key) | Intent::OneWay(Some(key), _) => {
+                format!(",\"key\":\"{}\"", hex(key))
+            }
             Intent::Request(_, terms) => {
                 let attempt = terms.attempt;
                 format!(",\"key\":\"{}\",\"attempt\":{attempt}", hex(terms.key))

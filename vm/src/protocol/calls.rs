@@ -27,6 +27,12 @@ impl CallId {
         number: 1,
     };
 
+    /// A placeholder for a sender that discards the answer. It counts as answered, so its receiver owes no reply.
+    pub const ONE_WAY: CallId = CallId {
+        run: [0; 16],
+        number: 2 | CallId::ANSWERED,
+    };
+
     /// Set if the request may be resent after a timeout.
     const RETRIED: u64 = 1 << 62;
     /// Set if the script handles a missing reply.
@@ -47,6 +53,12 @@ impl CallId {
     /// Returns the sequence number without flags.
     pub(crate) const fn sequence(number: u64) -> u64 {
         number & !(CallId::RETRIED | CallId::HANDLES_ERRORS | CallId::ANSWERED)
+    }
+
+    /// Returns whether this is [`CallId::ONE_WAY`], or the id that a reply to it carries.
+    #[must_use]
+    pub fn is_one_way(self) -> bool {
+        self.answered() == CallId::ONE_WAY
     }
 
     /// Returns whether the request may be resent.
@@ -171,6 +183,10 @@ pub enum Intent {
     Began(Option<CallId>),
     /// Like `Existing`, from a client that waits for the reply.
     AskExisting,
+    /// A message whose answer is discarded: its key if the target may be a service, and whether that may have been used.
+    OneWay(Option<StepKey>, bool),
+    /// Notifies a worker that its caller has received an error and will retry, so the retry is not a duplicate.
+    Reopen(CallId),
 }
 
 impl Intent {
@@ -185,6 +201,7 @@ impl Intent {
     /// Returns the call that waits for a reply to this message.
     pub fn call_id(self) -> Option<CallId> {
         match self {
+            Intent::Ask(CallId::ONE_WAY) | Intent::Began(Some(CallId::ONE_WAY)) => None,
             Intent::Ask(call) | Intent::Request(call, _) => Some(call),
             Intent::Began(call) => call,
             Intent::AskExisting => Some(CallId::WAITING_CLIENT),
@@ -192,11 +209,32 @@ impl Intent {
         }
     }
 
+    /// Returns the idempotency key, if the target may be a service.
+    pub fn step_key(self) -> Option<StepKey> {
+        match self {
+            Intent::Step(key) | Intent::Repeat(key) => Some(key),
+            Intent::Request(_, options) => Some(options.key),
+            Intent::OneWay(key, _) => key,
+            _ => None,
+        }
+    }
+
+    /// Converts the intent of a `send` to one whose answer is discarded.
+    pub(crate) fn one_way(self) -> Intent {
+        Intent::OneWay(self.step_key(), matches!(self, Intent::Repeat(_)))
+    }
+
+    /// Returns whether the sender discards the answer.
+    pub fn is_one_way(self) -> bool {
+        matches!(self, Intent::OneWay(..) | Intent::Ask(CallId::ONE_WAY))
+    }
+
     /// Marks the message as having started a run.
     #[must_use]
     pub fn having_started_run(self) -> Intent {
         match self {
-            Intent::Tell | Intent::Ask(_) => Intent::Began(self.call_id()),
+            Intent::Tell => Intent::Began(None),
+            Intent::Ask(call) => Intent::Began(Some(call)),
             other => other,
         }
     }
@@ -216,6 +254,7 @@ impl Intent {
         match self {
             Intent::Step(_) | Intent::Repeat(_) => Intent::Tell,
             Intent::Request(call, _) => Intent::Ask(call),
+            Intent::OneWay(..) => Intent::Ask(CallId::ONE_WAY),
             other => other,
         }
     }

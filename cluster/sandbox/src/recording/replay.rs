@@ -374,6 +374,7 @@ pub(super) fn kind_of(intent: Intent) -> Option<&'static str> {
         Intent::Tell
         | Intent::Step(_)
         | Intent::Repeat(_)
+        | Intent::OneWay(..)
         | Intent::Existing
         | Intent::Began(_) => Some("send"),
         Intent::Ask(_) | Intent::AskExisting | Intent::Request(..) => Some("call"),
@@ -383,6 +384,7 @@ pub(super) fn kind_of(intent: Intent) -> Option<&'static str> {
         | Intent::Emit(..)
         | Intent::Withdraw(_)
         | Intent::Progress(_)
+        | Intent::Reopen(_)
         | Intent::Report => None,
     }
 }

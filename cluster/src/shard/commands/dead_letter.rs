@@ -20,6 +20,7 @@ pub(crate) fn retry(shard: &mut Shard, request: &DeadLetterRequest) -> Result<Ou
             hops: 0,
             intent: match letter.message.intent {
                 Intent::Step(key) => Intent::Repeat(key),
+                Intent::OneWay(key, _) => Intent::OneWay(key, true),
                 intent => intent,
             },
             ..letter.message

@@ -26,6 +26,12 @@ impl Workers {
         call: CallId,
         message: Message,
     ) -> Result<(), ShardError> {
+        if call.is_one_way() {
+            self.outbox
+                .records
+                .note_message(&message, MessageFate::Late);
+            return Ok(());
+        }
         let is_from_limiter = message.from.as_ref().is_some_and(is_limiter);
         if is_from_limiter && !self.awaits_slot(&message.to, call)? {
             // The run that was granted this slot has ended or was lost in a shard recovery, so release the slot.
@@ -65,7 +71,13 @@ impl Workers {
         }
         self.outbox.load_for_input(&mut instance)?;
         if !instance.record.is_suspended() {
-            return self.turn(handle, instance, &TurnTrigger::message(message));
+            let failure = self
+                .outbox
+                .records
+                .is_retryable_failure(call, &message)
+                .then(|| message.clone());
+            self.turn(handle, instance, &TurnTrigger::message(message))?;
+            return failure.map_or(Ok(()), |failure| self.announce_retry(call, failure));
         }
         let waits = instance.run.as_ref().is_some_and(|run| run.awaits(call));
         let is_first = !instance

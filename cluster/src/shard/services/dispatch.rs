@@ -13,6 +13,7 @@ mod host_reports;
 mod hosts;
 mod invariants;
 mod late_replies;
+mod one_way;
 mod operator;
 mod order;
 mod progress;
@@ -196,18 +197,17 @@ fn deadline_of(message: &Message) -> Option<u64> {
 
 /// Returns the idempotency key of a message to a service.
 fn step_of(message: &Message) -> StepKey {
-    match message.intent {
-        Intent::Step(key) | Intent::Repeat(key) => key,
-        Intent::Request(_, terms) => terms.key,
-        _ => StepKey(message.stamp.id.0),
-    }
+    message
+        .intent
+        .step_key()
+        .unwrap_or(StepKey(message.stamp.id.0))
 }
 
 /// Returns whether the service may already have received a request with this idempotency key.
 fn is_repeat(request: &RequestRecord) -> bool {
     let repeats = match request.message.intent {
         Intent::Request(_, terms) => terms.may_repeat,
-        intent => matches!(intent, Intent::Repeat(_)),
+        intent => matches!(intent, Intent::Repeat(_) | Intent::OneWay(_, true)),
     };
     request.attempts > 0 || repeats
 }

@@ -24,7 +24,7 @@ use crate::shard::{Outbox, Records, ShardError, Workers};
 pub const GENERATED_KEY_PREFIX: char = '~';
 
 impl Workers {
-    pub(crate) fn deliver(&mut self, message: Message) -> Result<(), ShardError> {
+    pub(crate) fn deliver(&mut self, mut message: Message) -> Result<(), ShardError> {
         // Handle withdrawals before the `chain_hops` check: they cause no further messages, and must not be lost.
         if let Some(call) = self.outbox.records.withdrawn_by(&message) {
             self.outbox.records.unmark_withdrawal(&call);
@@ -62,6 +62,8 @@ impl Workers {
             Intent::Answer(call) => return self.deliver_reply(call, message),
             Intent::Progress(call) => return self.deliver_progress(call, message),
             Intent::Report => return self.deliver_report(message),
+            Intent::Reopen(call) => return self.outbox.records.reopen_call(call, &message.to),
+            Intent::OneWay(..) => message.intent = message.intent.to_worker(),
             _ => {}
         }
         if let Some(call) = message.intent.call_id()

@@ -325,6 +325,8 @@ fn hash_effect(parts: &mut Parts, effect: &Effect) {
                 Intent::Tell
                 | Intent::Step(_)
                 | Intent::Repeat(_)
+                | Intent::OneWay(..)
+                | Intent::Reopen(_)
                 | Intent::Withdraw(_)
                 | Intent::Report
                 | Intent::Existing

@@ -49,9 +49,15 @@ impl FactLog {
                 let key = match *intent {
                     Intent::Withdraw(call) => return self.add(Fact::Abandoned(call.number), 0),
                     Intent::Request(_, options) => Some(options.key),
-                    Intent::Step(key) | Intent::Repeat(key) => Some(key),
+                    Intent::Step(key) | Intent::Repeat(key) | Intent::OneWay(Some(key), _) => {
+                        Some(key)
+                    }
                     Intent::Ask(_) => None,
-                    Intent::Tell | Intent::Existing if self.includes_messages => None,
+                    Intent::Tell | Intent::Existing | Intent::OneWay(None, _)
+                        if self.includes_messages =>
+                    {
+                        None
+                    }
                     _ => return,
                 };
                 if is_internal(to) {

@@ -66,7 +66,7 @@ impl<'p> Scheduler<'_, 'p> {
         }
         let caller = match (call, sender) {
             (Some(CallId::WAITING_CLIENT), _) => self.setting.context.input.map(Caller::Client),
-            (Some(call), Some(sender)) if call != CallId::CLIENT => {
+            (Some(call), Some(sender)) if call != CallId::CLIENT && !call.is_one_way() => {
                 Some(Caller::Worker(call, sender))
             }
             _ => None,

@@ -104,6 +104,9 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     pub(super) fn add_question(&mut self, call: CallId, sender: Address) {
+        if call.is_one_way() {
+            return;
+        }
         let questions = &mut self.changes.table.questions;
         if questions.len() >= WAITS_MAX {
             questions.pop_front();
@@ -158,6 +161,9 @@ impl<'p> Scheduler<'_, 'p> {
             }
             None => Intent::Tell,
         };
+        let is_one_way =
+            self.setting.program.edition().discards_one_way_answers() && to != Target::Outbox;
+        let intent = if is_one_way { intent.one_way() } else { intent };
         self.emit(Effect::Send {
             to,
             message,

@@ -2,13 +2,16 @@
 //!
 //! A retry is dropped while the earlier request is in the mailbox, in progress, or answered. It is delivered if the
 //! worker dropped the earlier request without a reply. Services deduplicate by step key instead.
+//!
+//! A retry that crosses an error reply is dropped too, because the caller may accept that error as the outcome. If the
+//! caller retries after it has seen the error, its shard first reopens the call.
 
 use transport::{Address, MessageId};
-use vm::{CallId, Intent};
+use vm::{CallId, Data, Intent};
 
 use crate::entries::command::Idempotency;
 use crate::entries::outcome::{Outcome, Progress, Receipt};
-use crate::message::Message;
+use crate::message::{Body, Message, Parcel};
 use crate::query;
 use crate::record::{InstanceStatus, MessageFate};
 use crate::shard::requests::idempotency;
@@ -37,6 +40,36 @@ impl Workers {
             records.store_call_receipt(call, to, id, Progress::Queued)?;
         }
         Ok(is_duplicate_call)
+    }
+
+    /// Reopens a call at the worker that sent the error `reply`, if the caller has processed it and still waits.
+    pub(super) fn announce_retry(
+        &mut self,
+        call: CallId,
+        reply: Message,
+    ) -> Result<(), ShardError> {
+        let Some((handle, mut instance)) = self.take(&reply.to)? else {
+            return Ok(());
+        };
+        let is_running = instance.record.status == InstanceStatus::Running;
+        if is_running {
+            self.outbox.load_run(&mut instance)?;
+        }
+        let retries = is_running && instance.run.as_ref().is_some_and(|run| run.awaits(call));
+        self.cache.put(handle, instance);
+        let Some(callee) = reply.from.filter(|_| retries) else {
+            return Ok(());
+        };
+        let stamp = self.outbox.records.own_stamp(Some(&reply.stamp));
+        self.outbox.send(Parcel::Message(Message {
+            stamp,
+            from: Some(reply.to),
+            to: callee,
+            program: None,
+            hops: 0,
+            body: Body::default(),
+            intent: Intent::Reopen(call),
+        }))
     }
 
     /// Returns whether an unanswered request is in the mailbox or in progress.
@@ -70,6 +103,28 @@ impl Workers {
 }
 
 impl Records {
+    /// Returns whether a reply is a worker's error for a call that has `retry`.
+    pub(super) fn is_retryable_failure(&self, call: CallId, reply: &Message) -> bool {
+        call.is_retried()
+            && vm::semantics::retries_failed_handlers(self.semantics)
+            && reply.from.as_ref().is_some_and(|from| from.key().is_some())
+            && matches!(reply.body.data(), Ok(Data::Error(_)))
+    }
+
+    /// Reverts [`Records::note_reply`], so that the next retry of the call is delivered.
+    pub(in crate::shard) fn reopen_call(
+        &mut self,
+        call: CallId,
+        callee: &Address,
+    ) -> Result<(), ShardError> {
+        match self.call_receipt(call, callee)? {
+            Some(receipt) => {
+                self.store_call_receipt(call, callee, receipt.message, Progress::Queued)
+            }
+            None => Ok(()),
+        }
+    }
+
     /// Marks a retryable call as answered, so that later retries of it are dropped as duplicates.
     pub(in crate::shard) fn note_reply(
         &mut self,

@@ -108,7 +108,8 @@ impl Workers {
             return self.delay_request(request, RequestState::BackingOff(due_ms), due_ms);
         }
         self.remove_request(&request)?;
-        match &error.answer {
+        let is_one_way = request.message.intent.is_one_way();
+        match error.answer.as_ref().filter(|_| !is_one_way) {
             Some(answer) => self
                 .outbox
                 .answer_request(&request.message, Some(answer.clone())),
@@ -224,6 +225,9 @@ impl Records {
 impl Outbox {
     /// Forwards a service's reply to the sender. For a call, an empty reply becomes `null`.
     fn answer_request(&mut self, original: &Message, body: Option<Body>) -> Result<(), ShardError> {
+        if original.intent.is_one_way() {
+            return self.records.discard_answer(original, body.as_ref());
+        }
         let is_call = original.intent.call_id().is_some();
         let body = body.or_else(|| is_call.then(|| Body::from_data(Data::Null)));
         let Some((body, to)) = body.zip(original.from.clone()) else {
