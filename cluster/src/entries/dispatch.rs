@@ -41,18 +41,20 @@ pub struct Dispatch {
 
 impl Dispatch {
     /// Returns the deadline of a call that has a `timeout` of its own.
-    ///
-    /// A call with `retry` or `otherwise` but no `timeout` defaults to one day per attempt, plus backoff. The request
-    /// does not record whether its deadline is that default, so about a day per attempt is treated as no `timeout`.
     #[must_use]
     pub fn own_deadline_ms(&self) -> Option<u64> {
-        const HOUR_MS: u64 = 60 * 60 * 1000;
-        let attempts = u64::from(self.attempts.unwrap_or(1).max(1));
-        self.deadline_ms.filter(|deadline_ms| {
-            let each_ms = deadline_ms.saturating_sub(self.stamp.time.millis()) / attempts;
-            !(23 * HOUR_MS..26 * HOUR_MS).contains(&each_ms)
-        })
+        self.deadline_ms
+            .filter(|deadline_ms| !is_default_deadline(*deadline_ms, &self.stamp, self.attempts))
     }
+}
+
+/// Returns whether a deadline is that of a call with `retry` or `otherwise` but no `timeout`: one day per attempt, plus
+/// backoff. The request does not record this, so any deadline of about a day per attempt counts.
+pub(crate) fn is_default_deadline(deadline_ms: u64, sent: &Stamp, attempts: Option<u32>) -> bool {
+    const HOUR_MS: u64 = 60 * 60 * 1000;
+    let each_ms =
+        deadline_ms.saturating_sub(sent.time.millis()) / u64::from(attempts.unwrap_or(1).max(1));
+    (23 * HOUR_MS..26 * HOUR_MS).contains(&each_ms)
 }
 
 /// An operator's action on an open call. Variants may only be appended, because they are logged.
@@ -225,6 +227,14 @@ impl ServiceError {
 
     fn bytes(&self) -> usize {
         self.message.len() + length(self.details.as_ref()) + length(self.answer.as_ref())
+    }
+
+    /// Returns whether a retry may succeed. `is_repeat` is as for [`is_retryable`].
+    pub(crate) fn is_transient(&self, is_repeat: bool) -> bool {
+        self.passing
+            || self
+                .status
+                .is_some_and(|status| is_retryable(status, is_repeat))
     }
 
     /// Returns the message and the start of the body, truncated to 500 characters.

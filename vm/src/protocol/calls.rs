@@ -39,6 +39,8 @@ impl CallId {
     const HANDLES_ERRORS: u64 = 1 << 61;
     /// Set once the callee has replied. It occurs only in the callee's state.
     const ANSWERED: u64 = 1 << 60;
+    /// Set if the shard ends each attempt of a service request at the call's timeout.
+    pub(crate) const ABORTS_ATTEMPTS: u64 = 1 << 59;
 
     /// Adds flags to a call number. The flags travel with the request, so the callee needs to deduplicate only the
     /// calls that can be retried.
@@ -52,7 +54,11 @@ impl CallId {
 
     /// Returns the sequence number without flags.
     pub(crate) const fn sequence(number: u64) -> u64 {
-        number & !(CallId::RETRIED | CallId::HANDLES_ERRORS | CallId::ANSWERED)
+        number
+            & !(CallId::RETRIED
+                | CallId::HANDLES_ERRORS
+                | CallId::ANSWERED
+                | CallId::ABORTS_ATTEMPTS)
     }
 
     /// Returns whether this is [`CallId::ONE_WAY`], or the id that a reply to it carries.
@@ -71,6 +77,12 @@ impl CallId {
     #[must_use]
     pub const fn handles_errors(self) -> bool {
         self.has(CallId::HANDLES_ERRORS)
+    }
+
+    /// Returns whether a timeout aborts the service's attempt, instead of leaving it to run.
+    #[must_use]
+    pub const fn aborts_attempts(self) -> bool {
+        self.has(CallId::ABORTS_ATTEMPTS)
     }
 
     pub(crate) const fn is_answered(self) -> bool {

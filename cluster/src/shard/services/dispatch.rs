@@ -8,6 +8,7 @@
 //! messages.
 
 mod adopt;
+mod attempts;
 mod dispatchers;
 mod host_reports;
 mod hosts;
@@ -180,7 +181,7 @@ fn send_action(
         may_repeat: may_repeat || is_repeat(request),
         attempts: attempts_of(message),
         until_ms: request.expires_ms,
-        deadline_ms: deadline_of(message),
+        deadline_ms: deadline_of(message).map(|deadline_ms| deadline_ms.min(request.expires_ms)),
         token,
     })))
 }

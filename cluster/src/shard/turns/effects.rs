@@ -255,8 +255,17 @@ impl Outbox {
         record: &InstanceRecord,
         (stamp, hops): (Stamp, u32),
         to: Address,
-        (body, intent): (Body, Intent),
+        (body, mut intent): (Body, Intent),
     ) -> Result<(), ShardError> {
+        // The dispatcher derives the timeout of an attempt from the stamp, which can be ahead of the turn's time.
+        if let Intent::Request(call, options) = &mut intent
+            && call.aborts_attempts()
+        {
+            let ahead_ms = stamp.time.millis().saturating_sub(self.records.now_ms);
+            options.until_ms = options
+                .until_ms
+                .map(|until_ms| until_ms.saturating_add(ahead_ms));
+        }
         self.send(Parcel::Message(Message {
             stamp,
             from: Some(record.address.clone()),

@@ -57,6 +57,9 @@ impl<'p> Scheduler<'_, 'p> {
             to,
             terms,
         )?;
+        if policy.is_some() && self.setting.program.edition().aborts_timed_out_attempts() {
+            call.number |= CallId::ABORTS_ATTEMPTS;
+        }
         call.request = request;
         call.retries = policy.zip(timeout_ms).map(|retry| retries(retry, &message));
         self.emit(self.request_effect(&call, message))?;

@@ -2,8 +2,8 @@
 
 use super::{Abort, Scheduler, Step};
 use crate::protocol::{
-    CallId, Note, Unresolved, UnresolvedKind, child_not_undone, is_definite, is_no_reply,
-    is_retryable, retry_after_ms,
+    CallId, Effect, Intent, NEVER, Note, Unresolved, UnresolvedKind, child_not_undone, is_definite,
+    is_no_reply, is_retryable, retry_after_ms,
 };
 use crate::tasks::table::Call;
 use js::codes;
@@ -177,6 +177,23 @@ impl<'p> Scheduler<'_, 'p> {
         Ok(true)
     }
 
+    /// Withdraws the request of an attempt that has timed out, if the call has `unless`. The shard times all others.
+    fn abort_attempt(&mut self, at: usize) {
+        let id = self.call_id(&self.changes.table.calls[at]);
+        let call = &mut self.changes.table.calls[at];
+        if let Some(request) = &mut call.request
+            && id.aborts_attempts()
+            && request.options.backoff == Some(NEVER)
+        {
+            (request.options.attempt, request.options.may_repeat) = (0, true);
+            self.changes.effects.push(Effect::Send {
+                to: call.to.clone(),
+                message: Data::Null,
+                intent: Intent::Withdraw(id),
+            });
+        }
+    }
+
     /// Handles the timer of a call: resends after a backoff, starts a backoff, or times out.
     pub(super) fn call_timed_out(&mut self, at: usize) -> Result<(), Abort> {
         let call = &mut self.changes.table.calls[at];
@@ -199,6 +216,7 @@ impl<'p> Scheduler<'_, 'p> {
         if call.retries.is_some() {
             let error = self.timeout_error("a reply")?;
             if self.starts_backoff(at, Value::Node(error), 0)? {
+                self.abort_attempt(at);
                 return Ok(());
             }
         }

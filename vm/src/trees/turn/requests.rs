@@ -198,7 +198,27 @@ impl Run<'_> {
     }
 }
 
+fn total_backoff_ms(retry: Retry) -> u64 {
+    let backoffs =
+        (1..retry.attempts.min(BACKOFFS_MAX)).map(|attempt| retry.backoff.delay_ms(attempt));
+    backoffs.fold(0, u64::saturating_add)
+}
+
 impl RequestOptions {
+    /// Returns the timeout from which the deadline of a call at `called_ms` was computed. Returns `None` if the call has
+    /// no `retry`, or if its `unless` decides about each retry.
+    pub fn attempt_timeout_ms(&self, called_ms: u64) -> Option<u64> {
+        let (attempts, backoff) = (
+            self.attempts?,
+            self.backoff
+                .filter(|backoff| *backoff != crate::protocol::NEVER)?,
+        );
+        let all_ms = self.until_ms?.saturating_sub(called_ms);
+        all_ms
+            .saturating_sub(total_backoff_ms(Retry { attempts, backoff }))
+            .checked_div(u64::from(attempts))
+    }
+
     /// Returns the options for the first attempt of a call.
     pub(crate) fn new(
         key: StepKey,
@@ -206,11 +226,7 @@ impl RequestOptions {
         (timeout_ms, retry): (Option<u64>, Option<Retry>),
         now_ms: u64,
     ) -> RequestOptions {
-        let backoffs = retry.map_or(0, |retry| {
-            let backoffs = (1..retry.attempts.min(BACKOFFS_MAX))
-                .map(|attempt| retry.backoff.delay_ms(attempt));
-            backoffs.fold(0, u64::saturating_add)
-        });
+        let backoffs = retry.map_or(0, total_backoff_ms);
         let attempts = retry.map(|retry| retry.attempts);
         let waits_ms = timeout_ms.map(|timeout_ms| {
             let all = timeout_ms.saturating_mul(u64::from(attempts.unwrap_or(1)));

@@ -105,23 +105,12 @@ async fn attempt(
         }
         if reason.is_none() || parts.time.now_ms() >= request.until_ms {
             let reason = reason.unwrap_or_else(|| "the service did not respond in time".to_owned());
-            let report = silence(request, reason.clone(), parts.time.now_ms());
+            let report = RequestEvent::NoResponse {
+                attempt: request.attempt,
+                reason: reason.clone(),
+            };
             return Some((Some(report), Some(reason)));
         }
-    }
-}
-
-/// Returns the report of an attempt that got no response.
-///
-/// The shard leaves the retry of a call that has `retry` to the caller's timeout. Without one, a single lost message
-/// would hold the call for a day, so the silence is reported as a transient error.
-fn silence(request: &Dispatch, reason: String, now_ms: u64) -> RequestEvent {
-    let attempt = request.attempt;
-    let may_retry =
-        request.attempts.is_some_and(|most| attempt < most) && now_ms < request.until_ms;
-    match may_retry && request.own_deadline_ms().is_none() {
-        true => RequestEvent::Error(ServiceError::new(codes::SERVICE_SILENT, reason, true)),
-        false => RequestEvent::NoResponse { attempt, reason },
     }
 }
 

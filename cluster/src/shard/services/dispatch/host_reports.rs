@@ -38,7 +38,8 @@ impl Workers {
         let request = records.open_request(report.request)?;
         let mut current = None;
         if let Some(request) = &request {
-            if request.message.to.without_key() != report.service {
+            let is_stale = request.is_aborted() && matches!(report.event, HostEvent::Chunks { .. });
+            if is_stale || request.message.to.without_key() != report.service {
                 return Ok(Outcome::Wanted(false));
             }
             if let Some(stream) = report.stream {

@@ -123,7 +123,7 @@ impl Workers {
 }
 
 /// Returns whether a service is not built in. Only external services get ordering and adaptive concurrency.
-fn is_external(service: &Address) -> bool {
+pub(super) fn is_external(service: &Address) -> bool {
     BuiltIn::of(service.name()).is_none()
 }
 

@@ -26,6 +26,7 @@ impl Workers {
             .put(&keys::request_ready(slot, number), id);
         self.outbox.records.store_request(&RequestRecord {
             state: RequestState::Ready,
+            expires_ms: request.attempt_expiry_ms(self.outbox.records.now_ms),
             number,
             ..request
         });
@@ -77,17 +78,21 @@ impl Workers {
             let Some(mut request) = self.outbox.records.open_request(id)? else {
                 continue;
             };
-            if request.expires_ms <= self.outbox.records.now_ms {
+            if request.final_expiry_ms() <= self.outbox.records.now_ms {
                 let reason = self.outbox.records.wording().request_expired();
                 self.abandon_request(&request, reason)?;
                 continue;
             }
-            self.unindex_request(&request);
             if matches!(request.state, RequestState::Accepted(_)) {
-                request.attempts += 1;
                 let reason = "the service accepted the request, but did not reply in the time that it specified";
+                if self.counts_lost_attempt(&request) {
+                    self.lose_attempt(request, reason)?;
+                    continue;
+                }
+                request.attempts += 1;
                 self.outbox.records.note_no_response(&request, reason);
             }
+            self.unindex_request(&request);
             self.ready_request(request)?;
         }
         self.send_ready(service)

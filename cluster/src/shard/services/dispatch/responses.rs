@@ -9,7 +9,7 @@ use vm::{Data, Intent};
 use super::{ShardError, attempts_of, failure, is_repeat, send_action};
 use crate::codes;
 use crate::entries::action::Action;
-use crate::entries::dispatch::{RequestEvent, ServiceError, ServiceReport, is_retryable};
+use crate::entries::dispatch::{RequestEvent, ServiceError, ServiceReport};
 use crate::message::{Body, Message, Parcel};
 use crate::record::MessageFate;
 use crate::record::{RequestRecord, RequestState};
@@ -30,6 +30,10 @@ impl Workers {
                 self.remove_request(&request)?;
                 self.outbox.answer_request(&request.message, body.clone())?;
             }
+            RequestEvent::Error(error) if !error.is_transient(true) => {
+                self.fail_request(request, error)?;
+            }
+            _ if request.is_aborted() => return Ok(false),
             RequestEvent::Working { for_ms } => self.mark_accepted(request, *for_ms)?,
             RequestEvent::Progress { for_ms, body } => {
                 let original = request.message.clone();
@@ -73,10 +77,10 @@ impl Workers {
         self.send_ready(&message.to.without_key())
     }
 
-    /// Retries a failed request after a backoff, or ends it.
+    /// Handles an error that the service has reported.
     fn fail_request(
         &mut self,
-        mut request: RequestRecord,
+        request: RequestRecord,
         error: &ServiceError,
     ) -> Result<(), ShardError> {
         let service = request.message.to.without_key();
@@ -85,16 +89,22 @@ impl Workers {
         } else {
             self.widen(&service);
         }
-        let is_repeat = is_repeat(&request);
-        let may_pass = error.passing
-            || error
-                .status
-                .is_some_and(|code| is_retryable(code, is_repeat));
+        self.retry_or_reject(request, error)
+    }
+
+    /// Retries a failed request after a backoff, or ends it.
+    pub(super) fn retry_or_reject(
+        &mut self,
+        mut request: RequestRecord,
+        error: &ServiceError,
+    ) -> Result<(), ShardError> {
+        request.expires_ms = request.final_expiry_ms();
+        let may_pass = error.is_transient(is_repeat(&request));
         request.attempts += 1;
         let backoff_ms = self
             .outbox
             .records
-            .request_backoff_ms(&request)
+            .request_backoff_ms(&request.message, request.attempts)
             .max(error.retry_after_ms.unwrap_or(0));
         let due_ms = self.outbox.records.now_ms.saturating_add(backoff_ms);
         let may_retry = attempts_of(&request.message).is_none_or(|max| request.attempts < max);
@@ -124,14 +134,17 @@ impl Workers {
     }
 
     /// Moves a request that got no response to the back of the queue, so that it cannot block the others. A call with
-    /// an attempt limit is left alone, because the caller retries it.
+    /// an attempt limit follows its own retry policy instead.
     fn handle_no_response(
         &mut self,
         mut request: RequestRecord,
         reason: &str,
     ) -> Result<(), ShardError> {
-        if request.expires_ms <= self.outbox.records.now_ms {
+        if request.final_expiry_ms() <= self.outbox.records.now_ms {
             return self.abandon_request(&request, reason);
+        }
+        if self.counts_lost_attempt(&request) {
+            return self.handle_silence(request, reason);
         }
         if attempts_of(&request.message).is_some() {
             return Ok(());
@@ -154,7 +167,10 @@ impl Workers {
         mut request: RequestRecord,
     ) -> Result<(), ShardError> {
         let max = attempts_of(&request.message).unwrap_or(u32::MAX);
-        if request.state != RequestState::Ready || request.attempts + 1 >= max {
+        if request.state != RequestState::Ready
+            || request.attempts + 1 >= max
+            || request.attempt_timeout_ms().is_some()
+        {
             return Ok(());
         }
         request.attempts += 1;
@@ -208,13 +224,13 @@ impl Workers {
 
 impl Records {
     /// Returns the backoff before the next attempt.
-    fn request_backoff_ms(&self, request: &RequestRecord) -> u64 {
-        if let Intent::Request(_, terms) = request.message.intent
+    pub(super) fn request_backoff_ms(&self, request: &Message, failures: u32) -> u64 {
+        if let Intent::Request(_, terms) = request.intent
             && let Some(backoff) = terms.backoff
         {
-            return backoff.delay_ms(request.attempts);
+            return backoff.delay_ms(failures);
         }
-        let doublings = request.attempts.min(32) - 1;
+        let doublings = failures.min(32) - 1;
         let backoff_ms = self.limits.service_backoff_min_ms;
         backoff_ms
             .saturating_mul(1 << doublings)
