@@ -43,12 +43,31 @@ pub(crate) fn check_semantics(
     ))
 }
 
+/// Rejects the options that nodes of an earlier release cannot decode.
+fn check_timeout_options(program: &vm::Program, semantics: u32) -> Result<(), Rejection> {
+    if vm::semantics::has_timeout_options(semantics)
+        || program
+            .workers()
+            .all(|worker| worker.timeout_options().is_none())
+    {
+        return Ok(());
+    }
+    Err(Rejection::new(
+        codes::SEMANTICS,
+        format!(
+            "the options `onIdle` and `onChildTimeout` need semantics version 5, but version {semantics} is active; \
+             finish the upgrade of all nodes and deploy again"
+        ),
+    ))
+}
+
 /// Verifies an encoded program and extracts its metadata.
 pub(crate) fn inspect(bytes: &[u8], semantics: u32) -> Result<Inspected, Rejection> {
     let id = ProgramId(*blake3::hash(bytes).as_bytes());
     match script::decode(bytes) {
         Ok(program) => {
             check_semantics(program.is_standard(), program.edition(), semantics)?;
+            check_timeout_options(&program, semantics)?;
             let exported = || program.workers().filter(|worker| worker.exported);
             let subscription = |worker: &vm::WorkerDefinition| {
                 let subscription = worker.options.subscribe.clone()?;

@@ -22,8 +22,14 @@ pub struct Activity {
 }
 
 impl Worker {
-    /// Summarises the waits of the run.
+    /// Summarises the waits that `idle` considers, which are none if the worker has `onIdle: "complete"`.
     pub fn activity(&self, program: &Program) -> Activity {
+        let options = program
+            .definition(self.core.definition)
+            .and_then(|worker| worker.timeout_options());
+        if options.is_some_and(|options| options.idle_completes) {
+            return Activity::default();
+        }
         if let Some(tasks) = &self.tasks {
             return tasks.activity();
         }

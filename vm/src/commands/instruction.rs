@@ -194,6 +194,17 @@ pub enum Instruction {
         migrate: Option<OperandIndex>,
         drops_others: bool,
     },
+    /// A declaration: the options `onIdle` and `onChildTimeout`, if either differs from its default.
+    Timeouts(TimeoutOptions),
+}
+
+/// The options that let a timeout take effect without waiting for unfinished work.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TimeoutOptions {
+    /// Whether `idle` completes a run whatever it waits for, without running undos.
+    pub idle_completes: bool,
+    /// Whether a parent continues at a child's `timeout`, while the child runs its undos.
+    pub detaches_children: bool,
 }
 
 /// The interface and the options of a class worker.
@@ -217,6 +228,7 @@ impl Instruction {
             Instruction::RestartUnless { .. }
                 | Instruction::Query { .. }
                 | Instruction::Labels { .. }
+                | Instruction::Timeouts(_)
                 | Instruction::UsualConfig { .. }
         )
     }

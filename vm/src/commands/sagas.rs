@@ -163,6 +163,7 @@ impl Instruction {
             | I::RestartUnless { .. }
             | I::Query { .. }
             | I::Labels { .. }
+            | I::Timeouts(_)
             | I::UsualConfig { .. } => [None; 3],
         };
         operands.into_iter().flatten()

@@ -2,7 +2,7 @@
 //! the same result.
 
 use super::compute;
-use crate::commands::instruction::{Instruction, Operand, OperandIndex};
+use crate::commands::instruction::{Instruction, Operand, OperandIndex, TimeoutOptions};
 use crate::program::{Program, WorkerDefinition};
 use crate::protocol::key_text_for;
 use js::data::Data;
@@ -134,6 +134,21 @@ impl WorkerDefinition {
     pub(super) fn declarations(&self) -> impl Iterator<Item = &Instruction> {
         let instructions = self.code.instructions.iter();
         instructions.take_while(|instruction| instruction.is_declaration())
+    }
+
+    /// Returns the options `onIdle` and `onChildTimeout`, or `None` if both have their defaults.
+    pub fn timeout_options(&self) -> Option<TimeoutOptions> {
+        self.declarations()
+            .find_map(|instruction| match instruction {
+                Instruction::Timeouts(options) => Some(*options),
+                _ => None,
+            })
+    }
+
+    /// Returns whether the worker continues at a child's `timeout` without waiting for the child's undos.
+    pub(crate) fn detaches_children(&self) -> bool {
+        self.timeout_options()
+            .is_some_and(|options| options.detaches_children)
     }
 
     /// Returns the `config` of a run that was started without one.

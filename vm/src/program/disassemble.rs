@@ -155,6 +155,7 @@ impl Writer<'_> {
                 format!("Query {} by {}", operand(name), operand(function))
             }
             Instruction::Labels { function } => format!("Labels by {}", operand(function)),
+            Instruction::Timeouts(options) => format!("{options:?}"),
             Instruction::UsualConfig { config } => format!("UsualConfig {}", operand(config)),
             opening_or_leaving => self.block_instruction(opening_or_leaving),
         }

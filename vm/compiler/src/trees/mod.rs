@@ -206,6 +206,8 @@ pub(crate) struct Prologue {
     pub(crate) config: Option<Data>,
     /// For the `limit` option: the handle for the limiter's reply, and the limits that each run sends to the limiter.
     pub(crate) limit: Option<(Handle, Data)>,
+    /// The options `onIdle` and `onChildTimeout`, unless both have their defaults.
+    pub(crate) timeouts: Option<vm::commands::instruction::TimeoutOptions>,
 }
 
 /// The retry policy of a command.

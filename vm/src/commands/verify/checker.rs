@@ -70,6 +70,7 @@ impl Checker<'_> {
             | Instruction::RestartUnless { .. }
             | Instruction::Query { .. }
             | Instruction::Labels { .. }
+            | Instruction::Timeouts(_)
             | Instruction::UsualConfig { .. }
             | Instruction::ItemsEnter { .. }
             | Instruction::ItemsJoin { .. }
@@ -273,6 +274,7 @@ impl Checker<'_> {
                 | Instruction::RestartUnless { .. }
                 | Instruction::Query { .. }
                 | Instruction::Labels { .. }
+                | Instruction::Timeouts(_)
                 | Instruction::UsualConfig { .. }
         );
         let next = self.layout.innermost.get(self.at as usize + 1);

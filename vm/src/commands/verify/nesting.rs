@@ -114,6 +114,7 @@ impl Checker<'_> {
                 self.operand(*function)?;
                 self.at_beginning()
             }
+            Instruction::Timeouts(_) => self.at_beginning(),
             Instruction::Labels { function: operand }
             | Instruction::UsualConfig { config: operand } => {
                 self.operand(*operand)?;

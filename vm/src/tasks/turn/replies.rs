@@ -221,6 +221,16 @@ impl<'p> Scheduler<'_, 'p> {
             }
         }
         let call = &self.changes.table.calls[at];
+        if call.is_child && self.setting.definition.detaches_children() {
+            let call = self.changes.table.calls.remove(at);
+            let intent = Intent::Withdraw(self.call_id(&call));
+            self.changes.effects.push(Effect::Send {
+                to: call.to,
+                message: Data::Null,
+                intent,
+            });
+            return Ok(self.time_out(call.promise, "the child to end")?);
+        }
         let waits_for_undos = self.may_undo(call);
         let awaited = match call.is_child {
             true => "the child to end".to_owned(),

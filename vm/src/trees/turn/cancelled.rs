@@ -21,19 +21,20 @@ impl Run<'_> {
     /// Cancels the awaited children on a branch's stack from position `first`.
     pub(super) fn cancel_children(&mut self, branch: usize, first: usize) {
         for position in first..self.next.branches[branch].stack.len() {
-            self.cancel_child(branch, position);
+            self.cancel_child(branch, position, false);
         }
     }
 
     /// Cancels the child at a position of a branch's stack, if there is one whose result is awaited.
-    pub(super) fn cancel_child(&mut self, branch: usize, position: usize) {
+    /// With `detaches`, the run does not wait for its undos.
+    pub(super) fn cancel_child(&mut self, branch: usize, position: usize, detaches: bool) {
         let slot = self.next.branches[branch].stack.get(position);
         let Some((slot, (call, child))) = slot.and_then(|slot| Some((slot, slot.awaited()?)))
         else {
             return;
         };
         let (abandoned, child) = (slot.for_undo(), child.clone());
-        let waits = self.waits_for_undos_of(&child);
+        let waits = !detaches && self.waits_for_undos_of(&child);
         self.next.branches.to_mut()[branch].stack[position] = abandoned;
         if !waits {
             return self

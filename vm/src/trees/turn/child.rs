@@ -111,7 +111,7 @@ impl Run<'_> {
     /// Cancels a child after the wait for its result has timed out.
     pub(super) fn abandon_child(&mut self, child: Handle) -> Result<(), ScriptError> {
         let (branch, position) = self.holder_of(self.slot_of(child)?)?;
-        self.cancel_child(branch, position);
+        self.cancel_child(branch, position, self.definition.detaches_children());
         Ok(())
     }
 }

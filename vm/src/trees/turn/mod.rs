@@ -340,6 +340,7 @@ impl<'a> Run<'a> {
             | Instruction::RestartUnless { .. }
             | Instruction::Query { .. }
             | Instruction::Labels { .. }
+            | Instruction::Timeouts(_)
             | Instruction::UsualConfig { .. } => self.advance(),
             Instruction::BlockEnter { block } | Instruction::LoopEnter { block } => {
                 self.enter(*block, None)

@@ -30,6 +30,8 @@ const OPTIONS: &[&str] = &[
     "config",
     "limit",
     "overlap",
+    "onIdle",
+    "onChildTimeout",
 ];
 
 pub(super) fn act<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
@@ -162,6 +164,9 @@ fn option<'p>(
             parsed.has_explicit_reuse = true;
         }),
         "restart" => restart(arguments, value, parsed),
+        "onIdle" | "onChildTimeout" => {
+            timeout_option(arguments, (name, value), &mut parsed.prologue)
+        }
         "limit" => limit::limit(arguments, value).map(|rule| {
             let handle = arguments.stage.tables.borrow_mut().new_handle();
             parsed.prologue.limit = Some((handle, rule));
@@ -178,6 +183,24 @@ fn option<'p>(
         }
         _ => lifecycle::read(arguments, name, value, &mut parsed.options),
     }
+}
+
+fn timeout_option<'p>(
+    arguments: &Arguments<'_, '_, '_, 'p>,
+    (name, value): (&str, &Value<'p>),
+    prologue: &mut Prologue,
+) -> Result<(), Trap> {
+    let options = &mut prologue.timeouts;
+    match (name, value.as_text().and_then(|text| text.as_ascii())) {
+        ("onIdle", Some("cancel")) | ("onChildTimeout", Some("wait")) => {}
+        ("onIdle", Some("complete")) => options.get_or_insert_default().idle_completes = true,
+        ("onIdle", _) => {
+            return Err(arguments.bad_option(name, "\"cancel\" or \"complete\"", value));
+        }
+        (_, Some("continue")) => options.get_or_insert_default().detaches_children = true,
+        _ => return Err(arguments.bad_option(name, "\"wait\" or \"continue\"", value)),
+    }
+    Ok(())
 }
 
 fn option_function<'p>(
