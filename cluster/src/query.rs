@@ -44,7 +44,9 @@ pub(crate) use labels::labels_of_slot;
 pub use labels::{Label, labelled, labels};
 pub(crate) use listing::index_progress;
 pub use mailbox::{QueuedMessage, mailbox};
-pub use messages::{WebhookSecret, is_open_request, message, reply, story, webhook_secret};
+pub use messages::{
+    WebhookSecret, WebhookSecrets, is_open_request, message, reply, story, webhook_secrets,
+};
 pub use output::{OutputItem, OutputPage, output};
 pub use past_settings::{deploys, limits_since, served_at, served_before};
 pub(crate) use pending_work::earliest_timer_ms;

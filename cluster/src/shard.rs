@@ -178,7 +178,9 @@ pub(crate) struct Records {
     /// Whether the entropy is the seed of a test; see [`Shard::use_test_seeds`].
     pub(crate) has_test_seeds: bool,
     /// Cached, because every `Http` request needs it and its block in the store may also hold a large program.
-    pub(crate) webhook_secret: Option<query::WebhookSecret>,
+    pub(crate) webhook_secrets: query::WebhookSecrets,
+    /// Whether no turn of the current entry, in any shard of the group, has a seed that reveals the entry's entropy.
+    pub(crate) is_entropy_hidden: bool,
     /// Instructions charged to the current command.
     pub(crate) spent: u64,
     /// The instruction budget of a command under fair scheduling; `None` if the run queue is strictly FIFO.
@@ -292,7 +294,8 @@ impl Records {
             now_ms: meta.time_ms,
             entropy: [0; 16],
             has_test_seeds: false,
-            webhook_secret: query::webhook_secret(&*store)?,
+            webhook_secrets: query::webhook_secrets(&*store)?,
+            is_entropy_hidden: false,
             spent: 0,
             share: query::share(&*store)?,
             slice: None,

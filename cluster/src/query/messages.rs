@@ -6,6 +6,7 @@ use transport::MessageId;
 use vm::StepKey;
 
 use super::instances::history;
+use super::receipts;
 use crate::keys::{self, QueryError, decode};
 use crate::limits::PAGE_ROWS_MAX;
 use crate::message::Body;
@@ -124,8 +125,53 @@ impl WebhookSecret {
     }
 }
 
-/// Returns the shard's webhook secret, or `None` before its first `Http` request.
-pub fn webhook_secret(reader: &dyn StateRead) -> Result<Option<WebhookSecret>, QueryError> {
-    let secret = reader.get(&keys::webhook_secret())?;
-    Ok(secret.and_then(|secret| <[u8; 32]>::try_from(&*secret).ok().map(WebhookSecret)))
+/// The webhook secrets of a shard. Each is created by the first `Http` request that can use it.
+#[derive(Clone, Copy)]
+pub struct WebhookSecrets {
+    /// The secret from before `hides_entropy`, which the seed of a turn may reveal.
+    pub(crate) legacy: Option<WebhookSecret>,
+    pub(crate) current: Option<WebhookSecret>,
+}
+
+impl WebhookSecrets {
+    /// Returns the store key of the current secret.
+    pub(crate) fn current_key() -> Vec<u8> {
+        [keys::webhook_secret(), vec![1]].concat()
+    }
+
+    /// Returns the only token that is valid for a step. A step that has an address from the legacy secret keeps it.
+    pub fn token(
+        &self,
+        reader: &dyn StateRead,
+        step: StepKey,
+    ) -> Result<Option<[u8; 32]>, QueryError> {
+        let is_legacy = self.is_legacy(reader, step)?;
+        let secret = if is_legacy { self.legacy } else { self.current };
+        Ok(secret.map(|secret| secret.token(step)))
+    }
+
+    pub(crate) fn is_legacy(
+        &self,
+        reader: &dyn StateRead,
+        step: StepKey,
+    ) -> Result<bool, QueryError> {
+        if self.legacy.is_none() || self.current.is_none() {
+            return Ok(self.current.is_none());
+        }
+        Ok(receipts::message(
+            reader,
+            &receipts::scope_of_step(step),
+            receipts::LEGACY_ADDRESS,
+        )?
+        .is_some())
+    }
+}
+
+/// Reads the shard's webhook secrets.
+pub fn webhook_secrets(reader: &dyn StateRead) -> Result<WebhookSecrets, QueryError> {
+    let secret = |bytes: bytes::Bytes| <[u8; 32]>::try_from(&*bytes).ok().map(WebhookSecret);
+    Ok(WebhookSecrets {
+        legacy: reader.get(&keys::webhook_secret())?.and_then(secret),
+        current: reader.get(&WebhookSecrets::current_key())?.and_then(secret),
+    })
 }

@@ -13,6 +13,10 @@ use crate::entries::outcome::{Outcome, Rejection};
 use crate::keys::{self, QueryError, decode};
 use crate::store::StateRead;
 
+/// The digests in the receipt of a step that awaits a webhook. They record which secret its address derives from.
+pub(crate) const LEGACY_ADDRESS: [u8; 32] = [0; 32];
+pub(crate) const CURRENT_ADDRESS: [u8; 32] = [1; 32];
+
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Record {
     pub(crate) digest: [u8; 32],
@@ -58,7 +62,8 @@ pub fn request_of_step(
     store: &dyn StateRead,
     step: StepKey,
 ) -> Result<Option<MessageId>, QueryError> {
-    message(store, &scope_of_step(step), [0; 32])
+    let scope = scope_of_step(step);
+    Ok(message(store, &scope, CURRENT_ADDRESS)?.or(message(store, &scope, LEGACY_ADDRESS)?))
 }
 
 /// Returns the message id in the receipt stored under `scope`, if the receipt's digest matches.

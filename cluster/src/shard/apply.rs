@@ -28,6 +28,8 @@ impl Shard {
             index > self.store().committed(),
             "entries are applied in order"
         );
+        let records = &mut self.workers.outbox.records;
+        records.is_entropy_hidden = vm::semantics::hides_entropy(records.semantics);
         self.begin_entry(entry.stamp)?;
         let outcomes = entry.commands.iter().map(|it| self.apply_command(it));
         Ok(Applied {

@@ -142,6 +142,13 @@ impl ShardGroup {
     /// See [`Shard::apply`].
     pub fn apply(&mut self, entry: &Entry) -> Result<GroupApplied, ShardError> {
         self.stamp = entry.stamp;
+        // The shards share the entry's entropy, but each switches its semantics version separately.
+        let is_hidden = self
+            .each()
+            .all(|shard| vm::semantics::hides_entropy(shard.workers.outbox.records.semantics));
+        for shard in self.each_mut() {
+            shard.workers.outbox.records.is_entropy_hidden = is_hidden;
+        }
         self.applied.outcomes.reserve(entry.commands.len());
         let mut selected = self.first;
         for command in &entry.commands {

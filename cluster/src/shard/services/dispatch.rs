@@ -167,7 +167,7 @@ fn send_action(
     }
     let key = step_of(message);
     let token = match BuiltIn::of(message.to.name()) {
-        Some(BuiltIn::Http) => records.webhook_secret.map(|secret| secret.token(key)),
+        Some(BuiltIn::Http) => records.webhook_secrets.token(&*records.store, key)?,
         _ => None,
     };
     Ok(Some(Action::Dispatch(Dispatch {

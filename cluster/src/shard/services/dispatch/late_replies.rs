@@ -12,12 +12,13 @@ use crate::entries::dispatch::{RequestEvent, ServiceReport};
 use crate::entries::outcome::{Progress, Receipt};
 use crate::keys;
 use crate::message::{Body, Message};
-use crate::query::{WebhookSecret, receipts};
+use crate::query::{WebhookSecret, WebhookSecrets, receipts};
 use crate::record::{RequestRecord, RequestState};
 use crate::shard::{Records, ShardError};
 
-/// The BLAKE3 key derivation context for the shard's webhook secret.
-const SECRET_CONTEXT: &str = "troupe: answers that are posted";
+/// The BLAKE3 key derivation contexts for the shard's webhook secrets.
+const SECRET_CONTEXT: &str = "troupe webhook secret 2";
+const LEGACY_SECRET_CONTEXT: &str = "troupe: answers that are posted";
 
 /// Returns whether the request is answered through a webhook.
 fn has_webhook(message: &Message) -> bool {
@@ -41,17 +42,22 @@ impl Records {
     /// Creates the webhook secret on the first `Http` request. It derives from the entry's entropy, which the leader
     /// takes from the operating system and no worker sees.
     pub(super) fn ensure_webhook_secret(&mut self, service: &str) {
-        let is_due = self.webhook_secret.is_none()
-            && BuiltIn::of(service) == Some(BuiltIn::Http)
-            && vm::semantics::accepts_posted_replies(self.semantics);
-        if is_due {
-            let secret = blake3::derive_key(SECRET_CONTEXT, &self.entropy);
+        if BuiltIn::of(service) != Some(BuiltIn::Http)
+            || !vm::semantics::accepts_posted_replies(self.semantics)
+        {
+            return;
+        }
+        let WebhookSecrets { legacy, current } = &mut self.webhook_secrets;
+        let (slot, key, context) = if self.is_entropy_hidden {
+            (current, WebhookSecrets::current_key(), SECRET_CONTEXT)
+        } else {
+            (legacy, keys::webhook_secret(), LEGACY_SECRET_CONTEXT)
+        };
+        if slot.is_none() {
+            let secret = blake3::derive_key(context, &self.entropy);
             self.meta.link(keys::WEBHOOK_SECRET, &secret);
-            self.store.put(
-                &keys::webhook_secret(),
-                bytes::Bytes::copy_from_slice(&secret),
-            );
-            self.webhook_secret = Some(WebhookSecret(secret));
+            self.store.put(&key, bytes::Bytes::copy_from_slice(&secret));
+            *slot = Some(WebhookSecret(secret));
         }
     }
 
@@ -61,9 +67,16 @@ impl Records {
         {
             return Ok(());
         }
-        let scope = receipts::scope_of_step(step_of(&request.message));
+        let step = step_of(&request.message);
+        let scope = receipts::scope_of_step(step);
+        let is_legacy = self.webhook_secrets.is_legacy(&*self.store, step)?;
+        let digest = if is_legacy {
+            receipts::LEGACY_ADDRESS
+        } else {
+            receipts::CURRENT_ADDRESS
+        };
         let receipt = receipt(request.message.stamp.id);
-        self.store_receipt(&scope, [0; 32], request.expires_ms, receipt)
+        self.store_receipt(&scope, digest, request.expires_ms, receipt)
     }
 
     /// Stores the digest of a reply whose sender may repeat it after a lost acknowledgement.

@@ -601,7 +601,7 @@ impl ShardQuery for CallbackToken {
 
     fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
         Ok((
-            query::webhook_secret(reader)?.map(|secret| secret.token(self.0)),
+            query::webhook_secrets(reader)?.token(reader, self.0)?,
             query::request_of_step(reader, self.0)?,
         ))
     }
