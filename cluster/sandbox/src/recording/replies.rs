@@ -1,6 +1,7 @@
 //! Recorded replies of services and unrecorded instances, matched to the calls of changed scripts.
 //!
-//! A call gets the reply of the first recorded call with the same target and body. Each reply is used once.
+//! A call gets the reply of the first recorded call with the same target and body, preferably one of the same
+//! caller. Each reply is used once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,9 +23,15 @@ pub struct ExternalCall {
     /// The request body.
     pub message: Data,
     pub(super) call: CallId,
+    /// The shard's request, if the target is a service.
+    pub(super) request: Option<MessageId>,
 }
 
 struct RecordedCall {
+    from: String,
+    call: CallId,
+    /// The simulated call that has matched an earlier attempt. No other call may match this one.
+    retry_of: Option<CallId>,
     to: String,
     message: Data,
     /// The progress reports and the reply, if any, that the call received, in order.
@@ -88,6 +95,9 @@ impl RecordedReplies {
                     }
                 }
                 recorded.push(RecordedCall {
+                    from: step.of.clone(),
+                    call: call.0,
+                    retry_of: None,
                     to: sent.to.clone(),
                     message: sent.message.data().map_err(RecordingError::Unreadable)?,
                     responses,
@@ -110,9 +120,21 @@ impl RecordedReplies {
         let is_equal = |recorded: &RecordedCall| {
             (recorded.to == to || name_of(&recorded.to) == to)
                 && recorded.message == external_call.message
+                && recorded
+                    .retry_of
+                    .is_none_or(|call| call == external_call.call)
         };
-        let at = self.0.iter().position(is_equal)?;
-        Some(self.0.remove(at).responses)
+        let from = external_call.from.to_string();
+        let own = self
+            .0
+            .iter()
+            .position(|recorded| recorded.from == from && is_equal(recorded));
+        let at = own.or_else(|| self.0.iter().position(is_equal))?;
+        let taken = self.0.remove(at);
+        for retry in self.0.iter_mut().filter(|other| other.call == taken.call) {
+            retry.retry_of = Some(external_call.call);
+        }
+        Some(taken.responses)
     }
 }
 
@@ -141,11 +163,15 @@ impl ExternalServices for CallCollector {
             to: request.service.clone(),
             message: data(&request.body),
             call,
+            request: Some(request.stamp.id),
         };
         if request.attempt == 1 {
             self.calls.push(external_call);
         }
-        None
+        // A silent request would be retried, and would count against the service's concurrency limit.
+        Some(RequestEvent::Working {
+            for_ms: vm::limits::DELAY_MAX_MS as u64,
+        })
     }
 
     fn abandon(&mut self, _: MessageId) {}

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
+use cluster::dispatch::RequestEvent;
 use cluster::query;
 use cluster::record::{InstanceStatus, KeptState};
 use cluster::{Body, ShardError};
@@ -221,6 +222,7 @@ impl Simulation {
             to,
             message: message.clone(),
             call,
+            request: None,
         })
     }
 
@@ -234,6 +236,12 @@ impl Simulation {
             is_final,
             ..
         } = self.due.remove(at);
+        if let Some(request) = external_call.request.filter(|_| is_final) {
+            let answer = RequestEvent::Answer(Some(Body::from_data(body.clone())));
+            if self.sandbox.report(request, answer)? {
+                return Ok(());
+            }
+        }
         Ok(self.sandbox.inject(InjectedMessage {
             intent: external_call.intent(is_final),
             to: external_call.from,
