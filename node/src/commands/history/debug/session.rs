@@ -181,19 +181,21 @@ impl Session {
     }
 
     fn why(&mut self) -> anyhow::Result<View> {
-        let cause = match &self.stop.event.id {
+        let mut cause = match &self.stop.event.id {
             Some(id) => self.message(id)?.applied.and_then(|message| message.cause),
             None => None,
         };
-        let Some(cause) = cause else {
-            bail!("this input came from a client or a schedule, not from another step");
-        };
-        let sender = self.message(&cause)?.applied;
-        let sender = sender.and_then(|sender| Some((sender.to, sender.step?)));
-        let (instance, step) = sender.with_context(|| {
-            format!("cannot find the sending step: its input message {cause} has been pruned")
-        })?;
-        self.move_to(&instance, &step.to_string())
+        while let Some(id) = cause {
+            let message = self.message(&id)?.applied.with_context(|| {
+                format!("cannot find the sending step: its input message {id} has been pruned")
+            })?;
+            if let Some(step) = message.step {
+                return self.move_to(&message.to, &step.to_string());
+            }
+            // A service or a limiter has no steps, so continue with the step that sent it the request.
+            cause = message.cause;
+        }
+        bail!("this input came from a client or a schedule, not from another step")
     }
 
     fn then(&mut self, number: usize) -> anyhow::Result<View> {
