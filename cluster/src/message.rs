@@ -65,6 +65,27 @@ impl Body {
         &self.bytes
     }
 
+    /// Returns the value if it has [tags](vm::data::tagged). Other bodies are not decoded.
+    pub(crate) fn tagged(&self) -> Option<vm::Data> {
+        let marker = vm::data::tagged::TAG_PROPERTY.as_bytes();
+        let may_have_tags = match &self.data {
+            Some(data) => data.shape().needs_normalising,
+            None => {
+                self.bytes.contains(&marker[0])
+                    && self.bytes.windows(marker.len()).any(|part| part == marker)
+            }
+        };
+        may_have_tags
+            .then(|| self.data().ok())?
+            .filter(vm::Data::has_tags)
+    }
+
+    /// Returns the body as a service gets it.
+    pub(crate) fn to_plain(&self) -> Body {
+        self.tagged()
+            .map_or_else(|| self.clone(), |data| Body::from_data(data.to_plain()))
+    }
+
     /// Decodes the value. An empty body is `undefined`.
     pub fn data(&self) -> Result<vm::Data, vm::data::DecodeError> {
         match &self.data {
@@ -78,7 +99,7 @@ impl Body {
 /// If a reply is an error, returns a plain object with its `name`, `message` and own properties, as clients see it.
 #[must_use]
 pub fn error_fields(reply: &vm::Data) -> Option<vm::Data> {
-    let vm::Data::Error(error) = reply else {
+    let vm::Data::Error(error) = reply.to_plain() else {
         return None;
     };
     let mut fields = vm::data::PropertyTable::default();

@@ -6,7 +6,7 @@ use vm::{Data, ScriptError};
 
 /// Converts a value. The recursion is safe because the VM limits the depth of data.
 pub(super) fn value_of<'js>(ctx: &Ctx<'js>, data: &Data) -> Result<Value<'js>> {
-    match data {
+    match &data.to_plain() {
         Data::Undefined | Data::Symbolic(_) | Data::Function(_) => {
             Ok(Value::new_undefined(ctx.clone()))
         }

@@ -42,7 +42,7 @@ impl Program {
                 format!("the worker `{worker}` has no `key`"),
             ));
         };
-        let arguments = std::slice::from_ref(message);
+        let arguments = &[message.to_plain()];
         let key = compute(
             self,
             function,

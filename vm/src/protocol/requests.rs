@@ -8,6 +8,7 @@ pub(crate) const HTTP_FIELDS: [&str; 4] = ["method", "url", "body", "base64"];
 
 /// Returns the parts of a request that its idempotency key depends on, as bytes.
 pub(crate) fn request_of(service: &str, message: &Data) -> Vec<u8> {
+    let message = &message.to_plain();
     if service != "Http" {
         return message.encode();
     }

@@ -58,7 +58,14 @@ fn turn_by(
         return turn_async((program, definition), worker, input, context, None, run_all);
     }
     let Worker { core, tree, .. } = worker;
-    run_commands((program, definition), core, tree, input, context, run_all)
+    run_commands(
+        (program, definition),
+        core,
+        tree,
+        without_tags(input),
+        context,
+        run_all,
+    )
 }
 
 /// Runs a turn of an async or class worker. Until its function or class has started, the input goes to its commands,
@@ -71,6 +78,11 @@ fn turn_async(
     tracer: Option<&RefCell<Tracer>>,
     run_all: impl FnOnce(&mut Run<'_>) -> Result<End, ScriptError>,
 ) -> Turn {
+    let input = if script.0.edition().preserves_values() {
+        input
+    } else {
+        without_tags(input)
+    };
     let schedule = |worker: &mut Worker, input| {
         let Worker { core, tree, tasks } = worker;
         let turn = run_tasks(script, core, tasks, input, context, tracer);
@@ -101,4 +113,18 @@ fn turn_async(
         *worker = started;
     }
     turn
+}
+
+/// Converts an input for a worker that does not preserve values.
+#[inline]
+fn without_tags(mut input: Input) -> Input {
+    if let Input::Start { config: body, .. }
+    | Input::Restart { config: body, .. }
+    | Input::Message { body, .. }
+    | Input::Reply { body, .. } = &mut input
+        && body.has_tags()
+    {
+        *body = body.to_plain();
+    }
+    input
 }

@@ -99,7 +99,11 @@ impl RecordedReplies {
                     call: call.0,
                     retry_of: None,
                     to: sent.to.clone(),
-                    message: sent.message.data().map_err(RecordingError::Unreadable)?,
+                    message: sent
+                        .message
+                        .data()
+                        .map_err(RecordingError::Unreadable)?
+                        .to_plain(),
                     responses,
                 });
             }
@@ -116,10 +120,11 @@ impl RecordedReplies {
     /// Removes the first recorded call with the same target and body, if any, and returns its responses.
     pub(super) fn take(&mut self, external_call: &ExternalCall) -> Option<Vec<Response>> {
         let to = external_call.to.to_string();
+        let message = external_call.message.to_plain();
         // A call to an instance of a worker that was not recorded reaches the simulation's services without its key.
         let is_equal = |recorded: &RecordedCall| {
             (recorded.to == to || name_of(&recorded.to) == to)
-                && recorded.message == external_call.message
+                && recorded.message == message
                 && recorded
                     .retry_of
                     .is_none_or(|call| call == external_call.call)

@@ -1,9 +1,12 @@
 //! Values in a recording: plain JSON if that is lossless, and the binary encoding in base64 otherwise.
+//!
+//! A [tagged value](vm::data::tagged) is written as an object of its tag and its parts, so that it can be redacted.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use vm::data::tagged::{TAG_PROPERTY, Tag};
 use vm::{Data, Limits};
 
 /// The only property of an encoded value. No message has it, because keys that start with `$` are reserved.
@@ -24,11 +27,13 @@ impl RecordedValue {
     /// Converts a value to its recorded form.
     #[must_use]
     pub fn of(data: &Data) -> RecordedValue {
-        let text = data.to_json();
+        let text = write_tags(data).unwrap_or_default().to_json();
         let round_trip = vm::data::parse_json(&text, &Limits::default(), true);
         let value = serde_json::from_str(&text);
         match (round_trip, value) {
-            (Ok(same), Ok(value)) if same == *data => RecordedValue(value),
+            (Ok(same), Ok(value)) if read_tags(&same).as_ref() == Some(data) => {
+                RecordedValue(value)
+            }
             _ => RecordedValue(serde_json::json!({ ENCODED: STANDARD.encode(data.encode()) })),
         }
     }
@@ -47,7 +52,8 @@ impl RecordedValue {
             return Data::decode(&bytes).map_err(|error| error.to_string());
         }
         let data = vm::data::parse_json(&self.0.to_string(), &Limits::default(), true);
-        data.map_err(|error| error.to_string())
+        read_tags(&data.map_err(|error| error.to_string())?)
+            .ok_or_else(|| "a tagged value is invalid".to_owned())
     }
 
     /// Returns whether the value is `undefined`.
@@ -63,5 +69,44 @@ impl RecordedValue {
             Ok(data) => serde_json::from_str(&data.to_json()).unwrap_or_default(),
             Err(_) => self.0.clone(),
         }
+    }
+}
+
+fn write_tags(data: &Data) -> Option<Data> {
+    if !data.has_tags() {
+        return Some(data.clone());
+    }
+    let parts = map_parts(data, write_tags)?;
+    match data.as_tagged() {
+        Some((tag, _)) => {
+            Data::object_from([(TAG_PROPERTY, tag.name().into()), ("parts", parts)]).ok()
+        }
+        None => Some(parts),
+    }
+}
+
+fn read_tags(data: &Data) -> Option<Data> {
+    let data = map_parts(data, read_tags)?;
+    let Some(name) = data.property(TAG_PROPERTY) else {
+        return Some(data);
+    };
+    Tag::named(name.as_text()?.as_ascii()?)?
+        .with(data.property("parts")?.as_array()?.to_vec())
+        .ok()
+}
+
+fn map_parts(data: &Data, convert: fn(&Data) -> Option<Data>) -> Option<Data> {
+    match data {
+        Data::Array(array) => {
+            Data::array(array.items().iter().map(convert).collect::<Option<_>>()?).ok()
+        }
+        Data::Object(object) => {
+            let properties = object
+                .properties()
+                .iter()
+                .map(|(name, value)| Some((name.clone(), convert(value)?)));
+            Data::object(properties.collect::<Option<_>>()?).ok()
+        }
+        other => Some(other.clone()),
     }
 }

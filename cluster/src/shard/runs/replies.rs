@@ -24,7 +24,7 @@ impl Workers {
     pub(crate) fn deliver_reply(
         &mut self,
         call: CallId,
-        message: Message,
+        mut message: Message,
     ) -> Result<(), ShardError> {
         if call.is_one_way() {
             self.outbox
@@ -68,6 +68,9 @@ impl Workers {
             );
             self.cache.put(handle, instance);
             return self.outbox.records.dead_letter(message, cause, None);
+        }
+        if let Some(error) = self.outbox.refusal_by(&instance, &message)? {
+            message.body = error.to_body();
         }
         self.outbox.load_for_input(&mut instance)?;
         if !instance.record.is_suspended() {

@@ -33,6 +33,7 @@ use crate::keys::{self, decode};
 use crate::message::Message;
 use crate::query;
 use crate::record::{Failure, MessageFate, RequestRecord, RequestState};
+use crate::shard::turns::deliver::values::refusal;
 use crate::shard::{Records, ShardError, Workers};
 pub(crate) use dispatchers::Dispatchers;
 
@@ -47,6 +48,9 @@ impl Workers {
             if matches!(message.intent, Intent::Request(_, terms) if terms.attempt > 1) {
                 return Ok(());
             }
+        }
+        if let Some(error) = refusal(&message, false) {
+            return self.outbox.reject_request(&message, &error);
         }
         let service = message.to.without_key();
         self.outbox.records.ensure_webhook_secret(service.name());
@@ -174,7 +178,7 @@ fn send_action(
         service: message.to.without_key(),
         stamp: message.stamp.clone(),
         from: message.from.clone(),
-        body: message.body.clone(),
+        body: message.body.to_plain(),
         call: message.intent.call_id(),
         key,
         attempt: request.attempts + 1,

@@ -3,6 +3,8 @@
 //! Only the home shard of a bare name decides whether it is a worker or a service, and which program serves it. Every
 //! message leaves a record of its outcome.
 
+pub(crate) mod values;
+
 use std::sync::Arc;
 
 use transport::Address;
@@ -90,6 +92,10 @@ impl Workers {
         mut instance: Box<Instance>,
         message: Message,
     ) -> Result<(), ShardError> {
+        if let Some(error) = self.outbox.refusal_by(&instance, &message)? {
+            self.cache.put(handle, instance);
+            return self.outbox.refuse(message, &error);
+        }
         self.outbox.load_run(&mut instance)?;
         let is_open = instance.record.mailbox.waiting == 0 && instance.is_open();
         if !is_open && self.outbox.is_reactive(&instance)? {

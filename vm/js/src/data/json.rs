@@ -96,6 +96,7 @@ fn write_json(data: &Data, out: &mut Vec<u8>) {
         }
         Data::Number(_) => out.extend_from_slice(b"null"),
         Data::Text(text) => write_quoted(text, out),
+        Data::Array(_) if data.as_tagged().is_some() => write_json(&data.to_plain(), out),
         Data::Array(array) => write_items(array.items().iter(), out),
         Data::Set(set) => write_items(set.values().iter(), out),
         Data::Map(map) => {
@@ -155,7 +156,7 @@ fn write_properties(properties: &PropertyTable<Data>, out: &mut Vec<u8>) {
     out.push(b'{');
     let mut first = true;
     for (key, value) in properties.iter() {
-        if matches!(value, Data::Undefined | Data::Function(_)) {
+        if matches!(value, Data::Undefined | Data::Function(_)) || value.is_omitted() {
             continue;
         }
         if !first {

@@ -17,6 +17,7 @@ mod sequence;
 mod shared;
 mod spelling;
 mod symbolic;
+pub mod tagged;
 pub mod value;
 
 use std::sync::Arc;

@@ -33,7 +33,7 @@ impl<'p> Scheduler<'_, 'p> {
         if !progress.is_undefined() && !progress.is_function() {
             return Err(self.bad_option("progress", "a function", &progress));
         }
-        let message = self.normalise(&message)?;
+        let message = self.message_for(&to, &message)?;
         self.check_wait_count()?;
         let key = self.request_key(&to, &message, &options, self.changes.calls)?;
         self.note_saga_step(&to, &message, key.as_ref())?;
@@ -155,7 +155,10 @@ impl<'p> Scheduler<'_, 'p> {
         let (config, outbox) = match config {
             Value::Frozen(Data::Address(outbox)) => (Data::Undefined, &**outbox),
             Value::Undefined => (Data::Undefined, &identity.address),
-            config => (self.normalise(&config)?, &identity.address),
+            config => (
+                self.copy_for(Some(&definition.name), &config)?,
+                &identity.address,
+            ),
         };
         let child = Address::keyed(
             definition.name.clone(),

@@ -49,7 +49,11 @@ impl<'p> Scheduler<'_, 'p> {
     /// Creates the error for the failure of a service, handler or child. Uncaught, it fails the run under `code`.
     pub(super) fn remote_error(&mut self, failure: &ErrorData, code: &str) -> Result<NodeId, Trap> {
         let error = self.coded(code, "the request failed");
-        let thrown = match failure.properties().get(&"value".into()) {
+        let thrown = match failure
+            .properties()
+            .get(&"value".into())
+            .map(super::values::as_thrown)
+        {
             Some(Data::Object(thrown)) => Some(thrown.properties()),
             Some(Data::Error(thrown)) => Some(thrown.properties()),
             _ => None,
@@ -100,6 +104,8 @@ impl<'p> Scheduler<'_, 'p> {
                 properties.insert(name.into(), value);
             }
         }
+        let plain = properties.get(&"value".into()).cloned().unwrap_or_default();
+        properties.insert("value".into(), self.with_thrown(plain, thrown)?);
         Data::error(ErrorKind::Error, properties).map_err(|_| self.machine.too_deep())
     }
 }

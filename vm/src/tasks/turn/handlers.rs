@@ -190,9 +190,9 @@ impl<'p> Scheduler<'_, 'p> {
             .is_some();
         let reply = match outcome {
             Ok(_) if caller.is_none() => return Ok(()),
-            Ok(Value::Undefined) => Ok(Data::Null),
+
             Ok(result) => {
-                let reply = self.normalise(&result);
+                let reply = self.reply_for(caller.as_ref(), &result);
                 self.machine.caught(reply)?
             }
             Err(error) => Err(error),

@@ -116,7 +116,11 @@ impl<'p> Scheduler<'_, 'p> {
 
     pub(super) fn reply(&mut self, received: Value<'p>, value: Value<'p>) -> Result<(), Trap> {
         let record = record(self.machine, "reply", &received)?;
-        let message = self.normalise(&value)?;
+        let sender = match self.machine.field(record, 0) {
+            Value::Frozen(Data::Address(sender)) => Some(sender.name.as_str()),
+            _ => None,
+        };
+        let message = self.copy_for(sender, &value)?;
         let record = self.machine.node(record);
         let effect = match (record.slot(0), CallId::of_record(record)) {
             (Slot::Address(sender), Some(call)) => {
@@ -148,7 +152,7 @@ impl<'p> Scheduler<'_, 'p> {
     ) -> Result<(), Trap> {
         let to = self.target("send", &target)?;
         let options = self.options("send", options, &["key", "as"])?;
-        let message = self.normalise(&message)?;
+        let message = self.message_for(&to, &message)?;
         let key = self.request_key(&to, &message, &options, self.changes.calls)?;
         self.note_saga_step(&to, &message, key.as_ref())?;
         let intent = match key {
@@ -219,6 +223,10 @@ impl<'p> Scheduler<'_, 'p> {
     /// Copies a value to a message, checks its size and charges for it.
     pub(super) fn normalise(&mut self, value: &Value<'p>) -> Result<Data, Trap> {
         let message = self.machine.freeze(value, Purpose::Message)?;
+        self.charge_message(message)
+    }
+
+    pub(super) fn charge_message(&mut self, message: Data) -> Result<Data, Trap> {
         let bytes = message.shape().byte_count;
         if u64::from(bytes) > self.machine.limits.message_bytes {
             return Err(self

@@ -19,6 +19,7 @@ mod scheduler;
 mod states;
 mod timers;
 mod tracer;
+mod values;
 mod waits;
 
 pub use host::tree_command_message;

@@ -169,10 +169,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     }
 
     fn complete(&mut self, result: Value<'p>) -> Result<Step<'p>, Abort> {
-        let result = match result {
-            Value::Undefined => Ok(Data::Undefined),
-            result => self.normalise(&result),
-        };
+        let result = self.result_for(self.setting.core.outbox.as_ref(), &result, Data::Undefined);
         match self.machine.caught(result)? {
             Ok(result) => self.conclude(PendingExit::Complete(result)),
             Err(thrown) => self.fail(&thrown),
@@ -202,7 +199,10 @@ impl<'s, 'p> Scheduler<'s, 'p> {
             );
         match restarts {
             true => Err(error.into()),
-            false => self.conclude(PendingExit::Failure(None, error)),
+            false => {
+                let error = self.failure_for_parent(error, thrown)?;
+                self.conclude(PendingExit::Failure(None, error))
+            }
         }
     }
 

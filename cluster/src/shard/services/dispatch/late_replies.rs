@@ -23,7 +23,7 @@ const LEGACY_SECRET_CONTEXT: &str = "troupe: answers that are posted";
 /// Returns whether the request is answered through a webhook.
 fn has_webhook(message: &Message) -> bool {
     BuiltIn::of(message.to.name()) == Some(BuiltIn::Http)
-        && message.body.data().is_ok_and(|body| {
+        && message.body.to_plain().data().is_ok_and(|body| {
             let webhook = body.property("webhook");
             webhook.is_some_and(|webhook| !webhook.is_nullish())
         })

@@ -70,7 +70,7 @@ impl Machine<'_> {
     }
 
     /// Rejects top-level keys that start with `$`, which are reserved.
-    pub(super) fn check_reserved_keys(&mut self, data: &Data) -> Result<(), Trap> {
+    pub(in crate::machine) fn check_reserved_keys(&mut self, data: &Data) -> Result<(), Trap> {
         let Data::Object(object) = data else {
             return Ok(());
         };

@@ -39,6 +39,19 @@ pub(super) struct Freezing {
 }
 
 impl Freezing {
+    pub(super) fn new(purpose: Purpose) -> Freezing {
+        Freezing {
+            purpose,
+            path: SmallVec::new(),
+            bytes: 0,
+        }
+    }
+
+    /// Returns whether the array or object is being frozen already.
+    pub(super) fn is_inside(&self, identity: (u8, u64)) -> bool {
+        self.path.contains(&identity)
+    }
+
     /// Ends the array or object that `enter_compound` began.
     pub(super) fn leave_compound(&mut self) {
         self.path.pop();
@@ -62,11 +75,7 @@ impl<'p> Machine<'p> {
         if purpose == Purpose::Message && value.is_undefined() {
             return Err(self.cannot_freeze("undefined cannot be sent: send `null`, or an object"));
         }
-        let mut freezing = Freezing {
-            purpose,
-            path: SmallVec::new(),
-            bytes: 0,
-        };
+        let mut freezing = Freezing::new(purpose);
         let data = self.freeze_part(value, &mut freezing)?;
         if purpose == Purpose::Capture {
             self.freeze_pending_cells()?;
@@ -82,7 +91,7 @@ impl<'p> Machine<'p> {
         Ok(data)
     }
 
-    fn check_shape(&mut self, data: &Data) -> Result<(), Trap> {
+    pub(super) fn check_shape(&mut self, data: &Data) -> Result<(), Trap> {
         let shape = data.shape();
         if shape.depth > self.limits.value_depth {
             return Err(self.limit_exceeded(codes::LIMIT_VALUE_DEPTH, Limit::ValueDepth));
@@ -355,7 +364,7 @@ impl<'p> Machine<'p> {
         if freezing.bytes > u64::from(self.limits.value_bytes) {
             return Err(self.limit_exceeded(codes::LIMIT_VALUE_SIZE, Limit::ValueBytes));
         }
-        if freezing.path.contains(&identity) {
+        if freezing.is_inside(identity) {
             let message = revised!(
                 self.semantics,
                 freeze_cycle(),

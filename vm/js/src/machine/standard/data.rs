@@ -81,6 +81,12 @@ impl<'p> Machine<'p> {
                 .with_payload(Payload::Data(Box::new(data.clone())))
                 .with_flag(Flags::NOT_EXTENSIBLE)
         };
+        if let Some((tag, parts)) = data.as_tagged() {
+            if is_frozen {
+                return self.node_from(&data.to_plain(), true);
+            }
+            return self.revive(tag, parts).map(Slot::from);
+        }
         let mut node = match data {
             Data::Array(_) if is_frozen => view(Intrinsic::ArrayPrototype),
             Data::Object(_) if is_frozen => view(Intrinsic::ObjectPrototype),

@@ -19,6 +19,8 @@ mod private;
 mod promises;
 mod properties;
 mod proxies;
+mod reviving;
+mod tagging;
 
 use std::collections::VecDeque;
 

@@ -1,0 +1,70 @@
+//! Refuses a message whose [tagged values](vm::data::tagged) its receiver cannot get, instead of changing them.
+
+use vm::Intent;
+
+use crate::entries::dispatch::ServiceError;
+use crate::message::{Message, Parcel};
+use crate::record::{Failure, MessageFate};
+use crate::shard::state::cache::Instance;
+use crate::shard::{Outbox, ShardError};
+
+/// Returns the error for a message that its receiver cannot get.
+pub(crate) fn refusal(message: &Message, preserves_values: bool) -> Option<ServiceError> {
+    let refusal = message.body.tagged()?.refusal(preserves_values)?;
+    let reason = format!("cannot deliver the value to {}: {refusal}", message.to);
+    // A status tells the caller that its request had no effect, which is not true if only the reply is refused.
+    let status = (!matches!(message.intent, Intent::Answer(_))).then_some(422);
+    Some(ServiceError {
+        status,
+        ..ServiceError::new(vm::codes::NOT_A_MESSAGE.code, reason, false)
+    })
+}
+
+impl Outbox {
+    /// Like [`refusal`], for a message to a running instance.
+    pub(crate) fn refusal_by(
+        &mut self,
+        instance: &Instance,
+        message: &Message,
+    ) -> Result<Option<ServiceError>, ShardError> {
+        if message.from.is_none() || message.body.tagged().is_none() {
+            return Ok(None);
+        }
+        let facts = self.program_of(instance)?.worker(&instance.record.worker);
+        Ok(refusal(
+            message,
+            facts.is_some_and(|facts| facts.preserves_values),
+        ))
+    }
+
+    /// Fails the call of a refused message, or makes the message a dead letter.
+    pub(crate) fn refuse(
+        &mut self,
+        message: Message,
+        error: &ServiceError,
+    ) -> Result<(), ShardError> {
+        let Some((call, caller)) = message.intent.call_id().zip(message.from.clone()) else {
+            return self.records.dead_letter(
+                message,
+                Failure::new(&error.code, error.message.clone()),
+                None,
+            );
+        };
+        let stamp = self.records.own_stamp(Some(&message.stamp));
+        self.records.note_message(
+            &message,
+            MessageFate::Acknowledged {
+                answer: Some(stamp.id),
+            },
+        );
+        self.send(Parcel::Message(Message {
+            stamp,
+            from: Some(message.to),
+            to: caller,
+            program: None,
+            hops: message.hops + 1,
+            body: error.to_body(),
+            intent: Intent::Answer(call),
+        }))
+    }
+}

@@ -1,0 +1,223 @@
+//! Tagged values: the parts of a message that JSON cannot express, such as a `Date` or a `Map`.
+//!
+//! A sender often cannot know whether its receiver is a worker that preserves values, so one message must serve every
+//! receiver. It is ordinary data in which only those parts are tagged. A receiver either revives them, or gets their
+//! [plain form](Data::to_plain). If that would lose data, the message is [refused](Data::refusal).
+//!
+//! A tagged value is an array of its parts with one named property, which neither JSON nor another message can produce.
+
+use super::{Data, PropertyTable, TooDeep};
+use crate::text::Text;
+
+/// The name of the property that holds the tag.
+pub const TAG_PROPERTY: &str = "$troupe:tag";
+
+/// The type of a tagged value. Each variant's comment lists its parts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tag {
+    /// None.
+    Undefined,
+    /// `"NaN"`, `"Infinity"`, `"-Infinity"` or `"-0"`.
+    Number,
+    /// The time in milliseconds, or `null` if it is invalid.
+    Date,
+    /// The decimal digits.
+    BigInt,
+    /// The source, and the bits of the flags.
+    RegExp,
+    /// An array of key and value for each entry.
+    Map,
+    /// The values.
+    Set,
+    /// The bytes in Base64, and the name of the class.
+    Bytes,
+    /// An object of `name`, `message` and the enumerable properties, and one of `cause` and `errors`.
+    Error,
+    /// The JSON form of an object that has behaviour of its own, and a description of that object.
+    Instance,
+    /// The value of a failure as other receivers get it, and as it was thrown.
+    Thrown,
+}
+
+/// The stored name of each tag, in the order of the variants.
+const NAMES: [(Tag, &str); 11] = [
+    (Tag::Undefined, "undefined"),
+    (Tag::Number, "Number"),
+    (Tag::Date, "Date"),
+    (Tag::BigInt, "BigInt"),
+    (Tag::RegExp, "RegExp"),
+    (Tag::Map, "Map"),
+    (Tag::Set, "Set"),
+    (Tag::Bytes, "Bytes"),
+    (Tag::Error, "Error"),
+    (Tag::Instance, "Instance"),
+    (Tag::Thrown, "Thrown"),
+];
+
+impl Tag {
+    /// Returns the stored name.
+    pub fn name(self) -> &'static str {
+        NAMES[self as usize].1
+    }
+
+    /// Returns the tag with a stored name.
+    pub fn named(name: &str) -> Option<Tag> {
+        NAMES
+            .iter()
+            .find(|(_, known)| *known == name)
+            .map(|(tag, _)| *tag)
+    }
+
+    /// Creates a value with this tag.
+    pub fn with(self, parts: Vec<Data>) -> Result<Data, TooDeep> {
+        let named = [(Text::from(TAG_PROPERTY), Data::from(self.name()))];
+        Data::array_with(parts, named.into_iter().collect())
+    }
+}
+
+/// A part of a message that cannot reach its receiver unchanged. Its text can be stored in a failure.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Refusal {
+    path: String,
+    problem: String,
+}
+
+impl Refusal {
+    pub(crate) fn new(found: &str, reason: &str) -> Refusal {
+        Refusal {
+            path: String::new(),
+            problem: format!("{found}, {reason}"),
+        }
+    }
+
+    pub(crate) fn of_instance(found: &str) -> Refusal {
+        Refusal::new(
+            found,
+            "which would not arrive intact; send its data as a plain value",
+        )
+    }
+
+    pub(crate) fn in_property(mut self, name: &Text) -> Refusal {
+        self.path.insert_str(0, &format!(".{}", name.slice(0, 100)));
+        self
+    }
+
+    pub(crate) fn in_item(mut self, index: usize) -> Refusal {
+        self.path.insert_str(0, &format!("[{index}]"));
+        self
+    }
+}
+
+impl std::fmt::Display for Refusal {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self.path.trim_start_matches('.') {
+            "" => write!(out, "the value is {}", self.problem),
+            path => write!(out, "`{path}` is {}", self.problem),
+        }
+    }
+}
+
+impl Data {
+    /// Returns the tag and the parts, if this is a tagged value.
+    #[inline]
+    pub fn as_tagged(&self) -> Option<(Tag, &[Data])> {
+        let Data::Array(array) = self else {
+            return None;
+        };
+        let name = array.named()?.get(&TAG_PROPERTY.into())?.as_text()?;
+        Some((Tag::named(name.as_ascii()?)?, array.items()))
+    }
+
+    /// Returns whether the value is or contains a tagged value.
+    pub fn has_tags(&self) -> bool {
+        let in_table =
+            |table: &PropertyTable<Data>| table.iter().any(|(_, value)| value.has_tags());
+        self.shape().needs_normalising
+            && match self {
+                Data::Array(array) => {
+                    self.as_tagged().is_some() || array.items().iter().any(Data::has_tags)
+                }
+                Data::Object(object) => in_table(object.properties()),
+                Data::Error(error) => in_table(error.properties()),
+                _ => false,
+            }
+    }
+
+    /// Returns the message as a sender that does not preserve values would have sent it. The values that such a sender
+    /// rejects become arrays or strings, for display.
+    #[must_use]
+    pub fn to_plain(&self) -> Data {
+        if !self.has_tags() {
+            return self.clone();
+        }
+        let plain = match (self.as_tagged(), self) {
+            (Some((Tag::Number, [text])), _) if *text == Data::from("-0") => Ok(Data::Number(0.0)),
+            (Some((Tag::Undefined | Tag::Number, _)), _) => Ok(Data::Null),
+            (Some((Tag::Date, [Data::Number(time)])), _) => {
+                Ok(crate::text::date::iso_time(*time).map_or(Data::Null, Data::text))
+            }
+            (Some((Tag::Map | Tag::Set, _)) | None, Data::Array(array)) => {
+                Data::array(array.items().iter().map(Data::to_plain).collect())
+            }
+            (Some((_, [first, ..])), _) => Ok(first.to_plain()),
+            (_, Data::Object(object)) => Data::object(plain_table(object.properties())),
+            (_, Data::Error(error)) => Data::error(error.kind, plain_table(error.properties())),
+            _ => Ok(Data::Null),
+        };
+        plain.expect("the plain form is no deeper than the value")
+    }
+
+    /// Returns whether a property with this value is absent from the plain form.
+    pub fn is_omitted(&self) -> bool {
+        matches!(
+            self.as_tagged(),
+            Some((Tag::Undefined, _) | (Tag::Thrown, [Data::Error(_), _]))
+        )
+    }
+
+    /// Returns the first part that a receiver cannot get, depending on whether it preserves values. A failure is never
+    /// refused, because that would hide it.
+    pub fn refusal(&self, preserves_values: bool) -> Option<Refusal> {
+        if !self.shape().needs_normalising {
+            return None;
+        }
+        let not_json = |found: &str| {
+            Some(Refusal::new(
+                found,
+                "but the receiver accepts only JSON; convert it to an array, an object or a string",
+            ))
+        };
+        match (self.as_tagged(), self) {
+            (Some((Tag::Thrown, _)), _) => None,
+            (Some((Tag::Instance, [_, Data::Text(found)])), _) if preserves_values => {
+                Some(Refusal::of_instance(&found.to_string_lossy()))
+            }
+            (Some((Tag::Bytes, _)), _) if !preserves_values => not_json("binary data"),
+            (Some((tag @ (Tag::BigInt | Tag::RegExp | Tag::Map | Tag::Set), _)), _)
+                if !preserves_values =>
+            {
+                not_json(&format!("a {}", tag.name()))
+            }
+            (Some((Tag::Error, [fields, hidden])), _) => fields
+                .refusal(preserves_values)
+                .or_else(|| hidden.refusal(true).filter(|_| preserves_values)),
+            (_, Data::Array(array)) => array
+                .items()
+                .iter()
+                .enumerate()
+                .find_map(|(at, item)| Some(item.refusal(preserves_values)?.in_item(at))),
+            (_, Data::Object(object)) => object
+                .properties()
+                .iter()
+                .find_map(|(name, value)| Some(value.refusal(preserves_values)?.in_property(name))),
+            _ => None,
+        }
+    }
+}
+
+fn plain_table(properties: &PropertyTable<Data>) -> PropertyTable<Data> {
+    let present = properties.iter().filter(|(_, value)| !value.is_omitted());
+    present
+        .map(|(name, value)| (name.clone(), value.to_plain()))
+        .collect()
+}
