@@ -26,7 +26,7 @@ _POLL_SECONDS = 20.0
 class Filter(TypedDict, total=False):
     """The conditions of `list`."""
 
-    status: Literal["waiting", "paused", "backing-off", "completed", "failed", "killed", "cancelled"]
+    status: Literal["waiting", "paused", "suspended", "backing-off", "completed", "failed", "killed", "cancelled"]
     where: Mapping[str, str]
     """Required labels."""
     key_prefix: str

@@ -13,7 +13,7 @@ export type InstanceSummary = Wire["InstanceSummary"];
 export interface ListOptions<Name extends string = string> extends ReadOptions {
   /** Default: all workers. */
   worker?: Name;
-  status?: "waiting" | "paused" | "backing-off" | "completed" | "failed" | "killed" | "cancelled";
+  status?: "waiting" | "paused" | "suspended" | "backing-off" | "completed" | "failed" | "killed" | "cancelled";
   /** The required values of labels. */
   labels?: Record<string, string | number | boolean>;
   keyPrefix?: string;

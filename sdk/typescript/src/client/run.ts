@@ -11,7 +11,7 @@ const POLL_MS = 20_000;
 
 /** A run with one of the first three statuses has not ended. */
 export type RunStatus =
-  | "waiting" | "paused" | "backing-off"
+  | "waiting" | "paused" | "suspended" | "backing-off"
   | "completed" | "failed" | "killed" | "cancelled" | "restarted";
 
 export function instanceRoute(worker: string, key: string | number): string {

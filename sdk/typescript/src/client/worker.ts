@@ -194,7 +194,7 @@ function rethrowRejected(error: unknown): never {
 
 /** A reply can still come after the message has been kept or processed. */
 function isSettled(outcome: Wire["Outcome"] | null | undefined, wait: unknown): boolean {
-  return outcome ? wait === "turn" || !["waiting", "kept"].includes(outcome.status) : false;
+  return outcome ? wait === "turn" || !["waiting", "kept", "suspended"].includes(outcome.status) : false;
 }
 
 /** Removes trailing `undefined` arguments, which would arrive as `null` and so defeat default values. */
