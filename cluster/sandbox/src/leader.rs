@@ -22,6 +22,13 @@ impl<O: ExternalServices> Sandbox<O> {
         self.settings.now_ms.saturating_add(self.clock_ms)
     }
 
+    /// Activates a later semantics version, as the end of a rolling upgrade does.
+    pub fn upgrade(&mut self, semantics: u32) -> Result<(), SandboxError> {
+        self.settings.semantics = semantics.max(self.settings.semantics);
+        self.apply_entry(vec![Command::SetSemantics(semantics)])
+            .map(drop)
+    }
+
     /// Applies one entry and performs its actions.
     pub(crate) fn apply_entry(
         &mut self,

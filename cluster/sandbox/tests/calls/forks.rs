@@ -1,0 +1,65 @@
+//! Tests that a fork without changes reproduces the calls of history.
+
+use std::sync::Arc;
+
+use sandbox::recording::{ForkSetup, ForkedInstance, LaterInput, Replacement, step_of};
+
+use super::*;
+
+#[test]
+fn an_unchanged_fork_equals_history() {
+    for (edition, options) in [
+        (1, "{}"),
+        (1, "{ timeout: 10, retry: {} }"),
+        (2, "{ timeout: 10, retry: {} }"),
+        (2, "{ timeout: 10, retry: { unless: e => false } }"),
+    ] {
+        let script = format!(
+            "export const Main = act(async () => {{
+               await sleep(1);
+               const ids = [];
+               while (ids.length < 20) ids.push(await call(Ids, {{ at: new Date(0) }}, {options}));
+               return ids;
+             }})"
+        );
+        let mut world = World::new(edition, &script, |request| {
+            request
+                .may_repeat
+                .then(|| answer(&request.key.0[0].to_string()))
+        });
+        assert!(world.at(700_000).result().starts_with('['));
+        let main = address("Main/1");
+        let history = cluster::query::history(world.sandbox.state(), &main, 1, 1000).unwrap();
+        let mut steps = history
+            .iter()
+            .filter_map(|(number, record)| step_of(&main, *number, record).unwrap());
+        let (start, program) = (steps.next().unwrap(), Arc::new(world.program));
+        let programs = |_: &sandbox::recording::Step, _: &str| Some(Arc::clone(&program));
+        let mut replay = sandbox::recording::Replay::new(&programs);
+        replay.step(&start).unwrap();
+        let later = steps.map(|step| LaterInput {
+            step,
+            was_sent: false,
+            replacement: Replacement::Same,
+            is_idle_end: false,
+        });
+        let instance = ForkedInstance {
+            instance: "Main/1".to_owned(),
+            program: Arc::clone(&program),
+            worker: replay.worker("Main/1").map(|(worker, _)| worker.clone()),
+            timers: vec![(0, start.time + 1)],
+            sources: Vec::new(),
+            later: later.collect(),
+        };
+        let fork = ForkSetup {
+            at_ms: start.time,
+            for_ms: 700_000,
+            loaded: vec![instance],
+            ..ForkSetup::default()
+        };
+        assert!(
+            fork.run().unwrap().diverging().is_empty(),
+            "{edition} {options}"
+        );
+    }
+}
