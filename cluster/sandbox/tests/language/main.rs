@@ -3,6 +3,7 @@
 //! They share one binary to avoid linking the VM several times.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
+mod async_lints;
 mod cases;
 mod fixes;
 mod pages;

@@ -25,6 +25,7 @@ pub(super) fn outline_workers<'p>(
             body: tasks.and_then(|_| function_span(machine, &spec.factory)),
             handlers: tasks.and_then(|tasks| Some(tasks.class.as_ref()?.handlers.clone())),
             is_daemon: spec.options.daemon,
+            is_keyed: spec.key.is_some(),
             is_exported: spec.exported,
         }
     });

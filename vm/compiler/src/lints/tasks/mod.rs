@@ -4,11 +4,21 @@
 //! file at a time. They follow constants and functions within a file, and stay silent when unsure.
 
 mod daemons;
+mod flow;
 mod misuse;
+mod one_way;
+mod options;
 mod races;
+mod repeats;
+mod requests;
 mod retries;
+mod sagas;
 mod script;
+mod timeouts;
 mod unawaited;
+mod values;
+
+use std::collections::BTreeSet;
 
 use vm::bytecode::standard::FileOrigin;
 use vm::source::diagnostic::Diagnostic;
@@ -31,7 +41,7 @@ pub(crate) struct Findings {
 /// Runs all checks. `workers` is empty if the evaluation of the module failed.
 pub(crate) fn check(graph: &Graph, module: &Module, workers: &[Worker]) -> Findings {
     let mut findings = Findings::default();
-    let mut program = Program::new(workers, &module.names_used);
+    let mut program = Program::new(graph.edition, workers, &module.names_used);
     for &index in &graph.order {
         let kind = graph.kinds[index];
         let is_own = kind.origin == FileOrigin::Script && kind.format == FileFormat::Module;
@@ -45,12 +55,24 @@ pub(crate) fn check(graph: &Graph, module: &Module, workers: &[Worker]) -> Findi
             found.extend(races::check(&script));
             found.extend(retries::check(&script));
             found.extend(daemons::check(&script));
+            found.extend(options::check(&script));
+            found.extend(one_way::check(&script));
+            found.extend(values::check(&script));
+            let retries = flow::retries(&script);
+            found.extend(sagas::check(&script, &retries));
+            found.extend(repeats::check(&script, &retries));
+            found.extend(timeouts::check(&script, &retries));
+            // Several retries can reach one helper, and several calls can share their options.
+            let mut seen = BTreeSet::new();
+            found.retain(|diagnostic| seen.insert((diagnostic.span, diagnostic.code.code)));
             for diagnostic in &mut found {
                 diagnostic.each_span(|span| *span = span.shifted(base));
             }
             findings.diagnostics.extend(found);
             findings.names.extend(script.literal_names());
             let exports = script.exported_workers();
+            let stubs = script.exported(|value| Some(requests::stub(&script, value)?.0));
+            program.stubs.insert(index, stubs);
             program.exports.insert(index, exports);
         });
     }

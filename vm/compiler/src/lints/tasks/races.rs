@@ -64,7 +64,7 @@ fn waits_by_function(script: &Script<'_, '_, '_>) -> BTreeMap<NodeId, Wait> {
         open.extend(wait(script, call).map(|wait| (caller, wait)));
         let callee = match script.callee(call) {
             Some("saga" | "attempt") => argument(call, 0),
-            Some("forEach") => argument(call, 1),
+            Some("forEach" | "step") => argument(call, 1),
             _ => Some(&call.callee),
         };
         if let Some(callee) = callee.and_then(|callee| script.function(callee)) {

@@ -3,13 +3,14 @@
 //! A retry gets the earlier idempotency key only if its request is equal, so the service would repeat the effect.
 
 use oxc_ast::AstKind;
-use oxc_ast::ast::{CallExpression, Expression, Statement, TryStatement, UnaryOperator};
+use oxc_ast::ast::{CallExpression, Expression};
 use oxc_ast_visit::{Visit, walk};
 use oxc_semantic::NodeId;
 use oxc_span::{GetSpan, Span};
 use vm::codes;
 use vm::source::diagnostic::Diagnostic;
 
+use super::flow::{is_in_step, is_retry};
 use super::script::{Property, Script, Target, argument};
 
 /// The number of constants that are examined for one request.
@@ -17,7 +18,7 @@ const CONSTANTS_MAX: usize = 32;
 
 pub(super) fn check(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
     let lints = script.calls.iter().filter_map(|call| {
-        let parts = request(script, call)?;
+        let parts = request(script, call).filter(|_| !is_in_step(script, call))?;
         let (retried, by) = retried_code(script, call.node_id.get())?;
         let mut search = Search {
             script,
@@ -128,32 +129,6 @@ fn retried_code(script: &Script<'_, '_, '_>, request: NodeId) -> Option<(Span, &
         }
     }
     None
-}
-
-/// Returns whether a loop ends if the `try` block succeeds, and can continue if it fails.
-fn is_retry(statement: &TryStatement<'_>, test: Option<&Expression<'_>>) -> bool {
-    let flag = match test {
-        Some(Expression::UnaryExpression(not)) if not.operator == UnaryOperator::LogicalNot => not
-            .argument
-            .get_identifier_reference()
-            .map(|flag| flag.name.as_str()),
-        _ => None,
-    };
-    let leaves = |statement: &Statement<'_>| match statement {
-        Statement::ReturnStatement(_)
-        | Statement::BreakStatement(_)
-        | Statement::ThrowStatement(_) => true,
-        Statement::ExpressionStatement(statement) => matches!(
-            &statement.expression,
-            Expression::AssignmentExpression(set) if flag.is_some() && set.left.get_identifier_name() == flag
-        ),
-        _ => false,
-    };
-    let mut handler = statement
-        .handler
-        .iter()
-        .flat_map(|handler| &handler.body.body);
-    statement.block.body.iter().any(leaves) && !handler.any(leaves)
 }
 
 /// Finds time or randomness in an expression and in the constants that it reads.

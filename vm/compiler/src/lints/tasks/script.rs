@@ -24,24 +24,34 @@ pub(crate) struct Worker {
     /// The handlers, if the worker is a class.
     pub(crate) handlers: Option<Vec<String>>,
     pub(crate) is_daemon: bool,
+    pub(crate) is_keyed: bool,
     pub(crate) is_exported: bool,
 }
 
 /// The state that the files of a program share.
 pub(super) struct Program<'w> {
-    workers: &'w [Worker],
+    pub(super) edition: vm::Edition,
+    pub(super) workers: &'w [Worker],
     /// The undeclared names that are compiled to addresses.
     addresses: &'w [(String, Span)],
     /// The exported workers of each file that has been checked, by export name.
     pub(super) exports: BTreeMap<usize, BTreeMap<String, &'w Worker>>,
+    /// The exported stubs of those files.
+    pub(super) stubs: BTreeMap<usize, BTreeMap<String, Route<'w>>>,
 }
 
 impl<'w> Program<'w> {
-    pub(super) fn new(workers: &'w [Worker], addresses: &'w [(String, Span)]) -> Program<'w> {
+    pub(super) fn new(
+        edition: vm::Edition,
+        workers: &'w [Worker],
+        addresses: &'w [(String, Span)],
+    ) -> Program<'w> {
         Program {
             workers,
             addresses,
             exports: BTreeMap::new(),
+            edition,
+            stubs: BTreeMap::new(),
         }
     }
 
@@ -51,11 +61,25 @@ impl<'w> Program<'w> {
 }
 
 /// The receiver of a message.
+#[derive(Clone, Copy)]
 pub(super) enum Target<'w> {
     Worker(&'w Worker),
     /// A name without a key that no worker of the program has.
     Service,
+    /// Such a name with a key: an instance of a worker in another program.
+    Instance,
     Unknown,
+}
+
+/// The target of a request, and the facts about its options that remain known in another file.
+#[derive(Clone)]
+pub(super) struct Route<'w> {
+    pub(super) target: Target<'w>,
+    /// The target's name, or else its source text.
+    pub(super) name: String,
+    pub(super) is_one_way: bool,
+    pub(super) may_have_key: bool,
+    pub(super) has_timeout: bool,
 }
 
 /// The value of a property in an options argument.
@@ -240,6 +264,61 @@ impl<'s, 'w, 'a> Script<'s, 'w, 'a> {
         Property::Absent
     }
 
+    /// Returns the value of an option that is known to be set.
+    pub(super) fn given(
+        &self,
+        options: Option<&'a Expression<'a>>,
+        name: &str,
+    ) -> Option<&'a Expression<'a>> {
+        match self.option(options, name) {
+            Property::Value(value) => Some(self.value(value)).filter(|value| !value.is_undefined()),
+            Property::Absent | Property::Unknown => None,
+        }
+    }
+
+    /// Like `value`, but also replaces `this.name` by the field's initializer, which a method may have overwritten.
+    pub(super) fn likely_value(&self, expression: &'a Expression<'a>) -> &'a Expression<'a> {
+        let value = self.value(expression);
+        let (object, name) = match value {
+            Expression::StaticMemberExpression(member) => {
+                (&member.object, member.property.name.as_str())
+            }
+            Expression::PrivateFieldExpression(member) => {
+                (&member.object, member.field.name.as_str())
+            }
+            _ => return value,
+        };
+        let Expression::ThisExpression(this) = object else {
+            return value;
+        };
+        let class = self
+            .nodes()
+            .ancestor_kinds(this.node_id.get())
+            .find_map(AstKind::as_class_body);
+        let initializer = class
+            .into_iter()
+            .flat_map(|class| &class.body)
+            .find_map(|element| match element {
+                ClassElement::PropertyDefinition(field)
+                    if field.key.name().is_some_and(|key| key == name) =>
+                {
+                    field.value.as_ref()
+                }
+                _ => None,
+            });
+        initializer.map_or(value, |initializer| self.value(initializer))
+    }
+
+    /// Returns the route of a stub that is imported from another of the script's files.
+    pub(super) fn imported_stub(&self, stub: &Expression<'a>) -> Option<Route<'w>> {
+        let (specifier, name) = self.import(stub)?;
+        self.program
+            .stubs
+            .get(self.imports.get(specifier)?)?
+            .get(name)
+            .cloned()
+    }
+
     /// Returns the function of this file that an expression evaluates to.
     pub(super) fn function(&self, expression: &'a Expression<'a>) -> Option<NodeId> {
         match self.value(expression) {
@@ -357,6 +436,7 @@ impl<'s, 'w, 'a> Script<'s, 'w, 'a> {
         match worker {
             Some(worker) => Target::Worker(worker),
             None if name.is_some() && !has_key => Target::Service,
+            None if name.is_some() => Target::Instance,
             None => Target::Unknown,
         }
     }
@@ -378,6 +458,19 @@ impl<'s, 'w, 'a> Script<'s, 'w, 'a> {
         let Expression::CallExpression(remote) = self.value(stub) else {
             return None;
         };
+        let (target, options) = self.remote(remote)?;
+        Some(StubCall {
+            target,
+            method,
+            options,
+        })
+    }
+
+    /// Returns the target and the options of a call of `remote`.
+    pub(super) fn remote(
+        &self,
+        remote: &'a CallExpression<'a>,
+    ) -> Option<(Target<'w>, Option<&'a Expression<'a>>)> {
         if self.callee(remote) != Some("remote")
             || remote.arguments.iter().any(|argument| argument.is_spread())
         {
@@ -391,14 +484,10 @@ impl<'s, 'w, 'a> Script<'s, 'w, 'a> {
         let second = argument(remote, 1);
         let has_key = second.is_some_and(|second| !is_options(&second) && !second.is_undefined());
         let target = match self.target(argument(remote, 0)?) {
-            Target::Service if has_key => Target::Unknown,
+            Target::Service if has_key => Target::Instance,
             target => target,
         };
-        Some(StubCall {
-            target,
-            method,
-            options: argument(remote, 2).or(second.filter(is_options)),
-        })
+        Some((target, argument(remote, 2).or(second.filter(is_options))))
     }
 
     /// Returns whether a call is a stub's method that waits for a reply.
@@ -409,6 +498,14 @@ impl<'s, 'w, 'a> Script<'s, 'w, 'a> {
 
     /// Returns the workers that are declared as `export const Name = act(…)`.
     pub(super) fn exported_workers(&self) -> BTreeMap<String, &'w Worker> {
+        self.exported(|value| self.worker_created_by(value))
+    }
+
+    /// Returns the exported variables whose initializers `pick` accepts.
+    pub(super) fn exported<T>(
+        &self,
+        pick: impl Fn(&'a Expression<'a>) -> Option<T>,
+    ) -> BTreeMap<String, T> {
         let nodes = self.nodes();
         let exports = nodes.iter().filter_map(|node| {
             let AstKind::VariableDeclarator(variable) = node.kind() else {
@@ -419,7 +516,7 @@ impl<'s, 'w, 'a> Script<'s, 'w, 'a> {
                 return None;
             };
             let name = variable.id.get_binding_identifier()?.name.to_string();
-            Some((name, self.worker_created_by(variable.init.as_ref()?)?))
+            Some((name, pick(variable.init.as_ref()?)?))
         });
         exports.collect()
     }

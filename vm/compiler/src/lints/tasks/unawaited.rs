@@ -43,7 +43,7 @@ fn dropped<'a>(script: &Script<'_, '_, 'a>, call: &'a CallExpression<'a>) -> Opt
         Some(name @ ("saga" | "attempt" | "race" | "forEach")) if acts() => {
             (name, WITHDRAWN, background)
         }
-        Some(name @ "fetch") => (name, WITHDRAWN, background),
+        Some(name @ ("fetch" | "step")) => (name, WITHDRAWN, background),
         Some(name @ "spawn") if acts() && waits_for_child(script, call) => (
             name,
             "the result of the child is dropped",
