@@ -20,6 +20,9 @@ const LABELS_MAX: usize = 16;
 /// The maximum length of a text in a filter. No key or label is longer.
 const TEXT_BYTES_MAX: usize = 1024;
 
+/// The characters that can precede the `=` of a comparison.
+const OPERATORS: [char; 7] = ['<', '>', '!', '~', '^', '*', ' '];
+
 impl Gateway {
     pub(super) fn parse_filter(
         &self,
@@ -70,12 +73,24 @@ fn labels(text: &str) -> Result<Vec<Label>, GatewayError> {
     let labels: Vec<Label> = url::form_urlencoded::parse(text.as_bytes())
         .map(|(name, value)| (name.into_owned(), value.into_owned()))
         .collect();
+    if let Some((name, _)) = labels.iter().find(|label| is_comparison(label)) {
+        let name = name.split(OPERATORS).next().unwrap_or_default();
+        return Err(GatewayError::BadRequest(format!(
+            "a label filter tests only equality, written as `{name}=VALUE`; for other comparisons, filter by state with \
+             `troupe query WORKER --where EXPRESSION`"
+        )));
+    }
     if labels.is_empty() || !text.split('&').all(|label| label.contains('=')) {
         let why =
             format!("invalid label filter `{text}`; expected a form such as ?where=status=paid");
         return Err(GatewayError::BadRequest(why));
     }
     Ok(labels)
+}
+
+/// Returns whether a label is the result of splitting a comparison such as `a>=1`, `a != 1` or `a==1` at its first `=`.
+fn is_comparison((name, value): &Label) -> bool {
+    name.ends_with(OPERATORS) || (value.len() > 1 && value.starts_with('='))
 }
 
 fn program(text: &str) -> Result<String, GatewayError> {
