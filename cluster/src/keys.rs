@@ -100,6 +100,7 @@ pub(crate) const SYSTEM_NAME: u8 = b'D';
 pub(crate) const SYSTEM_REPLICAS: u8 = b'E';
 pub(crate) const SYSTEM_JOB: u8 = b'1';
 pub(crate) const SYSTEM_DEPLOYER: u8 = b'2';
+pub(crate) const SYSTEM_ORIGIN: u8 = b'O';
 pub(crate) const SYSTEM_ZONE: u8 = b'4';
 pub(crate) const SYSTEM_LAYOUT: u8 = b'0';
 
@@ -612,4 +613,8 @@ pub(crate) fn system_deployer(namespace: &Namespace, name: &str, program: Progra
 
 pub(crate) fn system_name(namespace: &Namespace, name: &str) -> Vec<u8> {
     Key::new(SYSTEM_NAME).namespace(namespace).text(name).0
+}
+
+pub(crate) fn system_origin(namespace: &Namespace, name: &str) -> Vec<u8> {
+    Key::new(SYSTEM_ORIGIN).namespace(namespace).text(name).0
 }

@@ -23,7 +23,7 @@ pub use job::{Job, JobStatus, JobUpdate, NewJob};
 pub use restored::Restored;
 pub use state::{
     ActiveName, Member, MemberState, ProgramInfo, Semantics, ShardAssignment, SystemError,
-    SystemSettings, SystemState,
+    SystemSettings, SystemState, WorkerOrigin,
 };
 
 use crate::entries::outcome::{Rejection, StateHash};
@@ -126,6 +126,9 @@ impl System {
             SystemCommand::RecordDeployer(deploy) => {
                 programs::record_deployer(&mut self.state, store, deploy);
                 Ok(())
+            }
+            SystemCommand::SetOrigins(namespace, origins) => {
+                programs::set_origins(&mut self.state, store, namespace, origins)
             }
             SystemCommand::StartJob(job) => jobs::start(&mut self.state, store, job),
             SystemCommand::UpdateJob(update) => jobs::update(&mut self.state, store, update),

@@ -30,7 +30,9 @@ pub use cancel::CancelArguments;
 pub use dead_letters::{
     DeadLetterArguments, DeadLetterFilterArguments, DeadLettersArguments, DeadLettersCommand,
 };
-pub use deploy::{DeployArguments, MigrationArguments, RollbackArguments, UndeployArguments};
+pub use deploy::{
+    DeployArguments, MigrationArguments, ProjectArguments, RollbackArguments, UndeployArguments,
+};
 pub use erase::EraseArguments;
 pub use getting_started::{DemoArguments, NewArguments};
 pub use jobs::{BatchArguments, JobsArguments, MigrateArguments, VersionsArguments};
@@ -77,6 +79,9 @@ are not undone, and messages that the script sends before its first wait are sen
 const KILL_HELP: &str = "The next message starts a new run with empty state. To start a new run with the current \
                          state, use `troupe restart`.";
 
+const CANCEL_HELP: &str = "The next message starts a new run with empty state. A class instance of edition 2 does not \
+                           end: its running handlers are cancelled, and it keeps its fields.";
+
 /// The subcommands of `troupe`.
 #[derive(Debug, Subcommand)]
 pub enum Command {
@@ -122,7 +127,7 @@ pub enum Command {
     #[command(after_help = KILL_HELP)]
     Kill(TargetArguments),
     /// End an instance after undoing (compensating) the completed steps of its sagas
-    #[command(after_help = KILL_HELP)]
+    #[command(after_help = CANCEL_HELP)]
     Cancel(CancelArguments),
     /// Pause an instance, or all instances of a worker; messages queue until `troupe resume`
     Pause(TargetArguments),
@@ -252,7 +257,7 @@ pub struct ClientArguments {
 
 fn label(text: &str) -> Result<(String, String), String> {
     let named = text.split_once('=').filter(|(name, _)| !name.is_empty());
-    let (name, value) = named.ok_or("expected LABEL=VALUE, such as `status=paid`")?;
+    let (name, value) = named.ok_or("expected LABEL=VALUE, such as `status=paid`; `troupe query --where` evaluates other comparisons")?;
     Ok((name.to_owned(), value.to_owned()))
 }
 
@@ -299,8 +304,8 @@ pub enum Output {
 /// `troupe check`
 #[derive(Debug, Args)]
 pub struct CheckArguments {
-    /// Scripts to check
-    #[arg(required = true, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    /// Scripts to check; in a project, the default is the `entries` of troupe.project.json
+    #[arg(required = crate::sources::manifest_of(".").is_none(), value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub files: Vec<PathBuf>,
     /// Print an intermediate form of the compiled program
     #[arg(long, value_enum, value_name = "FORM")]
@@ -314,6 +319,9 @@ pub struct CheckArguments {
     /// Earlier version of the script; report whether instances that still run it could be migrated to the new version
     #[arg(long, value_name = "OLD", value_hint = ValueHint::FilePath)]
     pub against: Option<PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub project: ProjectArguments,
     /// Output format
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
     pub output: Output,
@@ -354,6 +362,9 @@ pub struct RunArguments {
     /// Seed for random numbers
     #[arg(long, value_name = "N", default_value_t = 0)]
     pub seed: u64,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub project: ProjectArguments,
 }
 
 /// `troupe test`
@@ -381,6 +392,9 @@ pub struct TestArguments {
     /// Write a JUnit XML report to this file
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub junit: Option<PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub project: ProjectArguments,
     /// Output format
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
     pub output: Output,

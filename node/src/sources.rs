@@ -1,11 +1,13 @@
 //! Reads scripts and their imports from disk.
 //!
 //! Only files under one root directory can be read, apart from those named on the command line. The root is the current
-//! directory if it contains all named files, and otherwise their closest common ancestor. A script's name is its path
-//! relative to the root.
+//! directory if it contains all named files, and otherwise their closest common ancestor. It is widened to include the
+//! project manifest of each file. A script's name is its path relative to the root.
 //!
 //! Packages are found in `node_modules`, also above the root and through symlinks. Each one that is found is mounted at
 //! a path such as `npm:zod`, so that no path of this machine reaches a program or a node.
+
+mod project;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +17,8 @@ use anyhow::{Context, bail};
 use compiler::{Compiled, FileError, Files, Rejected};
 use server::deployment::Scripts;
 use vm::BuildLimits;
+
+pub(crate) use project::{manifest_of, project_entries};
 
 /// The size above which a file is not read. It far exceeds every limit on scripts.
 const FILE_BYTES_MAX: u64 = 64 << 20;
@@ -26,9 +30,31 @@ pub(crate) struct ScriptRoot {
     named: BTreeSet<String>,
     /// The real directory of each package that has been found, by the path at which it is mounted.
     packages: RefCell<BTreeMap<String, PathBuf>>,
+    /// The selected environment of the project manifest.
+    environment: Option<String>,
 }
 
 impl ScriptRoot {
+    /// Like [`ScriptRoot::of`], with an environment. Without files, selects the entry files of the current project.
+    pub(crate) fn select(
+        files: &[PathBuf],
+        environment: Option<&str>,
+    ) -> anyhow::Result<(ScriptRoot, Vec<String>)> {
+        let (mut root, names) = if files.is_empty() {
+            ScriptRoot::of(&project_entries()?)?
+        } else {
+            ScriptRoot::of(files)?
+        };
+        anyhow::ensure!(
+            !names.is_empty(),
+            "`troupe.project.json` has no `entries`; add them, or name the scripts"
+        );
+        root.environment = environment
+            .filter(|name| !name.is_empty())
+            .map(str::to_owned);
+        Ok((root, names))
+    }
+
     /// Returns the root directory for `files`, and their paths relative to it. Skips test files and type declarations,
     /// which a glob such as `*.ts` also matches.
     ///
@@ -48,7 +74,12 @@ impl ScriptRoot {
             .iter()
             .map(|file| absolute_path(file))
             .collect::<anyhow::Result<Vec<PathBuf>>>()?;
-        let root = root(&paths)?;
+        let mut root = root(&paths)?;
+        for project in paths.iter().filter_map(|path| project::directory_of(path)) {
+            if root.starts_with(project) {
+                project.clone_into(&mut root);
+            }
+        }
         let mut names = Vec::with_capacity(paths.len());
         for (file, full_path) in scripts.iter().zip(&paths) {
             let inside = full_path.strip_prefix(&root).unwrap_or(full_path);
@@ -64,6 +95,7 @@ impl ScriptRoot {
                 root,
                 named,
                 packages,
+                environment: None,
             },
             names,
         ))
@@ -75,6 +107,7 @@ impl ScriptRoot {
             root: PathBuf::from("/"),
             named: BTreeSet::new(),
             packages: RefCell::default(),
+            environment: None,
         }
     }
 
@@ -131,6 +164,7 @@ impl ScriptRoot {
         Ok(Scripts {
             entries: entries.to_vec(),
             files: compiler::modules::gather(entries, self, &BuildLimits::default())?,
+            ..Scripts::default()
         })
     }
 }
@@ -217,6 +251,10 @@ impl Files for ScriptRoot {
         let mount = compiler::modules::package_name(name, packages.keys().map(String::as_str));
         packages.insert(mount.clone(), found);
         Some(mount)
+    }
+
+    fn environment(&self) -> Option<&str> {
+        self.environment.as_deref()
     }
 }
 

@@ -9,7 +9,7 @@ use transport::{
 };
 
 use super::job::{JobUpdate, NewJob};
-use super::state::{Member, MemberState, SystemSettings};
+use super::state::{Member, MemberState, SystemSettings, WorkerOrigin};
 use crate::entries::entry::EntryStamp;
 use crate::entries::outcome::Rejection;
 use crate::limits::ENTRY_BYTES_MAX;
@@ -179,6 +179,8 @@ pub enum SystemCommand {
     InitialiseGroups(Initialise, u32),
     /// Add a group that a split created, unless the map has it. Requires semantics version 4.
     RecordSplit(NewGroup),
+    /// Set or clear the origins of workers, by name. Requires semantics version 5.
+    SetOrigins(Namespace, Vec<(String, Option<WorkerOrigin>)>),
 }
 
 /// A group as a split left it.

@@ -2,9 +2,12 @@
 //! exports it.
 
 use bytes::Bytes;
+use transport::Namespace;
 
 use super::command::{ActivateNames, DeployedBy};
-use super::state::{ActiveName, ProgramInfo, SystemError, SystemState, require_cluster};
+use super::state::{
+    ActiveName, ProgramInfo, SystemError, SystemState, WorkerOrigin, require_cluster,
+};
 use crate::codes;
 use crate::entries::outcome::Rejection;
 use crate::keys;
@@ -91,6 +94,34 @@ pub(super) fn record_deployer(
         store.put(&key, keys::encode_record(&(&id, &deploy.client)));
         state.deployers.insert(id, deploy.client.clone());
     }
+}
+
+pub(super) fn set_origins(
+    state: &mut SystemState,
+    store: &mut dyn StateStore,
+    namespace: &Namespace,
+    origins: &[(String, Option<WorkerOrigin>)],
+) -> Result<(), Rejection> {
+    if !vm::semantics::tracks_projects(state.semantics) {
+        return Err(Rejection::new(
+            codes::SEMANTICS,
+            "projects need semantics version 5",
+        ));
+    }
+    for (name, origin) in origins {
+        let (id, key) = (
+            (namespace.clone(), name.clone()),
+            keys::system_origin(namespace, name),
+        );
+        if let Some(origin) = origin {
+            store.put(&key, keys::encode_record(&(&id, origin)));
+            state.origins.insert(id, origin.clone());
+        } else {
+            store.delete(&key);
+            state.origins.remove(&id);
+        }
+    }
+    Ok(())
 }
 
 pub(super) fn read(store: &dyn StateRead, id: ProgramId) -> Result<Option<Bytes>, SystemError> {

@@ -158,6 +158,17 @@ pub struct ActiveName {
     pub version: u64,
 }
 
+/// The source from which a worker was last deployed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WorkerOrigin {
+    /// The name of its project.
+    pub project: Option<String>,
+    /// The selected environment of the project.
+    pub environment: Option<String>,
+    /// The entry file, relative to the project, or else to the root of the deploy.
+    pub file: String,
+}
+
 /// The state of the system group, except for the encoded programs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SystemState {
@@ -193,6 +204,8 @@ pub struct SystemState {
     pub deployers: BTreeMap<(Namespace, String, ProgramId), String>,
     /// The zones of the members.
     pub zones: Zones,
+    /// The origin of each worker, by namespace and name. It outlasts the name, so an interrupted removal can be repeated.
+    pub origins: BTreeMap<(Namespace, String), WorkerOrigin>,
 }
 
 /// The scalar fields of [`SystemState`], which are stored together in one record.
@@ -288,6 +301,9 @@ impl SystemState {
         if let Some(groups) = self.founding_groups {
             hasher.update(&keys::encode_record(&groups));
         }
+        if !self.origins.is_empty() {
+            hasher.update(&keys::encode_record(&self.origins));
+        }
         StateHash(*hasher.finalize().as_bytes())
     }
 }
@@ -339,6 +355,7 @@ pub(super) fn load(store: &dyn StateRead) -> Result<SystemState, SystemError> {
         replicas: load_family(store, keys::SYSTEM_REPLICAS)?,
         jobs: load_family(store, keys::SYSTEM_JOB)?,
         deployers: load_family(store, keys::SYSTEM_DEPLOYER)?,
+        origins: load_family(store, keys::SYSTEM_ORIGIN)?,
         zones: Zones(load_family(store, keys::SYSTEM_ZONE)?),
     })
 }

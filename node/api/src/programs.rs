@@ -6,12 +6,12 @@ use utoipa::ToSchema;
 use super::ServiceView;
 
 /// The scripts to compile and deploy.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DeployRequest {
     /// The entry files. Each is compiled with its imports into one program.
     pub files: Vec<SourceFile>,
-    /// The files that the entry files import.
+    /// The files that the entry files import, and the project manifest `troupe.project.json`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub modules: Vec<SourceFile>,
     /// If present, running instances are migrated to the new programs. By default they keep their current program.
@@ -21,6 +21,19 @@ pub struct DeployRequest {
     /// directories among `modules`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub packages: Vec<PackageLink>,
+    /// The environment of the manifest whose variables apply.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub environment: Option<String>,
+    /// Whether `files` are all entry files of their project, so that its other workers are obsolete. Default: false.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub whole_project: bool,
+    /// Whether to undeploy the obsolete workers of the project. Default: false.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub prune: bool,
+    /// An edition that the node must support. It selects nothing, but makes a release without editions reject the
+    /// request instead of ignoring the manifest and the directives.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub requires_edition: Option<u32>,
 }
 
 /// The resolution of a package name.
@@ -100,6 +113,26 @@ pub struct DeployResponse {
     /// The results of the migration, if one was requested.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub migrated: Vec<MigratedView>,
+    /// The deployed workers that their file or project no longer defines.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub obsolete: Vec<ObsoleteView>,
+}
+
+/// A deployed worker that its file or project no longer defines.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ObsoleteView {
+    /// The worker's name.
+    pub name: String,
+    /// The entry file that defined it.
+    pub file: String,
+    /// Its project; absent if it was deployed without one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project: Option<String>,
+    /// The source that starts its runs without a sender: `schedule` or `subscription`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trigger: Option<String>,
+    /// Whether the deploy undeploys it.
+    pub pruned: bool,
 }
 
 /// The result of a rollback or its dry run.
@@ -175,6 +208,9 @@ pub struct ReplacedView {
     pub program: String,
     /// The options that the new worker no longer has: `key`, `daemon`, `schedule`, `subscribe`, `idle` or `retention`.
     pub lost: Vec<String>,
+    /// The project of the replaced worker, if the new one belongs to another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project: Option<String>,
 }
 
 /// The running instances of a worker that keep an older program.
@@ -225,6 +261,12 @@ pub struct WorkerView {
     /// The time of the next scheduled run, in UTC; absent if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_run: Option<String>,
+    /// The edition; absent for a command tree or a reactive function, which editions do not affect.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edition: Option<u32>,
+    /// Whether the worker is a class.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub is_class: bool,
 }
 
 impl WorkerView {

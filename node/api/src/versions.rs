@@ -45,6 +45,9 @@ pub struct VersionDetails {
     pub kind: WorkerKind,
     /// The entry file and the project files that it imports. Packages are omitted.
     pub files: Vec<SourceFile>,
+    /// A manifest with the program's edition and variables, to deploy with `files`; absent if they need none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub manifest: Option<SourceFile>,
     /// The worker's options, as text for display.
     pub options: BTreeMap<String, String>,
     /// The names of the worker's queries.

@@ -378,10 +378,9 @@ async fn install(
         source: (*source).to_owned(),
     });
     let request = DeployRequest {
-        packages: Vec::new(),
         files: files.collect(),
-        modules: Vec::new(),
         migrate,
+        ..DeployRequest::default()
     };
     let installed = client.post_json("/v1/programs", &request).await;
     installed.context("cannot deploy the benchmark scripts")

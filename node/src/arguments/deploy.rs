@@ -7,11 +7,19 @@ use clap::{Args, ValueHint};
 
 use super::ClientArguments;
 
+/// Options of the commands that compile scripts.
+#[derive(Debug, Args)]
+pub struct ProjectArguments {
+    /// Environment in troupe.project.json whose variables the scripts read as `process.env`
+    #[arg(long, env = "TROUPE_ENVIRONMENT", value_name = "NAME")]
+    pub environment: Option<String>,
+}
+
 /// `troupe deploy`
 #[derive(Debug, Args)]
 pub struct DeployArguments {
-    /// Scripts to deploy
-    #[arg(required = true, value_name = "FILE", value_hint = ValueHint::FilePath)]
+    /// Scripts to deploy; in a project, the default is the `entries` of troupe.project.json
+    #[arg(required = crate::sources::manifest_of(".").is_none(), value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub files: Vec<PathBuf>,
     /// Also switch running instances to the new script, if the point where each is waiting can be identified in it. By
     /// default, running instances keep their old script
@@ -20,6 +28,12 @@ pub struct DeployArguments {
     /// Report how --migrate would affect running instances, without deploying
     #[arg(long)]
     pub dry_run: bool,
+    /// Undeploy the workers that the project no longer defines; their running instances continue
+    #[arg(long)]
+    pub prune: bool,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub project: ProjectArguments,
     #[command(flatten)]
     #[allow(missing_docs)]
     pub migration: MigrationArguments,

@@ -8,9 +8,13 @@ use server::telemetry::LogFormat;
 /// `troupe dev`
 #[derive(Debug, Args)]
 pub struct DevArguments {
-    /// Scripts to deploy at startup and whenever they change
+    /// Scripts to deploy at startup and whenever they change; in a project, the default is the `entries` of
+    /// troupe.project.json
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub files: Vec<PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub project: super::ProjectArguments,
     /// NATS server through which workers call external services, as nats://HOST:PORT; `embedded` runs without one
     #[arg(long, default_value = "embedded", value_name = "URL")]
     pub bus: String,

@@ -103,6 +103,9 @@ pub struct ReplayArguments {
     /// Replay the instance's recorded inputs on these script files, and report where they behave differently
     #[arg(long, value_name = "FILE", num_args = 1.., value_hint = ValueHint::FilePath)]
     pub with: Vec<PathBuf>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub project: super::ProjectArguments,
     /// Maximum number of steps to show
     #[arg(long, default_value_t = 100, value_name = "N")]
     pub limit: usize,
@@ -148,6 +151,9 @@ pub struct RecordArguments {
     /// Overwrite existing files
     #[arg(long)]
     pub force: bool,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub project: super::ProjectArguments,
     #[command(flatten)]
     #[allow(missing_docs)]
     pub client: ClientArguments,

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use compiler::Rejected;
-use compiler::modules::{FileFormat, LinkTarget, LinkedFile, Linker};
+use compiler::modules::{FileFormat, LinkTarget, LinkedFile, Linker, Project, Variables};
 use compiler::typescript::{ErasedModule, Import, erase};
 use sandbox::testing::Script;
 use vm::Diagnostic;
@@ -18,7 +18,7 @@ use vm::{BuildLimits, Source, codes};
 use super::discovery::{modules_below, plain};
 use super::language::{LANGUAGE, language_names};
 use crate::output;
-use crate::sources::{ScriptRoot, is_test};
+use crate::sources::{ScriptRoot, is_test, manifest_of};
 
 /// A test file with its imports and the scripts under test.
 pub(super) struct Bundle {
@@ -30,6 +30,8 @@ pub(super) struct Bundle {
     pub(super) scripts: Vec<TestScript>,
     /// Whether the scripts were found by searching the directory, because the test file imports none.
     pub(super) discovered_scripts: bool,
+    /// The variables of the first project among the scripts, or else of the test file's.
+    pub(super) variables: Option<Variables>,
 }
 
 /// A test file or a module that it imports.
@@ -72,7 +74,7 @@ pub(super) struct LoadError {
 
 impl Bundle {
     /// Reads a test file and its imports, and compiles the scripts under test.
-    pub(super) fn load(path: &Path) -> Result<Bundle, LoadError> {
+    pub(super) fn load(path: &Path, environment: Option<&str>) -> Result<Bundle, LoadError> {
         let (root, limits) = (ScriptRoot::file_system(), BuildLimits::default());
         let mut loading = Loader {
             linker: Linker::new(&root, &limits),
@@ -82,7 +84,9 @@ impl Bundle {
                 packages: BTreeMap::new(),
                 scripts: Vec::new(),
                 discovered_scripts: false,
+                variables: None,
             },
+            environment,
             errors: Vec::new(),
             waiting: VecDeque::from([(path.to_path_buf(), Role::Named)]),
         };
@@ -92,6 +96,9 @@ impl Bundle {
         loading.check_names();
         if loading.bundle.scripts.is_empty() && loading.errors.is_empty() {
             loading.discover_scripts(path.parent().unwrap_or(Path::new("")));
+        }
+        if loading.bundle.variables.is_none() {
+            loading.bundle.variables = variables_of(path, environment);
         }
         if loading.errors.is_empty() {
             match packages(loading.linker) {
@@ -117,7 +124,10 @@ impl Bundle {
         self.modules
             .keys()
             .chain(scripts)
-            .map(PathBuf::from)
+            .flat_map(|name| {
+                let manifest = manifest_of(Path::new(name)).map(|path| from_here(&path));
+                [PathBuf::from(name)].into_iter().chain(manifest)
+            })
             .collect()
     }
 
@@ -163,6 +173,7 @@ impl Bundle {
 
 struct Loader<'f> {
     linker: Linker<'f>,
+    environment: Option<&'f str>,
     bundle: Bundle,
     errors: Vec<String>,
     waiting: VecDeque<(PathBuf, Role)>,
@@ -328,7 +339,7 @@ impl Loader<'_> {
 
     /// Compiles a script and returns its index or its errors.
     fn compile(&mut self, path: &Path) -> Result<usize, Vec<String>> {
-        let read = ScriptRoot::of(&[path.to_path_buf()]);
+        let read = ScriptRoot::select(&[path.to_path_buf()], self.environment);
         let (directory, names) = read.map_err(|error| vec![format!("error: {error:#}")])?;
         let compiled = compiler::compile_files(&names[0], &directory, &BuildLimits::default());
         let rendered = |rejected: Box<Rejected>| rejected.rendered(output::colours()).collect();
@@ -337,6 +348,9 @@ impl Loader<'_> {
             let name = name_of(&from_here(&directory.path(&source.name)));
             Source::new(name, source.text.clone())
         };
+        if let Some(project) = compiled.project {
+            self.bundle.variables.get_or_insert(project.variables);
+        }
         self.bundle.scripts.push(TestScript {
             path: name_of(path),
             script: Script::of(Arc::new(compiled.program)),
@@ -374,6 +388,13 @@ impl Loader<'_> {
             .map(|each| each.render(source, output::colours()));
         self.errors.extend(shown);
     }
+}
+
+/// Returns the variables of a file's project. An invalid manifest is reported when one of its scripts is compiled.
+fn variables_of(path: &Path, environment: Option<&str>) -> Option<Variables> {
+    let manifest = manifest_of(path)?;
+    let (root, names) = ScriptRoot::select(&[manifest], environment).ok()?;
+    Some(Project::of(&names[0], &root).ok()??.variables)
 }
 
 /// Returns the linked files by name, with their types erased, or the rendered errors.

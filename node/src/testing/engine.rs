@@ -168,6 +168,12 @@ impl Engine<'_> {
 
     /// Loads the built-in modules and defines the workers as globals.
     fn main<'js>(&self, ctx: &Ctx<'js>) -> rquickjs::Result<Object<'js>> {
+        if let Some(variables) = &self.bundle.variables {
+            let variables = serde_json::json!(variables);
+            ctx.eval::<(), _>(format!(
+                "globalThis.process = {{ env: {{ NODE_ENV: 'production', ...{variables} }} }};"
+            ))?;
+        }
         let (module, promise) = Module::declare(
             ctx.clone(),
             "troupe:start",

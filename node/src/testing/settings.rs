@@ -12,6 +12,8 @@ pub struct Settings {
     pub bail: bool,
     /// The time limit of each test.
     pub timeout: Duration,
+    /// The selected environment of the project manifest.
+    pub environment: Option<String>,
     failed: AtomicBool,
 }
 
@@ -23,6 +25,7 @@ impl Settings {
             filter,
             bail,
             timeout,
+            environment: None,
             failed: AtomicBool::new(false),
         }
     }

@@ -30,6 +30,7 @@ mod operating;
 mod partitions;
 mod past;
 mod payloads;
+mod projects;
 mod reactive;
 mod readme;
 mod recovery;

@@ -22,6 +22,7 @@ mod test_support;
 mod tests;
 mod trees;
 pub mod typescript;
+mod variables;
 
 /// The contents of `troupe.d.ts`: TypeScript declarations for the script API.
 pub const TYPES: &str = include_str!("../types/troupe.d.ts");
@@ -31,3 +32,4 @@ pub const TESTING_TYPES: &str = include_str!("../types/troupe-testing.d.ts");
 pub use fixes::{AppliedFix, FixedFile, apply_fixes};
 pub use modules::{FileError, Files, Rejected};
 pub use stage::{Compiled, compile, compile_files};
+pub use variables::manifest_of;

@@ -5,6 +5,7 @@
 
 mod conversions;
 mod migrate;
+mod projects;
 mod replaced;
 mod rollback;
 mod versions;
@@ -16,7 +17,7 @@ use bytes::Bytes;
 use cluster::BuiltIn;
 use cluster::command::{Activate, Command, Install};
 use cluster::message::ProgramId;
-use cluster::outcome::Outcome;
+use cluster::outcome::{Outcome, Rejection};
 use cluster::system::{ActivateNames, SystemCommand, SystemOutcome};
 use futures::future::try_join_all;
 use transport::{Address, Namespace};
@@ -27,6 +28,7 @@ use crate::gateway::{Gateway, GatewayError};
 use crate::telemetry::{operation, traced};
 pub use conversions::accepted_risks;
 pub use migrate::{Migration, MigrationOptions};
+pub use projects::is_same_file;
 pub use replaced::{OutdatedInstances, Replaced};
 pub(crate) use rollback::with_children;
 
@@ -37,6 +39,10 @@ pub struct Scripts {
     pub entries: Vec<String>,
     /// Every file, by its path relative to a common root, and the locations of packages.
     pub files: compiler::modules::FileSet,
+    /// Whether `entries` are all entry files of their project.
+    pub is_whole_project: bool,
+    /// Whether to undeploy the workers that the project no longer defines.
+    pub prunes: bool,
 }
 
 /// The result of a deploy.
@@ -47,6 +53,8 @@ pub struct Deploy {
     pub replaced: Vec<Replaced>,
     /// The deployed workers, each with its program.
     pub workers: Vec<(String, ProgramId)>,
+    /// The workers that their file or project no longer defines.
+    pub obsolete: Vec<api::ObsoleteView>,
 }
 
 /// A compiled program with its diagnostics.
@@ -59,6 +67,10 @@ pub struct Deployed {
     pub lints: Vec<vm::Diagnostic>,
     /// The program's source files, under their paths in the request.
     pub sources: vm::Sources,
+    /// The project of the entry file.
+    project: Option<compiler::modules::Project>,
+    /// Whether a directive or a manifest has selected the edition.
+    names_edition: bool,
 }
 
 impl Deployed {
@@ -103,18 +115,51 @@ impl Deployment {
             let programs = compile(scripts).await?;
             let names = names(&programs)?;
             let replaced = self.replaced(namespace, &names, &programs).await;
-            self.gateway.await_upgrade().await?;
+            let upgraded = self.gateway.await_upgrade().await;
+            // The general error suggests a node of the earlier release, which would ignore the edition.
+            self.check_editions(&programs)?;
+            upgraded?;
+            let obsolete = self.review(namespace, scripts, &programs).await?;
+            let pruned = self.pruned(namespace, scripts, &programs);
             try_join_all(programs.iter().map(|each| self.install(&each.program))).await?;
             let workers = names.len();
-            self.activate(namespace, names.clone(), Vec::new()).await?;
+            self.activate(namespace, names.clone(), pruned.clone())
+                .await?;
+            self.record_origins(namespace, scripts, &programs, pruned)
+                .await?;
             tracing::info!(%namespace, workers, "scripts deployed");
             Ok(Deploy {
                 programs,
                 replaced,
                 workers: names,
+                obsolete,
             })
         })
         .await
+    }
+
+    /// Checks that every node can run the editions of the programs.
+    ///
+    /// # Errors
+    /// `E-semantics` during the upgrade from a release without editions.
+    pub fn check_editions(&self, programs: &[Deployed]) -> Result<(), GatewayError> {
+        let semantics = self.gateway.system().semantics;
+        let newer = programs
+            .iter()
+            .find(|each| each.program.edition() != vm::Edition::First);
+        let Some(newer) = newer.filter(|_| !vm::semantics::runs_editions(semantics)) else {
+            return Ok(());
+        };
+        let message = format!(
+            "`{}` has edition {}, which needs semantics version 5, but version {semantics} is active; finish the \
+             upgrade of all nodes and deploy again",
+            newer.file,
+            newer.program.edition().number()
+        );
+        Err(GatewayError::Refused(Rejection::new(
+            cluster::codes::SEMANTICS,
+            message,
+        )))
     }
 
     /// Deactivates a worker name. Running instances keep their program. Messages to the name are queued like requests
@@ -247,6 +292,8 @@ fn compile_entries(scripts: &Scripts) -> Result<Vec<Deployed>, GatewayError> {
                 program: compiled.program,
                 lints: compiled.lints,
                 sources: compiled.sources,
+                project: compiled.project,
+                names_edition: compiled.names_edition,
             }),
             Err(rejected) => errors.extend(rejected.rendered(false)),
         }

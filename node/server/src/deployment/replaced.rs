@@ -36,6 +36,8 @@ pub struct Replaced {
     pub lost: Vec<&'static str>,
     /// The new program.
     pub by: ProgramId,
+    /// The project of the old worker, if the new one belongs to another.
+    pub project: Option<String>,
 }
 
 /// The running instances of a worker that keep an older program.
@@ -88,12 +90,18 @@ impl Deployment {
             let made = deployed.iter().find(is_new);
             let worker = made.and_then(|each| each.program.worker(name));
             if let (Some(old_worker), Some(worker)) = (old.worker(name), worker) {
+                let origin = self.gateway.system().origins.get(&served).cloned();
+                let is_other = |old: &String| {
+                    made.and_then(Deployed::project_name)
+                        .is_some_and(|new| new != old)
+                };
                 replaced.push(Replaced {
                     name: name.clone(),
                     program,
                     file: old.source().name.clone(),
                     lost: lost(&old_worker.options, &worker.options),
                     by: *new,
+                    project: origin.and_then(|origin| origin.project).filter(is_other),
                 });
             }
         }
@@ -130,7 +138,7 @@ impl Deployment {
         outdated_instances
     }
 
-    async fn program_by(
+    pub(super) async fn program_by(
         &self,
         namespace: &Namespace,
         name: &str,

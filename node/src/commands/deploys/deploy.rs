@@ -5,10 +5,10 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 use api::{
-    DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView, OutdatedInstancesView,
-    PackageLink, ProgramView, SourceFile,
+    DeployRequest, DeployResponse, DeployedWorkerPage, ObsoleteView, OutdatedInstancesView,
+    PackageLink, Problem, ProgramView, SourceFile, WorkerView,
 };
-use server::deployment::Scripts;
+use server::deployment::{Scripts, is_same_file};
 
 use super::migration_report;
 use crate::arguments::{DeployArguments, Output};
@@ -18,14 +18,18 @@ use crate::sources::ScriptRoot;
 
 /// Deploys the scripts. If any of them does not compile, none is deployed.
 pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<ExitCode> {
-    let mut scripts = read(&arguments.files)?;
+    let mut scripts = read(&arguments.files, arguments.project.environment.as_deref())?;
+    scripts.whole_project = arguments.files.is_empty();
+    scripts.prune = arguments.prune;
     let wanted = arguments.migrate || arguments.dry_run || !arguments.migration.is_empty();
     scripts.migrate = wanted.then(|| arguments.migration.request(arguments.dry_run));
     let client = match wanted {
         true => Client::for_migration(&arguments.client),
         false => Client::new(&arguments.client),
     };
-    let mut response: DeployResponse = client.post("/programs", &scripts, None)?;
+    let mut response: DeployResponse = client
+        .post("/programs", &scripts, None)
+        .map_err(explain_old_node)?;
     let restart = arguments.migration.restart;
     let code = match arguments.dry_run {
         true => migration_report::exit_code(&response.migrated, restart),
@@ -35,24 +39,28 @@ pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<Ex
         output::json(&response)?;
         return Ok(code);
     }
-    if arguments.dry_run {
-        migration_report::dry_run(&response.migrated, restart);
-        return Ok(code);
-    }
     for lint in response.programs.iter().flat_map(|program| &program.lints) {
         eprintln!("{}", lint.rendered);
     }
+    if arguments.dry_run {
+        for worker in &response.obsolete {
+            eprintln!("{}", obsolete(worker, true));
+        }
+        migration_report::dry_run(&response.migrated, restart);
+        return Ok(code);
+    }
     let rows = response.programs.iter().flat_map(|program| {
         program.workers.iter().map(|worker| {
-            vec![
+            let row = vec![
                 worker.name.clone(),
                 worker.kind().into(),
                 program.file.clone(),
                 program.hash[..12].to_owned(),
-            ]
+            ];
+            (worker, row)
         })
     });
-    output::table(&["worker", "kind", "file", "program"], rows);
+    print_workers(&["worker", "kind", "file", "program"], rows);
     if wanted {
         migration_report::show(&response.migrated);
         // The migration report already lists the instances that keep the old program.
@@ -81,8 +89,11 @@ fn omit_unknown_services(response: &mut DeployResponse) {
 }
 
 /// Reads scripts and their imports into a deploy request.
-pub(in crate::commands) fn read(files: &[PathBuf]) -> anyhow::Result<DeployRequest> {
-    let (directory, entries) = ScriptRoot::of(files)?;
+pub(in crate::commands) fn read(
+    files: &[PathBuf],
+    environment: Option<&str>,
+) -> anyhow::Result<DeployRequest> {
+    let (directory, entries) = ScriptRoot::select(files, environment)?;
     match directory.gather(&directory.programs(&entries)) {
         Ok(scripts) => Ok(request(scripts)),
         Err(rejected) => {
@@ -110,14 +121,14 @@ fn remarks(client: &Client, response: &DeployResponse) -> anyhow::Result<Vec<Str
         let next = worker.next_run.as_ref()?;
         Some(format!("the next run of {} is at {next}", worker.name))
     }));
-    let served = client.get::<DeployedWorkerPage>("/programs")?;
     notes.extend(
         response
-            .programs
+            .obsolete
             .iter()
-            .filter_map(|deployed| leftover_workers(deployed, &served)),
+            .map(|worker| obsolete(worker, false)),
     );
     if !response.unserved.is_empty() {
+        let served = client.get::<DeployedWorkerPage>("/programs")?;
         let served = served.workers.iter();
         let names: Vec<&str> = served.map(|served| served.worker.name.as_str()).collect();
         notes.push(unserved(&response.unserved, &names));
@@ -125,21 +136,67 @@ fn remarks(client: &Client, response: &DeployResponse) -> anyhow::Result<Vec<Str
     Ok(notes)
 }
 
-/// Warns of workers that the file no longer defines but that are still deployed, as happens after renaming a worker.
-fn leftover_workers(deployed: &ProgramView, served: &DeployedWorkerPage) -> Option<String> {
-    let is_left = |served: &&DeployedWorkerView| {
-        served.file == deployed.file && served.program != deployed.hash
+/// Describes a worker that its file or project no longer defines, as happens after renaming it.
+pub(in crate::commands) fn obsolete(worker: &ObsoleteView, is_dry_run: bool) -> String {
+    let ObsoleteView { name, file, .. } = worker;
+    if worker.pruned {
+        let action = if is_dry_run {
+            "would undeploy"
+        } else {
+            "undeployed"
+        };
+        return format!(
+            "{action} {name}, which the project no longer defines; its running instances continue"
+        );
+    }
+    let trigger = worker
+        .trigger
+        .as_ref()
+        .map(|trigger| format!(", and its {trigger} keeps starting runs"));
+    let prune = if worker.project.is_some() {
+        "`--prune` or "
+    } else {
+        ""
     };
-    let leftover_workers = served.workers.iter().filter(is_left);
-    let names: Vec<&str> = leftover_workers
-        .map(|served| served.worker.name.as_str())
+    format!(
+        "{file} no longer defines {name}, which remains deployed{}; remove it with {prune}`troupe undeploy {name}`",
+        trigger.unwrap_or_default()
+    )
+}
+
+/// Prints a table of workers. Scripts may parse it, so it has a column for editions only if one is not the first.
+pub(in crate::commands) fn print_workers<'w>(
+    heading: &[&str],
+    rows: impl Iterator<Item = (&'w WorkerView, Vec<String>)> + Clone,
+) {
+    let has_editions = rows.clone().any(|(worker, _)| worker.edition > Some(1));
+    let heading: Vec<&str> = heading
+        .iter()
+        .copied()
+        .chain(has_editions.then_some("edition"))
         .collect();
-    let first = names.first()?;
-    Some(format!(
-        "{} no longer defines {}, which remains deployed; remove it with `troupe undeploy {first}`",
-        deployed.file,
-        names.join(", "),
-    ))
+    let rows = rows.map(|(worker, mut row)| {
+        row.extend(
+            worker
+                .edition
+                .filter(|_| has_editions)
+                .map(|edition| edition.to_string()),
+        );
+        row
+    });
+    output::table(&heading, rows);
+}
+
+/// Explains the error with which a release without editions rejects the fields of a request.
+fn explain_old_node(mut error: anyhow::Error) -> anyhow::Error {
+    if let Some(problem) = error.downcast_mut::<Problem>()
+        && problem.to_string().contains("unknown field")
+    {
+        problem.hint = Some(
+            "the node's release has no editions or projects; upgrade all nodes first".to_owned(),
+        );
+    }
+    error
 }
 
 /// Warns if a deployed worker replaces a same-named worker from another file, or lacks an option that it had before.
@@ -149,7 +206,9 @@ fn replaced_workers(deployed: &ProgramView, response: &DeployResponse) -> Vec<St
     let mut notes = Vec::new();
     for before in replaced {
         let (name, file) = (&before.name, &before.file);
-        if !is_same_file(file, &deployed.file) {
+        if let Some(project) = &before.project {
+            notes.push(format!("{name} of the project {project} was replaced; rename one of them, or use another namespace, to keep both"));
+        } else if !is_same_file(file, &deployed.file) {
             notes.push(format!(
                 "{name} from {file} was replaced by {name} from {}; rename one of them to keep both",
                 deployed.file
@@ -168,17 +227,6 @@ fn replaced_workers(deployed: &ProgramView, response: &DeployResponse) -> Vec<St
         }
     }
     notes
-}
-
-/// Returns whether one path is a suffix of the other, as when a file is deployed from different directories.
-fn is_same_file(one: &str, other: &str) -> bool {
-    let (short, long) = if one.len() < other.len() {
-        (one, other)
-    } else {
-        (other, one)
-    };
-    long.strip_suffix(short)
-        .is_some_and(|rest| rest.is_empty() || rest.ends_with('/'))
 }
 
 /// Reports the running instances that stay on an older program.
@@ -209,7 +257,9 @@ pub(in crate::commands) fn unserved(names: &[String], served: &[&str]) -> String
 }
 
 fn request(scripts: Scripts) -> DeployRequest {
-    let Scripts { entries, mut files } = scripts;
+    let Scripts {
+        entries, mut files, ..
+    } = scripts;
     let file = |(name, source)| SourceFile { name, source };
     let link = |((from, name), directory)| PackageLink {
         from,
@@ -223,15 +273,17 @@ fn request(scripts: Scripts) -> DeployRequest {
     DeployRequest {
         files: first,
         modules: files.texts.into_iter().map(file).collect(),
-        migrate: None,
         packages: files.packages.into_iter().map(link).collect(),
+        environment: files.environment,
+        requires_edition: files.edition.map(vm::Edition::number),
+        ..DeployRequest::default()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use api::{ReplacedView, WorkerView};
+    use api::ReplacedView;
 
     fn response(file: &str, before: &str, lost: &[&str]) -> DeployResponse {
         let worker = WorkerView {
@@ -240,6 +292,8 @@ mod tests {
             keyed: false,
             reactive: false,
             next_run: None,
+            edition: None,
+            is_class: false,
         };
         let deployed = ProgramView {
             hash: "1".repeat(64),
@@ -251,6 +305,7 @@ mod tests {
         let replaced = ReplacedView {
             name: "Cart".to_owned(),
             file: before.to_owned(),
+            project: None,
             program: "0".repeat(64),
             lost: lost.iter().map(|option| (*option).to_owned()).collect(),
         };
@@ -260,6 +315,7 @@ mod tests {
             services: Vec::new(),
             replaced: vec![replaced],
             older: Vec::new(),
+            obsolete: Vec::new(),
             migrated: Vec::new(),
         }
     }

@@ -57,7 +57,7 @@ fn show(version: &VersionDetails) {
             output::line(&format!("{title}: {}", names.join(", ")));
         }
     }
-    for file in &version.files {
+    for file in version.files.iter().chain(&version.manifest) {
         output::line(&format!("\n// {}\n{}", file.name, file.source.trim_end()));
     }
 }

@@ -39,7 +39,7 @@ pub(in crate::commands) fn run(arguments: &RecordArguments) -> anyhow::Result<()
              permission to read it; its messages are replayed as inputs"
         );
     }
-    let outcome = trial_run(&test);
+    let outcome = trial_run(&test, arguments.project.environment.clone());
     match arguments.client.output {
         Output::Json => output::json(&serde_json::json!({
             "test": test,
@@ -140,8 +140,9 @@ fn text(arguments: &RecordArguments, name: &Path) -> String {
 }
 
 /// Runs the new test against the scripts in its directory.
-fn trial_run(test: &Path) -> Option<FileOutcome> {
-    let settings = Settings::new(None, false, TIMEOUT);
+fn trial_run(test: &Path, environment: Option<String>) -> Option<FileOutcome> {
+    let mut settings = Settings::new(None, false, TIMEOUT);
+    settings.environment = environment;
     let mut outcome = None;
     testing::run(&[test.to_path_buf()], &settings, |done| {
         outcome = Some(done);

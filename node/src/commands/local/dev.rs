@@ -22,7 +22,7 @@ use transport::Namespace;
 
 use crate::arguments::{DevArguments, DevClock, Output};
 use crate::output;
-use crate::sources::ScriptRoot;
+use crate::sources::{ScriptRoot, manifest_of, project_entries};
 
 /// The debounce time for file changes. Editors write a file in several steps.
 const DEBOUNCE: Duration = Duration::from_millis(80);
@@ -67,7 +67,7 @@ pub(in crate::commands) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
         let (changed, mut changes) = mpsc::unbounded_channel();
         let mut watched = ScriptWatcher::new(changed)?;
         let reports = super::live_logs::follow(&node.components.gateway);
-        let mut before = deploy(&node, &arguments.files, &mut watched, None).await;
+        let mut before = deploy(&node, arguments, &mut watched, None).await;
         // Create the signal future outside the loop, so that a signal that arrives during a deploy is not missed.
         let mut signal = std::pin::pin!(crate::commands::signal());
         loop {
@@ -79,7 +79,7 @@ pub(in crate::commands) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
                 Some(()) = changes.recv() => {
                     tokio::time::sleep(DEBOUNCE).await;
                     while changes.try_recv().is_ok() {}
-                    before = deploy(&node, &arguments.files, &mut watched, before).await;
+                    before = deploy(&node, arguments, &mut watched, before).await;
                 }
             }
         }
@@ -93,25 +93,33 @@ pub(in crate::commands) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
 /// Deploys the files, unless their contents still equal `before`. Returns the contents, for the next comparison.
 async fn deploy(
     node: &Node,
-    files: &[PathBuf],
+    arguments: &DevArguments,
     watched: &mut ScriptWatcher,
     before: Option<Scripts>,
 ) -> Option<Scripts> {
-    if files.is_empty() {
+    let files = &arguments.files;
+    watched.watch(manifest_of(".").as_slice());
+    if files.is_empty() && project_entries().is_ok_and(|entries| entries.is_empty()) {
         announce(node, Some(&[]));
         return None;
     }
-    let (directory, entries) = match ScriptRoot::of(files) {
-        Ok(found) => found,
-        Err(error) => {
-            // Keep watching, because a file is briefly missing while an editor replaces it.
-            watched.watch(files);
-            output::error(&error);
-            announce(node, None);
-            return None;
-        }
-    };
+    let (directory, entries) =
+        match ScriptRoot::select(files, arguments.project.environment.as_deref()) {
+            Ok(found) => found,
+            Err(error) => {
+                // Keep watching, because a file is briefly missing while an editor replaces it.
+                watched.watch(files);
+                output::error(&error);
+                announce(node, None);
+                return None;
+            }
+        };
     let gathered = directory.gather(&directory.programs(&entries));
+    // This is not a whole project, so that scripts which the user has deployed by hand stay.
+    let gathered = gathered.map(|scripts| Scripts {
+        prunes: files.is_empty(),
+        ..scripts
+    });
     let names: Vec<PathBuf> = match &gathered {
         Ok(scripts) => scripts
             .files
@@ -146,6 +154,9 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool) {
     let namespace = Namespace::default();
     match node.components.deployment.deploy(&namespace, scripts).await {
         Ok(deployed) => {
+            for worker in deployed.obsolete.iter().filter(|worker| worker.pruned) {
+                output::line(&crate::commands::deploys::deploy::obsolete(worker, false));
+            }
             let deployed = deployed.programs;
             let migrated = match is_redeploy {
                 true => migrate(node, &namespace, &deployed).await,

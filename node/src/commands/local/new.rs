@@ -12,6 +12,8 @@ use crate::output;
 /// Pairs of file name and content.
 type Files = [(&'static str, &'static str)];
 
+const PROJECT_TYPES: &str = include_str!("../../templates/troupe-project.d.ts");
+
 /// The files common to both languages, except the README.
 const FILES: &Files = &[
     (
@@ -20,6 +22,7 @@ const FILES: &Files = &[
     ),
     ("troupe.d.ts", compiler::TYPES),
     ("troupe-testing.d.ts", compiler::TESTING_TYPES),
+    ("troupe-project.d.ts", PROJECT_TYPES),
     (".gitignore", include_str!("../../templates/gitignore")),
 ];
 
@@ -63,10 +66,16 @@ pub(in crate::commands) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
         true => app::Language::Python,
         false => app::Language::Typescript,
     });
-    let files = match application {
+    let mut files = match application {
         Some(language) => app::files(language, &name),
         None => worker_files(&name, arguments.typescript),
     };
+    let extension = if arguments.typescript { "ts" } else { "js" };
+    let entry = application.map_or_else(
+        || format!("counter.{extension}"),
+        |_| "workers/*.ts".to_owned(),
+    );
+    files.push((compiler::modules::MANIFEST, manifest(&name, &entry)));
     for (file, text) in files {
         let path = directory.join(file);
         let written = std::fs::create_dir_all(path.parent().unwrap_or(directory))
@@ -89,7 +98,6 @@ pub(in crate::commands) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
         output::line("\nREADME.md explains how to run the application.");
         return Ok(());
     }
-    let extension = if arguments.typescript { "ts" } else { "js" };
     print("troupe test", &format!("run counter.test.{extension}"));
     print(
         &format!("troupe run counter.{extension} --messages messages.jsonl"),
@@ -100,6 +108,13 @@ pub(in crate::commands) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
         "start a node on port 7070",
     );
     Ok(())
+}
+
+fn manifest(name: &str, entry: &str) -> String {
+    let (name, edition) = (serde_json::json!(name), vm::Edition::LATEST.number());
+    format!(
+        "{{\n  \"name\": {name},\n  \"edition\": {edition},\n  \"entries\": [\"{entry}\"]\n}}\n"
+    )
 }
 
 /// Returns the paths and contents of a project with only a worker.

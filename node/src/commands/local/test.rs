@@ -54,11 +54,14 @@ fn watch(arguments: &TestArguments) -> anyhow::Result<ExitCode> {
 
 /// Runs the files once and prints the results.
 fn once(arguments: &TestArguments, files: &[PathBuf]) -> anyhow::Result<Vec<FileOutcome>> {
-    let settings = Settings::new(
+    let mut settings = Settings::new(
         arguments.filter.clone(),
         arguments.bail,
         Duration::from_millis(arguments.timeout),
     );
+    settings
+        .environment
+        .clone_from(&arguments.project.environment);
     let started = Instant::now();
     let is_text = arguments.output == Output::Table;
     let progress = progress(files.len());

@@ -96,7 +96,10 @@ pub(super) fn unsupported_global_hint(name: &str) -> Option<&'static str> {
         "Float16Array" => "use `Float32Array`",
         "Buffer" => "use `Uint8Array`, `TextEncoder` and `btoa`",
         "window" | "global" => "use `globalThis`",
-        "process" | "Deno" | "Bun" => {
+        "process" => {
+            "define the variables of `process.env` in `troupe.project.json`, or pass settings in `config`"
+        }
+        "Deno" | "Bun" => {
             "scripts have no access to files or environment variables; pass settings in `config`"
         }
         "require" | "module" | "exports" => "use `import` and `export`",

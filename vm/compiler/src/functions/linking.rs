@@ -11,6 +11,8 @@ use crate::modules::{FileFormat, FileKind};
 #[derive(Default)]
 pub(super) struct Linking {
     pub(super) kinds: Vec<FileKind>,
+    /// Whether the script's own files can read `process`.
+    pub(super) is_in_project: bool,
     pub(super) variables: BTreeMap<(usize, String), u32>,
     /// The location of each export of the entry file.
     pub(super) entry_spans: BTreeMap<String, Span>,

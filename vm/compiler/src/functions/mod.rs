@@ -20,6 +20,7 @@ mod members;
 mod modules;
 mod names;
 mod operators;
+mod package_globals;
 mod parse;
 mod patterns;
 mod standard;

@@ -33,6 +33,7 @@ pub(super) fn compile(
     let mut linked = Linker::new(graph.sources.clone());
     if is_standard {
         linked.code.standard.get_or_insert_default().edition = graph.edition;
+        linked.linking.is_in_project = graph.project.is_some();
         linked.link_exports(graph, limits);
     }
     for file in &graph.order {
@@ -118,6 +119,9 @@ fn compile_file(
     let ignores = comments.map(|comment| Span::from(comment.span));
     let ignores = ignores.filter(|span| source.slice(*span).contains(syntax::IGNORE));
     linked.ignores.extend(ignores);
+    if source.is_package() {
+        super::package_globals::check(&built.semantic, names, &mut linked);
+    }
     let variables = Variables::new(&built.semantic);
     linked = Compiler::new(file, names, limits, &variables, linked).compile(&program);
     linked

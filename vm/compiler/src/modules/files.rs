@@ -3,6 +3,8 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
+use vm::Edition;
+
 use super::path;
 
 /// The files that a script can import, addressed by `/`-separated paths from a root directory.
@@ -26,6 +28,11 @@ pub trait Files {
             let has = |file: &&str| self.read(&path::child(package, file)).is_ok();
             ["package.json", "index.js"].iter().any(has)
         })
+    }
+
+    /// Returns the environment of the project manifest whose variables apply.
+    fn environment(&self) -> Option<&str> {
+        None
     }
 }
 
@@ -65,6 +72,10 @@ pub struct FileSet {
     /// The directory of each package, by the importing directory and the package's name. If this is empty, packages are
     /// looked up in the `node_modules` directories among the files.
     pub packages: BTreeMap<(String, String), String>,
+    /// The selected environment of the project manifest.
+    pub environment: Option<String>,
+    /// The newest edition that a manifest or directive selects, which the other machine must support.
+    pub edition: Option<Edition>,
 }
 
 impl Files for FileSet {
@@ -82,6 +93,10 @@ impl Files for FileSet {
         }
         let key = (directory.to_owned(), name.to_owned());
         self.packages.get(&key).cloned()
+    }
+
+    fn environment(&self) -> Option<&str> {
+        self.environment.as_deref()
     }
 }
 
@@ -108,5 +123,9 @@ impl Files for Recorder<'_> {
         let key = (directory.to_owned(), name.to_owned());
         self.set.borrow_mut().packages.insert(key, package.clone());
         Some(package)
+    }
+
+    fn environment(&self) -> Option<&str> {
+        self.files.environment()
     }
 }

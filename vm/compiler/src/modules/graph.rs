@@ -13,6 +13,7 @@ use vm::source::{PACKAGE_PREFIX, RUNTIME_PREFIX, Source, Sources, Span};
 use vm::{Edition, codes};
 
 use super::files::{FileError, Files};
+use super::project::Project;
 use super::resolve::{Location, Resolver, Unresolved};
 use super::{Rejected, errors, path};
 use crate::syntax::{EditionDirective, ModuleRequest, RequestKind, Requests, requests};
@@ -29,8 +30,12 @@ pub(crate) struct Graph {
     pub(crate) kinds: Vec<FileKind>,
     /// Whether the program needs standard JavaScript because it has packages, JSON files or an import cycle.
     pub(crate) needs_standard: bool,
-    /// The edition of all files, which the entry file selects.
+    /// The edition of all files, which the entry file or its project selects.
     pub(crate) edition: Edition,
+    /// Whether a directive or a manifest has selected the edition.
+    pub(crate) names_edition: bool,
+    /// The project of the entry file.
+    pub(crate) project: Option<Project>,
 }
 
 /// The format and the source of a file.
@@ -103,6 +108,10 @@ impl Graph {
             })
         })?;
         let mut loader = Loader::new(files, limits);
+        if let Some(project) = Project::of(entry, files)? {
+            (loader.graph.edition, loader.graph.names_edition) = (project.edition, true);
+            loader.graph.project = Some(project);
+        }
         let location = Location {
             package: None,
             path: entry.to_owned(),
@@ -209,7 +218,9 @@ impl<'f> Loader<'f> {
         for (at, (file, directive)) in self.directives.iter().enumerate() {
             match directive.edition() {
                 Err(error) => self.diagnostics.push(*error),
-                Ok(edition) if (at, *file) == (0, 0) => self.graph.edition = edition,
+                Ok(edition) if (at, *file) == (0, 0) => {
+                    (self.graph.edition, self.graph.names_edition) = (edition, true);
+                }
                 Ok(edition) if edition == self.graph.edition => {}
                 Ok(edition) => {
                     let (named, used) = (edition.number(), self.graph.edition.number());
@@ -443,6 +454,7 @@ mod tests {
                     "a.js" => Ok(
                         "import './link.js'; import './image.js'; import './locked.js'".to_owned(),
                     ),
+                    super::super::MANIFEST => Err(FileError::Missing),
                     "link.js" => Err(FileError::Outside),
                     "image.js" => Err(FileError::NotText),
                     _ => Err(FileError::Unreadable("permission denied".to_owned())),

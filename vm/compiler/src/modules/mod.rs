@@ -10,6 +10,7 @@ mod graph;
 mod linker;
 mod manifest;
 mod path;
+mod project;
 mod resolve;
 #[cfg(test)]
 mod tests;
@@ -24,6 +25,7 @@ pub use graph::FileFormat;
 pub(crate) use graph::{FileKind, Graph, with_relative_names};
 pub use linker::{LinkTarget, LinkedFile, Linker};
 pub use path::{normalize, package_name};
+pub use project::{MANIFEST, Project, Variables};
 
 /// The error message for a program that never calls `act`.
 pub(crate) const NO_WORKER: &str = "the module does not define a worker";
@@ -63,7 +65,10 @@ pub fn gather(
 ) -> Result<FileSet, Box<Rejected>> {
     let recorder = files::Recorder {
         files,
-        set: std::cell::RefCell::default(),
+        set: std::cell::RefCell::new(FileSet {
+            environment: files.environment().map(str::to_owned),
+            ..FileSet::default()
+        }),
     };
     for entry in entries {
         let (graph, diagnostics) = Graph::load(entry, &recorder, limits)?;
@@ -73,6 +78,10 @@ pub fn gather(
                 diagnostics,
             }));
         }
+        let mut set = recorder.set.borrow_mut();
+        set.edition = set
+            .edition
+            .max(graph.names_edition.then_some(graph.edition));
     }
     Ok(recorder.set.into_inner())
 }

@@ -37,7 +37,7 @@ use vm::source::{Source, Sources, Span};
 use crate::fixes;
 use crate::functions::{Module, compile_graph};
 use crate::lints::{self, ignores};
-use crate::modules::{Files, Graph, Rejected, with_relative_names};
+use crate::modules::{Files, Graph, Project, Rejected, with_relative_names};
 use crate::trees::lowering::{LowerError, lower};
 use crate::trees::{Command, CommandKind, FunctionId};
 use build_errors::BuildErrors;
@@ -53,6 +53,10 @@ pub struct Compiled {
     pub lints: Vec<Diagnostic>,
     /// The program's files, named by the paths that they were read from.
     pub sources: Sources,
+    /// The project of the entry file.
+    pub project: Option<Project>,
+    /// Whether a directive or a manifest has selected the edition.
+    pub names_edition: bool,
 }
 
 /// The build stage of one module.
@@ -145,6 +149,7 @@ pub fn compile_files(
     });
     let module = restricted.filter(Result::is_ok).unwrap_or_else(|| {
         crate::runtime::add_to(&mut graph);
+        crate::variables::add_to(&mut graph);
         compile_graph(
             &graph,
             import_errors,
@@ -221,6 +226,8 @@ fn build(
         program,
         lints,
         sources,
+        project: graph.project.clone(),
+        names_edition: graph.names_edition,
     })
 }
 

@@ -63,6 +63,7 @@ pub(in crate::http) async fn deploy(
     Ok(Json(DeployResponse {
         programs: deployed.programs.iter().map(program).collect(),
         unserved,
+        obsolete: deployed.obsolete,
         services,
         replaced: deployed.replaced.into_iter().map(replaced_view).collect(),
         older: older.into_iter().map(older_view).collect(),
@@ -78,6 +79,11 @@ async fn dry_run(
     migrate: &MigrateRequest,
 ) -> Result<Json<DeployResponse>, GatewayError> {
     let programs = Deployed::compiled(scripts).await?;
+    context.deployment()?.check_editions(&programs)?;
+    let obsolete = context
+        .deployment()?
+        .review(namespace, scripts, &programs)
+        .await?;
     let options = MigrationOptions::parse(migrate)?;
     let moves = context
         .deployment()?
@@ -89,6 +95,7 @@ async fn dry_run(
         services: Vec::new(),
         replaced: Vec::new(),
         older: Vec::new(),
+        obsolete,
         migrated: migrated.into_iter().map(Into::into).collect(),
     }))
 }
@@ -115,7 +122,7 @@ pub(in crate::http) async fn rollback(
     let worker = program.worker(name.name()).ok_or_else(missing)?;
     Ok(Json(RollbackResponse {
         served: DeployedWorkerView {
-            worker: worker_view(worker),
+            worker: worker_view(&program, worker),
             file: program.source().name.clone(),
             program: program.hash().to_string(),
         },
@@ -171,19 +178,21 @@ async fn served(
     let program = gateway.program(id, name).await?;
     let worker = program.worker(name.name());
     Ok(worker.map(|found| DeployedWorkerView {
-        worker: worker_view(found),
+        worker: worker_view(&program, found),
         file: program.source().name.clone(),
         program: id.to_string(),
     }))
 }
 
-fn worker_view(worker: &vm::WorkerDefinition) -> WorkerView {
+fn worker_view(program: &vm::Program, worker: &vm::WorkerDefinition) -> WorkerView {
     WorkerView {
         name: worker.name.clone(),
         daemon: worker.options.daemon,
         keyed: worker.options.keyed(),
         reactive: worker.options.reactive,
         next_run: crate::schedules::next_time(worker),
+        edition: worker.is_async().then(|| program.edition().number()),
+        is_class: worker.class().is_some(),
     }
 }
 
@@ -191,6 +200,7 @@ fn replaced_view(replaced: Replaced) -> ReplacedView {
     ReplacedView {
         name: replaced.name,
         file: replaced.file,
+        project: replaced.project,
         program: replaced.program.to_string(),
         lost: replaced.lost.into_iter().map(str::to_owned).collect(),
     }
@@ -213,7 +223,19 @@ pub(in crate::http) fn scripts(request: DeployRequest) -> Result<Scripts, Gatewa
             "the request has no files".to_owned(),
         ));
     }
-    let mut scripts = Scripts::default();
+    if let Some(edition) = request.requires_edition
+        && vm::Edition::from_number(edition).is_none()
+    {
+        return Err(GatewayError::BadRequest(format!(
+            "this node does not support edition {edition}; upgrade the cluster"
+        )));
+    }
+    let mut scripts = Scripts {
+        is_whole_project: request.whole_project,
+        prunes: request.prune,
+        ..Scripts::default()
+    };
+    scripts.files.environment = request.environment;
     let entries = request.files.len();
     for (at, file) in request.files.into_iter().chain(request.modules).enumerate() {
         let name = normalize(&file.name);
@@ -254,7 +276,9 @@ fn program(deployed: &Deployed) -> ProgramView {
             .skip(1)
             .map(|source| source.name.clone())
             .collect(),
-        workers: workers.map(worker_view).collect(),
+        workers: workers
+            .map(|worker| worker_view(&deployed.program, worker))
+            .collect(),
         lints: deployed
             .lints
             .iter()

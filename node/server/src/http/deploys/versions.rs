@@ -50,6 +50,10 @@ pub(in crate::http) async fn show(
             None => WorkerKind::Tree,
         },
         files: files.collect(),
+        manifest: compiler::manifest_of(&program).map(|source| SourceFile {
+            name: compiler::modules::MANIFEST.to_owned(),
+            source,
+        }),
         options: options(worker),
         queries: program.queries(name.name()),
         handlers: worker

@@ -30,8 +30,12 @@ struct Obstacle {
 }
 
 /// Compares each worker of the script `old` with the worker of the same name in `programs`.
-pub(super) fn waits(old: &Path, programs: &[Program]) -> anyhow::Result<Vec<WaitOutcome>> {
-    let (directory, entries) = ScriptRoot::of(&[PathBuf::from(old)])?;
+pub(super) fn waits(
+    old: &Path,
+    environment: Option<&str>,
+    programs: &[Program],
+) -> anyhow::Result<Vec<WaitOutcome>> {
+    let (directory, entries) = ScriptRoot::select(&[PathBuf::from(old)], environment)?;
     let mut waits = Vec::new();
     for entry in &entries {
         let compiled = compiler::compile_files(entry, &directory, &BuildLimits::default());
@@ -39,6 +43,12 @@ pub(super) fn waits(old: &Path, programs: &[Program]) -> anyhow::Result<Vec<Wait
             super::print(&rejected);
             anyhow::anyhow!("cannot compare against `{entry}` because it does not compile")
         })?;
+        let is_newer = |new: &Program| new.edition() > old.program.edition();
+        if !old.names_edition && old.program.is_standard() && programs.iter().any(is_newer) {
+            eprintln!(
+                "note: `{entry}` has neither a manifest nor a directive, so it is compared as edition 1"
+            );
+        }
         for worker in old.program.workers() {
             waits.extend(of_worker(&old.program, &worker.name, programs));
         }

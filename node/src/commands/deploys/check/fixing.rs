@@ -42,6 +42,10 @@ impl Files for Overlay<'_> {
     fn package(&self, directory: &str, name: &str) -> Option<String> {
         self.directory.package(directory, name)
     }
+
+    fn environment(&self) -> Option<&str> {
+        self.directory.environment()
+    }
 }
 
 /// Fixes the scripts and their imports. Returns the remaining diagnostics and the compiled programs.

@@ -20,14 +20,15 @@ use report::DiagnosticReport;
 const COMPILE_ERROR: u8 = 2;
 
 pub(in crate::commands) fn run(arguments: &CheckArguments) -> anyhow::Result<ExitCode> {
-    let (directory, entries) = ScriptRoot::of(&arguments.files)?;
+    let (directory, entries) =
+        ScriptRoot::select(&arguments.files, arguments.project.environment.as_deref())?;
     let (found, programs) = if arguments.fix {
         fixing::run(&directory, &entries, arguments)?
     } else {
         compile_all(&directory, &entries)
     };
     let waits = match &arguments.against {
-        Some(old) => Some(against::waits(old, &programs)?),
+        Some(old) => Some(against::waits(old, directory.environment(), &programs)?),
         None => None,
     };
     match arguments.output {

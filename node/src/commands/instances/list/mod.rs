@@ -112,7 +112,12 @@ fn path(arguments: &ListArguments) -> anyhow::Result<String> {
 fn conditions(arguments: &ListArguments) -> Vec<String> {
     let status = arguments.status.iter().map(|status| format!("is {status}"));
     let labels = arguments.labels.iter();
-    let labels = labels.map(|(name, value)| format!("has {name}={value}"));
+    let labels = labels.map(|(name, value)| {
+// Such a value is valid, but was more likely meant as an expression.
+if value.contains(['<', '>', '=', '*', '|', '~']) {
+format!("has a label {name} with exactly the text `{value}` (`troupe query --where` evaluates expressions)")
+} else { format!("has {name}={value}") }
+});
     let others = [
         ("started since", &arguments.since),
         ("started before", &arguments.before),
@@ -176,15 +181,19 @@ fn deployed(client: &Client, form: Output) -> anyhow::Result<()> {
         eprintln!("no workers are deployed; deploy one with `troupe deploy FILE`");
     }
     let rows = page.workers.iter().map(|served| {
-        vec![
+        let row = vec![
             served.worker.name.clone(),
             served.worker.kind().to_owned(),
             served.file.clone(),
             served.program[..12].to_owned(),
             served.worker.next_run.clone().unwrap_or_default(),
-        ]
+        ];
+        (&served.worker, row)
     });
-    output::table(&["worker", "kind", "file", "program", "next run"], rows);
+    crate::commands::deploys::deploy::print_workers(
+        &["worker", "kind", "file", "program", "next run"],
+        rows,
+    );
     Ok(())
 }
 

@@ -30,7 +30,7 @@ fn built_in(name: &str) -> Option<&'static Node> {
     )
 }
 
-fn is_global(name: &str) -> bool {
+pub(in super::super) fn is_global(name: &str) -> bool {
     built_in(name).is_some() || crate::runtime::defines(name)
 }
 
@@ -66,6 +66,9 @@ impl<'a> Compiler<'a> {
             }
             ("require", _) if is_common_js => self.read_runtime(name),
             ("process" | "performance", FileOrigin::Package) => self.read_runtime(name),
+            ("process", FileOrigin::Script) if self.linker.linking.is_in_project => {
+                self.read_runtime(name);
+            }
             ("self" | "global", FileOrigin::Package) => self.operation("#global", 0),
             ("runtime", FileOrigin::Runtime) => self.operation("#runtime", 0),
             _ => return false,

@@ -1,0 +1,223 @@
+//! The project manifest, which gives the scripts in and below its directory an edition and variables.
+//!
+//! The compiler reads it through `Files` like any import, so every caller that can compile a script also applies its
+//! manifest, and a deploy uploads it with the other files.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use vm::source::diagnostic::Diagnostic;
+use vm::source::{Source, Span};
+use vm::{Edition, codes};
+
+use super::files::{FileError, Files};
+use super::{Rejected, path};
+
+/// The file name of the manifest.
+pub const MANIFEST: &str = "troupe.project.json";
+
+/// The maximum size of a manifest. Its variables become part of each program.
+const MANIFEST_BYTES_MAX: usize = 256 << 10;
+
+/// The maximum length of the name of a project or an environment, which the cluster stores for each worker.
+const NAME_BYTES_MAX: usize = 255;
+
+/// The values of `process.env`, by name.
+pub type Variables = BTreeMap<String, String>;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "an object")]
+struct Manifest {
+    #[serde(rename = "$schema")]
+    _schema: Option<IgnoredAny>,
+    name: Option<String>,
+    edition: u32,
+    #[serde(default)]
+    entries: Vec<String>,
+    #[serde(default)]
+    variables: Variables,
+    #[serde(default)]
+    environments: BTreeMap<String, Environment>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "an object")]
+struct Environment {
+    #[serde(default)]
+    variables: Variables,
+}
+
+/// A manifest with one environment applied.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Project {
+    /// The directory of the manifest. The root is the empty string.
+    pub directory: String,
+    /// The name under which a cluster tracks the project's workers.
+    pub name: Option<String>,
+    /// The edition of entry files that have no directive.
+    pub edition: Edition,
+    /// The entry files, relative to the directory. A file name can contain one `*`.
+    pub entries: Vec<String>,
+    /// The variables of the selected environment.
+    pub variables: Variables,
+    /// The names of all environments.
+    pub environments: Vec<String>,
+}
+
+impl Project {
+    /// Reads the nearest manifest in or above the directory of `file`.
+    ///
+    /// # Errors
+    /// Fails if the manifest is unreadable or invalid, or if the selected environment does not exist.
+    pub fn of(file: &str, files: &dyn Files) -> Result<Option<Project>, Box<Rejected>> {
+        for directory in path::ancestors(path::directory(file)) {
+            let name = path::child(directory, MANIFEST);
+            let text = match files.read(&name) {
+                Ok(text) => text,
+                Err(FileError::Missing) => continue,
+                Err(error) => {
+                    let message = format!("cannot read the manifest: {error}");
+                    return Err(rejected(&name, "", 0, message));
+                }
+            };
+            let text = text.trim_start_matches('\u{feff}');
+            let project = parse(&name, text)?.select(directory, files.environment());
+            return project.map(Some).map_err(|(field, message)| {
+                let offset = text.find(&format!("\"{field}\"")).unwrap_or(0);
+                rejected(&name, text, offset, message)
+            });
+        }
+        let Some(environment) = files.environment() else {
+            return Ok(None);
+        };
+        let message = format!(
+            "the environment `{environment}` is selected, but this file has no `{MANIFEST}`"
+        );
+        Err(rejected(file, "", 0, message))
+    }
+
+    /// Converts a path from the root to a path from the project's directory.
+    #[must_use]
+    pub fn relative<'p>(&self, file: &'p str) -> &'p str {
+        let inside = file.strip_prefix(&self.directory);
+        inside
+            .and_then(|rest| rest.strip_prefix('/'))
+            .unwrap_or(file)
+    }
+
+    /// Returns the existing files that an item of `entries` matches, by their paths from the root.
+    pub fn expand(&self, entry: &str, files: &dyn Files) -> Vec<String> {
+        let pattern = path::child(&self.directory, &path::normalize(entry));
+        let mut found = files.list(path::directory(&pattern));
+        found.retain(|file| match pattern.rsplit_once('*') {
+            None => *file == pattern,
+            // Editors keep their lock files and backups in hidden files.
+            Some(_)
+                if file
+                    .rsplit('/')
+                    .next()
+                    .is_some_and(|name| name.starts_with('.')) =>
+            {
+                false
+            }
+            Some((start, end)) => file
+                .strip_prefix(start)
+                .is_some_and(|rest| rest.ends_with(end)),
+        });
+        found
+    }
+}
+
+fn parse(name: &str, text: &str) -> Result<Manifest, Box<Rejected>> {
+    if text.len() > MANIFEST_BYTES_MAX {
+        let message = format!("the manifest is larger than {MANIFEST_BYTES_MAX} bytes");
+        return Err(rejected(name, "", 0, message));
+    }
+    serde_json::from_str(text).map_err(|error| {
+        let before = text
+            .split_inclusive('\n')
+            .take(error.line().saturating_sub(1));
+        let offset = before.map(str::len).sum::<usize>() + error.column().saturating_sub(1);
+        let message = error
+            .to_string()
+            .replace("expected u32", "expected a number such as 2");
+        let problem = message
+            .rsplit_once(" at line ")
+            .map_or(&*message, |(problem, _)| problem);
+        rejected(name, text, offset, format!("invalid manifest: {problem}"))
+    })
+}
+
+impl Manifest {
+    /// Validates the fields and applies an environment. An error consists of a field's name and a message.
+    fn select(
+        mut self,
+        directory: &str,
+        environment: Option<&str>,
+    ) -> Result<Project, (&'static str, String)> {
+        let edition = Edition::from_number(self.edition).ok_or_else(|| {
+            let (named, latest) = (self.edition, Edition::LATEST.number());
+            ("edition", format!("unknown edition {named}; this version of Troupe supports editions 1 to {latest}"))
+        })?;
+        let environments: Vec<String> = self.environments.keys().cloned().collect();
+        let mut names = self.name.iter().chain(&environments);
+        if names.any(|name| name.is_empty() || name.len() > NAME_BYTES_MAX) {
+            return Err((
+                "name",
+                format!(
+                    "the name of a project or environment must have 1 to {NAME_BYTES_MAX} bytes"
+                ),
+            ));
+        }
+        if self.name.is_none() && !self.entries.is_empty() {
+            return Err((
+                "entries",
+                "a manifest with `entries` needs a `name`".to_owned(),
+            ));
+        }
+        if let Some(entry) = self.entries.iter().find(|entry| !is_valid_entry(entry)) {
+            let expected = "a path inside the project, with at most one `*` in its file name";
+            return Err((
+                "entries",
+                format!("invalid entry `{entry}`; expected {expected}"),
+            ));
+        }
+        if let Some(name) = environment {
+            let selected = self.environments.remove(name).ok_or_else(|| {
+                let known = if environments.is_empty() {
+                    "none".to_owned()
+                } else {
+                    environments.join(", ")
+                };
+                (
+                    "environments",
+                    format!("unknown environment `{name}`; the manifest defines {known}"),
+                )
+            })?;
+            self.variables.extend(selected.variables);
+        }
+        Ok(Project {
+            directory: directory.to_owned(),
+            name: self.name,
+            edition,
+            entries: self.entries,
+            variables: self.variables,
+            environments,
+        })
+    }
+}
+
+fn is_valid_entry(entry: &str) -> bool {
+    let is_outside = entry.starts_with('/') || entry.split(['/', '\\']).any(|part| part == "..");
+    !is_outside && entry.matches('*').count() <= 1 && !path::directory(entry).contains('*')
+}
+
+fn rejected(name: &str, text: &str, offset: usize, message: String) -> Box<Rejected> {
+    let offset = offset.min(text.len()) as u32;
+    let span = Span::of_characters(text, offset, offset);
+    Box::new(Rejected {
+        sources: Source::new(name, text).into(),
+        diagnostics: vec![Diagnostic::error(codes::BAD_MANIFEST, span, message)],
+    })
+}

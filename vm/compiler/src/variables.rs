@@ -1,0 +1,54 @@
+//! Compiles the variables of a project into a program, as a generated file that fills `process.env`.
+//!
+//! The program's hash therefore covers them, and a run keeps its values until it is migrated.
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+use vm::bytecode::standard::FileOrigin;
+use vm::source::Source;
+use vm::{Edition, Program};
+
+use crate::modules::{FileFormat, FileKind, Graph, Variables};
+use crate::runtime::mentions;
+
+const FILE: &str = "troupe:variables.ts";
+const PREFIX: &str = "Object.assign(runtime.process.env, ";
+const SUFFIX: &str = ");\n";
+
+/// Adds the file after those of the runtime, if the program belongs to a project and may read a variable.
+pub(crate) fn add_to(graph: &mut Graph) {
+    let reads = |source: &Source| !source.is_runtime() && mentions(&source.text, "process");
+    let Some(project) = graph
+        .project
+        .as_ref()
+        .filter(|_| graph.sources.iter().any(reads))
+    else {
+        return;
+    };
+    let is_runtime = |file: &&usize| graph.kinds[**file].origin == FileOrigin::Runtime;
+    let position = graph.order.iter().take_while(is_runtime).count();
+    graph.order.insert(position, graph.sources.len());
+    let text = format!("{PREFIX}{}{SUFFIX}", json!(project.variables));
+    graph.sources.add(Source::new(FILE, text));
+    graph.imports.push(BTreeMap::new());
+    graph.kinds.push(FileKind {
+        format: FileFormat::Module,
+        origin: FileOrigin::Runtime,
+    });
+}
+
+/// Returns a manifest with which the sources of a program get its edition and variables, unless they need none.
+#[must_use]
+pub fn manifest_of(program: &Program) -> Option<String> {
+    let file = program.sources().iter().find(|source| source.name == FILE);
+    let variables: Option<Variables> = file.and_then(|file| {
+        serde_json::from_str(file.text.strip_prefix(PREFIX)?.strip_suffix(SUFFIX)?).ok()
+    });
+    let edition = program.edition();
+    (variables.is_some() || edition != Edition::First).then(|| {
+        let manifest =
+            json!({ "edition": edition.number(), "variables": variables.unwrap_or_default() });
+        format!("{manifest:#}\n")
+    })
+}
