@@ -27,6 +27,10 @@ pub(in crate::commands) fn cancel(arguments: &CancelArguments) -> anyhow::Result
         Some(within_ms) => format!("cancel?within_ms={within_ms}"),
         None => "cancel".to_owned(),
     };
+    super::cancel::explain_fields(
+        &Client::new(&arguments.instance.client),
+        &arguments.instance.instance,
+    );
     post(&arguments.instance, &route, |_| {
         ("cancelled", DISCARDED.to_owned())
     })

@@ -1,13 +1,14 @@
-//! `troupe cancel`: cancels an instance, which undoes the completed steps of its sagas and then ends.
+//! `troupe cancel`: cancels an instance, which undoes the completed steps of its sagas and then ends. A class
+//! instance of edition 2 continues, and only its handlers are cancelled.
 
 use std::time::{Duration, Instant};
 
 use anyhow::anyhow;
-use api::{Accepted, InstanceView, LineView};
+use api::{Accepted, DeployedWorkerView, InstanceView, LineView};
 
 use super::result::has_ended;
 use crate::arguments::{CancelArguments, Output};
-use crate::client::{Client, instance_path};
+use crate::client::{Client, instance_path, segment};
 use crate::output;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -18,6 +19,9 @@ pub(in crate::commands) fn run(arguments: &CancelArguments) -> anyhow::Result<()
     let client = Client::new(&arguments.instance.client);
     let accepted: Accepted = client.delete(&format!("{path}?undo=true"))?;
     let mut view: InstanceView = client.get(&path)?;
+    if view.is_class && keeps_fields(view.edition) && !has_ended(&view) {
+        return report_handlers(arguments, &view);
+    }
     let mut undone = Ok(());
     if let Some(within_ms) = arguments.within {
         let within = Duration::from_millis(within_ms);
@@ -44,11 +48,50 @@ pub(in crate::commands) fn run(arguments: &CancelArguments) -> anyhow::Result<()
             "undoing   {name} ends when its saga steps are undone; `troupe history {name}` shows the progress"
         ),
     });
+    if view.is_class && !keeps_fields(view.edition) {
+        output::line(&format!(
+            "warning   {DISCARDS_FIELDS}; to keep them, run `troupe restart {name}` before its next message"
+        ));
+    }
     super::get::unresolved(&view.unresolved);
     for child in accepted.left.iter().flat_map(super::kill::children) {
         output::line(&format!("note      {child}"));
     }
     undone
+}
+
+const DISCARDS_FIELDS: &str = "in edition 1, cancelling discards the fields of a class instance";
+
+fn keeps_fields(edition: Option<u32>) -> bool {
+    edition
+        .and_then(vm::Edition::from_number)
+        .is_some_and(vm::Edition::keeps_fields_on_cancel)
+}
+
+/// Reports an instance that continues. `--within` must not kill it, because that would discard its fields.
+fn report_handlers(arguments: &CancelArguments, view: &InstanceView) -> anyhow::Result<()> {
+    if arguments.within.is_some() {
+        eprintln!("--within does not apply to an instance that continues; `troupe kill` ends it");
+    }
+    if arguments.instance.client.output == Output::Json {
+        return output::json(view);
+    }
+    output::line(&format!(
+        "cancelled the running handlers of {}/{}; the instance continues and keeps its fields",
+        view.name, view.key
+    ));
+    super::get::unresolved(&view.unresolved);
+    Ok(())
+}
+
+/// Explains what cancelling many instances does to their fields, if the worker is deployed as a class.
+pub(in crate::commands) fn explain_fields(client: &Client, worker: &str) {
+    let deployed = client.get::<DeployedWorkerView>(&format!("/programs/{}", segment(worker)));
+    if deployed.is_ok_and(|deployed| deployed.worker.is_class) {
+        eprintln!(
+            "note: {DISCARDS_FIELDS}; in edition 2, it keeps them and cancels only the running handlers"
+        );
+    }
 }
 
 /// A run that was killed because it did not finish undoing in time.

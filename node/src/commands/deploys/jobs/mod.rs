@@ -46,6 +46,9 @@ pub(in crate::commands) fn batch(arguments: &BatchArguments) -> anyhow::Result<E
         .labels
         .iter()
         .map(|(name, value)| format!("{}={}", segment(name), segment(value)));
+    if let (api::BatchAction::Cancel, Some(worker)) = (arguments.action, &arguments.worker) {
+        crate::commands::instances::cancel::explain_fields(&client, worker);
+    }
     let filter = InstanceFilter {
         worker: arguments.worker.clone(),
         status: arguments.status.clone(),
