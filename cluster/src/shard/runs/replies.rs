@@ -48,26 +48,9 @@ impl Workers {
             return self.outbox.records.dead_letter(message, cause, None);
         };
         if instance.record.status != InstanceStatus::Running {
-            // An error reply to an ended run is of no use. Before version 3 it became a dead letter.
-            if vm::semantics::reports_missing_replies(self.outbox.records.semantics)
-                && matches!(message.body.data(), Ok(Data::Error(_)))
-            {
-                self.outbox
-                    .records
-                    .note_message(&message, MessageFate::Late);
-                self.cache.put(handle, instance);
-                return Ok(());
-            }
-            let cause = Failure::new(
-                codes::ENDED,
-                format!(
-                    "{} is {}, and a reply does not start it again",
-                    message.to,
-                    instance.record.status.as_str()
-                ),
-            );
+            let status = instance.record.status;
             self.cache.put(handle, instance);
-            return self.outbox.records.dead_letter(message, cause, None);
+            return self.reject_after_end(message, status);
         }
         if let Some(error) = self.outbox.refusal_by(&instance, &message)? {
             message.body = error.to_body();
@@ -101,6 +84,31 @@ impl Workers {
         }
         self.cache.put(handle, instance);
         Ok(())
+    }
+
+    fn reject_after_end(
+        &mut self,
+        message: Message,
+        status: InstanceStatus,
+    ) -> Result<(), ShardError> {
+        // An error reply to an ended run is of no use. Before version 3 it became a dead letter.
+        if vm::semantics::reports_missing_replies(self.outbox.records.semantics)
+            && matches!(message.body.data(), Ok(Data::Error(_)))
+        {
+            self.outbox
+                .records
+                .note_message(&message, MessageFate::Late);
+            return Ok(());
+        }
+        let cause = Failure::new(
+            codes::ENDED,
+            format!(
+                "{} is {}, and a reply does not start it again",
+                message.to,
+                status.as_str()
+            ),
+        );
+        self.outbox.records.dead_letter(message, cause, None)
     }
 
     /// Delivers a source's value to a reader. While the reader is paused or backing off, only the latest value is held.
