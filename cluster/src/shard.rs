@@ -177,6 +177,8 @@ pub(crate) struct Records {
     pub(crate) entropy: [u8; 16],
     /// Whether the entropy is the seed of a test; see [`Shard::use_test_seeds`].
     pub(crate) has_test_seeds: bool,
+    /// See [`Shard::mock_workers`].
+    pub(crate) is_mocked_worker: fn(&transport::Address) -> bool,
     /// Cached, because every `Http` request needs it and its block in the store may also hold a large program.
     pub(crate) webhook_secrets: query::WebhookSecrets,
     /// Whether no turn of the current entry, in any shard of the group, has a seed that reveals the entry's entropy.
@@ -294,6 +296,7 @@ impl Records {
             now_ms: meta.time_ms,
             entropy: [0; 16],
             has_test_seeds: false,
+            is_mocked_worker: |_| false,
             webhook_secrets: query::webhook_secrets(&*store)?,
             is_entropy_hidden: false,
             spent: 0,
@@ -427,6 +430,12 @@ impl Shard {
     /// seeds reveal the entropy, so a replica must never call this.
     pub fn use_test_seeds(&mut self) {
         self.workers.outbox.records.has_test_seeds = true;
+    }
+
+    /// Selects the addresses at which a sandbox's service stands in for a worker, and so accepts values beyond JSON.
+    /// A replica must never call this.
+    pub fn mock_workers(&mut self, is_mocked: fn(&transport::Address) -> bool) {
+        self.workers.outbox.records.is_mocked_worker = is_mocked;
     }
 
     /// Sets the memory budget for decoded instances, from the next entry on. It affects only speed.

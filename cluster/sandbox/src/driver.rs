@@ -72,6 +72,7 @@ impl<O: ExternalServices> Sandbox<O> {
         let mut shard = Shard::open_with(SHARD, store.map_err(ShardError::from)?, engine)?;
         shard.observe(true);
         shard.collect_events();
+        shard.mock_workers(|to| to.key().is_some());
         shard.use_test_seeds();
         let limits = ShardLimits {
             turn: settings.limits.clone(),

@@ -378,7 +378,9 @@ pub(super) fn sandbox(
         ..Settings::default()
     };
     let engine = Arc::new(RecordedEngine(Arc::clone(&runs)));
-    let sandbox = Sandbox::with_engine(settings, CallCollector::default(), engine)?;
+    let mut sandbox = Sandbox::with_engine(settings, CallCollector::default(), engine)?;
+    // Any name may belong to a worker that is not loaded. If a service refused a value, that reply is recorded.
+    sandbox.shard.mock_workers(|_| true);
     Ok((sandbox, runs))
 }
 

@@ -10,15 +10,21 @@ use super::*;
 fn an_unchanged_fork_equals_history() {
     for (edition, options) in [
         (1, "{}"),
+        (2, "{}"),
         (1, "{ timeout: 10, retry: {} }"),
         (2, "{ timeout: 10, retry: {} }"),
         (2, "{ timeout: 10, retry: { unless: e => false } }"),
     ] {
+        let request = if options == "{}" && edition == 2 {
+            "worker('Ids', 'a'), new Set([1n])"
+        } else {
+            "Ids, { at: new Date(0) }"
+        };
         let script = format!(
             "export const Main = act(async () => {{
                await sleep(1);
                const ids = [];
-               while (ids.length < 20) ids.push(await call(Ids, {{ at: new Date(0) }}, {options}));
+               while (ids.length < 20) ids.push(await call({request}, {options}));
                return ids;
              }})"
         );

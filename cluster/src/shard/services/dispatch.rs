@@ -49,7 +49,9 @@ impl Workers {
                 return Ok(());
             }
         }
-        if let Some(error) = refusal(&message, false) {
+        if let Some(error) = refusal(&message, false)
+            && !(self.outbox.records.is_mocked_worker)(&message.to)
+        {
             return self.outbox.reject_request(&message, &error);
         }
         let service = message.to.without_key();
