@@ -110,7 +110,8 @@ pub(crate) fn error(thrown: &Thrown, with_value: bool) -> Data {
 
 /// Adds the thrown value to the stored failure, so that clients can read it.
 pub(super) fn store_value(thrown: &mut Thrown) {
-    let is_value = |value: &&Data| !matches!(value, Data::Undefined | Data::Error(_));
+    let is_value =
+        |value: &&Data| !matches!(value, Data::Undefined | Data::Error(_)) && !value.is_omitted();
     let Some(value) = thrown.value.as_ref().filter(is_value) else {
         return;
     };
