@@ -411,6 +411,7 @@ impl Inspection {
         cut: &mut Cut,
     ) -> Result<Vec<LaterInput>, GatewayError> {
         let mut later = Vec::new();
+        let mut kept = None;
         for (at, (number, record)) in steps.iter().enumerate() {
             let begins = program_of(record);
             if begins.is_some_and(|other| other != program) {
@@ -418,6 +419,13 @@ impl Inspection {
                     "{of} changed its program at step {number}; that step and later ones are not used"
                 ));
                 break;
+            }
+            // A resumed run received its kept input again, which is still one input.
+            if kept == Some(record.stamp.id) {
+                continue;
+            }
+            if let cluster::record::TurnOutcome::Suspended(_) = record.outcome {
+                kept = Some(record.stamp.id);
             }
             // If the next message caused this run to start, use that message's send time for the start too.
             let next = steps.get(at + 1).map(|(_, next)| &next.stamp);
