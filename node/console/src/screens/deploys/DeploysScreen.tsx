@@ -21,7 +21,7 @@ import { RecentMigrations } from "./RecentMigrations";
 
 type Worker = Schemas["DeployedWorkerView"];
 
-const RUNNING = ["waiting", "paused", "backing-off"];
+const RUNNING = ["waiting", "paused", "backing-off", "suspended"];
 
 function columns(counts: Schemas["CountView"][] | undefined): Column<Worker>[] {
   const running = ({ name }: Worker): ReactNode => {

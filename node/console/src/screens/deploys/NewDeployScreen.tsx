@@ -141,5 +141,7 @@ export default function NewDeployScreen(): ReactNode {
       </Page>
     );
   }
-  return <Steps key={data?.program} initial={{ files: data?.files ?? [], entries: data ? [data.file] : [] }} />;
+  // Without its manifest, the script would lose its edition.
+  const files = [...(data?.files ?? []), ...(data?.manifest ? [data.manifest] : [])];
+  return <Steps key={data?.program} initial={{ files, entries: data ? [data.file] : [] }} />;
 }

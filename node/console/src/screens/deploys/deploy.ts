@@ -44,6 +44,7 @@ export async function deploy(draft: Draft): Promise<Program[]> {
   const {
     programs,
     replaced = [],
+    obsolete = [],
     unserved,
     services = [],
   } = await api.POST("/v1/programs", { body: toRequest(draft) });
@@ -53,6 +54,7 @@ export async function deploy(draft: Draft): Promise<Program[]> {
   );
   const warnings = [
     ...replaced.flatMap(({ name, lost }) => lost.map((option) => `${name} no longer has the option “${option}”.`)),
+    ...obsolete.map(({ name }) => `${name} is no longer defined, but stays deployed until you undeploy it.`),
     ...absent.map((name) => `No worker or service answers ${name} yet.`),
   ];
   if (warnings.length > 0) notifications.show({ color: "yellow", message: warnings.join(" "), autoClose: false });

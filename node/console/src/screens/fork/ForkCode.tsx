@@ -31,6 +31,7 @@ interface Draft {
   /** The name of the entry file. */
   file: string;
   files: Files;
+  manifest?: Files[number] | null;
 }
 
 function Editor({ original, deployed, draft, onChange, onSubmit }: EditorProps): ReactNode {
@@ -41,7 +42,7 @@ function Editor({ original, deployed, draft, onChange, onSubmit }: EditorProps):
   const before = original.files.find((file) => file.name === name)?.source ?? "";
   const edit = (text: string): void =>
     onChange({
-      file: draft.file,
+      ...draft,
       files: draft.files.map((file) => (file.name === name ? { name, source: text } : file)),
     });
   const button = (label: string, onClick: () => void, disabled = false): ReactNode => (
@@ -96,6 +97,7 @@ function Workbench({
   const start = (): void => {
     const files = draft.files.filter(({ name }) => name === draft.file);
     const modules = draft.files.filter(({ name }) => name !== draft.file);
+    if (draft.manifest) modules.push(draft.manifest);
     setReplayed(draft);
     task.start((signal, report) => replayWith(instance, { files, modules }, instance.step, signal, report));
   };
