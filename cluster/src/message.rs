@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use transport::{Address, MessageId, Stamp};
-use vm::{CallId, Intent};
+use vm::{CallId, Cause, Intent};
 
 /// The hash that identifies a program.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -26,19 +26,27 @@ impl std::fmt::Debug for ProgramId {
 /// A script value in the encoding of `vm::Data`. Only turns interpret it.
 ///
 /// A body that a turn has just sent also caches the decoded value, so that a receiver in the same shard need not decode
-/// it. Only the bytes are compared and stored.
+/// it. Only the bytes are compared. They are stored behind the cause, if there is one.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(from = "Bytes", into = "Bytes")]
 pub struct Body {
     bytes: Bytes,
     data: Option<vm::Data>,
+    cause: Option<Box<Cause>>,
 }
+
+/// Precedes the id and the generation of a cause in a stored body. No encoded value starts with it.
+const CAUSE_MARK: [u8; 2] = [0xff, 0];
 
 impl Body {
     /// Wraps bytes without validating them.
     #[must_use]
     pub const fn from_bytes(bytes: Bytes) -> Body {
-        Body { bytes, data: None }
+        Body {
+            bytes,
+            data: None,
+            cause: None,
+        }
     }
 
     /// Encodes a value.
@@ -47,6 +55,7 @@ impl Body {
         Body {
             bytes: Bytes::from(data.encode()),
             data: Some(data),
+            cause: None,
         }
     }
 
@@ -56,7 +65,21 @@ impl Body {
         Body {
             bytes: Bytes::from(data.encode_compact()),
             data: Some(data),
+            cause: None,
         }
+    }
+
+    /// Sets the cause from which the receiver derives its idempotency keys.
+    #[must_use]
+    pub fn with_cause(mut self, cause: Option<Cause>) -> Body {
+        self.cause = cause.map(Box::new);
+        self
+    }
+
+    /// Returns the cause, if the sender has set one.
+    #[must_use]
+    pub fn cause(&self) -> Option<Cause> {
+        self.cause.as_deref().copied()
     }
 
     /// Returns the encoded bytes.
@@ -122,13 +145,26 @@ pub fn error_fields(reply: &vm::Data) -> Option<vm::Data> {
 
 impl From<Bytes> for Body {
     fn from(bytes: Bytes) -> Body {
-        Body::from_bytes(bytes)
+        let with_cause = || {
+            let (id, rest) = bytes.strip_prefix(&CAUSE_MARK)?.split_first_chunk()?;
+            let (generation, value) = rest.split_first_chunk()?;
+            let cause = Cause {
+                id: *id,
+                generation: u32::from_le_bytes(*generation),
+            };
+            Some(Body::from_bytes(bytes.slice_ref(value)).with_cause(Some(cause)))
+        };
+        with_cause().unwrap_or_else(|| Body::from_bytes(bytes))
     }
 }
 
 impl From<Body> for Bytes {
     fn from(body: Body) -> Bytes {
-        body.bytes
+        let Some(cause) = body.cause else {
+            return body.bytes;
+        };
+        let generation = cause.generation.to_le_bytes();
+        Bytes::from([&CAUSE_MARK[..], &cause.id, &generation, &body.bytes].concat())
     }
 }
 

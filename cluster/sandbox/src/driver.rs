@@ -32,6 +32,8 @@ pub(crate) const SHARD: ShardIdentity = ShardIdentity {
 /// An in-memory shard on a virtual clock.
 pub struct Sandbox<O> {
     pub(crate) shard: Shard,
+    /// [`SHARD`], in a later incarnation after a restore.
+    pub(crate) identity: ShardIdentity,
     pub(crate) services: O,
     pub(crate) settings: Settings,
     pub(crate) entropy: [u8; 16],
@@ -43,7 +45,7 @@ pub struct Sandbox<O> {
     pub(crate) clock_ms: u64,
     /// Shard time at which the next timer is due, in milliseconds.
     pub(crate) timer_ms: Option<u64>,
-    installed: BTreeSet<ProgramId>,
+    pub(crate) installed: BTreeSet<ProgramId>,
     /// Requests not yet passed to the external services.
     pub(crate) pending_requests: VecDeque<Dispatch>,
     /// Service requests without a response, each with its attempt number and its timeout in shard time (ms).
@@ -84,6 +86,7 @@ impl<O: ExternalServices> Sandbox<O> {
         entropy.copy_from_slice(&seed[..16]);
         let mut sandbox = Sandbox {
             shard,
+            identity: SHARD,
             services,
             settings,
             entropy,

@@ -165,7 +165,7 @@ impl<O: ExternalServices> Sandbox<O> {
         let id = MessageId::root(&GatewayOrigin {
             cluster: SHARD.cluster,
             node: NodeId(1),
-            node_incarnation: Incarnation(1),
+            node_incarnation: self.identity.incarnation,
             sequence: self.injected,
         });
         Stamp::root(id, HybridTime::new(self.shard_ms(), 0), None)
@@ -176,7 +176,7 @@ impl<O: ExternalServices> Sandbox<O> {
         let deliver = Deliver {
             source: EXTERNAL_SHARD,
             source_incarnation: Incarnation(1),
-            target_incarnation: SHARD.incarnation,
+            target_incarnation: self.identity.incarnation,
             first: self.injected,
             parcels: vec![parcel.encode()?],
         };

@@ -34,6 +34,7 @@
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+mod backup;
 mod driver;
 mod event;
 mod leader;
@@ -48,6 +49,7 @@ pub mod testing;
 #[cfg(test)]
 mod tests;
 
+pub use backup::Backup;
 pub use cluster::message::error_fields;
 pub use driver::Sandbox;
 pub use event::Event;

@@ -98,7 +98,12 @@ impl<O: ExternalServices> Sandbox<O> {
 
     /// Replaces the leader with a replica that has only the stored state. Open requests are sent again.
     pub fn fail_over(mut self) -> Result<Sandbox<O>, SandboxError> {
-        self.shard = Shard::open(SHARD, self.shard.into_store())?;
+        self.shard = Shard::open(self.identity, self.shard.into_store())?;
+        self.take_leadership()?;
+        Ok(self)
+    }
+
+    pub(crate) fn take_leadership(&mut self) -> Result<(), SandboxError> {
         self.shard.observe(true);
         self.shard.collect_events();
         self.shard.use_test_seeds();
@@ -108,11 +113,10 @@ impl<O: ExternalServices> Sandbox<O> {
         for action in self.shard.rebuild_actions()? {
             self.perform(action);
         }
-        self.settle()?;
-        Ok(self)
+        self.settle()
     }
 
-    fn header(&self) -> GatewayHeader {
+    pub(crate) fn header(&self) -> GatewayHeader {
         let origin = GatewaySequence {
             node: NodeId(2),
             incarnation: Incarnation(1),

@@ -180,6 +180,12 @@ impl Program for Script {
 
 impl Run for ScriptRun {
     fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> TurnResult {
+        let cause = match input {
+            Input::Start { config: body, .. }
+            | Input::Restart { config: body, .. }
+            | Input::Message { body, .. } => body.cause(),
+            _ => None,
+        };
         let input = match script_input(input) {
             Ok(input) => input,
             Err(failure) => return TurnResult::trapped(failure),
@@ -189,6 +195,7 @@ impl Run for ScriptRun {
             seed: context.seed,
             limits: context.limits,
             input: context.input,
+            cause,
             semantics: context.semantics,
         };
         let call_error = call_error(&input);
@@ -212,6 +219,13 @@ impl Run for ScriptRun {
             && vm::semantics::stores_failure_values(context.semantics)
         {
             super::exit::store_value(thrown);
+        }
+        for (at, cause) in turn.causes {
+            if let Some(Effect::Send { body, .. } | Effect::Spawn { config: body, .. }) =
+                ran.effects.get_mut(at as usize)
+            {
+                *body = std::mem::take(body).with_cause(Some(cause));
+            }
         }
         for note in turn.notes {
             add_note(&mut ran, note);

@@ -1,6 +1,7 @@
 //! Delivers messages, timers and jobs to instances, and performs the effects of their turns.
 
 pub(super) mod admission;
+mod causes;
 pub(super) mod deliver;
 pub(super) mod due_timers;
 pub(super) mod effects;

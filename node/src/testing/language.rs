@@ -4,7 +4,7 @@
 pub(super) const LANGUAGE: [&str; 2] = ["troupe", "troupe/testing"];
 
 /// The script API functions that a script may refer to at its top level, outside the function that it passes to `act`.
-pub(super) const COMMANDS: [&str; 40] = [
+pub(super) const COMMANDS: [&str; 41] = [
     "act",
     "attempt",
     "call",
@@ -35,6 +35,7 @@ pub(super) const COMMANDS: [&str; 40] = [
     "spawn",
     "state",
     "stateOf",
+    "step",
     "until",
     "uuid",
     "waitFor",

@@ -200,6 +200,7 @@ fn run_worker(program: &Program, at: usize) -> Outcome {
             seed: [3; 16],
             limits: &limits,
             input: Some([4; 16]),
+            cause: None,
             semantics: vm::semantics::LATEST,
         };
         let mut stored = Worker::decode(&bytes, program, &limits).unwrap();

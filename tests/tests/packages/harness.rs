@@ -96,6 +96,7 @@ pub(crate) fn run(program: &Program) -> Run {
             seed: [step; 16],
             limits: &limits,
             input: None,
+            cause: None,
             semantics: vm::semantics::LATEST,
         };
         let done = turn(program, &mut worker, input, &context);

@@ -6,11 +6,15 @@
 #![allow(clippy::unwrap_used)]
 
 mod bank;
+mod bugs;
+mod case;
 mod checks;
 mod generate;
 mod keys;
+mod restores;
 mod sagas;
 mod script;
+mod steps;
 mod trace;
 mod world;
 

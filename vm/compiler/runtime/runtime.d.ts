@@ -30,7 +30,8 @@ interface Runtime {
   };
   /** The implementations of script API functions in async workers. */
   saga: unknown;
-  attempt: unknown;
+  step: unknown;
+  attempt(body: () => unknown, options?: Record<string, unknown>): Promise<unknown>;
   race: unknown;
   forEach: unknown;
   /** The values of `performance`, `process` and `require` in packages. */
@@ -59,6 +60,19 @@ interface Runtime {
   /** Reports that the undo which `nextUndo` returned last has failed. */
   failUndo(saga: Scope, error: unknown): void;
   endSaga(saga: Scope): void;
+
+  /** Validates the arguments of `step`, and returns the scope of this execution. */
+  beginStep(name: unknown, body: unknown, options: unknown): Scope;
+  /** Returns the result if an earlier try has completed the step. */
+  resumeStep(step: Scope): [unknown] | undefined;
+  /** Records the result, if there is one. Throws the cancellation that has waited for the step. */
+  endStep(step: Scope, result: [unknown] | undefined): void;
+  stepTimeout(name: string): Error;
+  addStepUndo(step: Scope, undo: () => Promise<void>): void;
+  /** Returns `undefined` if the step has had no effect. */
+  beginStepUndo(step: Scope): { scope: Scope; result: unknown } | undefined;
+  /** Renews the keys of a step whose undo has succeeded. */
+  endStepUndo(step: Scope): void;
 
   /** Validates the options of `attempt`, and starts recording idempotency keys. */
   beginAttempt(options: unknown): Scope;

@@ -18,11 +18,19 @@ struct RuntimeFile {
     globals: &'static [&'static str],
 }
 
+/// The file that only editions with `step` have.
+const STEPS: &str = "troupe:steps.ts";
+
 /// The files, each after those that its top level uses.
 const FILES: &[RuntimeFile] = &[
     RuntimeFile {
         name: "troupe:tasks.ts",
         text: include_str!("../runtime/tasks.ts"),
+        globals: &[],
+    },
+    RuntimeFile {
+        name: STEPS,
+        text: include_str!("../runtime/steps.ts"),
         globals: &[],
     },
     RuntimeFile {
@@ -72,10 +80,13 @@ pub(crate) fn mentions(text: &str, name: &str) -> bool {
 
 /// Adds the files of the runtime that a program mentions, directly or through other such files, to run before its own.
 pub(crate) fn add_to(graph: &mut Graph) {
-    let mut is_needed: Vec<bool> = FILES.iter().map(|file| file.globals.is_empty()).collect();
+    let has_steps = graph.edition.has_steps();
+    let is_always =
+        |file: &RuntimeFile| file.globals.is_empty() && (has_steps || file.name != STEPS);
+    let mut is_needed: Vec<bool> = FILES.iter().map(is_always).collect();
     let always = FILES
         .iter()
-        .filter(|file| file.globals.is_empty())
+        .filter(|file| is_always(file))
         .map(|file| file.text);
     let mut unread: Vec<&str> = graph
         .sources

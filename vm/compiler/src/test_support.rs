@@ -28,6 +28,7 @@ pub(crate) fn turn_context(now_ms: u64, limits: &Limits) -> TurnContext<'_> {
         seed: [3; 16],
         limits,
         input: Some([4; 16]),
+        cause: None,
         semantics: vm::semantics::LATEST,
     }
 }

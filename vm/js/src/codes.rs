@@ -89,6 +89,8 @@ codes! {
     STUCK = "E0350" "worker can never continue";
     NO_HANDLER = "E0351" "unknown handler";
     NOT_RESTORED = "E0352" "state of the previous run cannot be restored";
+    AMBIGUOUS_KEY = "E0360" "cannot tell whether a request is a retry";
+
     LIMIT_INSTRUCTIONS = "E0401" "instruction limit exceeded";
     LIMIT_MEMORY = "E0402" "memory limit exceeded";
     LIMIT_CALL_DEPTH = "E0403" "call depth limit exceeded";

@@ -56,6 +56,8 @@ predicates! {
         has_steps,
         /// Keys are renewed only by an undo that is known to cover them. If a key is ambiguous, the run is suspended.
         never_guesses_keys,
+        /// The random `Idempotency-Key` of a library is replaced with the request's key, which survives a restore.
+        replaces_library_keys,
         /// An undo waits for the calls that its saga has in flight.
         awaits_calls_before_undos,
         /// An uncaught engine error or an exceeded limit suspends the run instead of failing it.

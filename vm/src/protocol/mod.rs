@@ -4,6 +4,7 @@
 //! `trees` build on this module, and it imports neither.
 
 mod calls;
+mod cause;
 mod executed;
 mod invariants;
 mod key;
@@ -22,6 +23,7 @@ pub use calls::{
     outbox_of,
 };
 pub(crate) use calls::{is_outbox_of, limiter_of};
+pub use cause::Cause;
 pub(crate) use executed::COMMANDS_MAX;
 pub use executed::Command;
 pub(crate) use invariants::{are_distinct, require};
@@ -29,7 +31,7 @@ pub use key::key_text;
 pub(crate) use key::{child_key, key_text_for};
 pub(crate) use renewals::{Renewals, Scope};
 pub use reports::{CallContext, FailedMessage, HandlerFailure, KeyOrigin};
-pub(crate) use requests::{HTTP_FIELDS, explicit_key, request_of, step_hash};
+pub(crate) use requests::{HTTP_FIELDS, explicit_key, is_read, request_of, step_hash, target_of};
 pub(crate) use retries::{NEVER, is_definite, is_no_reply, retry_after_ms};
 pub(crate) use rows::{Row, Rows};
 pub use run::{Identity, KeptState, Phase};

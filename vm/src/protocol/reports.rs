@@ -46,8 +46,10 @@ pub struct HandlerFailure {
 /// A message whose handler has failed after its first turn.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FailedMessage {
-    /// The id of the message. If it is delivered again under this id, its requests get the same keys.
+    /// The id of the message.
     pub id: [u8; 16],
+    /// The cause with which to deliver it again, so that its requests get the same keys.
+    pub cause: super::Cause,
     /// The sender; `None` for a client.
     pub sender: Option<Address>,
     /// The message.

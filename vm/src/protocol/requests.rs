@@ -36,3 +36,22 @@ pub(crate) fn step_hash(domain: &[u8], parts: &[&[u8]]) -> [u8; 16] {
     short.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
     short
 }
+
+/// Returns whether a message is an HTTP request that has no effect to undo.
+pub(crate) fn is_read(target: &str, message: &Data) -> bool {
+    let method = message.property("method").and_then(Data::as_text);
+    target == "Http" && method.is_some_and(|method| *method == *"GET" || *method == *"HEAD")
+}
+
+/// Names the receiver of a message. For `Http`, that is the host of its URL.
+pub(crate) fn target_of(to: &Address, message: &Data) -> String {
+    let url = message.property("url").filter(|_| to.name == "Http");
+    let url = url.and_then(Data::as_text).map(ToString::to_string);
+    let authority = url
+        .as_ref()
+        .and_then(|url| url.split(['/', '?', '#']).nth(2));
+    match authority.and_then(|authority| authority.rsplit('@').next()) {
+        Some(host) => format!("Http ({host})"),
+        None => to.to_string(),
+    }
+}

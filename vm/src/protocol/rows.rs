@@ -133,6 +133,26 @@ impl<T: Row> Rows<T> {
         chunks.flat_map(|(_, chunk)| Arc::make_mut(chunk).rows_mut())
     }
 
+    /// Modifies the matching rows, which copies only their chunks.
+    pub(crate) fn update(&mut self, matches: impl Fn(&T) -> bool, mut change: impl FnMut(&mut T)) {
+        for (_, chunk) in &mut self.chunks {
+            if chunk.rows.iter().any(&matches) {
+                let rows = Arc::make_mut(chunk).rows_mut().iter_mut();
+                rows.filter(|row| matches(row)).for_each(&mut change);
+            }
+        }
+    }
+
+    pub(crate) fn retain(&mut self, stays: impl Fn(&T) -> bool) {
+        self.chunks.retain_mut(|(count, chunk)| {
+            if !chunk.rows.iter().all(&stays) {
+                Arc::make_mut(chunk).rows_mut().retain(&stays);
+                *count = chunk.rows.len();
+            }
+            *count > 0
+        });
+    }
+
     /// Like `iter_mut`, but skips shared chunks. It includes every row that was added or modified since this vector
     /// was last cloned.
     pub(crate) fn unshared_mut(&mut self) -> impl Iterator<Item = &mut T> {

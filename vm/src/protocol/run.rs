@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Renewals, Unresolved};
+use super::{Cause, Renewals, Unresolved};
 use crate::commands::instruction::{BlockIndex, WorkerIndex};
 use js::data::{Address, Data};
 use js::error::ScriptError;
@@ -24,6 +24,10 @@ pub(crate) struct RunCore {
     pub(crate) step: u64,
     /// `None` unless a saga has undone steps or left some unresolved.
     pub(crate) sagas: Option<Box<SagaRecords>>,
+    /// The cause of the start of an async function, if it is not the run itself.
+    pub(crate) cause: Option<Cause>,
+    /// Whether the run started in an edition whose explicit keys use that cause in place of a generated address.
+    pub(crate) keys_follow_cause: bool,
 }
 
 impl RunCore {
@@ -40,6 +44,8 @@ impl RunCore {
             calls: 0,
             step: 0,
             sagas: None,
+            cause: None,
+            keys_follow_cause: false,
         }
     }
 }

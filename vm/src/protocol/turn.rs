@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
-use super::{CallContext, CallId, HandlerFailure, Intent, KeptState, PendingExit, Target};
+use super::{CallContext, CallId, Cause, HandlerFailure, Intent, KeptState, PendingExit, Target};
 use js::data::{Address, Data};
 use js::error::ScriptError;
 use js::limits::Limits;
@@ -86,6 +86,8 @@ pub struct TurnContext<'a> {
     pub limits: &'a Limits,
     /// The id of the input, from which idempotency keys derive. `None` under semantics version 1, which has no keys.
     pub input: Option<[u8; 16]>,
+    /// The cause of a message or start, if its sender has given it one.
+    pub cause: Option<Cause>,
     /// The [semantics version](js::semantics) in effect.
     pub semantics: u32,
 }
@@ -97,6 +99,8 @@ pub struct Turn {
     pub outcome: Outcome,
     /// The effects for the host to perform, in execution order. Empty after a trap.
     pub effects: Vec<Effect>,
+    /// The causes that the host passes on to the receivers of messages and to children, by the position of the effect.
+    pub causes: SmallVec<[(u32, Cause); 1]>,
     /// Additional entries for history.
     pub notes: Notes,
     /// The resources used.
@@ -108,6 +112,20 @@ pub struct Turn {
     /// Whether the run now stores saga records that exist only from semantics version 4. The effects alone may not
     /// reveal this, so history records it, and a replay of the turn can apply the same rules.
     pub needs_saga_tracking: bool,
+}
+
+impl Turn {
+    /// Inserts effects before the turn's own.
+    pub(crate) fn prepend_effects(&mut self, effects: Vec<Effect>) {
+        let count = effects.len() as u32;
+        self.effects.splice(..0, effects);
+        self.causes.iter_mut().for_each(|(at, _)| *at += count);
+        for note in &mut self.notes {
+            if let Note::Call { effect, .. } = note {
+                *effect += count;
+            }
+        }
+    }
 }
 
 /// The additional history entries of a turn. There is rarely more than one.
@@ -328,6 +346,7 @@ pub(crate) fn without_effects(outcome: Outcome, used: Used) -> Turn {
     Turn {
         outcome,
         effects: Vec::new(),
+        causes: SmallVec::new(),
         notes: Notes::new(),
         used,
         retries_deferred: false,

@@ -25,6 +25,8 @@ pub enum UnresolvedKind {
     Interrupted,
     /// A call without an undo of its own was abandoned. It may have taken effect.
     OpenCall,
+    /// A request may be a retry or a new one, so it may have taken effect too often or too rarely.
+    Ambiguous,
 }
 
 /// Side effects of one kind at one line.
@@ -50,6 +52,7 @@ impl UnresolvedKind {
             UnresolvedKind::NotUndone => "not-undone",
             UnresolvedKind::Interrupted => "interrupted",
             UnresolvedKind::OpenCall => "open-call",
+            UnresolvedKind::Ambiguous => "ambiguous",
         }
     }
 }
@@ -61,6 +64,7 @@ impl fmt::Display for Unresolved {
             UnresolvedKind::NotUndone => "not undone",
             UnresolvedKind::Interrupted => "outcome unknown and not undone",
             UnresolvedKind::OpenCall => "outcome unknown",
+            UnresolvedKind::Ambiguous => "ambiguous retry",
         };
         write!(out, "{description} at {}", self.at)?;
         if self.count > 1 {

@@ -35,12 +35,15 @@ const WITH_EXTENSION: u8 = 5;
 /// `WITH_EXTENSION`, followed by the table and the image of an async or class worker.
 const WITH_TASKS: u8 = 6;
 
+/// `WITH_EXTENSION`, followed by the run's cause, the ledger of its table, and its tasks if they have started.
+const WITH_LEDGER: u8 = 7;
+
 /// The reason why a snapshot is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
     /// The snapshot has an unsupported format version.
     #[error(
-        "unsupported snapshot format {found}; this version reads formats {SNAPSHOT_VERSION} to {WITH_TASKS}"
+        "unsupported snapshot format {found}; this version reads formats {SNAPSHOT_VERSION} to {WITH_LEDGER}"
     )]
     Version {
         /// The version found.
@@ -119,7 +122,10 @@ impl Worker {
             .iter()
             .any(|requests| **requests != RequestTracker::default());
         let extension = Extension::of(&self.tree.branches, self.core.sagas.as_deref());
+        let ledger = self.tasks.as_ref().map(|tasks| &tasks.table().ledger);
+        let ledger = ledger.filter(|ledger| !ledger.is_empty());
         let version = match (has_requests, self.tree.step_ids.is_empty()) {
+            _ if ledger.is_some() || self.core.cause.is_some() => WITH_LEDGER,
             _ if self.tasks.is_some() => WITH_TASKS,
             _ if !extension.is_empty() => WITH_EXTENSION,
             (_, false) => WITH_STEP_IDS,
@@ -132,12 +138,19 @@ impl Worker {
             false => out.serialize(&stored),
         }
         match version {
-            WITH_EXTENSION | WITH_TASKS => {
+            WITH_EXTENSION.. => {
                 out.serialize(&(&requests, &self.tree.step_ids, &extension));
             }
             WITH_STEP_IDS => out.serialize(&(&requests, &self.tree.step_ids)),
             WITH_REQUESTS => out.serialize(&requests),
             _ => {}
+        }
+        if version == WITH_LEDGER {
+            out.serialize(&(self.core.cause, self.core.keys_follow_cause));
+            match ledger.filter(|_| out.is_segmented()) {
+                Some(ledger) => segmented::write_ledger(ledger, out),
+                None => out.serialize(&ledger),
+            }
         }
         if let Some(own) = &self.tasks {
             tasks::write(own, program, out);
@@ -153,7 +166,7 @@ impl Worker {
         let Some((version, content)) = bytes.split_first() else {
             return Err(SnapshotError::Malformed("the input is empty".to_owned()));
         };
-        if !matches!(*version, SNAPSHOT_VERSION..=WITH_TASKS) {
+        if !matches!(*version, SNAPSHOT_VERSION..=WITH_LEDGER) {
             return Err(SnapshotError::Version { found: *version });
         }
         let decoded = postcard::take_from_bytes::<Stored<'_>>(content);
@@ -171,7 +184,7 @@ impl Worker {
         if *version >= WITH_EXTENSION {
             (extension, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
         }
-        if *version != WITH_TASKS && !rest.is_empty() {
+        if *version < WITH_TASKS && !rest.is_empty() {
             return Err(SnapshotError::Malformed(
                 "unexpected trailing bytes".to_owned(),
             ));
@@ -194,8 +207,13 @@ impl Worker {
             .restore(&mut worker.tree.branches)
             .ok_or(mismatch)?;
         worker.core.sagas = extension.sagas.map(|sagas| Box::new(sagas.into_owned()));
-        if *version == WITH_TASKS {
-            worker.tasks = Some(Box::new(tasks::decode(rest, &worker, program)?));
+        let (core, mut ledger) = (&mut worker.core, None);
+        if *version == WITH_LEDGER {
+            ((core.cause, core.keys_follow_cause, ledger), rest) =
+                postcard::take_from_bytes(rest).map_err(malformed)?;
+        }
+        if *version == WITH_TASKS || ledger.is_some() || !rest.is_empty() {
+            worker.tasks = Some(Box::new(tasks::decode(rest, ledger, &worker, program)?));
         }
         check(&worker, program, limits)?;
         Ok(worker)
@@ -231,6 +249,8 @@ fn restore(stored: Stored<'_>) -> Worker {
         calls: stored.calls,
         step: stored.step,
         sagas: None,
+        cause: None,
+        keys_follow_cause: false,
     };
     let tree = Tree {
         branches: stored.branches.into_owned(),

@@ -5,6 +5,7 @@
 
 use super::Stored;
 use crate::tasks::Table;
+use crate::tasks::table::{KeySpace, Ledger};
 use crate::trees::{Branch, Slot};
 use js::segments::Output;
 
@@ -87,10 +88,44 @@ pub(super) fn write_table(table: &Table, out: &mut Output<'_>) {
         cancelled_children,
         rejected,
         ending,
+        ledger: _,
     } = table;
     out.serialize(waits);
     calls.serialize_segments(out);
     out.serialize(&(timers, suspended, states, handlers, questions, doubts));
     out.serialize(&(key_logs, attempts, sagas, cancellations));
     out.serialize(&(cancelled_children, rejected, ending));
+}
+
+/// Writes `Some(ledger)`.
+pub(super) fn write_ledger(ledger: &Ledger, out: &mut Output<'_>) {
+    let Ledger {
+        spaces,
+        requests,
+        steps,
+        causes,
+        renewals,
+        library_keys,
+        messages,
+        cancelled_calls,
+        last_message_turn,
+        has_abandoned,
+    } = ledger;
+    out.serialize(&Some(spaces.len()));
+    for space in spaces {
+        let KeySpace {
+            scope,
+            cause,
+            epoch,
+            kind_epochs,
+            has_committed,
+            has_undone,
+            counts,
+        } = space;
+        out.serialize(&(scope, cause, epoch, kind_epochs, has_committed, has_undone));
+        counts.serialize_segments(out);
+    }
+    requests.serialize_segments(out);
+    out.serialize(&(steps, causes, renewals, library_keys, messages));
+    out.serialize(&(cancelled_calls, last_message_turn, has_abandoned));
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::SnapshotError;
 use crate::program::Program;
 use crate::protocol::{CallId, Phase};
+use crate::tasks::table::Ledger;
 use crate::tasks::{Table, Tasks};
 use crate::worker::Worker;
 use js::data::value::NodeId;
@@ -25,6 +26,7 @@ pub(super) fn write(tasks: &Tasks, program: &Program, out: &mut Output<'_>) {
 
 pub(super) fn decode(
     bytes: &[u8],
+    ledger: Option<Ledger>,
     worker: &Worker,
     program: &Program,
 ) -> Result<Tasks, SnapshotError> {
@@ -37,6 +39,9 @@ pub(super) fn decode(
     let ((mut root, mut table), rest): ((NodeId, Option<Table>), _) =
         postcard::take_from_bytes(bytes)
             .map_err(|error| SnapshotError::Malformed(error.to_string()))?;
+    if let Some(ledger) = ledger {
+        table.get_or_insert_default().ledger = ledger;
+    }
     let base = program.code().shared_base();
     let image = Image::decode(rest, base, program.code().image_context());
     let image = image.map_err(|error| SnapshotError::Malformed(error.to_string()))?;

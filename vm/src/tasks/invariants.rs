@@ -1,6 +1,6 @@
 //! The invariants of the task [`Table`] between turns, on which the scheduler's searches and replies rely.
 
-use super::table::{Call, Table};
+use super::table::{Call, Link, Table};
 use super::{Kind, Tasks};
 use crate::protocol::{CallId, Phase, are_distinct, require};
 use js::image::layout::wait;
@@ -20,6 +20,7 @@ impl Tasks {
         check_calls(table)?;
         check_handlers(table, self.kind)?;
         check_keys(table)?;
+        check_ledger(table)?;
         check_sagas(table)?;
         check_cancellations(table)
     }
@@ -123,6 +124,28 @@ fn check_keys(table: &Table) -> Result<(), String> {
         )?;
     }
     Ok(())
+}
+
+fn check_ledger(table: &Table) -> Result<(), String> {
+    let requests = || table.ledger.requests.iter();
+    require(
+        requests().is_sorted_by(|a, b| a.sequence < b.sequence),
+        "recorded requests must be sorted by sequence number, without duplicates",
+    )?;
+    let sequence = |call: &Call| CallId::sequence(call.number);
+    let is_open = |wanted: u64| {
+        let mut cancelled = table.cancelled_children.iter();
+        table.calls.find_sorted(&wanted, sequence).is_some()
+            || cancelled.any(|child| sequence(child) == wanted)
+    };
+    require(
+        requests().all(|sent| (sent.link != Link::Closed) == is_open(sent.sequence)),
+        "a recorded request must be closed exactly if its call has ended",
+    )?;
+    require(
+        (table.ledger.steps).is_sorted_by(|a, b| a.scope.index() < b.scope.index()),
+        "steps must be sorted by scope, without duplicates",
+    )
 }
 
 fn check_sagas(table: &Table) -> Result<(), String> {

@@ -1,6 +1,6 @@
 //! Answers the host's questions about an async or class worker, without running its code.
 
-use super::table::{Call, Caller, StepInDoubt};
+use super::table::{Call, Caller, Link, SentRequest, StepInDoubt};
 use super::{Kind, Tasks};
 use crate::program::Program;
 use crate::protocol::{CallId, Unresolved, UnresolvedKind};
@@ -82,6 +82,15 @@ impl Tasks {
         let mut entries: Vec<Unresolved> = calls
             .map(|call| call.unresolved(program, "was in flight"))
             .collect();
+        if program.edition().never_guesses_keys() {
+            let closed = table
+                .ledger
+                .requests
+                .iter()
+                .filter(|sent| sent.link == Link::Closed);
+            let unknown = closed.filter(|sent| sent.is_in_doubt() && !sent.is_reported);
+            entries.extend(unknown.map(|sent| sent.unresolved(program)));
+        }
         for saga in &table.sagas {
             entries.extend(saga.in_doubt.iter().map(|step| step.unresolved(program)));
             let running = saga.last_undo.iter();
@@ -139,6 +148,21 @@ impl StepInDoubt {
         let detail = format!("the call to {} {}", self.target, self.reason);
         Unresolved {
             key: self.key,
+            ..Unresolved::new(UnresolvedKind::OpenCall, self.at.line(program), detail)
+        }
+    }
+}
+
+impl SentRequest {
+    pub(crate) fn unresolved(&self, program: &Program) -> Unresolved {
+        let reason = if self.is_missed {
+            "was answered after the script had stopped waiting"
+        } else {
+            "got no definite reply"
+        };
+        let detail = format!("the call to {} {reason}", self.target);
+        Unresolved {
+            key: Some(self.key),
             ..Unresolved::new(UnresolvedKind::OpenCall, self.at.line(program), detail)
         }
     }

@@ -100,6 +100,10 @@ fn turn_async(
     };
     let mut started = worker.clone();
     let Worker { core, tree, .. } = &mut started;
+    if core.phase == Phase::New && context.cause.is_some() && script.1.class().is_none() {
+        (core.cause, core.keys_follow_cause) =
+            (context.cause, script.0.edition().never_guesses_keys());
+    }
     let commands = run_commands(script, core, tree, input, context, run_all);
     if !tree.waits_for_tasks() {
         *worker = started;
@@ -109,7 +113,7 @@ fn turn_async(
     let mut turn = schedule(&mut started, first);
     turn.used.instructions += commands.used.instructions;
     if !matches!(turn.outcome, Outcome::Trapped { .. }) {
-        turn.effects.splice(..0, commands.effects);
+        turn.prepend_effects(commands.effects);
         *worker = started;
     }
     turn

@@ -91,6 +91,7 @@ impl RunInProgress {
             seed: step.seed.0,
             limits: &Limits::default(),
             input: Some(step.id.0),
+            cause: None,
             semantics: vm::semantics::LATEST,
         };
         let migrated = migrate((&old, program), &plan, &worker, None, &context).map_err(|reason| {

@@ -70,6 +70,7 @@ fn restart(worker: &Worker, program: &Program, step: &Step, counts: Counts) -> O
         seed: step.seed.0,
         limits: &limits,
         input: Some(step.id.0),
+        cause: None,
         semantics: step.semantics_for(program),
     };
     let input = vm::Input::Restart {

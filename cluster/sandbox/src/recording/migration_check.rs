@@ -228,6 +228,7 @@ impl MigrationCheck<'_> {
             seed: [0; 16],
             limits: &limits,
             input: Some(step.id.0),
+            cause: None,
             semantics: vm::semantics::LATEST,
         };
         let reason = match migrate((old, self.new), plan, worker, None, &context) {

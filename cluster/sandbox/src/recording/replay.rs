@@ -207,6 +207,7 @@ impl ReplayedInstance {
             seed: step.seed.0,
             limits,
             input: Some(step.id.0),
+            cause: None,
             semantics: step.semantics_for(&self.program),
         };
         let before = self.worker.clone();

@@ -93,6 +93,7 @@ pub fn trace_step(
         seed: step.seed.0,
         limits: &limits,
         input: Some(step.id.0),
+        cause: None,
         semantics: step.semantics_for(program),
     };
     let shown = vm::turn_stepped(program, &mut worker, vm_input, &context, statement);

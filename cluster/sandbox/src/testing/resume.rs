@@ -71,6 +71,7 @@ impl Running {
             seed: [0; 16],
             limits: &settings.limits,
             input: Some([0; 16]),
+            cause: None,
             semantics: settings.semantics,
         };
         if let Some(worker) = self.worker(instance) {

@@ -206,6 +206,7 @@ pub(crate) fn run(
             seed: [3; 16],
             limits,
             input: None,
+            cause: None,
             semantics: vm::semantics::LATEST,
         },
     )

@@ -31,6 +31,7 @@ impl Migration for ScriptMigration {
             seed: context.seed,
             limits: context.limits,
             input: context.input,
+            cause: None,
             semantics: context.semantics,
         };
         let programs = (&*run.program, &*self.program);

@@ -62,13 +62,17 @@ fn accept(
         let stamp = workers
             .outbox
             .stamp_after_stop(&request.to, &request.gateway.stamp);
+        let cause = workers
+            .outbox
+            .records
+            .client_cause(&request.gateway, &request.to);
         workers.accept(Message {
             stamp,
             from: request.from.clone(),
             to: request.to.clone(),
             program: None,
             hops: 0,
-            body: request.body.clone(),
+            body: request.body.clone().with_cause(cause),
             intent,
         })?;
         Ok(None)

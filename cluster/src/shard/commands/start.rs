@@ -127,13 +127,17 @@ fn start(
     if let Some(failure) = workers.start_obstacle(instance, &stamp)? {
         return Ok(Some(Rejection::new(&failure.code, failure.message)));
     }
+    let cause = workers
+        .outbox
+        .records
+        .client_cause(&request.gateway, &request.to);
     let message = request.message.clone().map(|body| Message {
         stamp: stamp.caused(MessageId::first_of(stamp.id), workers.outbox.records.tick()),
         from: None,
         to: instance.clone(),
         program: Some(program),
         hops: 0,
-        body,
+        body: body.with_cause(cause),
         intent: vm::Intent::Tell,
     });
     let spawn = Spawn {
@@ -141,7 +145,7 @@ fn start(
         child: instance.clone(),
         program,
         worker: instance.name().to_owned(),
-        config: request.config.clone().unwrap_or_default(),
+        config: request.config.clone().unwrap_or_default().with_cause(cause),
         outbox: None,
         watcher: None,
         hops: 0,

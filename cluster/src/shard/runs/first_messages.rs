@@ -8,7 +8,7 @@ use vm::Intent;
 use crate::codes;
 use crate::engine::WorkerFacts;
 use crate::keys;
-use crate::message::{Body, Message, ProgramId, Spawn};
+use crate::message::{Message, ProgramId, Spawn};
 use crate::record::{Failure, InstanceRecord, InstanceStatus, TurnInput, TurnOutcome};
 use crate::shard::runs::new_records::StartedBy;
 use crate::shard::state::cache::{CacheHandle, Instance};
@@ -216,7 +216,7 @@ impl Workers {
             child: message.to.clone(),
             program,
             worker: worker.to_owned(),
-            config: Body::default(),
+            config: self.outbox.records.config_for(&message),
             outbox: None,
             watcher: None,
             hops: message.hops,

@@ -100,7 +100,8 @@ impl Records {
             step: 0,
             history_first: 1,
             snapshot: None,
-            config: spawn.config,
+            // The next run reuses the config, but must not reuse the keys.
+            config: spawn.config.with_cause(None),
             outbox: spawn.outbox,
             watcher: spawn.watcher,
             mailbox: Mailbox::default(),

@@ -22,7 +22,7 @@ struct PendingStart {
 }
 
 impl Outbox {
-    /// Queues the start of a daemon or a scheduled run.
+    /// Queues the start of a daemon.
     pub(crate) fn start_root(&mut self, child: Address, program: ProgramId) {
         let spawn = self.root(child, program);
         self.push(Job::Parcel(Parcel::Spawn(spawn)));

@@ -182,7 +182,9 @@ impl Workers {
             message: message.stamp.id,
             instance: instance.clone(),
         });
+        let cause = self.outbox.records.routed_cause(&message);
         let routed = Message {
+            body: message.body.with_cause(cause),
             to: instance.clone(),
             program: Some(id),
             intent: message.intent.to_worker(),

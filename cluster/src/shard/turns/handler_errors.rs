@@ -21,7 +21,6 @@ impl Records {
             if let Some(message) = message {
                 let namespace = record.address.namespace();
                 let letter = Message {
-                    // Keys derive from the id, so a retry of the letter repeats no side effect.
                     stamp: Stamp {
                         id: MessageId(message.id),
                         cause: None,
@@ -33,7 +32,8 @@ impl Records {
                     to: record.address.clone(),
                     program: None,
                     hops: 0,
-                    body: Body::from_data(message.body),
+                    // Keys derive from the cause, so a retry of the letter repeats no side effect.
+                    body: Body::from_data(message.body).with_cause(Some(message.cause)),
                     intent: Intent::Tell,
                 };
                 self.dead_letter(letter, failed.error.clone(), Some(record.step))?;

@@ -81,6 +81,10 @@ impl Workers {
             self.check_idle_at(record, idle.after_ms, due_ms);
         } else if let Some(unfinished) = activity.unfinished {
             let stamp = self.outbox.records.own_stamp(Some(&record.cause));
+            if self.outbox.cancels_only_handlers(&instance)? {
+                let due_ms = now_ms.saturating_add(idle.after_ms);
+                self.check_idle_at(&mut instance.record, idle.after_ms, due_ms);
+            }
             self.cache.put(handle, instance);
             self.cancel(address, (stamp, address.with_key(SENDER_KEY).ok()))?;
             return self.explain_cancellation(address, unfinished);

@@ -5,6 +5,7 @@ use transport::{Address, Stamp};
 use crate::address::DEFAULT_KEY;
 use crate::message::{Cancel, Kill, Parcel};
 use crate::record::{Failure, InstanceStatus, MessageFate, TurnInput};
+use crate::shard::state::cache::Instance;
 use crate::shard::state::timers::TimerKind;
 use crate::shard::turns::turn::TurnTrigger;
 use crate::shard::{Outbox, ShardError, Workers};
@@ -65,7 +66,9 @@ impl Workers {
             return Ok(());
         };
         let record = &instance.record;
-        if record.status == InstanceStatus::Running {
+        if record.status == InstanceStatus::Running
+            && !self.outbox.cancels_only_handlers(&instance)?
+        {
             self.timers.set(
                 &mut *self.outbox.records.store,
                 TimerKind::Overdue,
@@ -122,6 +125,16 @@ impl Workers {
 }
 
 impl Outbox {
+    /// Returns whether an instance is a class that outlives a cancellation.
+    pub(in crate::shard) fn cancels_only_handlers(
+        &mut self,
+        instance: &Instance,
+    ) -> Result<bool, ShardError> {
+        let program = self.program_of(instance)?;
+        let facts = program.worker(&instance.record.worker).unwrap_or_default();
+        Ok(facts.class && program.edition().keeps_fields_on_cancel())
+    }
+
     /// Resolves an address to an instance. In the shard that owns the name, an address without a key means the
     /// `default` instance of a worker without a `key` function.
     pub(crate) fn resolve_instance(

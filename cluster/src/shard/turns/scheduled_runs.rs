@@ -165,6 +165,7 @@ impl Outbox {
         self.records.store_scheduled(&child, time_ms);
         let spawn = Spawn {
             watcher: Some(name),
+            config: self.records.scheduled_config(&child),
             ..self.root(child, program)
         };
         let call = CallId {

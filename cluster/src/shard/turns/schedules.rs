@@ -139,7 +139,13 @@ impl Outbox {
         } else if self.starts_in_order(name, program)? {
             self.start_scheduled(name, program, time_ms)?;
         } else if let Ok(child) = name.with_key(tick_name(time_ms)) {
-            self.start_root(child, program);
+            let spawn = crate::message::Spawn {
+                config: self.records.scheduled_config(&child),
+                ..self.root(child, program)
+            };
+            self.push(crate::shard::state::queue::Job::Parcel(
+                crate::message::Parcel::Spawn(spawn),
+            ));
         }
         Ok(())
     }

@@ -137,6 +137,7 @@ impl Gateway {
             seed: [0; 16],
             limits: &self.limits,
             input: Some([0; 16]),
+            cause: None,
             semantics: self.system().semantics,
         };
         let blocker: Blocker = migrate((old, new), plan, &worker, None, &context).err()?;

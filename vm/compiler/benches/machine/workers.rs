@@ -149,6 +149,7 @@ impl Runner {
             seed: [7; 16],
             limits: &self.limits,
             input: Some([1; 16]),
+            cause: None,
             semantics: vm::semantics::LATEST,
         };
         turn(&self.program, worker, input, &context)

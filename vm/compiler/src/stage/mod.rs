@@ -153,7 +153,7 @@ pub fn compile_files(
         compile_graph(
             &graph,
             import_errors,
-            &names::ScriptApi(vm::builtins::standard::API_NAMES),
+            &names::ScriptApi(vm::builtins::standard::api_names(graph.edition)),
             limits,
             true,
         )

@@ -56,6 +56,11 @@ impl Names for ScriptApi {
                 "destructure it from the worker function's second parameter: `act((self, {{ {name} }}) => …)`"
             ));
         }
+        if name == "step" {
+            return Some(
+                "`step` needs edition 2: start the script with `\"use edition 2\";`".to_owned(),
+            );
+        }
         if name == "get" {
             return Some(
                 "declare it as the reactive function's first parameter: `reactive((get, user) => …)`"

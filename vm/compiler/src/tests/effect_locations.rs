@@ -31,6 +31,7 @@ fn each_effect_has_the_line_of_its_command() {
         seed: [0; 16],
         limits: &limits,
         input: None,
+        cause: None,
         semantics: vm::semantics::LATEST,
     };
     let mut run = |input| {

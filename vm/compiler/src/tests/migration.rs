@@ -43,6 +43,7 @@ fn context(now_ms: u64, limits: &Limits) -> TurnContext<'_> {
         seed: [7; 16],
         limits,
         input: Some([now_ms as u8; 16]),
+        cause: None,
         semantics: vm::semantics::LATEST,
     }
 }

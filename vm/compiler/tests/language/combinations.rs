@@ -33,6 +33,7 @@ impl Host<'_> {
             seed: [5; 16],
             limits: &self.limits,
             input: Some([6; 16]),
+            cause: None,
             semantics: vm::semantics::LATEST,
         };
         turn(self.program, worker, input, &context)

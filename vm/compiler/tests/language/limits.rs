@@ -176,6 +176,7 @@ fn run_function(function: &str, limits: &Limits) -> String {
         seed: [3; 16],
         limits,
         input: None,
+        cause: None,
         semantics: vm::semantics::LATEST,
     };
     let start = Input::Start {

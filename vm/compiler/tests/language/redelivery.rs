@@ -38,6 +38,7 @@ impl Desk {
             seed: [0; 16],
             limits: &Limits::default(),
             input: None,
+            cause: None,
             semantics: vm::semantics::LATEST,
         };
         turn(&self.program, &mut self.worker, input, &context)

@@ -115,6 +115,8 @@ pub mod scope {
     pub const UNDO: u32 = 1;
     /// The handler of one message.
     pub const HANDLER: u32 = 2;
+    /// A step that may finish its calls although an enclosing scope is cancelled.
+    pub const SHIELDED: u32 = 3;
 }
 
 /// [`Class::Wait`](super::Class::Wait). `word` is its kind.
@@ -132,6 +134,8 @@ pub mod wait {
     pub const DETAIL: usize = 4;
     /// The sequence number of a call.
     pub const SEQUENCE: usize = 5;
+    /// Whether the message of a `receive` becomes the cause of idempotency keys.
+    pub const IS_CAUSE: usize = 5;
 
     /// `receive`
     pub const RECEIVE: u32 = 0;

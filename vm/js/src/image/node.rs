@@ -133,6 +133,10 @@ impl Flags {
     pub const FROZEN: Flags = Flags(1 << 7);
     /// The bound function or proxy can be called with `new`.
     pub const CONSTRUCTOR: Flags = Flags(1 << 8);
+    /// The script has stopped waiting for the promise, or for whatever was to call the record's resolving functions.
+    pub const ABANDONED: Flags = Flags(1 << 9);
+    /// It did so because a timer won a race.
+    pub const TIMED_OUT: Flags = Flags(1 << 10);
 }
 
 /// The contents of a node that are not values.

@@ -298,6 +298,7 @@ impl<'p> Machine<'p> {
             }
             self.set_frame_top();
             self.stack[handler.stack_position as usize] = self.thrown;
+            self.note_handler(handler.target);
             self.go_to(handler.target);
             return Ok(());
         }
@@ -354,5 +355,13 @@ impl<'p> Machine<'p> {
         };
         let open = std::iter::once(innermost).chain(callers);
         open.filter_map(site).take(STACK_FRAMES_MAX).collect()
+    }
+
+    /// Iterates over the functions of [`Machine::call_sites`].
+    pub fn running_functions(&self) -> impl Iterator<Item = crate::data::FunctionIndex> {
+        let callers = self.frames.iter().rev().map(|frame| frame.code);
+        let open = std::iter::once(self.frame.code).chain(callers);
+        let open = open.filter(|code| !code.origins.is_empty());
+        open.map(|code| code.index).take(STACK_FRAMES_MAX)
     }
 }

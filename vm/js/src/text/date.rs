@@ -109,7 +109,7 @@ pub(crate) fn time_clip(time: f64) -> f64 {
 }
 
 /// Formats a time like `Date.prototype.toISOString`. Returns `None` for an invalid time.
-pub(crate) fn iso_time(time_ms: f64) -> Option<String> {
+pub fn iso_time(time_ms: f64) -> Option<String> {
     if time_ms.is_nan() || time_ms.abs() > 8.64e15 {
         return None;
     }

@@ -4,7 +4,7 @@
 //! ASCII, otherwise 16-bit units. Hashes are the same on every platform. Short ASCII strings, such as most property
 //! names, are stored inline. Any other string uses one allocation.
 
-pub(crate) mod date;
+pub mod date;
 pub mod number;
 mod similar;
 pub(crate) mod unicode;

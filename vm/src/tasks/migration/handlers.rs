@@ -46,6 +46,8 @@ pub(crate) fn without_handlers(tasks: &Tasks) -> Tasks {
     let mut table = tasks.table().clone();
     table.handlers.clear();
     table.doubts.clear();
+    let steps = &mut table.ledger.steps;
+    steps.retain(|step| is_outside(Some(step.scope)));
     table.cancellations.retain(|open| is_outside(open.scope));
     table
         .suspended

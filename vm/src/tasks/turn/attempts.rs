@@ -78,11 +78,12 @@ impl<'p> Scheduler<'_, 'p> {
         for log in table.key_logs.iter_mut().filter(|log| log.scope == scope) {
             log.current.number = failures;
         }
+        self.rewind_step(scope);
         Ok(Value::number(policy.backoff.delay_ms(failures) as f64))
     }
 
     fn is_final(&mut self, error: &Value<'p>, unless: Option<NodeId>) -> Result<bool, Trap> {
-        if self.machine.is_own_cancellation(error)? {
+        if self.machine.is_own_cancellation(error)? || self.machine.is_engine_error(error) {
             return Ok(true);
         }
         if let Some(unless) = unless {
@@ -98,6 +99,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     pub(super) fn end_attempt(&mut self, scope: Value<'p>) {
+        self.changes.must_prune = true;
         let table = &mut self.changes.table;
         table
             .attempts

@@ -1,10 +1,12 @@
 //! Starts and withdraws `call` and `spawn`. The end of an awaited child is the reply to a call.
 
 use super::Scheduler;
+use super::keys::RequestKey;
+use super::requests::{Label, Outgoing, Repeat};
 use crate::commands::instruction::Retry;
-use crate::commands::options::DEFAULT_CALL_TIMEOUT_MS;
+use crate::commands::options::{DEFAULT_BACKOFF, DEFAULT_CALL_TIMEOUT_MS};
 use crate::protocol::{CallId, Effect, Intent, NEVER, RequestOptions, Target, child_key};
-use crate::tasks::table::{Call, Location, Request, Retries};
+use crate::tasks::table::{Call, Link, Location, Request, RequestOutcome, Retries};
 use js::data::value::{NodeId, Value};
 use js::data::{Address, Data};
 use js::error::Trap;
@@ -26,6 +28,7 @@ impl<'p> Scheduler<'_, 'p> {
             &["timeout", "otherwise", "retry", "key", "progress", "as"],
         )?;
         let (policy, unless) = self.retry(&options)?;
+        let policy = policy.or_else(|| self.policy_in_step(&to));
         let needs_timeout = policy.is_some() || !options.otherwise().is_empty();
         let timeout_ms = self.duration_option(&options, "timeout")?;
         let timeout_ms = timeout_ms.or(needs_timeout.then_some(DEFAULT_CALL_TIMEOUT_MS));
@@ -33,27 +36,27 @@ impl<'p> Scheduler<'_, 'p> {
         if !progress.is_undefined() && !progress.is_function() {
             return Err(self.bad_option("progress", "a function", &progress));
         }
-        let message = self.message_for(&to, &message)?;
+        let mut message = self.message_for(&to, &message)?;
         self.check_wait_count()?;
-        let key = self.request_key(&to, &message, &options, self.changes.calls)?;
-        self.note_saga_step(&to, &message, key.as_ref())?;
+        let outgoing = Outgoing {
+            message: &mut message,
+            explicit: self.key_option(&options)?,
+            awaits_reply: true,
+            has_retry: policy.is_some(),
+            timeout_ms,
+        };
+        let prepared = self.prepare_request(&to, outgoing)?;
+        self.note_saga_step(&to, &message, prepared.key.as_ref())?;
         let sequence = self.next_call();
-        let request = key.map(|key| {
-            let now_ms = self.setting.context.now_ms;
-            let mut options =
-                RequestOptions::new(key.key, key.may_repeat, (timeout_ms, policy), now_ms);
-            if unless.is_some() {
-                options.backoff = Some(NEVER);
-            }
-            Box::new(Request {
-                hash: key.hash,
-                options,
-                is_superseded: false,
-            })
-        });
+        let request = (prepared.key.as_ref())
+            .map(|key| self.new_request(key, (timeout_ms, policy), unless.is_some()));
+        // The retry of a detached call sends it again, which the called worker must recognise.
+        let may_be_resent = prepared.is_recorded
+            && request.is_none()
+            && (timeout_ms.is_some() || self.is_retried(self.machine.state.scope));
         let terms = [options.otherwise(), progress.into(), unless.into()];
         let mut call = self.new_call(
-            CallId::with_flags(sequence, policy.is_some(), true),
+            CallId::with_flags(sequence, policy.is_some() || may_be_resent, true),
             to,
             terms,
         )?;
@@ -62,8 +65,88 @@ impl<'p> Scheduler<'_, 'p> {
         }
         call.request = request;
         call.retries = policy.zip(timeout_ms).map(|retry| retries(retry, &message));
-        self.emit(self.request_effect(&call, message))?;
+        if let Some(repeat) = prepared.repeat {
+            return self.repeat_call(call, repeat, message, timeout_ms);
+        }
+        self.emit_request(self.request_effect(&call, message), prepared.label)?;
         Ok(self.open_call(call, timeout_ms))
+    }
+
+    /// Leaves the retries of a service to a step that has `retry`. Otherwise the host would retry for a day.
+    fn policy_in_step(&self, to: &Target) -> Option<Retry> {
+        let is_service = || matches!(to, Target::Address(to) if self.may_be_service(to));
+        (self.current_step()?.has_retry && is_service()).then_some(Retry {
+            attempts: 1,
+            backoff: DEFAULT_BACKOFF,
+        })
+    }
+
+    fn new_request(
+        &self,
+        key: &RequestKey,
+        limits: (Option<u64>, Option<Retry>),
+        has_unless: bool,
+    ) -> Box<Request> {
+        let now_ms = self.setting.context.now_ms;
+        let mut options = RequestOptions::new(key.key, key.may_repeat, limits, now_ms);
+        if has_unless {
+            options.backoff = Some(NEVER);
+        }
+        Box::new(Request {
+            hash: key.hash,
+            options,
+            is_superseded: false,
+        })
+    }
+
+    /// Gives a call to a worker or child the reply of the earlier call that it repeats.
+    fn repeat_call(
+        &mut self,
+        mut call: Call,
+        repeat: Repeat,
+        message: Data,
+        timeout_ms: Option<u64>,
+    ) -> Completion<'p> {
+        let promise = Value::Node(call.promise);
+        let at = match repeat {
+            Repeat::Answered(reply) => {
+                let reply = self.machine.thaw(&reply)?;
+                return self
+                    .machine
+                    .settle(call.promise, Ok(reply))
+                    .map(|()| promise);
+            }
+            Repeat::Open(at) => at,
+        };
+        let earlier = self.changes.table.calls[at].clone();
+        if let Some(terms) = self.machine.field(call.promise, promise::WAIT).as_node() {
+            let sequence = CallId::sequence(earlier.number) as f64;
+            self.machine.set_field(terms, wait::SEQUENCE, sequence);
+        }
+        if self.machine.has_listener(earlier.promise) {
+            self.machine.resolve_promise(earlier.promise, promise)?;
+        }
+        self.cancel_timer(earlier.timer);
+        call.timer = timeout_ms.map(|timeout_ms| self.set_timer(timeout_ms));
+        let is_deduplicated = self.call_id(&earlier).is_retried();
+        call.retries.take_if(|_| !is_deduplicated);
+        (call.number, call.to) = (earlier.number, earlier.to);
+        self.changes.table.calls[at] = call;
+        if is_deduplicated {
+            self.resend(at, message)?;
+        }
+        Ok(promise)
+    }
+
+    /// Sends the request of an open call again.
+    pub(super) fn resend(&mut self, at: usize, message: Data) -> Result<(), Trap> {
+        let call = &self.changes.table.calls[at];
+        let sent = self.request_of(call).filter(|_| call.request.is_none());
+        let label = Label {
+            cause: sent.map(|sent| sent.cause()),
+            context: None,
+        };
+        self.emit_request(self.request_effect(call, message), label)
     }
 
     /// `terms` are the slots from [`wait::OTHERWISE`] to [`wait::DETAIL`].
@@ -160,29 +243,63 @@ impl<'p> Scheduler<'_, 'p> {
                 &identity.address,
             ),
         };
-        let child = Address::keyed(
-            definition.name.clone(),
-            child_key(&identity.run, self.changes.spawns),
-        );
+        let result = is_awaited.then(|| (options.otherwise(), timeout_ms));
+        self.start_child(&definition.name, config, outbox, watch, result)
+    }
+
+    /// `result` is set if the child is awaited, and holds its options `otherwise` and `timeout`.
+    fn start_child(
+        &mut self,
+        worker: &str,
+        mut config: Data,
+        outbox: &Address,
+        watch: bool,
+        result: Option<(Slot, Option<u64>)>,
+    ) -> Completion<'p> {
+        let request = Outgoing {
+            message: &mut config,
+            explicit: None,
+            awaits_reply: result.is_some(),
+            has_retry: false,
+            timeout_ms: None,
+        };
+        // Equal children are equal requests, whichever key each gets.
+        let any_child = Target::Address(Address::keyed(worker, "~"));
+        let prepared = self.prepare_request(&any_child, request)?;
+        let key = child_key(&self.setting.core.identity.run, self.changes.spawns);
+        let child = Address::keyed(worker, key);
         self.changes.spawns += 1;
-        let mut call = None;
-        if is_awaited {
+        let (mut call, mut timeout_ms) = (None, None);
+        if let Some((otherwise, timeout)) = result {
             self.check_wait_count()?;
             let (number, to) = (self.next_call(), Target::Address(child.clone()));
-            let terms = [options.otherwise(), Slot::Undefined, Slot::Undefined];
-            call = Some(Call {
+            let terms = [otherwise, Slot::Undefined, Slot::Undefined];
+            let new = Call {
                 is_child: true,
                 ..self.new_call(number, to, terms)?
-            });
+            };
+            if let Some(repeat) = prepared.repeat {
+                return self.repeat_call(new, repeat, config, timeout);
+            }
+            (call, timeout_ms) = (Some(new), timeout);
+        } else if prepared.is_recorded {
+            let number = self.next_call();
+            if let Some(Repeat::Answered(earlier)) = prepared.repeat {
+                return Ok(self.machine.value(earlier));
+            }
+            if let Some(sent) = self.request_mut(number) {
+                sent.reply = Some(Data::from(child.clone()));
+            }
         }
-        self.emit(Effect::Spawn {
+        let effect = Effect::Spawn {
             child: child.clone(),
-            worker: definition.name.clone(),
+            worker: worker.to_owned(),
             config,
             outbox: Some(outbox.clone()),
             watch,
             call: call.as_ref().map(|call| self.call_id(call)),
-        })?;
+        };
+        self.emit_request(effect, prepared.label)?;
         Ok(match call {
             Some(call) => self.open_call(call, timeout_ms),
             None => self.machine.value(Data::from(child)),
@@ -232,9 +349,16 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Stops waiting for a call or child, and returns its promise.
     pub(super) fn withdraw(&mut self, at: usize, reason: &str) -> NodeId {
+        if self.detach_call(at) {
+            return self.changes.table.calls[at].promise;
+        }
         let mut call = self.changes.table.calls.remove(at);
         self.cancel_timer(call.timer.take());
         let promise = call.promise;
+        if call.is_child {
+            // A retry starts another child, whose requests have the same keys.
+            self.add_doubt(&call, None);
+        }
         if let Some(target) = call.address().filter(|_| self.may_undo(&call)).cloned() {
             self.changes.effects.push(Effect::Cancel {
                 target,
@@ -247,6 +371,7 @@ impl<'p> Scheduler<'_, 'p> {
             self.add_doubt(&call, None);
             self.report_in_doubt(&call, reason);
         }
+        self.close_unanswered(&call);
         if call.is_child || call.request.is_some() {
             let intent = Intent::Withdraw(self.call_id(&call));
             self.changes.effects.push(Effect::Send {
@@ -256,6 +381,17 @@ impl<'p> Scheduler<'_, 'p> {
             });
         }
         promise
+    }
+
+    pub(super) fn close_unanswered(&mut self, call: &Call) {
+        self.changes.must_prune = true;
+        if let Some(sent) = self.request_mut(call.number) {
+            sent.link = Link::Closed;
+            // A child reports its own open calls.
+            if call.is_child {
+                sent.outcome = RequestOutcome::Cancelled;
+            }
+        }
     }
 }
 

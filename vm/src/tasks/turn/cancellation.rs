@@ -9,11 +9,19 @@ use crate::protocol::PendingExit;
 use crate::tasks::table::Cancellation;
 use js::codes::CANCELLED;
 use js::data::value::{NodeId, Value};
-use js::error::Trap;
+use js::error::{ScriptError, Trap};
 use js::image::layout::{coroutine, scope, wait};
 use js::machine::standard::Event;
 
 impl<'p> Scheduler<'_, 'p> {
+    /// Handles a request to cancel the instance.
+    pub(super) fn cancel_self(&mut self) -> Result<(), Trap> {
+        if self.setting.class.is_some() && self.edition().keeps_fields_on_cancel() {
+            return self.cancel_handlers();
+        }
+        self.cancel_run(PendingExit::Failure(None, ScriptError::cancelled()))
+    }
+
     /// Cancels all that the run has begun, and then ends it.
     pub(super) fn cancel_run(&mut self, exit: PendingExit) -> Result<(), Trap> {
         self.changes.table.ending = Some(Box::new(exit));
@@ -55,13 +63,13 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Returns whether the cancellation of `outer` interrupts work in `inner`.
-    fn interrupts(&self, outer: Option<NodeId>, inner: Option<NodeId>) -> bool {
+    pub(super) fn interrupts(&self, outer: Option<NodeId>, inner: Option<NodeId>) -> bool {
         let cancellations = &self.changes.table.cancellations;
         let mut between = self.scopes_from(inner).take_while(|id| Some(*id) != outer);
         self.is_within(inner, outer)
             && !between.any(|id| {
                 let node = self.machine.node(id);
-                node.word == scope::UNDO
+                matches!(node.word, scope::UNDO | scope::SHIELDED)
                     || (node.slots.len() > scope::CANCELLATION
                         && cancellations.iter().any(|known| known.scope == Some(id)))
             })
@@ -75,6 +83,7 @@ impl<'p> Scheduler<'_, 'p> {
         let scope = cancellations[at].scope;
         self.follow_events();
         self.update_waits()?;
+        self.shield_steps(scope);
         let table = &self.changes.table;
         self.machine
             .spend((table.wait_count() + table.suspended.len()) as u64 / 4)?;
@@ -108,7 +117,10 @@ impl<'p> Scheduler<'_, 'p> {
         }
         for at in (0..self.changes.table.calls.len()).rev() {
             if self.interrupts(scope, self.scope_of(self.changes.table.calls[at].promise)) {
-                let promise = self.withdraw(at, "was in flight");
+                let promise = self.changes.table.calls[at].promise;
+                if !self.drains_call(at, scope) {
+                    self.withdraw(at, "was in flight");
+                }
                 self.machine.settle(promise, Err(error))?;
             }
         }
@@ -124,6 +136,12 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Takes the next step of the innermost cancellation that can continue.
     pub(super) fn continue_cancellations(&mut self) -> Result<Option<Step<'p>>, Trap> {
+        if self.changes.table.cancellations.is_empty() {
+            return Ok(None);
+        }
+        if self.continue_shielded_steps()? {
+            return Ok(Some(Step::Continue));
+        }
         // Inner scopes are younger. They come first, so that an outer cancellation never finds them stuck.
         let cancellations = &mut self.changes.table.cancellations;
         cancellations.sort_by_key(|known| known.scope.map(NodeId::index));
@@ -150,7 +168,9 @@ impl<'p> Scheduler<'_, 'p> {
             ref suspended,
         } = table.cancellations[at];
         let mut children = table.cancelled_children.iter();
-        if children.any(|child| self.is_within(self.scope_of(child.promise), scope)) {
+        if children.any(|child| self.is_within(self.scope_of(child.promise), scope))
+            || self.is_draining(scope)
+        {
             return Ok(None);
         }
         let is_detached = |call: &&NodeId| {
@@ -170,6 +190,12 @@ impl<'p> Scheduler<'_, 'p> {
         }
         self.changes.table.cancellations.remove(at);
         self.machine.settle(promise, Ok(Value::Undefined))?;
+        // A handler may have returned a promise that belongs to other work.
+        let mut handlers = self.changes.table.handlers.iter();
+        if let Some(handler) = handlers.find(|handler| Some(handler.scope) == scope) {
+            self.machine
+                .settle(handler.promise, Err(Value::Node(error)))?;
+        }
         Ok(Some(
             match self.changes.table.ending.take_if(|_| scope.is_none()) {
                 Some(exit) => Step::End((*exit).into()),

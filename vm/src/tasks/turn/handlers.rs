@@ -22,6 +22,8 @@ pub(super) struct Invocation<'p> {
     arguments: smallvec::SmallVec<[Value<'p>; 4]>,
     scope: NodeId,
     caller: Option<Caller>,
+    /// The sender and the message, if there is no caller.
+    message: Option<(Option<Address>, Data)>,
     is_exclusive: bool,
 }
 
@@ -40,7 +42,7 @@ impl<'p> Scheduler<'_, 'p> {
         &mut self,
         class: &ClassOptions,
         body: &Data,
-        sender: Option<Address>,
+        mut sender: Option<Address>,
         call: Option<CallId>,
     ) -> Result<Step<'p>, Abort> {
         let name = body.property("type").and_then(Data::as_text);
@@ -53,7 +55,11 @@ impl<'p> Scheduler<'_, 'p> {
         {
             return Err(Abort::Deferred);
         }
+        if self.take_cancelled_call(call) {
+            return self.note(crate::protocol::Note::Late);
+        }
         let scope = self.new_scope(scope::HANDLER)?;
+        self.changes.handler_without_space = self.has_ledger().then_some(scope);
         self.changes.new_handler = Some(scope);
         let mut arguments = smallvec::SmallVec::new();
         if let Some(Data::Array(given)) = body.property("args") {
@@ -64,7 +70,10 @@ impl<'p> Scheduler<'_, 'p> {
             arguments.push(self.machine.thaw(body)?);
             self.attach_sender(&arguments[0], sender.as_ref(), None)?;
         }
-        let caller = match (call, sender) {
+        let caller = match (
+            call,
+            sender.take_if(|_| call.is_some_and(|call| call.run != CallId::CLIENT.run)),
+        ) {
             (Some(CallId::WAITING_CLIENT), _) => self.setting.context.input.map(Caller::Client),
             (Some(call), Some(sender)) if call != CallId::CLIENT && !call.is_one_way() => {
                 Some(Caller::Worker(call, sender))
@@ -73,13 +82,14 @@ impl<'p> Scheduler<'_, 'p> {
         };
         let Some(name) = name.filter(|_| is_in(&class.handlers)) else {
             let error = self.no_handler(class, name)?;
-            return Err(self.refusal(caller, &error)?);
+            return Err(self.refusal("(unknown)", caller, &error)?);
         };
         Ok(Step::Handle(Invocation {
             name: name.clone(),
             instance: self.changes.root,
             arguments,
             scope,
+            message: caller.is_none().then(|| (sender, body.clone())),
             caller,
             is_exclusive,
         }))
@@ -111,11 +121,21 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Undoes the first turn of a handler. Without a caller, its message becomes a dead letter.
-    fn refusal(&mut self, caller: Option<Caller>, error: &Value<'p>) -> Result<Abort, Trap> {
-        Ok(match caller {
-            Some(caller) => Abort::Refusal(Box::new((caller, self.error_reply(error)?))),
-            None => self.machine.uncaught(error).into(),
-        })
+    pub(super) fn refusal(
+        &mut self,
+        name: &str,
+        caller: Option<Caller>,
+        error: &Value<'p>,
+    ) -> Result<Abort, Trap> {
+        let Some(caller) = caller else {
+            return Ok(Abort::Failure(self.machine.uncaught(error).into()));
+        };
+        let note = self.failure_note(name, error, None);
+        Ok(Abort::Refusal(Box::new((
+            caller,
+            self.error_reply(error)?,
+            note,
+        ))))
     }
 
     /// Takes the result of calling a handler, which is a promise if the handler continues.
@@ -128,6 +148,7 @@ impl<'p> Scheduler<'_, 'p> {
             name,
             scope,
             caller,
+            message,
             is_exclusive,
             ..
         } = invocation;
@@ -157,11 +178,14 @@ impl<'p> Scheduler<'_, 'p> {
                     caller,
                     is_exclusive,
                 });
+                if let Some((sender, body)) = message {
+                    self.keep_message(scope, sender, body);
+                }
                 return Ok(());
             };
             outcome = settled;
         }
-        self.answer(scope, caller, outcome)
+        self.answer(&name, scope, caller, outcome)
     }
 
     pub(super) fn finish_handler(&mut self, promise: NodeId) -> Result<(), Abort> {
@@ -174,11 +198,12 @@ impl<'p> Scheduler<'_, 'p> {
         };
         let handler = handlers.remove(at);
         self.changes.has_finished_handler = true;
-        self.answer(handler.scope, handler.caller, outcome)
+        self.answer(&handler.name, handler.scope, handler.caller, outcome)
     }
 
     fn answer(
         &mut self,
+        name: &dyn ToString,
         scope: NodeId,
         caller: Option<Caller>,
         outcome: Outcome<'p>,
@@ -188,6 +213,7 @@ impl<'p> Scheduler<'_, 'p> {
             .new_handler
             .take_if(|new| *new == scope)
             .is_some();
+        let message = self.take_message(scope);
         let reply = match outcome {
             Ok(_) if caller.is_none() => return Ok(()),
 
@@ -197,9 +223,17 @@ impl<'p> Scheduler<'_, 'p> {
             }
             Err(error) => Err(error),
         };
+        if let (Err(error), false) = (&reply, is_first_turn) {
+            self.check_bug(error)?;
+            self.report_committed_saga(Some(scope));
+            let note = self.failure_note(&name.to_string(), error, message);
+            self.changes.notes.extend(note);
+        }
         let reply = match (reply, &caller) {
             (Ok(reply), _) => reply,
-            (Err(error), _) if is_first_turn => return Err(self.refusal(caller, &error)?),
+            (Err(error), _) if is_first_turn => {
+                return Err(self.refusal(&name.to_string(), caller, &error)?);
+            }
             (Err(error), Some(_)) => self.error_reply(&error)?,
             (Err(error), None) => {
                 // The rejection of a promise without a listener reaches the logs, the metrics and tests.

@@ -64,7 +64,7 @@ impl<'p> Host<'p> for TaskHost<'_> {
         match text {
             "worker" | "stateOf" => return self.run.api(machine, name, arguments),
             "sender" => return super::messages::sender(machine, &first),
-            "saga" | "attempt" | "race" | "forEach" => {
+            "saga" | "step" | "attempt" | "race" | "forEach" => {
                 let function = machine.get(Intrinsic::Runtime.id(), name.clone())?;
                 return machine.call(&function, arguments);
             }
@@ -140,6 +140,19 @@ impl<'p> Host<'p> for TaskHost<'_> {
         self.run.secure_bytes(bytes)
     }
 
+    fn draw(&self, machine: &Machine<'p>, bytes: &mut [u8], is_secure: bool) {
+        if js::semantics::derives_keys_from_causes(self.setting.context.semantics)
+            && let Ok(mut changes) = self.changes.try_borrow_mut()
+        {
+            changes.draw(machine, bytes, is_secure, || {
+                let mut seed = [0; 16];
+                // This fails only in a reactive function.
+                let _ = self.run.secure_bytes(&mut seed);
+                seed
+            });
+        }
+    }
+
     fn print(&self, line: String) {
         self.run.print(line);
     }
@@ -181,6 +194,13 @@ impl<'p> Scheduler<'_, 'p> {
             "nextUndo" => Ok(self.next_undo(first)),
             "failUndo" => self.fail_undo(first, second).map(nothing),
             "endSaga" => self.end_saga(first).map(nothing),
+            "beginStep" => self.begin_step(first, second, third),
+            "resumeStep" => self.resume_step(first),
+            "endStep" => self.end_step(first, second).map(nothing),
+            "stepTimeout" => self.step_timeout(first),
+            "addStepUndo" => self.add_step_undo(first, second).map(nothing),
+            "beginStepUndo" => self.begin_step_undo(first),
+            "endStepUndo" => self.end_step_undo(first).map(nothing),
             "beginAttempt" => self.begin_attempt(first),
             "retryDelay" => self.retry_delay(first, second),
             "endAttempt" => {

@@ -1,7 +1,9 @@
 //! The idempotency keys of requests to services.
 //!
 //! A key never depends on a position in the code. A request takes the key that an earlier try of its `attempt` used for
-//! it; otherwise the key of an equal request that is in doubt; otherwise a new key, from the run and a counter.
+//! it; otherwise the key of an equal request that is in doubt; otherwise a new key. This module keeps the logs and
+//! the doubts, and chooses keys under semantics version 4, where a new one derives from a counter. From version 5,
+//! `requests` chooses them.
 //!
 //! A request is *in doubt* if its call ended without a definite reply, for example by a timeout. Requests are *equal*
 //! if they have the same service and message.
@@ -32,11 +34,11 @@ use std::collections::BTreeSet;
 
 use super::Scheduler;
 use super::options::Options;
-use crate::protocol::{Note, StepKey, Target, explicit_key, key_text, request_of, step_hash};
+use crate::protocol::{Note, StepKey, explicit_key, key_text, request_of, step_hash};
 use crate::tasks::table::{Call, Doubt, LoggedKey, RequestHash};
 use js::codes;
-use js::data::Data;
 use js::data::value::NodeId;
+use js::data::{Address, Data};
 use js::error::Trap;
 use js::image::layout::{coroutine, scope, wait};
 use js::limits::WAITS_MAX;
@@ -52,28 +54,30 @@ pub(super) struct RequestKey {
 }
 
 impl<'p> Scheduler<'_, 'p> {
-    /// Returns the key for a message, or `None` if its target cannot be a service. `sequence` is unique in the run.
-    pub(super) fn request_key(
-        &mut self,
-        to: &Target,
-        message: &Data,
-        options: &Options<'p>,
-        sequence: u64,
-    ) -> Result<Option<RequestKey>, Trap> {
-        let explicit = options
+    /// Reads the option `key`.
+    pub(super) fn key_option(&mut self, options: &Options<'p>) -> Result<Option<String>, Trap> {
+        let key = options
             .get("key")
             .map(|key| key_text(&self.machine.view(&key)));
-        let explicit = explicit.transpose();
-        let explicit =
-            explicit.map_err(|error| self.machine.coded_error(codes::BAD_KEY, error.message))?;
-        let service = match to {
-            Target::Address(to)
-                if to.key.is_none() && self.setting.program.worker(&to.name).is_none() =>
-            {
-                &to.name
-            }
-            _ => return Ok(None),
-        };
+        let key = key.transpose();
+        key.map_err(|error| self.machine.coded_error(codes::BAD_KEY, error.message))
+    }
+
+    pub(super) fn may_be_service(&self, to: &Address) -> bool {
+        to.key.is_none() && self.setting.program.worker(&to.name).is_none()
+    }
+
+    /// Returns the key for a message under semantics version 4, or `None` if its target cannot be a service.
+    pub(super) fn counted_key(
+        &mut self,
+        to: &Address,
+        message: &Data,
+        explicit: Option<String>,
+    ) -> Result<Option<RequestKey>, Trap> {
+        if !self.may_be_service(to) {
+            return Ok(None);
+        }
+        let (service, sequence) = (&to.name, self.changes.calls);
         let identity = &self.setting.core.identity;
         if let Some(explicit) = explicit {
             let key = explicit_key(&identity.address, &explicit);
@@ -91,8 +95,9 @@ impl<'p> Scheduler<'_, 'p> {
             &[service.as_bytes(), &request_of(service, message)],
         );
         let logs = self.open_key_logs();
-        let used = self
-            .logged_key(&logs, hash)
+        let logged = self.unused_keys(&logs).find(|logged| logged.hash == hash);
+        let used = logged
+            .map(|logged| logged.key)
             .or_else(|| self.key_in_doubt(service, hash));
         let fresh = || {
             StepKey(step_hash(
@@ -114,17 +119,21 @@ impl<'p> Scheduler<'_, 'p> {
         }))
     }
 
-    fn take_key(&mut self, key: StepKey) {
+    pub(super) fn take_key(&mut self, key: StepKey) {
         let table = &mut self.changes.table;
         table.doubts.retain(|doubt| doubt.key != key);
-        let calls = table.calls.iter_mut();
-        for request in calls.filter_map(|call| call.request.as_mut()) {
-            request.is_superseded |= request.options.key == key;
-        }
+        table.calls.update(
+            |call| call.key() == Some(key),
+            |call| {
+                call.request
+                    .iter_mut()
+                    .for_each(|request| request.is_superseded = true);
+            },
+        );
     }
 
     /// Returns the positions of the logs of the current scope and its parents, innermost first.
-    fn open_key_logs(&self) -> Vec<usize> {
+    pub(super) fn open_key_logs(&self) -> Vec<usize> {
         let logs = &self.changes.table.key_logs;
         let scopes = self.scopes_from(self.machine.state.scope);
         scopes
@@ -132,22 +141,22 @@ impl<'p> Scheduler<'_, 'p> {
             .collect()
     }
 
-    fn logged_key(&self, logs: &[usize], hash: RequestHash) -> Option<StepKey> {
-        logs.iter().find_map(|at| {
+    /// Iterates over the keys of earlier tries that the current ones have not used yet.
+    pub(super) fn unused_keys(&self, logs: &[usize]) -> impl Iterator<Item = &LoggedKey> {
+        logs.iter().flat_map(|at| {
             let log = &self.changes.table.key_logs[*at];
-            let is_unused = |logged: &&LoggedKey| {
+            log.keys.iter().filter(|logged| {
                 logged.last_use != log.current && logged.last_use.attempt == log.current.attempt
-            };
-            let found = log
-                .keys
-                .iter()
-                .filter(is_unused)
-                .find(|logged| logged.hash == hash);
-            found.map(|logged| logged.key)
+            })
         })
     }
 
-    fn log_key(&mut self, logs: &[usize], hash: RequestHash, key: StepKey) -> Result<(), Trap> {
+    pub(super) fn log_key(
+        &mut self,
+        logs: &[usize],
+        hash: RequestHash,
+        key: StepKey,
+    ) -> Result<(), Trap> {
         let Some(scope) = self.machine.state.scope else {
             return Ok(());
         };
@@ -174,28 +183,34 @@ impl<'p> Scheduler<'_, 'p> {
         let key = doubts
             .find(|doubt| doubt.hash == hash && doubt.owner == owner)?
             .key;
+        self.note_inherited_key(service);
+        Some(key)
+    }
+
+    pub(super) fn note_inherited_key(&mut self, service: &str) {
         let at = self.location().line(self.setting.program);
         self.changes.notes.push(Note::KeyReused(format!(
             "the request to {service} at {at} has the idempotency key of an equal request whose outcome is unknown"
         )));
-        Some(key)
     }
 
-    fn handler_of(&self, scope: Option<NodeId>) -> Option<NodeId> {
+    pub(super) fn handler_of(&self, scope: Option<NodeId>) -> Option<NodeId> {
         self.scopes_from(scope)
             .find(|id| self.machine.node(*id).word == scope::HANDLER)
     }
 
     /// Leaves the key of a call to the next equal request. `promise` is set if the call continues.
     pub(super) fn add_doubt(&mut self, call: &Call, promise: Option<NodeId>) {
-        let Some((hash, key)) = call
-            .request
-            .as_ref()
-            .and_then(|request| request.hash.filter(|_| !request.is_superseded))
-            .zip(call.key())
-        else {
-            return;
+        let known = match &call.request {
+            Some(request) => request
+                .hash
+                .filter(|_| !request.is_superseded)
+                .zip(call.key()),
+            None => (self.request_of(call))
+                .filter(|_| self.edition().never_guesses_keys())
+                .map(|sent| (sent.fingerprint.exact, sent.key)),
         };
+        let Some((hash, key)) = known else { return };
         let owner = self.handler_of(self.scope_of(call.promise));
         let table = &mut self.changes.table;
         table.doubts.retain(|doubt| doubt.key != key);
@@ -219,6 +234,7 @@ impl<'p> Scheduler<'_, 'p> {
                 .iter()
                 .position(|doubt| doubt.promise == Some(promise));
             if let Some((doubt, outcome)) = found.and_then(|at| doubts.remove(at)).zip(outcome) {
+                self.changes.must_prune = true;
                 self.resolve_step(doubt.key, outcome.is_ok());
             }
             return;
@@ -231,6 +247,7 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Ends the doubts of a daemon function. Calls that have lost a race leave no new ones when they end.
     pub(super) fn clear_doubts(&mut self) {
+        self.changes.must_prune |= !self.changes.table.doubts.is_empty();
         for doubt in std::mem::take(&mut self.changes.table.doubts) {
             let found = doubt.promise.and_then(|promise| self.call_of(promise));
             let request = found.and_then(|at| self.changes.table.calls[at].request.as_mut());
@@ -240,9 +257,12 @@ impl<'p> Scheduler<'_, 'p> {
         }
     }
 
-    /// Forgets the doubts of handlers that have ended and have left no work that could repeat a request.
-    pub(super) fn prune_doubts(&mut self) {
+    /// Forgets the doubts and key spaces of handlers that have ended and have left no work that could make a request.
+    pub(super) fn prune_handlers(&mut self) {
         let table = &self.changes.table;
+        if table.doubts.is_empty() && table.ledger.spaces.len() <= table.handlers.len() {
+            return;
+        }
         let slot = |id: NodeId, at: usize| self.machine.node(id).slot(at).as_node();
         let waits = table.waits.iter().map(|open| open.promise);
         let promises = waits.chain(table.calls.iter().map(|call| call.promise));
@@ -264,11 +284,15 @@ impl<'p> Scheduler<'_, 'p> {
         let active: BTreeSet<_> = scopes
             .filter_map(|scope| self.handler_of(scope).map(NodeId::index))
             .collect();
-        let doubts = &mut self.changes.table.doubts;
-        doubts.retain(|doubt| {
-            doubt
-                .owner
-                .is_none_or(|owner| active.contains(&owner.index()))
-        });
+        let is_active = |id: NodeId| {
+            self.machine.node(id).word != scope::HANDLER || active.contains(&id.index())
+        };
+        let table = &mut self.changes.table;
+        self.changes.must_prune |= !table.doubts.is_empty();
+        table
+            .doubts
+            .retain(|doubt| doubt.owner.is_none_or(is_active));
+        let spaces = &mut table.ledger.spaces;
+        spaces.retain(|space| space.scope.is_none_or(is_active));
     }
 }

@@ -5,12 +5,13 @@
 use std::sync::Arc;
 
 use super::Scheduler;
-use crate::protocol::{CallId, Effect, Intent, PendingExit, Target, is_outbox_of};
+use super::requests::Outgoing;
+use crate::protocol::{CallId, Effect, Intent, Target, is_outbox_of};
 use crate::tasks::table::Caller;
 use js::codes;
 use js::data::value::{NodeId, Value};
 use js::data::{Address, Data};
-use js::error::{ScriptError, Trap};
+use js::error::Trap;
 use js::image::{Attributes, Class, Intrinsic, Key, Node, Payload, Slot};
 use js::limits::{Limit, WAITS_MAX};
 use js::machine::Machine;
@@ -152,27 +153,35 @@ impl<'p> Scheduler<'_, 'p> {
     ) -> Result<(), Trap> {
         let to = self.target("send", &target)?;
         let options = self.options("send", options, &["key", "as"])?;
-        let message = self.message_for(&to, &message)?;
-        let key = self.request_key(&to, &message, &options, self.changes.calls)?;
-        self.note_saga_step(&to, &message, key.as_ref())?;
-        let intent = match key {
-            Some(key) => {
-                self.next_call();
-                match key.may_repeat {
-                    true => Intent::Repeat(key.key),
-                    false => Intent::Step(key.key),
-                }
-            }
+        let mut message = self.message_for(&to, &message)?;
+        let request = Outgoing {
+            message: &mut message,
+            explicit: self.key_option(&options)?,
+            awaits_reply: false,
+            has_retry: false,
+            timeout_ms: None,
+        };
+        let prepared = self.prepare_request(&to, request)?;
+        self.note_saga_step(&to, &message, prepared.key.as_ref())?;
+        if prepared.key.is_some() || prepared.is_recorded {
+            self.next_call();
+        }
+        if prepared.repeat.is_some() {
+            return Ok(());
+        }
+        let intent = match prepared.key {
+            Some(key) if key.may_repeat => Intent::Repeat(key.key),
+            Some(key) => Intent::Step(key.key),
             None => Intent::Tell,
         };
-        let is_one_way =
-            self.setting.program.edition().discards_one_way_answers() && to != Target::Outbox;
+        let is_one_way = self.edition().discards_one_way_answers() && to != Target::Outbox;
         let intent = if is_one_way { intent.one_way() } else { intent };
-        self.emit(Effect::Send {
+        let effect = Effect::Send {
             to,
             message,
             intent,
-        })
+        };
+        self.emit_request(effect, prepared.label)
     }
 
     /// Killing `self` ends the turn at once, with its effects.
@@ -194,7 +203,7 @@ impl<'p> Scheduler<'_, 'p> {
         }
         match self.changes.table.ending {
             Some(_) => Ok(()),
-            None => self.cancel_run(PendingExit::Failure(None, ScriptError::cancelled())),
+            None => self.cancel_self(),
         }
     }
 

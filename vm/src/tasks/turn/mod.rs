@@ -4,19 +4,26 @@
 //! It works on copies of the table and of the nodes that it writes, so a trap leaves the run unchanged.
 
 mod attempts;
+mod bugs;
 mod calls;
 mod cancellation;
+mod causes;
+mod draining;
 mod errors;
+mod handler_ends;
 mod handlers;
 mod host;
 mod keys;
 mod messages;
 mod options;
 mod queries;
+mod randomness;
 mod replies;
+mod requests;
 mod sagas;
 mod scheduler;
 mod states;
+mod steps;
 mod timers;
 mod tracer;
 mod values;
@@ -31,8 +38,8 @@ use std::sync::Arc;
 use crate::commands::instruction::{ClassOptions, Instruction};
 use crate::program::{Program, WorkerDefinition};
 use crate::protocol::{
-    Effect, End, Input, Note, Notes, Outcome, Phase, RunCore, Turn, TurnContext, Unresolved, Used,
-    without_effects,
+    Cause, Effect, End, Input, Note, Notes, Outcome, Phase, RunCore, Turn, TurnContext, Unresolved,
+    Used, without_effects,
 };
 use crate::tasks::table::Caller;
 use crate::tasks::{Kind, Table, Tasks};
@@ -45,6 +52,7 @@ use js::limits::Limit;
 use js::machine::Machine;
 use js::machine::host::Host;
 
+use bugs::OnBug;
 use host::TaskHost;
 use scheduler::Scheduler;
 use states::Inheritance;
@@ -74,7 +82,17 @@ struct Changes {
     calls: u64,
     sends: u64,
     effects: Vec<Effect>,
+    /// The labels of requests and children, by the position of their effect.
+    labels: smallvec::SmallVec<[(usize, requests::Label); 1]>,
     notes: Notes,
+    /// The cause of the turn of an async function, unless it is that of the run.
+    cause: Option<Cause>,
+    /// `new_handler`, until it has a key space.
+    handler_without_space: Option<NodeId>,
+    draws: Option<Box<randomness::Draws>>,
+    /// Whether records of the ledger may have become unnecessary.
+    must_prune: bool,
+    on_bug: OnBug,
     /// The run's unresolved side effects, if the turn has changed them.
     unresolved: Option<Vec<Unresolved>>,
     /// The states of the previous run that this one has not taken yet.
@@ -103,7 +121,13 @@ impl Changes {
             calls: core.calls,
             sends: 0,
             effects: Vec::new(),
+            labels: Default::default(),
             notes: Notes::new(),
+            cause: None,
+            handler_without_space: None,
+            draws: None,
+            must_prune: false,
+            on_bug: OnBug::Throw,
             unresolved: None,
             inheritance: None,
             changed_waits: Vec::new(),
@@ -114,14 +138,27 @@ impl Changes {
             is_killed: false,
         }
     }
+
+    fn remove_effect(&mut self, at: usize) {
+        self.effects.remove(at);
+        let later = self
+            .labels
+            .iter_mut()
+            .rev()
+            .take_while(|(effect, _)| *effect > at);
+        later.for_each(|(effect, _)| *effect -= 1);
+    }
 }
 
 /// The reason why a turn is undone.
 enum Abort {
     Trap(Trap),
+    /// An error that the script cannot catch, or a bug that it has not caught.
     Error(Box<ScriptError>),
+    /// An error that never suspends the run, such as one that the script has thrown.
+    Failure(Box<ScriptError>),
     /// A handler failed in its first turn, and its caller gets this error.
-    Refusal(Box<(Caller, Data)>),
+    Refusal(Box<(Caller, Data, Option<Note>)>),
     /// No wait accepts the message yet.
     Deferred,
 }
@@ -184,6 +221,8 @@ pub(crate) fn run_tasks(
         tracer,
     };
     let host = TaskHost::new(setting);
+    let on_bug = OnBug::of(&setting, &input);
+    host.changes.borrow_mut().on_bug = on_bug;
     let memory = program.pool.take();
     let (result, used) = {
         let code = program.code();
@@ -218,7 +257,7 @@ pub(crate) fn run_tasks(
     let mut turn = match result {
         Ok(committed) => store((program, definition), core, tasks, committed, changes),
         Err(Abort::Deferred) => return without_effects(Outcome::Deferred, used),
-        Err(abort) => undone(core, abort, context),
+        Err(abort) => undone(core, abort, on_bug, context),
     };
     turn.used = used;
     if !lines.is_empty() {
@@ -227,21 +266,26 @@ pub(crate) fn run_tasks(
     turn
 }
 
-fn undone(core: &mut RunCore, abort: Abort, context: &TurnContext<'_>) -> Turn {
+fn undone(core: &mut RunCore, abort: Abort, on_bug: OnBug, context: &TurnContext<'_>) -> Turn {
+    let suspends = on_bug == OnBug::Suspend && matches!(abort, Abort::Error(_));
     let error = match abort {
         Abort::Refusal(refusal) => {
             core.step += 1;
             return Turn {
                 effects: vec![messages::reply_effect(refusal.0, refusal.1)],
+                notes: Notes::from_iter(refusal.2),
                 ..without_effects(Outcome::Waiting, Used::default())
             };
         }
-        Abort::Error(error) => *error,
+        Abort::Error(error) | Abort::Failure(error) => *error,
         Abort::Trap(_) | Abort::Deferred => {
             ScriptError::corrupt(Corruption::UnknownInstruction, context.semantics)
         }
     };
-    without_effects(Outcome::Trapped { error }, Used::default())
+    Turn {
+        notes: Notes::from_iter(suspends.then_some(Note::Suspended)),
+        ..without_effects(Outcome::Trapped { error }, Used::default())
+    }
 }
 
 /// Delivers the input, and runs until the run waits or ends.
@@ -255,7 +299,10 @@ fn drive<'p>(machine: &mut Machine<'p>, host: &TaskHost<'_>, input: Input) -> Re
         machine.spend(1)?;
         machine.charge(0)?;
         let ran = match step {
-            Step::End(end) => return Ok(end),
+            Step::End(end) => {
+                host.schedule(machine, |scheduler| scheduler.check_pending_bug())?;
+                return Ok(end);
+            }
             Step::Continue => Ok(()),
             Step::Callback {
                 function,
@@ -347,7 +394,10 @@ fn start<'p>(
             Ok(Step::Continue)
         }
         // A class without an instance has no state to show or to inherit.
-        Err(thrown) => Err(scheduler.machine.uncaught(&thrown).into()),
+        Err(thrown) => {
+            scheduler.check_bug(&thrown)?;
+            Err(Abort::Failure(scheduler.machine.uncaught(&thrown).into()))
+        }
     })
 }
 
@@ -392,6 +442,21 @@ fn store(
     Committed { end, image, root }: Committed,
     mut changes: Changes,
 ) -> Turn {
+    if end != End::Waiting {
+        for at in (0..changes.effects.len()).rev() {
+            if let Effect::SetTimer { .. } | Effect::Subscribe { .. } = changes.effects[at] {
+                changes.remove_effect(at);
+            }
+        }
+    }
+    let mut causes = smallvec::SmallVec::new();
+    for (at, label) in changes.labels {
+        let effect = at as u32;
+        causes.extend(label.cause.map(|cause| (effect, cause)));
+        changes
+            .notes
+            .extend(label.context.map(|context| Note::Call { effect, context }));
+    }
     let table = (!changes.table.is_empty()).then(|| Arc::new(changes.table));
     let tasks = match tasks {
         Some(tasks) => {
@@ -419,13 +484,11 @@ fn store(
     core.step += 1;
     core.phase = Phase::Waiting;
     if end != End::Waiting {
-        let begins_wait =
-            |effect: &Effect| matches!(effect, Effect::SetTimer { .. } | Effect::Subscribe { .. });
-        changes.effects.retain(|effect| !begins_wait(effect));
         core.phase = Phase::Ended;
     }
     Turn {
         effects: changes.effects,
+        causes,
         notes: changes.notes,
         retries_deferred,
         ..without_effects(end.into(), Used::default())

@@ -40,9 +40,10 @@ impl<'p> Scheduler<'_, 'p> {
         }
         let call = self.changes.table.calls.remove(at);
         self.cancel_timer(call.timer);
-        if !call.is_child && !call.is_superseded() {
-            self.record_outcome(&call, body);
-        }
+        self.check_abandoned(&call)?;
+        let is_unknown =
+            !call.is_child && !call.is_superseded() && self.record_outcome(&call, body);
+        self.close_request(&call, body, is_unknown);
         match body {
             Data::Error(failure) => {
                 let code = if call.is_child {
@@ -61,7 +62,8 @@ impl<'p> Scheduler<'_, 'p> {
         Ok(Step::Continue)
     }
 
-    fn record_outcome(&mut self, call: &Call, reply: &Data) {
+    /// Returns whether the outcome is unknown.
+    fn record_outcome(&mut self, call: &Call, reply: &Data) -> bool {
         // An error applies to one attempt. Another attempt of the call may still take effect.
         let was_repeated = call
             .retries
@@ -71,17 +73,19 @@ impl<'p> Scheduler<'_, 'p> {
         if is_in_doubt {
             self.add_doubt(call, None);
         }
-        if is_in_doubt || (was_repeated && matches!(reply, Data::Error(_))) {
+        let is_unknown = is_in_doubt || (was_repeated && matches!(reply, Data::Error(_)));
+        if is_unknown {
             self.report_in_doubt(call, "got no definite reply");
         } else if let Some(key) = call.key() {
             let has_succeeded = !matches!(reply, Data::Error(_));
             let mut doubts = self.changes.table.doubts.iter();
             // The script cannot have registered an undo because of a reply that it has not seen.
             match has_succeeded && doubts.any(|doubt| doubt.key == key) {
-                true => self.report_in_doubt(call, "lost a race, and its reply was not read"),
+                true => self.report_in_doubt(call, super::sagas::UNREAD),
                 false => self.resolve_step(key, has_succeeded),
             }
         }
+        is_unknown
     }
 
     fn receive_cancelled_child(&mut self, number: u64, end: &Data) -> Result<Step<'p>, Abort> {
@@ -93,7 +97,11 @@ impl<'p> Scheduler<'_, 'p> {
             return self.note(Note::Late);
         };
         let child = children.remove(at);
-        if let Some(detail) = child_not_undone(end) {
+        // A step undoes a child that has completed.
+        let has_undo = !matches!(end, Data::Error(_))
+            && self.undoing_step(self.scope_of(child.promise)).is_some();
+        self.close_request(&child, end, false);
+        if let Some(detail) = child_not_undone(end).filter(|_| !has_undo) {
             let detail = format!("the child {} {detail}", child.target_name());
             self.report(Unresolved::new(
                 UnresolvedKind::NotUndone,
@@ -141,6 +149,9 @@ impl<'p> Scheduler<'_, 'p> {
             if !self.starts_backoff(at, Value::Node(error), min_delay_ms)? {
                 return Ok(false);
             }
+        }
+        if let Some(sent) = self.request_mut(self.changes.table.calls[at].number) {
+            sent.generation = sent.generation.saturating_add(1);
         }
         // The host has ended the request, so the next attempt is the first of a new one.
         if let Some(request) = &mut self.changes.table.calls[at].request {
@@ -209,7 +220,7 @@ impl<'p> Scheduler<'_, 'p> {
                 request.options.attempt = request.options.attempt.saturating_add(1);
             }
             let (message, timeout_ms) = (retries.message.clone(), retries.timeout_ms);
-            self.emit(self.request_effect(&self.changes.table.calls[at], message))?;
+            self.resend(at, message)?;
             self.changes.table.calls[at].timer = Some(self.set_timer(timeout_ms));
             return Ok(());
         }
@@ -223,6 +234,8 @@ impl<'p> Scheduler<'_, 'p> {
         let call = &self.changes.table.calls[at];
         if call.is_child && self.setting.definition.detaches_children() {
             let call = self.changes.table.calls.remove(at);
+            self.add_doubt(&call, None);
+            self.close_unanswered(&call);
             let intent = Intent::Withdraw(self.call_id(&call));
             self.changes.effects.push(Effect::Send {
                 to: call.to,

@@ -1,7 +1,7 @@
 //! The records behind `saga`, whose control flow is in the runtime's `tasks.ts`, and the reports of unresolved steps.
 //!
-//! A step that was undone needs a new key if it runs again. A step in doubt that was not undone must keep its key. The
-//! script does not say which undo belongs to which step, so [`is_undone`] infers it from the targets of their messages.
+//! A step that was undone needs a new key if it runs again. A step in doubt that was not undone must keep its key. In
+//! edition 1, [`is_undone`] infers which undo belongs to which step from their targets. For edition 2, see `steps`.
 //! Without evidence, a step keeps its key and is reported, because a new key could charge twice unnoticed.
 //!
 //! # Example
@@ -22,12 +22,14 @@
 //!    as undone: B stays in the log, and the charge is reported as unresolved.
 //! 5. The second try reserves under a new key, and charges under B again. A definite reply to B clears the report.
 //!
-//! If the script registers the refund before the charge, step 3 also sends it. The charge then counts as undone, is not
-//! reported, and gets a new key in the second try.
+//! If the script registers the refund before the charge, step 3 also sends it. The charge then counts as undone and
+//! gets a new key in the second try.
 
 use super::Scheduler;
 use super::keys::RequestKey;
-use crate::protocol::{CallId, Note, StepKey, Target, Unresolved, UnresolvedKind};
+use crate::protocol::{
+    CallId, Note, StepKey, Target, Unresolved, UnresolvedKind, is_read, target_of,
+};
 use crate::tasks::table::{Call, KeyLog, LoggedKey, Saga, SagaTarget, StepInDoubt, Try, Undo};
 use js::codes;
 use js::data::Data;
@@ -38,6 +40,9 @@ use js::machine::standard::Completion;
 
 /// The number of steps in doubt that a saga remembers. Further ones are reported at once.
 const IN_DOUBT_MAX: usize = 1000;
+
+/// The reason for a step in doubt whose request is known to have succeeded.
+pub(super) const UNREAD: &str = "lost a race, and its reply was not read";
 
 /// The number of targets whose messages a saga counts. A step in doubt to a further target never counts as undone.
 const TARGETS_MAX: usize = 1000;
@@ -50,12 +55,6 @@ fn is_undone(saga: &Saga, step: &StepInDoubt) -> bool {
     target.is_some_and(|target| {
         target.undos >= target.steps || (target.has_leading_undo && step.follows_undo)
     })
-}
-
-/// Returns whether a message is an HTTP request that has no effect to undo.
-fn is_read(target: &str, message: &Data) -> bool {
-    let method = message.property("method").and_then(Data::as_text);
-    target == "Http" && method.is_some_and(|method| *method == *"GET" || *method == *"HEAD")
 }
 
 fn count_step(saga: &mut Saga, name: &str, sequence: u64) {
@@ -143,6 +142,7 @@ impl<'p> Scheduler<'_, 'p> {
             next_call: self.changes.calls,
         };
         self.changes.table.sagas[at].undos.push(undo);
+        self.note_undo(scope.as_node());
         Ok(())
     }
 
@@ -159,6 +159,13 @@ impl<'p> Scheduler<'_, 'p> {
         let (scope, target) = (self.machine.state.scope, to.to_string());
         if is_read(&target, message) {
             return Ok(());
+        }
+        let target = self.saga_target(&target_of(to, message)).unwrap_or(target);
+        if self.edition().never_guesses_keys() {
+            if self.has_own_undo() || self.undone_step().is_some() {
+                return Ok(());
+            }
+            self.note_bare_undo(&target);
         }
         let mut searched = 0;
         if let Some(at) = self.saga_of(scope)
@@ -177,6 +184,27 @@ impl<'p> Scheduler<'_, 'p> {
             }
         }
         self.machine.spend(searched as u64 / 8)
+    }
+
+    /// Returns the name under which sagas count the requests to a target. One that began under semantics version 4
+    /// counts those to all hosts together.
+    fn saga_target(&self, target: &str) -> Option<String> {
+        let sagas = self.changes.table.sagas.iter();
+        let mut known = sagas.flat_map(|saga| &saga.targets);
+        (self.has_ledger() && !known.any(|known| known.name == "Http")).then(|| target.to_owned())
+    }
+
+    /// Lets a saga count the request of a bare undo, even if it has sent no step to that target.
+    fn note_bare_undo(&mut self, target: &str) {
+        let mut sagas = self.changes.table.sagas.iter();
+        let undoing = sagas.rposition(|saga| {
+            saga.undo_scope.is_some() && self.is_within(self.machine.state.scope, saga.undo_scope)
+        });
+        if let Some(saga) = undoing.map(|at| &mut self.changes.table.sagas[at])
+            && saga.targets.iter().all(|known| known.name != target)
+        {
+            count_step(saga, target, self.changes.calls);
+        }
     }
 
     /// Returns the entry of a key in the log of an attempt within a saga.
@@ -274,6 +302,17 @@ impl<'p> Scheduler<'_, 'p> {
             return Ok(());
         };
         let saga = self.changes.table.sagas.remove(at);
+        if self.has_ledger() {
+            self.changes.must_prune = true;
+            let at = self.space_of(self.handler_of(Some(saga.scope)));
+            let is_strict = self.edition().never_guesses_keys();
+            let space = &mut self.ledger_mut().spaces[at];
+            space.has_committed |= is_strict && saga.undo_scope.is_none() && !saga.undos.is_empty();
+            space.has_undone |= saga.last_undo.is_some();
+            if is_strict {
+                self.close_saga(&saga);
+            }
+        }
         if saga.undo_scope.is_none() {
             return Ok(());
         }
@@ -286,7 +325,12 @@ impl<'p> Scheduler<'_, 'p> {
         let steps = saga.in_doubt.iter();
         let (undone, open): (Vec<_>, Vec<_>) =
             steps.partition(|step| step.has_succeeded || is_undone(&saga, step));
-        for step in &open {
+        // A service may still be working on a call that was withdrawn, so its undo may have arrived first.
+        let has_ledger = self.has_ledger();
+        let overtaken = undone
+            .iter()
+            .filter(|step| has_ledger && !step.has_succeeded && step.reason != UNREAD);
+        for step in open.iter().chain(overtaken) {
             self.report(step.unresolved(self.setting.program));
         }
         if has_undone {
@@ -300,12 +344,19 @@ impl<'p> Scheduler<'_, 'p> {
             for log in &mut logs {
                 log.keys.retain(|logged| {
                     let is_own = |id| id == saga.scope || Some(id) == saga.undo_scope;
-                    !self.scopes_from(Some(logged.scope)).any(is_own) || has_key(&open, logged.key)
+                    !self.scopes_from(Some(logged.scope)).any(is_own)
+                        || has_key(&open, logged.key)
+                        || self.is_decided_by_steps(logged.key)
                 });
             }
             self.changes.table.key_logs = logs;
         }
         self.machine.spend(saga.in_doubt.len() as u64)
+    }
+
+    /// Returns false for the requests of edition 1, and for those from before semantics version 5.
+    fn is_decided_by_steps(&self, key: StepKey) -> bool {
+        self.edition().never_guesses_keys() && self.ledger().request_with_key(key).is_some()
     }
 
     pub(super) fn report_pending_undos(&mut self, saga: &Saga) {
@@ -324,6 +375,11 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Records that a call has ended without a definite reply. Outside a saga, only a cancelled run reports it.
     pub(super) fn report_in_doubt(&mut self, call: &Call, reason: &str) {
+        let sent = self.request_of(call);
+        if sent.is_some() && self.edition().never_guesses_keys() {
+            return;
+        }
+        let target = sent.and_then(|sent| self.saga_target(&sent.target));
         let saga = self.saga_of(self.scope_of(call.promise));
         let is_ending = self.changes.table.ending.is_some();
         let has_succeeded = saga.zip(call.key()).is_some_and(|(at, key)| {
@@ -336,7 +392,7 @@ impl<'p> Scheduler<'_, 'p> {
             Some(steps) if steps.len() < IN_DOUBT_MAX => {
                 steps.push(StepInDoubt {
                     sequence: CallId::sequence(call.number),
-                    target: call.target_name(),
+                    target: target.unwrap_or_else(|| call.target_name()),
                     key: call.key(),
                     at: call.at.clone(),
                     reason: reason.to_owned(),

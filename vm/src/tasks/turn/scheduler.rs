@@ -7,11 +7,13 @@ use crate::commands::options::RestartPolicy;
 use crate::protocol::{
     End, INCOMPLETE, Input, Note, PendingExit, Phase, Unresolved, UnresolvedKind,
 };
+use crate::tasks::table::Ledger;
 use crate::tasks::{Table, describe_reason};
 use js::codes;
 use js::codes::CANCELLED;
 use js::data::Data;
 use js::data::value::{NodeId, Value};
+use js::edition::Edition;
 use js::error::{ScriptError, Trap};
 use js::image::layout::{coroutine, promise, scope, wait};
 use js::image::{Class, Flags, Node};
@@ -41,11 +43,29 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         }
     }
 
+    pub(super) fn edition(&self) -> Edition {
+        self.setting.program.edition()
+    }
+
+    /// Returns whether requests are recorded in the ledger.
+    pub(super) fn has_ledger(&self) -> bool {
+        js::semantics::derives_keys_from_causes(self.setting.context.semantics)
+    }
+
+    pub(super) fn ledger(&self) -> &Ledger {
+        &self.changes.table.ledger
+    }
+
+    pub(super) fn ledger_mut(&mut self) -> &mut Ledger {
+        &mut self.changes.table.ledger
+    }
+
     pub(super) fn deliver(&mut self, input: Input) -> Result<Step<'p>, Abort> {
         let Setting { core, context, .. } = self.setting;
         if core.phase == Phase::Ended {
-            return Err(ScriptError::ended(context.semantics).into());
+            return Err(Abort::Failure(ScriptError::ended(context.semantics).into()));
         }
+        self.resume_cause(&input);
         let is_own = |call: crate::protocol::CallId| call.run == core.identity.run;
         match input {
             Input::Message { body, sender, call } => match self.setting.class {
@@ -56,6 +76,14 @@ impl<'s, 'p> Scheduler<'s, 'p> {
                 self.changes.is_input_final = matches!(&body, Data::Error(error)
                     if error.properties().get(&"passing".into()) == Some(&Data::Boolean(false)));
                 self.receive_reply(call.number, &body)
+            }
+            // Only services report progress, and they have no instance key.
+            Input::Progress {
+                call,
+                sender: Some(from),
+                ..
+            } if from.key.is_some() && self.has_ledger() && !is_own(call) => {
+                self.cancel_handler_of(call, from)
             }
             Input::Progress { call, body, .. } if is_own(call) => {
                 self.receive_progress(call.number, &body)
@@ -71,7 +99,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
             }
             Input::Timer { timer } => self.receive_timer(timer),
             Input::Cancel if self.changes.table.ending.is_none() => {
-                self.cancel_run(PendingExit::Failure(None, ScriptError::cancelled()))?;
+                self.cancel_self()?;
                 Ok(Step::Continue)
             }
             Input::Cancel | Input::Start { .. } | Input::Restart { .. } => self.note(Note::Ignored),
@@ -178,6 +206,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
 
     /// Handles an error that has left the worker's function or a callback. If the run restarts, the turn is undone.
     pub(super) fn fail(&mut self, thrown: &Value<'p>) -> Result<Step<'p>, Abort> {
+        self.check_bug(thrown)?;
         let error = self.machine.uncaught(thrown);
         if self.changes.table.ending.is_some() {
             let line = format!("an error occurred while the run was ending: {error}");
@@ -197,8 +226,9 @@ impl<'s, 'p> Scheduler<'s, 'p> {
                 context.limits,
                 context.semantics,
             );
+        self.report_committed_saga(None);
         match restarts {
-            true => Err(error.into()),
+            true => Err(Abort::Failure(error.into())),
             false => {
                 let error = self.failure_for_parent(error, thrown)?;
                 self.conclude(PendingExit::Failure(None, error))
@@ -227,11 +257,39 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         if !self.changes.table.suspended.is_empty() {
             self.prune_suspended();
         }
-        if self.setting.class.is_some() && !self.changes.table.doubts.is_empty() {
-            self.prune_doubts();
+        // Most turns of a class leave nothing behind.
+        if !self.changes.table.is_empty() {
+            self.finish_ledger(*end != End::Waiting);
         }
         if *end != End::Waiting {
             self.finish_run(end);
+        }
+    }
+
+    fn finish_ledger(&mut self, has_ended: bool) {
+        if self.setting.class.is_some() {
+            self.store_handler_cause();
+            self.prune_handlers();
+        } else if !has_ended {
+            self.store_cause();
+        }
+        if !self.ledger().requests.is_empty() {
+            if self.changes.must_prune || has_ended {
+                self.prune_requests(has_ended);
+            }
+            self.report_old_doubts();
+        }
+        if self.changes.must_prune {
+            self.prune_steps();
+        }
+        let table = &mut self.changes.table;
+        let has_work = table.wait_count() > 0;
+        let ledger = &mut table.ledger;
+        ledger.has_abandoned =
+            has_work && (ledger.has_abandoned || self.machine.state.has_abandoned);
+        if ledger.requests.is_empty() {
+            ledger.last_message_turn = 0;
+            ledger.library_keys.retain(|_| has_work);
         }
     }
 
@@ -277,7 +335,12 @@ impl<'s, 'p> Scheduler<'s, 'p> {
             rejected: table.rejected,
             ..Table::default()
         };
-        let is_step = |entry: &Unresolved| entry.kind != UnresolvedKind::OpenCall;
+        let is_step = |entry: &Unresolved| {
+            !matches!(
+                entry.kind,
+                UnresolvedKind::OpenCall | UnresolvedKind::Ambiguous
+            )
+        };
         if let End::Failed(error) = end
             && error.code == CANCELLED
             && self.unresolved().iter().any(is_step)
@@ -338,11 +401,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
 
     /// Returns a scope and the scopes that enclose it, innermost first.
     pub(super) fn scopes_from(&self, first: Option<NodeId>) -> impl Iterator<Item = NodeId> {
-        // A parent is older than its child, so even a corrupt image cannot make this endless.
-        std::iter::successors(first, |id| {
-            let parent = self.machine.node(*id).slot(scope::PARENT).as_node();
-            parent.filter(|parent| parent.index() < id.index())
-        })
+        self.machine.scopes_from(first)
     }
 
     pub(super) fn is_within(&self, inner: Option<NodeId>, outer: Option<NodeId>) -> bool {

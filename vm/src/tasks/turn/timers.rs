@@ -26,7 +26,7 @@ impl<'p> Scheduler<'_, 'p> {
         }
         let sets = |effect: &Effect| matches!(effect, Effect::SetTimer { timer: set, .. } if *set == timer);
         if let Some(at) = effects.iter().rposition(sets) {
-            effects.remove(at);
+            self.changes.remove_effect(at);
         }
     }
 
@@ -73,6 +73,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     pub(super) fn receive_timer(&mut self, timer: u64) -> Result<Step<'p>, Abort> {
+        self.machine.state.is_timer_turn = true;
         let table = &self.changes.table;
         if let Some(at) = table
             .waits

@@ -56,6 +56,12 @@ impl<'p> Scheduler<'_, 'p> {
             },
         };
         let promise = self.passive_wait(wait::RECEIVE, &options, predicate, drops.into())?;
+        if self.has_ledger()
+            && self.machine.is_in_loop()
+            && let Some(terms) = self.machine.field(promise, promise::WAIT).as_node()
+        {
+            self.machine.set_field(terms, wait::IS_CAUSE, true);
+        }
         if let Some(error) = self.current_cancellation() {
             self.machine.settle(promise, Err(Value::Node(error)))?;
         }
@@ -313,8 +319,15 @@ impl<'p> Scheduler<'_, 'p> {
                 _ => Err(Abort::Deferred),
             };
         };
-        if self.setting.definition.options.daemon {
+        let is_daemon = self.setting.definition.options.daemon;
+        if is_daemon {
             self.clear_doubts();
+        }
+        if self.has_ledger() {
+            let is_in_loop = self.term(self.changes.table.waits[at].promise, wait::IS_CAUSE);
+            self.changes.cause =
+                (is_daemon || is_truthy(&is_in_loop)).then(|| self.message_cause());
+            self.ledger_mut().last_message_turn = self.setting.core.step;
         }
         if let (Some(call), Some(sender)) = (call, sender) {
             self.add_question(call, sender);

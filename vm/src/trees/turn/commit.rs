@@ -79,6 +79,7 @@ pub(crate) fn run_commands(
         retries_deferred,
         last_state,
         needs_saga_tracking,
+        causes: Default::default(),
     }
 }
 

@@ -121,7 +121,13 @@ impl Workers {
         let is_suspended = instance.record.is_suspended();
         if runs && (!is_suspended || self.outbox.records.tracks_calls()) {
             self.outbox.load_run(&mut instance)?;
-            let awaits = instance.run.as_ref().is_some_and(|run| run.awaits(call));
+            // A calling worker reports its cancellation in the same way, so that it bypasses the mailbox.
+            let is_from_caller = message
+                .from
+                .as_ref()
+                .is_some_and(|from| from.key().is_some());
+            let awaits = instance.run.as_ref().is_some_and(|run| run.awaits(call))
+                || (is_from_caller && self.outbox.cancels_only_handlers(&instance)?);
             if awaits && !is_suspended {
                 return self.turn(handle, instance, &TurnTrigger::message(message));
             }

@@ -136,6 +136,7 @@ impl StateExpression {
             seed: [0; 16],
             limits: &limits,
             input: None,
+            cause: None,
             semantics: vm::semantics::LATEST,
         };
         let input = vm::Input::Start {

@@ -169,6 +169,7 @@ impl Gateway {
             seed: [0; 16],
             limits: &self.limits,
             input: Some([0; 16]),
+            cause: None,
             semantics: vm::semantics::LATEST,
         };
         let mut moved = migrate((&old, &new), &plan, &worker, None, &context);

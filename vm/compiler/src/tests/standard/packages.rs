@@ -34,6 +34,7 @@ fn evaluate(files: &[(&str, &str)], imports: &str, expression: &str) -> String {
         seed: [0; 16],
         limits: &Limits::default(),
         input: None,
+        cause: None,
         semantics: vm::semantics::LATEST,
     };
     let (config, outbox) = (Data::Undefined, None);

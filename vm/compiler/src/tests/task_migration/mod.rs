@@ -63,6 +63,7 @@ fn context(limits: &Limits) -> TurnContext<'_> {
         seed: [7; 16],
         limits,
         input: Some([1; 16]),
+        cause: None,
         semantics: vm::semantics::LATEST,
     }
 }

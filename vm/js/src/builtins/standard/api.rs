@@ -9,7 +9,7 @@ use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
 
-/// The global functions of the script API in a standard program.
+/// The global functions of the script API in a standard program. Those of later editions come last.
 pub const API_NAMES: &[&str] = &[
     "act",
     "attempt",
@@ -47,27 +47,40 @@ pub const API_NAMES: &[&str] = &[
     "whileLoop",
     "withState",
     "worker",
+    "step",
 ];
+
+/// Returns the global functions of the script API that an edition has.
+pub fn api_names(edition: crate::edition::Edition) -> &'static [&'static str] {
+    &API_NAMES[..API_NAMES.len() - usize::from(!edition.has_steps())]
+}
 
 /// The global functions of the web platform that act on the run.
 const TIMER_NAMES: &[&str] = &["setTimeout", "setInterval", "clearTimeout", "clearInterval"];
 
-/// The operations on which the runtime's TypeScript files build `saga`, `attempt`, `race`, `forEach` and `fetch`.
+/// The operations on which the runtime's TypeScript files build `saga`, `step`, `attempt` and the like.
 const RUNTIME_NAMES: &[&str] = &[
     "abortCall",
+    "addStepUndo",
     "addUndo",
     "beginAttempt",
     "beginSaga",
+    "beginStep",
+    "beginStepUndo",
     "beginUndos",
     "cancelScope",
     "endAttempt",
     "endSaga",
+    "endStep",
+    "endStepUndo",
     "failUndo",
     "linkCall",
     "newScope",
     "nextUndo",
+    "resumeStep",
     "retryDelay",
     "runIn",
+    "stepTimeout",
 ];
 
 pub(super) static LIBRARY: Library = Library {

@@ -39,7 +39,7 @@ use crate::image::Node;
 use crate::machine::natives::{Family, Natives};
 use realm::Realm;
 
-pub use api::API_NAMES;
+pub use api::{API_NAMES, api_names};
 
 /// A part of the standard library.
 struct Library {

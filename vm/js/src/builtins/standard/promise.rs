@@ -86,6 +86,10 @@ fn settle_once<'p>(
     let once = own_node(machine, 0)?;
     if let Some(promise) = machine.node(once).slot(0).as_node() {
         machine.set_field(once, 0, Slot::Undefined);
+        // A promise that now follows another has not settled yet.
+        if !outcome.is_ok_and(|value| machine.node_of(&value, Class::Promise).is_some()) {
+            machine.abandon(once, true, outcome.is_err());
+        }
         machine.complete(
             &Capability {
                 promise,

@@ -63,7 +63,12 @@ impl<'p> Machine<'p> {
     /// Returns the next 64 random bits.
     pub fn random_bits(&self) -> Result<u64, Trap> {
         let fixed = || self.used().instructions.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        self.host.random_bits().or_else(|trap| {
+        let drawn = self.host.random_bits().map(|bits| {
+            let mut bytes = bits.to_be_bytes();
+            self.host.draw(self, &mut bytes, false);
+            u64::from_be_bytes(bytes)
+        });
+        drawn.or_else(|trap| {
             if self.is_deploying_package() {
                 Ok(fixed())
             } else {

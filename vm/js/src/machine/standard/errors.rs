@@ -107,6 +107,32 @@ impl<'p> Machine<'p> {
         })
     }
 
+    /// Returns whether an active or awaiting call outside the runtime is in the body of a loop.
+    pub fn is_in_loop(&self) -> bool {
+        let result = self.state.resumed;
+        let result = result.and_then(|id| self.node(id).slot(coroutine::RESULT).as_node());
+        let awaiting = result
+            .into_iter()
+            .flat_map(|promise| self.awaiting_sites(promise));
+        self.call_sites()
+            .into_iter()
+            .chain(awaiting)
+            .any(|(function, site)| {
+                let details = self.code.details(function);
+                details.is_some_and(|details| details.origin != FileOrigin::Runtime) && {
+                    let mut later = self
+                        .code
+                        .function(function)
+                        .instructions
+                        .iter()
+                        .skip(site as usize);
+                    later.any(|instruction| {
+                        instruction.target().is_some_and(|target| target <= site)
+                    })
+                }
+            })
+    }
+
     fn set_stack(&mut self, error: NodeId, sites: &CallSites) {
         let is_visible = |function: FunctionIndex| {
             self.code

@@ -3,8 +3,10 @@
 //! The interpreter loop, frames, meter and arithmetic are the same for all programs. In a standard program every object
 //! is a [`Node`], and the steps that involve objects come here. Functions are named after the operations of ECMAScript.
 
+mod abandonment;
 mod arrays;
 mod bigints;
+mod bugs;
 mod calls;
 mod conversion;
 mod coroutines;
@@ -53,6 +55,12 @@ pub struct State<'p> {
     pub scope: Option<NodeId>,
     /// The coroutine that the current job has resumed.
     resumed: Option<NodeId>,
+    /// The reaction or coroutine that the current job has notified.
+    pub listener: Option<NodeId>,
+    /// Whether the input of this turn is a timer.
+    pub is_timer_turn: bool,
+    /// Whether this turn has flagged a node as [`Flags::ABANDONED`].
+    pub has_abandoned: bool,
     /// The promise of the combinator that is adding a reaction.
     pub(crate) combinator: Option<NodeId>,
     jobs: VecDeque<promises::Job>,
@@ -66,6 +74,8 @@ pub struct State<'p> {
 /// The part of the state that most turns never need.
 #[derive(Debug, Default)]
 struct Rare {
+    /// The errors that the engine has thrown, oldest first, and whether each is pending.
+    engine_errors: Vec<(NodeId, bool)>,
     /// The last thrown value that is not an error, and so has no stack of its own.
     thrown: Option<(Slot, CallSites)>,
     /// The location of the first write that `protects_modules` forbids.
@@ -84,6 +94,9 @@ impl State<'_> {
             callee: Intrinsic::FunctionPrototype.id(),
             scope: None,
             resumed: None,
+            listener: None,
+            is_timer_turn: false,
+            has_abandoned: false,
             combinator: None,
             jobs: VecDeque::new(),
             events: Vec::new(),
@@ -210,11 +223,15 @@ impl<'p> Machine<'p> {
     /// result must not refer to nodes.
     pub fn without_effects<T>(&mut self, run: impl FnOnce(&mut Self) -> T) -> T {
         let (jobs, events) = (self.state.jobs.len(), self.state.events.len());
+        let errors = self.engine_errors().len();
         self.heap.nodes.set_checkpoint();
         let result = run(self);
         self.heap.nodes.roll_back();
         self.state.jobs.truncate(jobs);
         self.state.events.truncate(events);
+        if let Some(rare) = &mut self.state.rare {
+            rare.engine_errors.truncate(errors);
+        }
         result
     }
 }

@@ -6,7 +6,7 @@
 use super::{Completion, Machine};
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
-use crate::image::layout::{promise, reaction};
+use crate::image::layout::{promise, reaction, scope};
 use crate::image::{Class, Flags, Intrinsic, Node, Slot};
 
 #[derive(Debug)]
@@ -105,8 +105,12 @@ impl<'p> Machine<'p> {
         } else if outcome.is_err() && !node.has(Flags::HANDLED) {
             self.state.events.push(Event::Rejected(id));
         }
+        if let Err(reason) = &outcome {
+            self.set_pending(reason, true);
+        }
         let inputs = inputs.map_or(Ok(Vec::new()), |inputs| self.fields(inputs, 0))?;
         for input in inputs.iter().filter_map(Value::as_node) {
+            self.abandon_input(input, id);
             self.remove_listeners(input, |_, listener| {
                 listener.class == Class::Reaction
                     && listener.slot(reaction::COMBINATOR).as_node() == Some(id)
@@ -297,6 +301,8 @@ impl<'p> Machine<'p> {
         self.report_listeners(id);
         if !self.node(id).has(Flags::HANDLED) {
             self.node_mut(id).set_flag(Flags::HANDLED, true);
+        } else if self.node(id).has(Flags::ABANDONED) && self.reads_value(listener) {
+            self.node_mut(id).set_flag(Flags::ABANDONED, false);
         }
         if self.node(id).word != promise::PENDING {
             return self.enqueue(Job::Notify {
@@ -307,6 +313,12 @@ impl<'p> Machine<'p> {
         let node = self.node_mut(id);
         node.set_slot(node.slots.len().max(promise::LISTENERS), listener);
         self.charge(48)
+    }
+
+    /// Returns false for a listener that only handles errors, as in `loser.catch(() => {})`.
+    fn reads_value(&self, listener: NodeId) -> bool {
+        let node = self.node(listener);
+        node.class != Class::Reaction || node.slot(reaction::ON_FULFILLED).as_node().is_some()
     }
 
     /// Removes the queued job that would resume a coroutine.
@@ -326,6 +338,7 @@ impl<'p> Machine<'p> {
         match job {
             Job::Notify { listener, promise } => {
                 let outcome = self.outcome(promise).unwrap_or(Ok(Value::Undefined));
+                self.state.listener = Some(listener);
                 match self.node(listener).class {
                     Class::Reaction => self.react(listener, outcome)?,
                     _ => self.wake(listener, outcome)?,
@@ -353,6 +366,15 @@ impl<'p> Machine<'p> {
         Ok(true)
     }
 
+    /// Returns a scope and the scopes that enclose it, innermost first.
+    pub fn scopes_from(&self, first: Option<NodeId>) -> impl Iterator<Item = NodeId> {
+        // A parent is older than its child, so even a corrupt image cannot make this endless.
+        std::iter::successors(first, |id| {
+            let parent = self.node(*id).slot(scope::PARENT).as_node();
+            parent.filter(|parent| parent.index() < id.index())
+        })
+    }
+
     /// Runs code in a scope. Everything that it begins belongs to that scope.
     pub fn in_scope<T>(&mut self, scope: Option<NodeId>, run: impl FnOnce(&mut Self) -> T) -> T {
         let outer = std::mem::replace(&mut self.state.scope, scope);
@@ -371,6 +393,9 @@ impl<'p> Machine<'p> {
             let outcome = match machine.field(id, at) {
                 Value::Undefined => outcome,
                 callback => {
+                    if let Err(reason) = &outcome {
+                        machine.note_callback(&callback, reason);
+                    }
                     let result: Completion<'p> =
                         machine.call(&callback, &[outcome.unwrap_or_else(|reason| reason)]);
                     machine.caught(result)?

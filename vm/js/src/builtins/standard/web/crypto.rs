@@ -72,6 +72,7 @@ fn random_bytes<'p>(
     pay(machine, count, 1)?;
     let mut bytes = vec![0; count];
     machine.host.secure_bytes(&mut bytes)?;
+    machine.host.draw(machine, &mut bytes, true);
     buffer(machine, bytes)
 }
 
@@ -80,6 +81,7 @@ fn random_uuid<'p>(machine: &mut Machine<'p>, _: &Value<'p>, _: &[Value<'p>]) ->
     machine.spend(HASH_INSTRUCTIONS / 4)?;
     let mut bytes = [0; 16];
     machine.host.secure_bytes(&mut bytes)?;
+    machine.host.draw(machine, &mut bytes, true);
     bytes[6] = bytes[6] & 0x0f | 0x40;
     bytes[8] = bytes[8] & 0x3f | 0x80;
     let mut text = format!("{:032x}", u128::from_be_bytes(bytes));

@@ -2,6 +2,8 @@
 //!
 //! Every node that the table names is a root for the collector.
 
+mod ledger;
+
 use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
@@ -11,6 +13,11 @@ use crate::program::Program;
 use crate::protocol::{CallId, PendingExit, RequestOptions, Row, Rows, StepKey, Target};
 use js::data::value::NodeId;
 use js::data::{Address, Data};
+
+pub(crate) use ledger::{
+    CauseRange, Fingerprint, KeySpace, Ledger, LibraryKey, Link, Renewal, RequestCount,
+    RequestOutcome, SentRequest, StepRecord,
+};
 
 /// The size at which a record counts towards the state size limit.
 const RECORD_BYTES: u64 = 48;
@@ -43,6 +50,9 @@ pub(crate) struct Table {
     pub(crate) rejected: Vec<NodeId>,
     /// How the run ends once its cancellation is complete.
     pub(crate) ending: Option<Box<PendingExit>>,
+    /// It is stored separately, because earlier snapshot formats do not have it.
+    #[serde(skip)]
+    pub(crate) ledger: Ledger,
 }
 
 /// A position in the script.
@@ -189,7 +199,7 @@ pub(crate) struct Doubt {
     pub(crate) key: StepKey,
     /// The scope of the handler that sent it.
     pub(crate) owner: Option<NodeId>,
-    /// The promise of a call that lost a race. A new listener on it ends the doubt.
+    /// The promise of a call that lost a race, or the node at which its result gets lost. A new listener ends the doubt.
     pub(crate) promise: Option<NodeId>,
 }
 
@@ -301,7 +311,7 @@ pub(crate) struct Cancellation {
 impl Table {
     /// Returns whether the table has no records. Unlike a comparison, this is cheap.
     pub(crate) fn is_empty(&self) -> bool {
-        self.record_count() == 0 && self.ending.is_none()
+        self.record_count() == 0 && self.ending.is_none() && self.ledger.is_empty()
     }
 
     fn record_count(&self) -> usize {
@@ -326,7 +336,9 @@ impl Table {
     pub(crate) fn stored_bytes(&self) -> u64 {
         let keys: usize = self.key_logs.iter().map(|log| log.keys.len()).sum();
         let undos: usize = self.sagas.iter().map(|saga| saga.undos.len()).sum();
-        (keys + undos + self.states.len()) as u64 * RECORD_BYTES + self.calls.stored_bytes()
+        (keys + undos + self.states.len()) as u64 * RECORD_BYTES
+            + self.calls.stored_bytes()
+            + self.ledger.stored_bytes()
     }
 
     /// Returns every node that the table names.
@@ -375,6 +387,7 @@ impl Table {
             roots.extend(&mut cancellation.scope);
             roots.extend(&mut cancellation.suspended);
         }
+        self.ledger.add_roots(&mut roots, first != 0);
         roots
     }
 
@@ -387,6 +400,7 @@ impl Table {
             locations.extend(saga.in_doubt.iter_mut().map(|step| &mut step.at));
             locations.extend(&mut saga.last_undo);
         }
+        locations.extend(self.ledger.requests.iter_mut().map(|sent| &mut sent.at));
         locations
     }
 

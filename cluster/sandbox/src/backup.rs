@@ -1,0 +1,67 @@
+//! Backups and restores in the sandbox, and the client requests that are sent again after a restore.
+
+use bytes::Bytes;
+use cluster::command::{Command, GatewayHeader, Idempotency, SendRequest};
+use cluster::store::memory::{FlushMode, MemoryStores};
+use cluster::store::{GroupId, StoreProvider};
+use cluster::{Body, Shard, ShardError};
+use transport::Address;
+use vm::Data;
+
+use crate::{ExternalServices, Sandbox, SandboxError};
+
+/// The stored state of a sandbox at one moment.
+#[derive(Clone, Debug)]
+pub struct Backup {
+    records: Vec<(Bytes, Bytes)>,
+}
+
+impl<O: ExternalServices> Sandbox<O> {
+    /// Copies the stored state.
+    pub fn back_up(&self) -> Result<Backup, SandboxError> {
+        let records = self.state().scan(&[], None, usize::MAX);
+        Ok(Backup {
+            records: records.map_err(ShardError::from)?,
+        })
+    }
+
+    /// Returns to a backup. As in a restored cluster, the clock does not go back, and new runs and client messages get
+    /// other ids and random values than those that were lost.
+    pub fn restore(&mut self, backup: &Backup) -> Result<(), SandboxError> {
+        let store = MemoryStores::new(FlushMode::EveryUnits(1)).open(GroupId(1));
+        let mut store = store.map_err(ShardError::from)?;
+        for (key, value) in &backup.records {
+            store.put(key, value.clone());
+        }
+        store.commit(self.index).map_err(ShardError::from)?;
+        self.identity.incarnation.0 += 1;
+        self.shard = Shard::open(self.identity, store)?;
+        self.apply_entry(vec![Command::BeginIncarnation(self.identity.incarnation)])?;
+        self.injected = 0;
+        self.installed.clear();
+        let entropy = blake3::hash(&self.entropy);
+        self.entropy.copy_from_slice(&entropy.as_bytes()[..16]);
+        self.take_leadership()
+    }
+
+    /// Sends a client's message with an idempotency key, then runs all work that is due.
+    pub fn send_once(&mut self, to: &Address, body: Data, key: &str) -> Result<(), SandboxError> {
+        let body = Body::from_data(body);
+        let idempotency = Some(Idempotency {
+            key: key.to_owned(),
+            digest: *blake3::hash(body.bytes()).as_bytes(),
+        });
+        let gateway = GatewayHeader {
+            idempotency,
+            ..self.header()
+        };
+        self.turns = 0;
+        self.apply_entry(vec![Command::Send(SendRequest {
+            gateway,
+            to: to.clone(),
+            from: None,
+            body,
+        })])?;
+        self.settle()
+    }
+}

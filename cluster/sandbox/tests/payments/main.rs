@@ -1,0 +1,85 @@
+//! A seeded property test of payments in async workers. Its oracle is the intent of each program's author and the ledger
+//! of a bank, not Troupe's rules for keys: the ledger is right, or the run is visibly suspended or unresolved.
+//!
+//! `TROUPE_TEST_SEED=N` sets the first seed, and `TROUPE_TEST_CASES=N` the number of programs.
+#![allow(clippy::unwrap_used)]
+
+mod bank;
+mod generate;
+mod random;
+mod verdict;
+mod world;
+
+use std::collections::BTreeMap;
+
+use generate::Script;
+use verdict::Verdict;
+use vm::semantics::LATEST;
+use world::World;
+
+const PROGRAMS_PER_SEED: u64 = 10;
+
+/// The number of violations that are printed.
+const EXAMPLES_MAX: usize = 12;
+
+#[allow(
+    clippy::disallowed_methods,
+    reason = "the settings only select the seeds"
+)]
+fn setting(name: &str) -> Option<u64> {
+    Some(std::env::var(name).ok()?.parse().expect(name))
+}
+
+/// Returns the number of payments with each verdict.
+fn run(edition: u32, semantics: u32, programs: u64) -> BTreeMap<Verdict, u64> {
+    let first = setting("TROUPE_TEST_SEED").unwrap_or(0);
+    let programs = setting("TROUPE_TEST_CASES").unwrap_or(programs);
+    let (mut counts, mut examples, mut resumed) = (BTreeMap::new(), 0, 0);
+    for seed in first..first + programs.div_ceil(PROGRAMS_PER_SEED) {
+        let world = World::run(
+            Script::generate(seed, edition, PROGRAMS_PER_SEED),
+            seed,
+            semantics,
+        );
+        resumed += world.resumed;
+        for (verdict, description) in verdict::judge(&world, edition) {
+            *counts.entry(verdict).or_default() += 1;
+            if verdict.is_violation() && examples < EXAMPLES_MAX {
+                examples += 1;
+                println!(
+                    "\nTROUPE_TEST_SEED={seed} TROUPE_TEST_CASES=1: {verdict:?}\n{description}"
+                );
+            }
+        }
+    }
+    println!("{programs} programs, {resumed} fixed and resumed; payments: {counts:?}");
+    counts
+}
+
+fn check(edition: u32, programs: u64) {
+    let counts = run(edition, LATEST, programs);
+    assert!(
+        !counts.keys().any(|verdict| verdict.is_violation()),
+        "{counts:?}"
+    );
+    // Reporting every payment would satisfy the oracle too.
+    assert!(
+        counts[&Verdict::Right] * 10 >= counts.values().sum::<u64>() * 8,
+        "{counts:?}"
+    );
+}
+
+#[test]
+fn edition_2_pays_as_intended() {
+    check(2, 300);
+}
+
+#[test]
+fn edition_1_pays_as_intended() {
+    check(1, 150);
+}
+
+#[test]
+fn the_oracle_finds_the_double_charges_of_semantics_4() {
+    assert!(run(1, 4, 80).contains_key(&Verdict::ChargedTooOften));
+}

@@ -1,0 +1,256 @@
+//! Runs the orders of a script against the bank, through cancellations, failovers, fixes and a restore.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use cluster::query::{self, InstanceView};
+use cluster::record::{DisplayStatus, InstanceStatus};
+use sandbox::{Address, Backup, Event, Namespace, Sandbox, Settings};
+use vm::migration::{AcceptedRisks, Plan};
+use vm::{BuildLimits, Data, Program};
+
+use crate::bank::Bank;
+use crate::generate::{BUG, Script};
+use crate::random::Random;
+
+/// The operator and the clients act within this time.
+const ACTIVE_MS: u64 = 5_000;
+const END_MS: u64 = 1_000 * 24 * 60 * 60 * 1000;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Action {
+    Buy(usize),
+    Cancel(usize),
+    FailOver,
+    BackUp,
+    Restore,
+    Fix,
+}
+
+pub(crate) struct World {
+    pub script: Script,
+    pub sandbox: Sandbox<Bank>,
+    /// The script, and its fix once that is needed.
+    programs: Vec<Program>,
+    pub actions: Vec<(u64, Action)>,
+    backup: Option<(Backup, BTreeSet<u64>)>,
+    /// The period that a restore has discarded.
+    pub lost_ms: Range<u64>,
+    /// The numbers that the orders have sent to their outboxes.
+    pub completed: BTreeSet<u64>,
+    pub resumed: u64,
+}
+
+pub(crate) fn compile(text: &str) -> Program {
+    let files = [
+        ("orders.js", text),
+        (
+            "node_modules/pay/package.json",
+            r#"{ "name": "pay", "type": "module" }"#,
+        ),
+        ("node_modules/pay/index.js", include_str!("library.js")),
+    ];
+    let files = BTreeMap::from(files.map(|(name, text)| (name.to_owned(), text.to_owned())));
+    let compiled = compiler::compile_files("orders.js", &files, &BuildLimits::default());
+    compiled
+        .unwrap_or_else(|error| panic!("{text}\n{:?}", error.diagnostics))
+        .program
+}
+
+fn schedule(random: &mut Random, orders: usize) -> Vec<(u64, Action)> {
+    let mut actions = vec![(random.below(ACTIVE_MS), Action::Fix)];
+    for order in 0..orders {
+        let start_ms = random.below(ACTIVE_MS / 2);
+        actions.push((start_ms, Action::Buy(order)));
+        if random.one_in(6) {
+            actions.push((
+                start_ms + random.below(ACTIVE_MS / 4),
+                Action::Cancel(order),
+            ));
+        }
+    }
+    if random.one_in(3) {
+        actions.push((random.below(ACTIVE_MS), Action::FailOver));
+    }
+    if random.one_in(3) {
+        let backup_ms = random.below(ACTIVE_MS / 2);
+        let restore_ms = backup_ms + random.below(ACTIVE_MS);
+        // Clients and the operator repeat the requests that the restore has lost.
+        let is_lost = |(at_ms, _): &&(u64, Action)| (backup_ms + 1..=restore_ms).contains(at_ms);
+        let lost: Vec<_> = actions.iter().filter(is_lost).copied().collect();
+        actions.extend([(backup_ms, Action::BackUp), (restore_ms, Action::Restore)]);
+        actions.extend(
+            lost.into_iter()
+                .map(|(at_ms, action)| (at_ms + restore_ms - backup_ms, action)),
+        );
+    }
+    actions.sort_by_key(|(at_ms, _)| *at_ms);
+    actions
+}
+
+impl World {
+    pub(crate) fn run(script: Script, seed: u64, semantics: u32) -> World {
+        let settings = Settings {
+            seed,
+            semantics,
+            ..Settings::default()
+        };
+        let mut world = World {
+            sandbox: Sandbox::empty(settings, Bank::new(seed)).unwrap(),
+            programs: vec![compile(&script.lines.join("\n"))],
+            actions: schedule(&mut Random(seed.rotate_left(32)), script.orders.len()),
+            script,
+            backup: None,
+            lost_ms: 0..0,
+            completed: BTreeSet::new(),
+            resumed: 0,
+        };
+        // Both are slow.
+        if seed.is_multiple_of(16) {
+            world.sandbox.enable_validation();
+            world.sandbox.disable_cache();
+        }
+        world.deploy(0);
+        for (at_ms, action) in world.actions.clone() {
+            world.advance(at_ms);
+            world = world.act(action, at_ms);
+        }
+        // The operator looks again after a minute, and after each month.
+        let months = (1..8).map(|month| month * 31 * 24 * 60 * 60 * 1000);
+        for at_ms in [60_000].into_iter().chain(months).chain([END_MS]) {
+            world.fix();
+            world.advance(at_ms);
+        }
+        world
+    }
+
+    fn deploy(&mut self, version: usize) {
+        let program = &self.programs[version];
+        let names: Vec<&str> = program
+            .workers()
+            .map(|worker| worker.name.as_str())
+            .collect();
+        self.sandbox.deploy(program, &names).unwrap();
+    }
+
+    fn address(&self, order: usize) -> Address {
+        let name = &self.script.orders[order].name;
+        Address::parse(Namespace::default(), &format!("{name}/1")).unwrap()
+    }
+
+    fn act(mut self, action: Action, at_ms: u64) -> World {
+        match action {
+            Action::Buy(order) => {
+                let message = Data::object_from([("type", Data::text("buy"))]).unwrap();
+                self.sandbox
+                    .send_once(&self.address(order), message, "buy")
+                    .unwrap();
+            }
+            Action::Cancel(order) => {
+                let view = query::instance(self.sandbox.state(), &self.address(order)).unwrap();
+                if let Some(view) = view.filter(|view| view.status == InstanceStatus::Running) {
+                    self.sandbox.stop(&view.address, true).unwrap();
+                }
+            }
+            Action::FailOver => {
+                self.sandbox.services_mut().drop_connections();
+                self.sandbox = self.sandbox.fail_over().unwrap();
+            }
+            Action::BackUp => {
+                self.backup = Some((self.sandbox.back_up().unwrap(), self.completed.clone()));
+                self.lost_ms.start = at_ms;
+            }
+            Action::Restore => {
+                let (backup, completed) = self.backup.take().unwrap();
+                (self.completed, self.lost_ms.end) = (completed, at_ms + 1);
+                self.sandbox.services_mut().drop_connections();
+                self.sandbox.restore(&backup).unwrap();
+            }
+            Action::Fix => self.fix(),
+        }
+        self
+    }
+
+    /// Resumes the runs that the bug has suspended, with the fix.
+    fn fix(&mut self) {
+        for view in self.instances() {
+            let is_bug = view
+                .error
+                .as_ref()
+                .is_some_and(|error| error.message.contains("reading 'code'"));
+            if view.display_status() != DisplayStatus::Suspended || !is_bug {
+                continue;
+            }
+            if self.programs.len() == 1 {
+                self.programs.push(compile(
+                    &self.script.lines.join("\n").replace(BUG[0], BUG[1]),
+                ));
+            }
+            self.deploy(1);
+            let plan = Plan::new(
+                &self.programs[0],
+                &self.programs[1],
+                &view.worker,
+                AcceptedRisks::default(),
+            );
+            self.resumed += u64::from(
+                self.sandbox
+                    .resume(&view.address, Some(&plan.unwrap()))
+                    .is_ok(),
+            );
+        }
+    }
+
+    fn advance(&mut self, until_ms: u64) {
+        loop {
+            let bank_ms = self
+                .sandbox
+                .services()
+                .pending
+                .keys()
+                .next()
+                .map(|(due_ms, _)| *due_ms);
+            let due = bank_ms.into_iter().chain(self.sandbox.next_due_ms()).min();
+            let now_ms = due.unwrap_or(until_ms).min(until_ms);
+            self.sandbox.services_mut().now_ms = now_ms;
+            self.sandbox.advance(now_ms).unwrap();
+            if bank_ms == Some(now_ms) {
+                let bank = self.sandbox.services_mut();
+                let (_, pending) = bank.pending.pop_first().unwrap();
+                if let Some((request, reply)) = bank.perform(pending) {
+                    self.sandbox.report(request, reply).unwrap();
+                }
+            } else if now_ms == until_ms {
+                break;
+            }
+        }
+        for event in self.sandbox.take_events() {
+            if let Event::Sent {
+                message: Data::Number(number),
+                ..
+            } = event
+            {
+                self.completed.insert(number as u64);
+            }
+        }
+    }
+
+    pub(crate) fn instances(&self) -> Vec<InstanceView> {
+        query::instances(
+            self.sandbox.state(),
+            &Namespace::default(),
+            None,
+            None,
+            usize::MAX,
+        )
+        .unwrap()
+    }
+
+    pub(crate) fn worker(&self, view: &InstanceView) -> vm::Worker {
+        let program = self
+            .programs
+            .iter()
+            .find(|program| program.hash().0 == view.program.0);
+        cluster::engine::script::run(program.unwrap(), view.snapshot.as_ref().unwrap()).unwrap()
+    }
+}

@@ -1,0 +1,87 @@
+//! Finds out whether a script has stopped waiting for a promise, even through async functions and promise wrappers.
+//!
+//! A combinator that settles early flags its other inputs, and a timer or an error that settles a `new Promise` flags
+//! the record of its resolving functions. Work is *abandoned* if its result can reach such a node, but no promise that
+//! the host waits for.
+
+use super::Machine;
+use crate::data::value::NodeId;
+use crate::error::Trap;
+use crate::image::layout::{coroutine, promise, reaction};
+use crate::image::{Class, Flags, Slot};
+use crate::semantics;
+
+/// The maximum number of nodes that one search visits. Beyond it, the work counts as awaited.
+const VISITED_MAX: usize = 256;
+
+impl Machine<'_> {
+    /// Flags a node whose result is no longer awaited. A race that another reply has won flags nothing, because pools
+    /// of concurrent work are written that way.
+    pub(crate) fn abandon(&mut self, id: NodeId, is_race: bool, is_rejected: bool) {
+        let is_timeout = is_race && self.state.is_timer_turn;
+        if (is_timeout || is_rejected) && semantics::derives_keys_from_causes(self.semantics) {
+            let node = self.heap.nodes.get_mut(id);
+            node.set_flag(Flags::ABANDONED, true);
+            node.set_flag(Flags::TIMED_OUT, is_timeout);
+            self.state.has_abandoned = true;
+        }
+    }
+
+    /// Flags an input of a combinator that has just settled, if the input is pending.
+    pub(super) fn abandon_input(&mut self, input: NodeId, combinator: NodeId) {
+        let listeners = self.node(input).slots.iter().skip(promise::LISTENERS);
+        let mut listeners = listeners.filter_map(Slot::as_node).map(|id| self.node(id));
+        let own = listeners.find(|listener| {
+            listener.class == Class::Reaction
+                && listener.slot(reaction::COMBINATOR).as_node() == Some(combinator)
+        });
+        drop(listeners);
+        // A race passes on a value with its `resolve` function, which has one slot. A collector has more.
+        if let Some(callback) = own.and_then(|own| own.slot(reaction::ON_FULFILLED).as_node()) {
+            let is_race = self.node(callback).slots.len() == 1;
+            let is_rejected = self.node(combinator).word == promise::REJECTED;
+            self.abandon(input, is_race, is_rejected);
+        }
+    }
+
+    /// If the result of a promise or listener is abandoned, returns the flagged node at which it gets lost. `root` and
+    /// the promises of handlers are awaited.
+    pub fn abandoned_at(&mut self, start: NodeId, root: NodeId) -> Result<Option<NodeId>, Trap> {
+        let (mut visited, mut next, mut found) = (vec![start], 0, None);
+        while let Some(id) = visited.get(next).copied() {
+            let node = self.node(id);
+            let is_awaited =
+                node.class == Class::Promise && (id == root || node.has(Flags::TRACKED));
+            if is_awaited || visited.len() > VISITED_MAX {
+                found = None;
+                break;
+            }
+            found = found.or(node.has(Flags::ABANDONED).then_some(id));
+            for receiver in self.receivers(id) {
+                if !visited.contains(&receiver) {
+                    visited.push(receiver);
+                }
+            }
+            next += 1;
+        }
+        self.spend(visited.len() as u64).map(|()| found)
+    }
+
+    /// Iterates over the nodes to which a node can pass a result. A function can call those that it has captured.
+    fn receivers(&self, id: NodeId) -> impl Iterator<Item = NodeId> {
+        let node = self.node(id);
+        let (skipped, count) = match node.class {
+            Class::Promise => (promise::LISTENERS, VISITED_MAX),
+            Class::AsyncCall | Class::AsyncGenerator => (coroutine::RESULT, 1),
+            Class::Reaction | Class::Record | Class::Native => (0, VISITED_MAX),
+            Class::Closure | Class::Bound | Class::Variable => (0, VISITED_MAX),
+            _ => (0, 0),
+        };
+        let captures = matches!(node.class, Class::Closure | Class::Bound | Class::Variable);
+        let slots = node.slots.iter().skip(skipped).take(count);
+        slots.filter_map(Slot::reference).filter(move |id| {
+            id.index() as usize >= self.heap.nodes.base().nodes.len()
+                && (!captures || id.is_marked() || self.node(*id).class == Class::Variable)
+        })
+    }
+}

@@ -1,0 +1,81 @@
+//! Follows the errors that the engine itself has thrown in this turn, so that the host can tell a bug from a `throw`.
+//!
+//! Such an error is *pending* from the moment it rejects a promise or enters an asynchronous `finally` block, until
+//! a `catch` clause or a rejection callback outside the runtime receives it. Nothing here is stored.
+
+use super::Machine;
+use crate::bytecode::Instruction;
+use crate::bytecode::standard::FileOrigin;
+use crate::data::value::{NodeId, Value};
+use crate::image::Class;
+
+impl<'p> Machine<'p> {
+    pub(in crate::machine) fn note_engine_error(&mut self, error: NodeId) {
+        let standard = self.code.standard.as_ref();
+        if standard.is_some_and(|standard| standard.edition.suspends_on_bugs()) {
+            self.state.rare().engine_errors.push((error, false));
+        }
+    }
+
+    pub(super) fn engine_errors(&self) -> &[(NodeId, bool)] {
+        let rare = self.state.rare.as_ref();
+        rare.map_or(&[], |rare| &rare.engine_errors)
+    }
+
+    fn find_engine_error(&self, value: &Value<'p>) -> Option<usize> {
+        let index = value.as_node()?.index();
+        self.engine_errors()
+            .binary_search_by_key(&index, |(error, _)| error.index())
+            .ok()
+    }
+
+    /// Returns whether the engine has thrown a value in this turn. Always false in an edition that does not suspend.
+    pub fn is_engine_error(&self, value: &Value<'p>) -> bool {
+        self.find_engine_error(value).is_some()
+    }
+
+    /// Returns the first engine error of this turn that the script has not caught.
+    #[inline]
+    pub fn pending_engine_error(&self) -> Option<Value<'p>> {
+        let mut errors = self.engine_errors().iter();
+        errors.find_map(|(error, is_pending)| is_pending.then_some(Value::Node(*error)))
+    }
+
+    pub(super) fn set_pending(&mut self, value: &Value<'p>, is_pending: bool) {
+        if let Some(at) = self.find_engine_error(value) {
+            self.state.rare().engine_errors[at].1 = is_pending;
+        }
+    }
+
+    /// Notes that the thrown value has reached the handler at a step of the current call.
+    pub(in crate::machine) fn note_handler(&mut self, step: u32) {
+        let (thrown, code) = (self.thrown, self.frame.code);
+        if !self.is_engine_error(&thrown) {
+            return;
+        }
+        // Only the handler of a `finally` block starts by storing the error and the kind of completion.
+        let start = code.origins[step as usize].start as usize;
+        let is_finally = matches!(
+            self.code.function(code.index).instructions.get(start..),
+            Some([Instruction::SetSlot(_), Instruction::Integer(1), ..])
+        );
+        let is_pending = self.code.details(code.index).is_some_and(|details| {
+            details.kind.is_async() && (is_finally || details.origin == FileOrigin::Runtime)
+        });
+        self.set_pending(&thrown, is_pending);
+    }
+
+    /// Notes that a rejection callback is about to receive a value.
+    pub(super) fn note_callback(&mut self, callback: &Value<'p>, reason: &Value<'p>) {
+        if !self.is_engine_error(reason) {
+            return;
+        }
+        // The built-in behind `Promise.prototype.finally` holds the script's function.
+        let native = self.node_of(callback, Class::Native);
+        let is_finally = native.is_some_and(|native| self.field(native, 0).is_function());
+        let details = self.function_index(callback);
+        let details = details.and_then(|function| self.code.details(function));
+        let is_runtime = details.is_some_and(|details| details.origin == FileOrigin::Runtime);
+        self.set_pending(reason, is_finally || is_runtime);
+    }
+}

@@ -1,0 +1,22 @@
+//! [`Cause`]: the identity of a message from which an async worker derives its idempotency keys.
+
+use serde::{Deserialize, Serialize};
+
+/// Identifies a message or a start by its meaning. Unlike a message id, it stays the same if a client or a worker
+/// sends the message again, even to a cluster that was restored from a backup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Cause {
+    /// The same for every repetition of the message.
+    pub id: [u8; 16],
+    /// 0 if the sender never repeats the message after a failure. Otherwise it starts at 1 and counts those
+    /// repetitions, which renew the keys of the steps that the failure has undone.
+    pub generation: u32,
+}
+
+impl Cause {
+    /// Returns the cause of a message that is not repeated after a failure.
+    #[must_use]
+    pub const fn new(id: [u8; 16]) -> Cause {
+        Cause { id, generation: 0 }
+    }
+}

@@ -1,0 +1,303 @@
+//! [`Ledger`]: the part of the task table that exists from semantics version 5. It is stored, so fields never change.
+//!
+//! It holds the facts from which keys and undos are decided. A record is dropped once no retry, undo or report can
+//! need it, so the ledger does not grow with the age of a run.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Location, RECORD_BYTES, RequestHash};
+use crate::protocol::{CallId, Cause, FailedMessage, KeyOrigin, Row, Rows, StepKey};
+use js::data::Data;
+use js::data::value::NodeId;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Ledger {
+    pub(crate) spaces: Vec<KeySpace>,
+    /// Sorted by sequence number.
+    pub(crate) requests: Rows<SentRequest>,
+    /// Sorted by scope.
+    pub(crate) steps: Vec<StepRecord>,
+    /// The causes of an async function's open waits, oldest first. Earlier waits have the cause of the run.
+    pub(crate) causes: Vec<CauseRange>,
+    /// The explicit keys that an undo has covered, oldest first.
+    pub(crate) renewals: VecDeque<Renewal>,
+    pub(crate) library_keys: Vec<LibraryKey>,
+    /// The messages of the running handlers that have no caller, by scope.
+    pub(crate) messages: Vec<(NodeId, FailedMessage)>,
+    /// The calls that were cancelled before their handler started, oldest first.
+    pub(crate) cancelled_calls: VecDeque<CallId>,
+    /// The last turn in which `receive` accepted a message while the ledger had requests.
+    pub(crate) last_message_turn: u64,
+    /// Whether the script has stopped waiting for any promise. Otherwise no call can be abandoned.
+    pub(crate) has_abandoned: bool,
+}
+
+/// The requests that one cause has led to, counted by their content.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct KeySpace {
+    /// The scope of a handler, of a step with `key`, or of a step's undo.
+    pub(crate) scope: Option<NodeId>,
+    pub(crate) cause: Cause,
+    /// How often all counts were reset.
+    pub(crate) epoch: u64,
+    /// How often the counts of each kind of request were reset since then.
+    pub(crate) kind_epochs: Vec<(u32, u64)>,
+    /// Whether a saga that had undos has completed.
+    pub(crate) has_committed: bool,
+    /// Whether a saga has run undos.
+    pub(crate) has_undone: bool,
+    pub(crate) counts: Rows<RequestCount>,
+}
+
+impl KeySpace {
+    pub(crate) fn new(scope: Option<NodeId>, cause: Cause) -> KeySpace {
+        KeySpace {
+            scope,
+            cause,
+            epoch: 0,
+            kind_epochs: Vec::new(),
+            has_committed: false,
+            has_undone: false,
+            counts: Rows::default(),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct RequestCount {
+    pub(crate) kind: u32,
+    pub(crate) content: u64,
+    pub(crate) count: u64,
+    /// The last turn that derived a key for it.
+    pub(crate) turn: u64,
+}
+
+/// Counts have their own bound.
+impl Row for RequestCount {
+    fn stored_bytes(&self) -> u64 {
+        0
+    }
+}
+
+/// The cause of the timers and calls from these numbers up to those of the next range.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct CauseRange {
+    pub(crate) first_timer: u64,
+    pub(crate) first_call: u64,
+    pub(crate) cause: Cause,
+}
+
+/// The hashes by which requests are compared.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Fingerprint {
+    /// The target and the whole message, without HTTP headers.
+    pub(crate) exact: RequestHash,
+    /// The HTTP headers that select an account, and an idempotency key that the script has chosen.
+    pub(crate) headers: u64,
+    /// The target's name and the method.
+    pub(crate) kind: u32,
+    /// The target, the message and `headers`, without recent times and the random values of the turn.
+    pub(crate) content: u64,
+    /// Those random values, or 0.
+    pub(crate) random: u64,
+    /// Whether the message contains the time of its turn.
+    pub(crate) has_time: bool,
+    /// The names of the enclosing steps, or 0.
+    pub(crate) path: u64,
+}
+
+/// A request or a child, across all its repetitions.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct SentRequest {
+    /// The sequence number of its latest call.
+    pub(crate) sequence: u64,
+    pub(crate) key: StepKey,
+    pub(crate) origin: KeyOrigin,
+    /// The key that the script chose, before any renewal.
+    pub(crate) explicit: Option<StepKey>,
+    pub(crate) fingerprint: Fingerprint,
+    pub(crate) target: Arc<str>,
+    pub(crate) scope: Option<NodeId>,
+    pub(crate) at: Location,
+    /// The turn and the time of its latest call.
+    pub(crate) turn: u64,
+    pub(crate) time_ms: u64,
+    pub(crate) link: Link,
+    pub(crate) outcome: RequestOutcome,
+    /// The first message, if a retry may produce a different one.
+    pub(crate) message: Option<Data>,
+    /// The random idempotency header with which it was sent.
+    pub(crate) library_key: Option<String>,
+    /// The reply of a worker or child, which keeps no replies by key as a service does.
+    pub(crate) reply: Option<Data>,
+    /// See [`Cause::generation`].
+    pub(crate) generation: u32,
+    /// Whether it is an HTTP request that has no effect.
+    pub(crate) is_read: bool,
+    /// Whether its timeout is short enough for a cancellation to wait for it.
+    pub(crate) has_short_timeout: bool,
+    /// Whether a bare `undo` may have reversed it.
+    pub(crate) may_be_undone: bool,
+    /// Whether a retry has sent a different request of the same kind in its place.
+    pub(crate) is_bypassed: bool,
+    /// Whether it succeeded after the script had received an error for it, and no undo is known to cover it.
+    pub(crate) is_missed: bool,
+    pub(crate) is_reported: bool,
+}
+
+impl SentRequest {
+    /// Returns whether it may have had an effect that the run does not know of.
+    pub(crate) fn is_in_doubt(&self) -> bool {
+        (self.outcome == RequestOutcome::Unknown || self.is_missed) && !self.is_read
+    }
+
+    pub(crate) fn may_have_effect(&self) -> bool {
+        self.outcome != RequestOutcome::Rejected && !self.is_read
+    }
+
+    pub(crate) fn cause(&self) -> Cause {
+        Cause {
+            id: self.key.0,
+            generation: self.generation,
+        }
+    }
+}
+
+/// The requests that a cancellation waits for are flagged.
+impl Row for SentRequest {
+    fn stored_bytes(&self) -> u64 {
+        let values = self.message.iter().chain(&self.reply);
+        values.map(Data::stored_bytes).sum()
+    }
+
+    fn is_flagged(&self) -> bool {
+        self.link == Link::Draining
+    }
+}
+
+/// Who waits for the latest call of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Link {
+    /// Nobody: it is not among the open calls.
+    Closed,
+    /// The script.
+    Awaited,
+    /// Nobody yet. A call to a worker stays open after its timeout, so that a retry can take its reply.
+    Detached,
+    /// A cancellation.
+    Draining,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum RequestOutcome {
+    Unknown,
+    Succeeded,
+    Rejected,
+    /// Its handler or child was cancelled, and may have done a part of its work.
+    Cancelled,
+}
+
+/// One execution of `step`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct StepRecord {
+    pub(crate) scope: NodeId,
+    pub(crate) name: Arc<str>,
+    /// The hash of its name and key, and those of the enclosing steps.
+    pub(crate) path: u64,
+    /// Its `key` option, before any renewal.
+    pub(crate) explicit: Option<StepKey>,
+    /// The key of its first request that may have an effect.
+    pub(crate) first_key: Option<StepKey>,
+    /// A record of the values that its function has captured, if a retry may reach the step again.
+    pub(crate) inputs: Option<NodeId>,
+    /// An array that holds its result.
+    pub(crate) result: Option<NodeId>,
+    /// The function that its saga holds.
+    pub(crate) undo: Option<NodeId>,
+    pub(crate) undo_scope: Option<NodeId>,
+    /// The seed of its random values, and how many its current try has drawn from `Math.random` and `crypto`.
+    pub(crate) seed: Option<[u8; 16]>,
+    pub(crate) draws: [u64; 2],
+    pub(crate) is_running: bool,
+    pub(crate) has_retry: bool,
+    /// Whether one of its requests has taken effect.
+    pub(crate) has_effect: bool,
+    /// Whether a retry must run its function again, even if it has a result.
+    pub(crate) must_rerun: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Renewal {
+    pub(crate) key: StepKey,
+    /// The number of times that its own undo has succeeded.
+    pub(crate) count: u64,
+    /// Whether a bare `undo` may have reversed it since.
+    pub(crate) is_ambiguous: bool,
+}
+
+/// A random idempotency header. A library that retries on its own sends it again, and must get the same key.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct LibraryKey {
+    /// The hash of the header's value and of the request.
+    pub(crate) given: u64,
+    pub(crate) key: StepKey,
+    /// The value that was sent instead, or `None` for `key`.
+    pub(crate) sent: Option<String>,
+}
+
+impl Ledger {
+    #[inline]
+    pub(crate) fn is_empty(&self) -> bool {
+        let records = self.spaces.len()
+            + self.steps.len()
+            + self.causes.len()
+            + self.renewals.len()
+            + self.library_keys.len()
+            + self.messages.len()
+            + self.cancelled_calls.len();
+        records == 0 && self.requests.is_empty() && !self.has_abandoned
+    }
+
+    pub(crate) fn stored_bytes(&self) -> u64 {
+        self.steps.len() as u64 * RECORD_BYTES + self.requests.stored_bytes()
+    }
+
+    /// Returns the position of the request whose latest call has this number.
+    pub(crate) fn request_of_call(&self, number: u64) -> Option<usize> {
+        let sequence = CallId::sequence(number);
+        self.requests.find_sorted(&sequence, |sent| sent.sequence)
+    }
+
+    pub(crate) fn request_with_key(&self, key: StepKey) -> Option<&SentRequest> {
+        self.requests.iter().rfind(|sent| sent.key == key)
+    }
+
+    pub(crate) fn step_at(&self, scope: NodeId) -> Option<usize> {
+        let steps = &self.steps;
+        let found = steps.binary_search_by_key(&scope.index(), |step| step.scope.index());
+        found.ok()
+    }
+
+    /// Adds the nodes that the ledger names. With `skips_shared`, omits the requests that this turn has not changed.
+    pub(super) fn add_roots<'a>(&'a mut self, roots: &mut Vec<&'a mut NodeId>, skips_shared: bool) {
+        roots.extend(self.spaces.iter_mut().flat_map(|space| &mut space.scope));
+        roots.extend(self.messages.iter_mut().map(|(scope, _)| scope));
+        if skips_shared {
+            roots.extend(
+                self.requests
+                    .unshared_mut()
+                    .flat_map(|sent| &mut sent.scope),
+            );
+        } else {
+            roots.extend(self.requests.iter_mut().flat_map(|sent| &mut sent.scope));
+        }
+        for step in &mut self.steps {
+            roots.push(&mut step.scope);
+            roots.extend(step.inputs.iter_mut().chain(&mut step.result));
+            roots.extend(step.undo.iter_mut().chain(&mut step.undo_scope));
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! Decides which errors suspend a run in edition 2: exceeded limits, and engine errors that their turn does not catch.
+//!
+//! Only the turn that throws such an error can be rolled back to a state that a fix can continue from. A `finally`
+//! block, a saga or a promise without a listener therefore cannot carry the error into a later turn.
+
+use super::{Abort, Scheduler, Setting};
+use crate::protocol::Input;
+use js::data::value::Value;
+use js::image::layout::scope;
+
+/// What a bug does in one turn.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum OnBug {
+    /// It is an ordinary error, as in edition 1. A run that is being cancelled must be able to end.
+    Throw,
+    /// It rejects the turn's message, because one bad message must not stop a daemon.
+    Reject,
+    Suspend,
+}
+
+impl OnBug {
+    #[inline]
+    pub(super) fn of(setting: &Setting<'_>, input: &Input) -> OnBug {
+        if !setting.program.edition().suspends_on_bugs() {
+            return OnBug::Throw;
+        }
+        let Some(tasks) = setting.tasks else {
+            return OnBug::Suspend;
+        };
+        let is_handler = |id| {
+            tasks
+                .node(id)
+                .is_some_and(|node| node.word == scope::HANDLER)
+        };
+        let mut cancellations = tasks.table().cancellations.iter();
+        match input {
+            _ if cancellations.any(|known| known.scope.is_none_or(is_handler)) => OnBug::Throw,
+            Input::Cancel => OnBug::Throw,
+            Input::Message { .. } if setting.definition.options.daemon => OnBug::Reject,
+            _ => OnBug::Suspend,
+        }
+    }
+}
+
+impl<'p> Scheduler<'_, 'p> {
+    /// Undoes the turn if an error that the script has not caught is a bug.
+    pub(super) fn check_bug(&self, error: &Value<'p>) -> Result<(), Abort> {
+        if self.changes.on_bug == OnBug::Throw || !self.machine.is_engine_error(error) {
+            return Ok(());
+        }
+        Err(self.machine.uncaught(error).into())
+    }
+
+    /// Undoes the turn if it ends while a bug is still on its way to a handler.
+    #[inline]
+    pub(super) fn check_pending_bug(&mut self) -> Result<(), Abort> {
+        let Some(error) = self.machine.pending_engine_error() else {
+            return Ok(());
+        };
+        let mut handlers = self.changes.table.handlers.iter();
+        match handlers.find(|handler| Some(handler.scope) == self.changes.new_handler) {
+            Some(handler) if self.changes.on_bug == OnBug::Reject => {
+                let handler = handler.clone();
+                Err(self.refusal(&handler.name, handler.caller, &error)?)
+            }
+            _ => self.check_bug(&error),
+        }
+    }
+}

@@ -1,0 +1,129 @@
+//! The random values of a turn: repeats them in each try of a step, and recognises them in requests.
+
+use std::fmt::Write;
+
+use super::Changes;
+use crate::tasks::inspect::module_of;
+use js::bytecode::standard::FileOrigin;
+use js::data::FunctionIndex;
+use js::data::value::NodeId;
+use js::machine::Machine;
+use js::source::Lookup;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The number of draws that a turn remembers. A UUID from `Math.random` takes 31.
+const DRAWS_MAX: usize = 1 << 16;
+
+/// The number of hexadecimal digits by which a value is recognised, which is the length of a UUID's last group.
+pub(super) const DIGITS_MIN: usize = 12;
+
+/// 64 random bits, and the code that drew them.
+#[derive(Clone, Copy)]
+pub(super) struct Draw {
+    bits: u64,
+    /// The hash of the name of the package that the script had called.
+    pub(super) package: Option<u64>,
+    /// The scope of the innermost step.
+    pub(super) step: Option<NodeId>,
+}
+
+#[derive(Default)]
+pub(super) struct Draws {
+    all: Vec<Draw>,
+    /// The 16 hexadecimal digits of each draw, and only the first of each, as `Math.random() * 16` gives. Both are
+    /// filled in on demand.
+    digits: String,
+    first_digits: String,
+}
+
+impl Draws {
+    pub(super) fn count(&self) -> usize {
+        self.all.len()
+    }
+
+    /// Returns the draw from which a word of hexadecimal digits was made.
+    pub(super) fn find_hex(&mut self, word: &str) -> Option<Draw> {
+        let word = word.get(word.len().checked_sub(DIGITS_MIN)?..)?;
+        for draw in &self.all[self.first_digits.len()..] {
+            // Writing to a string cannot fail.
+            let _ = write!(self.digits, "{:016x}", draw.bits);
+            let _ = write!(self.first_digits, "{:x}", draw.bits >> 60);
+        }
+        let word = word.to_ascii_lowercase();
+        let at = self.digits.find(&word).map(|at| at / 16);
+        Some(self.all[at.or_else(|| self.first_digits.find(&word))?])
+    }
+
+    /// Like `find_hex`, but also recognises the digits after the point of a `Math.random()` in base 10, 16 or 36.
+    pub(super) fn find(&mut self, word: &str) -> Option<Draw> {
+        self.find_hex(word).or_else(|| {
+            let forms = [(10_u32, 11), (16, 9), (36, 7)];
+            forms.into_iter().find_map(|(base, length)| {
+                let digits = u128::from_str_radix(word.get(..length as usize)?, base).ok()?;
+                let scale = u128::from(base).pow(length);
+                let mut draws = self.all.iter().copied();
+                draws.find(|draw| ((u128::from(draw.bits) * scale) >> 64).abs_diff(digits) <= 1)
+            })
+        })
+    }
+}
+
+/// Returns the hash of the name of the package that contains a call site.
+pub(super) fn package_at(machine: &Machine<'_>, function: FunctionIndex) -> Option<u64> {
+    let code = machine.code;
+    code.details(function)
+        .filter(|details| details.origin == FileOrigin::Package)?;
+    let (source, _) = code.sources.file_at(code.function(function).span.start)?;
+    Some(xxh3_64(module_of(&source.name).as_bytes()))
+}
+
+/// Returns the outermost package that is running without the script's own code below it.
+fn called_package(machine: &Machine<'_>) -> Option<u64> {
+    let origin = |function: &FunctionIndex| Some(machine.code.details(*function)?.origin);
+    let functions = machine.running_functions();
+    let packages = functions
+        .take_while(|function| origin(function) != Some(FileOrigin::Script))
+        .filter(|function| origin(function) == Some(FileOrigin::Package));
+    package_at(machine, packages.last()?)
+}
+
+impl Changes {
+    /// Remembers random bytes. In a step, first replaces them with the next ones from the step's own seed, which
+    /// `new_seed` provides on first use.
+    pub(super) fn draw(
+        &mut self,
+        machine: &Machine<'_>,
+        bytes: &mut [u8],
+        is_secure: bool,
+        new_seed: impl FnOnce() -> [u8; 16],
+    ) {
+        let ledger = &mut self.table.ledger;
+        let mut scopes = machine.scopes_from(machine.state.scope);
+        let step = scopes.find_map(|scope| ledger.step_at(scope));
+        let step = step.map(|at| &mut ledger.steps[at]).map(|step| {
+            let count = &mut step.draws[usize::from(is_secure)];
+            *count = count.wrapping_add(1);
+            blake3::Hasher::new()
+                .update(step.seed.get_or_insert_with(new_seed))
+                .update(&[u8::from(is_secure)])
+                .update(&count.to_le_bytes())
+                .finalize_xof()
+                .fill(bytes);
+            step.scope
+        });
+        let all = &mut self.draws.get_or_insert_default().all;
+        if all.len() >= DRAWS_MAX {
+            return;
+        }
+        let package = called_package(machine);
+        all.extend(bytes.chunks(8).take(DRAWS_MAX - all.len()).map(|chunk| {
+            let mut bits = [0; 8];
+            bits[..chunk.len()].copy_from_slice(chunk);
+            Draw {
+                bits: u64::from_be_bytes(bits),
+                package,
+                step,
+            }
+        }));
+    }
+}

@@ -1,0 +1,254 @@
+//! Decides whether a request repeats an earlier one.
+//!
+//! Inside `attempt` or a step with `retry`, the script has said so. Elsewhere an equal request after an unknown outcome
+//! is taken for a retry. Whenever the other reading is plausible too, the run reports the request or is suspended.
+
+use std::collections::BTreeSet;
+
+use crate::protocol::{KeyOrigin, StepKey, Unresolved, UnresolvedKind, is_read};
+use crate::tasks::table::{Doubt, Fingerprint, Link, RequestOutcome, SentRequest};
+use crate::tasks::turn::Scheduler;
+use js::codes;
+use js::data::Data;
+use js::error::Trap;
+use js::image::Flags;
+use js::image::layout::wait;
+
+/// The time after which an equal request is no more likely to be a retry than the next payment.
+pub(super) const RETRY_WINDOW_MS: u64 = 24 * 60 * 60 * 1000;
+
+/// The number of open calls that a request examines to find abandoned ones.
+const EXAMINED_MAX: usize = 64;
+
+impl Scheduler<'_, '_> {
+    pub(super) fn choose_key(
+        &mut self,
+        target: &str,
+        message: &Data,
+        fingerprint: &Fingerprint,
+        logs: &[usize],
+    ) -> Result<(StepKey, KeyOrigin), Trap> {
+        if let Some(key) = self.key_of_earlier_try(fingerprint, logs)?
+            && self.is_in_effect(key, fingerprint)?
+        {
+            return Ok((key, KeyOrigin::Repeated));
+        }
+        if let Some(doubt) = self.equal_doubt(fingerprint)?
+            && self.is_in_effect(doubt.key, fingerprint)?
+            && self.inherits(&doubt)
+        {
+            self.note_inherited_key(target);
+            return Ok((doubt.key, KeyOrigin::Inherited));
+        }
+        let derived = self.derive_key(fingerprint)?;
+        if derived
+            .previous_turn
+            .is_some_and(|turn| self.has_failed_since(turn))
+            && !is_read(target, message)
+            && !self.may_be_undone()
+        {
+            self.report_ambiguous(
+                target,
+                "had been answered, and was sent again with a new key after another call failed; \
+                 if this is a retry, use `attempt`",
+            );
+        }
+        Ok((derived.key, KeyOrigin::New))
+    }
+
+    /// Returns whether the request with a key has the same account and step. One from before version 5 has no record.
+    fn has_same_context(&self, key: StepKey, request: &Fingerprint) -> bool {
+        self.ledger().request_with_key(key).is_none_or(|earlier| {
+            let Fingerprint { headers, path, .. } = earlier.fingerprint;
+            headers == request.headers && (path == request.path || path == 0)
+        })
+    }
+
+    fn key_of_earlier_try(
+        &mut self,
+        request: &Fingerprint,
+        logs: &[usize],
+    ) -> Result<Option<StepKey>, Trap> {
+        let equal = self.unused_keys(logs).find(|logged| {
+            logged.hash == request.exact && self.has_same_context(logged.key, request)
+        });
+        if let Some(equal) = equal {
+            return Ok(Some(equal.key));
+        }
+        let unused: BTreeSet<StepKey> = self.unused_keys(logs).map(|logged| logged.key).collect();
+        if unused.is_empty() {
+            return Ok(None);
+        }
+        self.machine
+            .spend(self.ledger().requests.len() as u64 / 4)?;
+        let is_strict = self.edition().never_guesses_keys();
+        let is_alike = |sent: &SentRequest| {
+            sent.fingerprint.kind == request.kind
+                && (is_strict || sent.fingerprint.exact == request.exact)
+                && sent.explicit.is_none()
+                && sent.may_have_effect()
+                && unused.contains(&sent.key)
+        };
+        let found = (self.ledger().requests.iter())
+            .find(|sent| is_alike(sent) && self.is_variant(sent, request, logs));
+        let Some(earlier) = found else {
+            let requests = &mut self.ledger_mut().requests;
+            requests.update(is_alike, |sent| sent.is_bypassed = true);
+            return Ok(None);
+        };
+        // The script would continue with a value that the service has never seen.
+        if earlier.fingerprint.random != request.random && request.path == 0 {
+            let message = format!(
+                "this retry sends {} the same request with another random value; \
+                 generate the value and send the request in one `step`, whose tries all get the same value",
+                earlier.target
+            );
+            return Err(Trap::fatal(codes::AMBIGUOUS_KEY, message));
+        }
+        Ok(Some(earlier.key))
+    }
+
+    /// Returns whether a request of an earlier try is this one, although their messages differ.
+    fn is_variant(&self, earlier: &SentRequest, request: &Fingerprint, logs: &[usize]) -> bool {
+        let known = &earlier.fingerprint;
+        let is_volatile = (known.has_time && request.has_time) || request.random != 0;
+        let log = logs.first().map(|at| &self.changes.table.key_logs[*at]);
+        let is_whole_step = self.current_step().zip(log).is_some_and(|(step, log)| {
+            let is_own = self.is_within(Some(log.scope), Some(step.scope));
+            is_own && matches!(&log.keys[..], [only] if only.key == earlier.key)
+        });
+        let is_same = known.content == request.content && [0, request.path].contains(&known.path);
+        earlier.message.is_some()
+            && ((is_volatile && is_same) || (is_whole_step && earlier.is_in_doubt()))
+    }
+
+    /// Returns false if an undo has reversed a request. After a bare undo, only a fix can tell: it gives the request a
+    /// step, with or without `undo`.
+    fn is_in_effect(&mut self, key: StepKey, request: &Fingerprint) -> Result<bool, Trap> {
+        let earlier = self.ledger().request_with_key(key);
+        let Some(earlier) = earlier.filter(|earlier| earlier.may_be_undone) else {
+            return Ok(true);
+        };
+        if self.has_own_undo() {
+            self.forget_keys(&BTreeSet::from([key]));
+            return Ok(false);
+        }
+        if earlier.fingerprint.path == 0 && request.path != 0 {
+            return Ok(true);
+        }
+        Err(self.maybe_undone_error())
+    }
+
+    /// Returns the oldest equal request of the same handler whose outcome the script has not learned.
+    fn equal_doubt(&mut self, request: &Fingerprint) -> Result<Option<Doubt>, Trap> {
+        let mut own_work = None;
+        if self.has_abandoned() {
+            self.find_abandoned_calls(request)?;
+            if let Some(listener) = self.machine.state.listener {
+                own_work = self.machine.abandoned_at(listener, self.changes.root)?;
+            }
+        }
+        let owner = self.handler_of(self.machine.state.scope);
+        let mut doubts = self.changes.table.doubts.iter();
+        // Abandoned work that continues has seen its own replies.
+        let found = doubts.find(|doubt| {
+            (doubt.hash, doubt.owner) == (request.exact, owner)
+                && (own_work.is_none() || doubt.promise != own_work)
+                && self.is_unread(doubt)
+                && self.has_same_context(doubt.key, request)
+        });
+        Ok(found.cloned())
+    }
+
+    /// Returns false if the script has awaited an abandoned promise after all.
+    pub(super) fn is_unread(&self, doubt: &Doubt) -> bool {
+        doubt.promise.is_none_or(|promise| {
+            self.machine.node(promise).has(Flags::ABANDONED)
+                || self
+                    .terms(promise)
+                    .is_some_and(|terms| terms.word == wait::CALL)
+        })
+    }
+
+    /// Examines the equal calls of earlier turns, and the latest others.
+    fn find_abandoned_calls(&mut self, request: &Fingerprint) -> Result<(), Trap> {
+        let open = self.ledger().requests.iter();
+        let open =
+            open.filter(|sent| sent.link == Link::Awaited && sent.turn < self.setting.core.step);
+        let equal = open
+            .clone()
+            .filter(|sent| sent.fingerprint.exact == request.exact);
+        let examined = equal.take(EXAMINED_MAX).chain(open.rev().take(4));
+        let calls = examined.filter_map(|sent| self.find_call(sent.sequence));
+        for at in calls.collect::<Vec<_>>() {
+            self.check_abandoned(&self.changes.table.calls[at].clone())?;
+        }
+        Ok(())
+    }
+
+    /// Decides whether an equal request takes the key of one in doubt, and reports it if it may be a new one.
+    fn inherits(&mut self, doubt: &Doubt) -> bool {
+        let earlier = self.ledger().request_with_key(doubt.key);
+        let Some(earlier) = earlier.filter(|earlier| !earlier.is_read) else {
+            return true;
+        };
+        let is_later = self.is_later(earlier);
+        let is_other_step = self.current_step().is_some_and(|step| {
+            earlier.fingerprint.path != 0 && !self.is_within(earlier.scope, Some(step.scope))
+        });
+        let has_seen_failure = doubt
+            .promise
+            .is_none_or(|promise| self.machine.node(promise).has(Flags::TIMED_OUT));
+        let is_answered = earlier.outcome != RequestOutcome::Unknown;
+        let is_new = is_later && (is_other_step || (is_answered && !has_seen_failure));
+        let target = earlier.target.clone();
+        if is_new {
+            if earlier.outcome == RequestOutcome::Succeeded {
+                self.report_ambiguous(
+                    &target,
+                    "has a new key, but an equal one succeeded after the script had stopped waiting for it; \
+                     if this is a retry, use `attempt`",
+                );
+            }
+            self.changes.table.doubts.retain(|known| known != doubt);
+            self.changes.must_prune = true;
+        } else if is_later || is_other_step || !has_seen_failure {
+            self.report_ambiguous(
+                &target,
+                "was taken for the retry of an equal one, so only one of them takes effect; \
+                 use `retry` or `attempt` for a retry, and `key` for a new request",
+            );
+        }
+        !is_new
+    }
+
+    /// Returns whether a message or a long time separates the present from a request.
+    fn is_later(&self, earlier: &SentRequest) -> bool {
+        self.ledger().last_message_turn > earlier.turn
+            || self.setting.context.now_ms.saturating_sub(earlier.time_ms) >= RETRY_WINDOW_MS
+    }
+
+    /// Returns whether a request from this turn onwards is in doubt, or is being retried right now. A loop that now
+    /// repeats a request of that turn is probably retrying both.
+    fn has_failed_since(&self, turn: u64) -> bool {
+        let (table, now) = (&self.changes.table, self.setting.core.step);
+        if turn == now || !self.edition().never_guesses_keys() {
+            return false;
+        }
+        let owner = self.handler_of(self.machine.state.scope);
+        let doubts = table.doubts.iter().rev().take(EXAMINED_MAX);
+        let mut failed = doubts
+            .filter(|doubt| doubt.owner == owner && self.is_unread(doubt))
+            .filter_map(|doubt| table.ledger.request_with_key(doubt.key));
+        let latest = table.ledger.requests.iter().rev().take(EXAMINED_MAX);
+        let mut current = latest.filter(|sent| sent.turn == now);
+        failed.any(|sent| sent.turn >= turn && !self.is_later(sent) && !self.is_retried(sent.scope))
+            || current.any(|sent| sent.origin == KeyOrigin::Inherited)
+    }
+
+    fn report_ambiguous(&mut self, target: &str, problem: &str) {
+        let at = self.location().line(self.setting.program);
+        let detail = format!("the request to {target} {problem}");
+        self.report(Unresolved::new(UnresolvedKind::Ambiguous, at, detail));
+    }
+}

@@ -1,0 +1,81 @@
+//! Compares the variables that the functions of two steps have captured.
+//!
+//! A retry returns the stored result of a completed step only if they agree. A name alone is not enough: concurrent
+//! work reaches steps of one name in any order, and a loop may resume at a later item. If they disagree, the function
+//! runs again, and its equal requests still have their old keys.
+
+use crate::tasks::table::StepRecord;
+use crate::tasks::turn::Scheduler;
+use js::data::value::NodeId;
+use js::error::Trap;
+use js::image::{Class, Node, Slot};
+
+/// The maximum number of pairs of objects that one comparison visits. Larger inputs count as different.
+const PAIRS_MAX: usize = 256;
+
+impl Scheduler<'_, '_> {
+    fn current_value<'a>(&'a self, capture: &'a Slot) -> &'a Slot {
+        match capture {
+            Slot::Variable(id) => self.machine.node(*id).slot(0),
+            value => value,
+        }
+    }
+
+    /// Returns a record of each capture of a function, followed by its current value.
+    pub(super) fn capture_inputs(&mut self, function: NodeId) -> Result<NodeId, Trap> {
+        let captures = self.machine.node(function).slots.iter();
+        let slots = captures.flat_map(|capture| [capture, self.current_value(capture)]);
+        let slots: Vec<Slot> = slots.cloned().collect();
+        self.machine.allocate(Node::internal(Class::Record, slots))
+    }
+
+    /// Forgets the first values of the variables that changed during a step, which are its outputs.
+    pub(super) fn ignore_assigned_inputs(&mut self, inputs: NodeId) {
+        for at in (0..self.machine.node(inputs).slots.len()).step_by(2) {
+            let record = self.machine.node(inputs);
+            if self.current_value(record.slot(at)) != record.slot(at + 1) {
+                self.machine.set_field(inputs, at + 1, Slot::Empty);
+            }
+        }
+    }
+
+    /// Adds the work of the comparison to `compared`.
+    pub(super) fn has_same_inputs(
+        &self,
+        old: &StepRecord,
+        new: &StepRecord,
+        compared: &mut u64,
+    ) -> bool {
+        let mut pairs = Vec::from_iter(old.inputs.zip(new.inputs));
+        let mut next = 0;
+        while let Some((old, new)) = pairs.get(next).copied() {
+            let (old, new) = (self.machine.node(old), self.machine.node(new));
+            let shape = |node: &Node| {
+                (
+                    node.class,
+                    node.word,
+                    node.slots.len(),
+                    node.properties.len(),
+                )
+            };
+            *compared += 1 + (old.slots.len() + old.properties.len()) as u64 / 8;
+            if shape(old) != shape(new) || old.payload != new.payload {
+                return false;
+            }
+            let slots = old.slots.iter().zip(new.slots.iter());
+            let slots = slots.filter(|(old, _)| next > 0 || !old.is_empty());
+            let properties = old.properties.iter().zip(new.properties.iter());
+            let properties =
+                properties.flat_map(|(old, new)| [(&old.key, &new.key), (&old.value, &new.value)]);
+            for (old, new) in slots.chain(properties).filter(|(old, new)| old != new) {
+                match old.reference().zip(new.reference()) {
+                    Some(pair) if pairs.contains(&pair) => {}
+                    Some(pair) if pairs.len() < PAIRS_MAX => pairs.push(pair),
+                    _ => return false,
+                }
+            }
+            next += 1;
+        }
+        next > 0
+    }
+}

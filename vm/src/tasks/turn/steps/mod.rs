@@ -1,0 +1,313 @@
+//! The records behind `step`, whose control flow is in the runtime's `steps.ts`.
+//!
+//! Every execution of `step` has its own scope and record. If it turns out to repeat an execution of an earlier try,
+//! it replaces that one, so a step is undone at most once however often it was tried.
+
+mod inputs;
+mod undos;
+
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::Scheduler;
+use crate::protocol::{CallContext, Cause, KeyOrigin};
+use crate::tasks::table::{KeySpace, RequestOutcome, SentRequest, StepRecord};
+use js::codes;
+use js::data::value::{NodeId, Value};
+use js::error::Trap;
+use js::image::layout::scope;
+use js::machine::standard::Completion;
+
+/// The maximum length of a step's name, in UTF-16 code units.
+const NAME_LENGTH_MAX: usize = 200;
+
+impl<'p> Scheduler<'_, 'p> {
+    /// Validates the arguments of `step`, and returns the scope of this execution.
+    pub(super) fn begin_step(
+        &mut self,
+        name: Value<'p>,
+        body: Value<'p>,
+        options: Value<'p>,
+    ) -> Completion<'p> {
+        let text = name.as_text();
+        let Some(name) = text.filter(|name| (1..=NAME_LENGTH_MAX).contains(&name.len())) else {
+            let expected = format!("a name of 1 to {NAME_LENGTH_MAX} characters");
+            return Err(self.bad_argument("step", &expected, &name));
+        };
+        let name = name.to_string_lossy();
+        let Some(body) = body.as_node().filter(|_| body.is_function()) else {
+            let expected = "a function, as in `step(\"charge\", () => bank.charge(id))`";
+            return Err(self.bad_argument("step", expected, &body));
+        };
+        let options = self.options("step", options, &["undo", "retry", "timeout", "key"])?;
+        self.duration_option(&options, "timeout")?;
+        let has_retry = self.retry(&options)?.0.is_some();
+        let undo = options.get("undo");
+        undo.map_or(Ok(()), |undo| self.check_undo(&name, &undo))?;
+        // The name is part of a key, so that several steps can use the id of one order.
+        let key = self
+            .key_option(&options)?
+            .map(|key| format!("{name}\0{key}"));
+        let explicit = key
+            .as_ref()
+            .map(|key| self.explicit_key(key, undo.is_some() || self.has_own_undo()));
+        let outer = self.current_step().map_or(0, |step| step.path);
+        let scope = self.new_scope(scope::PLAIN)?;
+        if let Some(explicit) = explicit {
+            let cause = Cause::new(self.renewed_key(explicit, undo.is_some())?.0.0);
+            self.ledger_mut()
+                .spaces
+                .push(KeySpace::new(Some(scope), cause));
+        }
+        let inputs = self
+            .is_retried(Some(scope))
+            .then(|| self.capture_inputs(body));
+        self.changes.table.ledger.steps.push(StepRecord {
+            scope,
+            path: xxh3_64_with_seed(key.as_ref().unwrap_or(&name).as_bytes(), outer),
+            name: name.into(),
+            explicit,
+            first_key: None,
+            inputs: inputs.transpose()?,
+            result: None,
+            undo: None,
+            undo_scope: None,
+            seed: None,
+            draws: [0; 2],
+            is_running: true,
+            has_retry,
+            has_effect: false,
+            must_rerun: false,
+        });
+        Ok(Value::Node(scope))
+    }
+
+    fn check_undo(&mut self, name: &str, undo: &Value<'p>) -> Result<(), Trap> {
+        if !undo.is_function() {
+            return Err(self.bad_option("undo", "a function", undo));
+        }
+        if self.saga_of(self.machine.state.scope).is_some() {
+            return Ok(());
+        }
+        let message = format!(
+            "the step \"{name}\" has an `undo`, but no saga would run it; wrap the steps in `saga(async () => …)`"
+        );
+        Err(self.machine.coded_error(codes::OUTSIDE_BLOCK, message))
+    }
+
+    /// Continues the execution of an earlier try, if there is one. Returns its result in an array if it completed.
+    pub(super) fn resume_step(&mut self, scope: Value<'p>) -> Completion<'p> {
+        let Some(new) = self.find_step(scope) else {
+            return Ok(Value::Undefined);
+        };
+        let Some(old) = self.earlier_execution(new)? else {
+            return Ok(Value::Undefined);
+        };
+        let earlier = &self.ledger().steps[old];
+        let result = earlier.result.filter(|_| !earlier.must_rerun);
+        if result.is_some() {
+            // Its requests count as repeated, so that no equal request of this try takes their keys.
+            let keys = self.keys_within(Some(earlier.scope));
+            let (logs, mut repeated) = (self.open_key_logs(), Vec::new());
+            self.ledger_mut().requests.update(
+                |sent| keys.contains(&sent.key),
+                |sent| {
+                    (sent.scope, sent.is_bypassed) = (scope.as_node(), false);
+                    repeated.push((sent.fingerprint.exact, sent.key));
+                },
+            );
+            for (hash, key) in repeated {
+                self.log_key(&logs, hash, key)?;
+            }
+        }
+        self.replace_step(old, new);
+        Ok(result.map_or(Value::Undefined, Value::Node))
+    }
+
+    /// Returns the first execution of a failed try that has the same name, and the same key or inputs.
+    fn earlier_execution(&mut self, new: usize) -> Result<Option<usize>, Trap> {
+        let steps = &self.ledger().steps;
+        let (step, attempts) = (&steps[new], &self.changes.table.attempts);
+        let around = self.attempts_around(Some(step.scope)).into_iter();
+        let around = around
+            .map(|at| &attempts[at])
+            .filter(|attempt| attempt.failures > 0);
+        let retried: Vec<NodeId> = around.map(|attempt| attempt.scope).collect();
+        if retried.is_empty() {
+            return Ok(None);
+        }
+        let is_failed_try = |id: NodeId| {
+            let parent = self.machine.node(id).slot(scope::PARENT).as_node();
+            parent.is_some_and(|parent| retried.contains(&parent))
+                && !self.is_within(Some(step.scope), Some(id))
+        };
+        let mut compared = steps.len() as u64 / 8;
+        let found = steps[..new].iter().position(|old| {
+            old.path == step.path
+                && self.scopes_from(Some(old.scope)).any(is_failed_try)
+                && (step.explicit.is_some() || self.has_same_inputs(old, step, &mut compared))
+        });
+        self.machine.spend(compared).map(|()| found)
+    }
+
+    /// Makes one execution answer for the requests and the undo of another execution of the same step.
+    pub(super) fn replace_step(&mut self, old: usize, new: usize) {
+        let steps = &self.ledger().steps;
+        if steps[old].path != steps[new].path {
+            return;
+        }
+        let own = self.ledger().requests.iter();
+        let own = own.filter(|sent| self.step_of(sent.scope) == Some(old));
+        let keys: Vec<_> = own.map(|sent| sent.key).collect();
+        let table = &mut self.changes.table;
+        let earlier = table.ledger.steps[old].clone();
+        let step = &mut table.ledger.steps[new];
+        step.has_effect |= earlier.has_effect;
+        step.first_key = earlier.first_key.or(step.first_key);
+        (step.seed, step.result) = (step.seed.or(earlier.seed), earlier.result);
+        let scope = Some(step.scope);
+        let ledger = &mut table.ledger;
+        let requests = &mut ledger.requests;
+        requests.update(|sent| keys.contains(&sent.key), |sent| sent.scope = scope);
+        // The counts of a step with `key` continue, because its repeated requests are not counted again.
+        let mut spaces = ledger.spaces.iter();
+        if let Some(at) = spaces.position(|space| space.scope == Some(earlier.scope)) {
+            let counts = ledger.spaces.remove(at).counts;
+            if let Some(own) = ledger.spaces.iter_mut().find(|space| space.scope == scope) {
+                own.counts = counts;
+            }
+        }
+        ledger.steps.remove(old);
+        for saga in &mut table.sagas {
+            saga.undos
+                .retain(|undo| Some(undo.function) != earlier.undo);
+        }
+    }
+
+    /// Ends an execution. `result` is an array that holds the result, or `undefined` after an error.
+    pub(super) fn end_step(&mut self, scope: Value<'p>, result: Value<'p>) -> Result<(), Trap> {
+        let Some(at) = self.find_step(scope) else {
+            return Ok(());
+        };
+        let step = &mut self.ledger_mut().steps[at];
+        step.is_running = false;
+        step.result = result.as_node().or(step.result);
+        let StepRecord {
+            scope,
+            inputs,
+            explicit,
+            ..
+        } = *step;
+        match inputs {
+            Some(inputs) => self.ignore_assigned_inputs(inputs),
+            None if result.is_undefined() => self.report_unknown(&self.keys_within(Some(scope))),
+            None => {}
+        }
+        if !self.is_step_needed(&self.ledger().steps[at]) {
+            self.ledger_mut().steps.remove(at);
+        }
+        if inputs.is_none() && explicit.is_some() {
+            let spaces = &mut self.ledger_mut().spaces;
+            spaces.retain(|space| space.scope != Some(scope));
+        }
+        // The step was allowed to finish, but the code that waits for it must not continue.
+        if self.machine.node(scope).word == scope::SHIELDED
+            && let Some(error) = self.current_cancellation()
+        {
+            return Err(self.machine.throw(Value::Node(error)));
+        }
+        Ok(())
+    }
+
+    pub(super) fn step_timeout(&mut self, name: Value<'p>) -> Completion<'p> {
+        let name = name.as_text().cloned().unwrap_or_default();
+        let error = self.timeout_error(&format!("the step \"{name}\""));
+        error.map(Value::Node)
+    }
+
+    /// Lets the next try of an attempt draw the same random values, if the attempt is the `retry` of a step.
+    pub(super) fn rewind_step(&mut self, attempt: NodeId) {
+        if let Some(at) = self.find_step(self.machine.field(attempt, scope::PARENT))
+            && self.ledger().steps[at].has_retry
+        {
+            self.ledger_mut().steps[at].draws = [0; 2];
+        }
+    }
+
+    fn find_step(&self, scope: Value<'p>) -> Option<usize> {
+        self.ledger().step_at(scope.as_node()?)
+    }
+
+    /// Iterates over the positions of the steps around a scope, innermost first. An undo is not part of them.
+    fn steps_around(&self, scope: Option<NodeId>) -> impl Iterator<Item = usize> {
+        let ledger = self.ledger();
+        self.scopes_from(scope.filter(|_| !ledger.steps.is_empty()))
+            .take_while(|id| self.machine.node(*id).word != scope::UNDO)
+            .filter_map(|id| ledger.step_at(id))
+    }
+
+    pub(super) fn step_of(&self, scope: Option<NodeId>) -> Option<usize> {
+        self.steps_around(scope).next()
+    }
+
+    pub(super) fn current_step(&self) -> Option<&StepRecord> {
+        Some(&self.ledger().steps[self.step_of(self.machine.state.scope)?])
+    }
+
+    /// Tells the step that would undo a request that it has been sent or answered.
+    pub(super) fn note_step_request(&mut self, sent: &SentRequest) {
+        if let Some(at) = self
+            .undoing_step(sent.scope)
+            .filter(|_| sent.may_have_effect())
+        {
+            let step = &mut self.ledger_mut().steps[at];
+            step.first_key.get_or_insert(sent.key);
+            step.has_effect |= sent.outcome != RequestOutcome::Unknown;
+        }
+    }
+
+    /// Returns the context of a request that the current scope makes, unless it is the default one.
+    pub(super) fn call_context(&self, key_origin: KeyOrigin) -> Option<Box<CallContext>> {
+        let scopes = || self.scopes_from(self.machine.state.scope);
+        let is_undo = scopes().any(|id| self.machine.node(id).word == scope::UNDO);
+        let step = self
+            .current_step()
+            .or_else(|| self.undone_step().filter(|_| is_undo));
+        let is_explicit =
+            key_origin == KeyOrigin::New && step.is_some_and(|step| step.explicit.is_some());
+        (is_undo || step.is_some() || key_origin != KeyOrigin::New).then(|| {
+            Box::new(CallContext {
+                step: step.map(|step| step.name.to_string()),
+                is_undo,
+                key_origin: if is_explicit {
+                    KeyOrigin::Explicit
+                } else {
+                    key_origin
+                },
+            })
+        })
+    }
+
+    fn is_step_needed(&self, step: &StepRecord) -> bool {
+        let mut scopes = self.scopes_from(Some(step.scope));
+        step.is_running
+            || step.undo.is_some()
+            || self.is_retried(Some(step.scope))
+            || (step.explicit.is_some() && scopes.any(|id| self.is_saga_or_undo(id)))
+    }
+
+    /// Drops the records of the steps that can be neither repeated nor undone, and their key spaces.
+    pub(super) fn prune_steps(&mut self) {
+        let mut steps = std::mem::take(&mut self.ledger_mut().steps);
+        steps.retain(|step| self.is_step_needed(step));
+        let (machine, ledger) = (&*self.machine, &mut self.changes.table.ledger);
+        ledger.spaces.retain(|space| {
+            space.scope.is_none_or(|id| {
+                machine.node(id).word == scope::HANDLER
+                    || steps
+                        .iter()
+                        .any(|step| step.scope == id || step.undo_scope == Some(id))
+            })
+        });
+        ledger.steps = steps;
+    }
+}

@@ -1,0 +1,323 @@
+//! Undos in edition 2, where a key is renewed exactly when the undo of its own step has succeeded.
+//!
+//! A bare `undo` belongs to no step. The requests that it may have reversed are marked, and repeating one of them
+//! suspends the run.
+
+use std::collections::BTreeSet;
+
+use crate::protocol::{
+    Cause, KeyOrigin, StepKey, Unresolved, UnresolvedKind, explicit_key, step_hash,
+};
+use crate::tasks::table::{KeySpace, Location, Renewal, Saga, StepRecord};
+use crate::tasks::turn::Scheduler;
+use js::codes;
+use js::data::value::{NodeId, Value};
+use js::error::Trap;
+use js::image::layout::scope;
+use js::limits::WAITS_MAX;
+use js::machine::standard::Completion;
+
+impl<'p> Scheduler<'_, 'p> {
+    /// Registers the undo of a step with the innermost saga.
+    pub(crate) fn add_step_undo(
+        &mut self,
+        step: Value<'p>,
+        function: Value<'p>,
+    ) -> Result<(), Trap> {
+        let Some((at, saga)) = self.find_step(step).zip(self.saga_of(step.as_node())) else {
+            return Ok(());
+        };
+        self.add_undo(Value::Node(self.changes.table.sagas[saga].scope), function)?;
+        self.ledger_mut().steps[at].undo = function.as_node();
+        // Unlike a bare undo, it is never registered twice for one step, so it shares its keys with no other.
+        if let Some(undo) = self.changes.table.sagas[saga].undos.last_mut() {
+            undo.registered_in = Default::default();
+        }
+        Ok(())
+    }
+
+    /// Makes the steps between the current scope and a saga run again in a retry, to register their undos again.
+    pub(crate) fn note_undo(&mut self, saga: Option<NodeId>) {
+        for at in self
+            .steps_around(self.machine.state.scope)
+            .collect::<Vec<_>>()
+        {
+            let is_inside = self.is_within(Some(self.ledger().steps[at].scope), saga);
+            self.ledger_mut().steps[at].must_rerun |= is_inside;
+        }
+    }
+
+    /// Returns the scope in which a step's undo runs and the step's result, or `undefined` if the step had no effect.
+    pub(crate) fn begin_step_undo(&mut self, step: Value<'p>) -> Completion<'p> {
+        let Some(at) = self.find_step(step) else {
+            return Ok(Value::Undefined);
+        };
+        let StepRecord {
+            result,
+            has_effect,
+            first_key,
+            ..
+        } = self.ledger().steps[at];
+        let mut requests = self.ledger().requests.iter();
+        let is_in_doubt =
+            requests.any(|sent| sent.is_in_doubt() && self.undoing_step(sent.scope) == Some(at));
+        drop(requests);
+        if result.is_none() && !has_effect && !is_in_doubt {
+            return Ok(Value::Undefined);
+        }
+        let scope = self.new_scope(scope::PLAIN)?;
+        // One charge has one refund, whatever leads to it.
+        let cause = first_key.map(|key| Cause::new(step_hash(b"undo", &[&key.0])));
+        let ledger = self.ledger_mut();
+        ledger
+            .spaces
+            .extend(cause.map(|cause| KeySpace::new(Some(scope), cause)));
+        ledger.steps[at].undo_scope = Some(scope);
+        let result = result.map_or(Value::Undefined, |result| self.machine.field(result, 0));
+        let fields = [("scope", Value::Node(scope)), ("result", result)];
+        self.machine.object_of(fields).map(Value::Node)
+    }
+
+    /// Renews the keys of a step whose undo has succeeded, and those of the undo.
+    pub(crate) fn end_step_undo(&mut self, step: Value<'p>) -> Result<(), Trap> {
+        let Some(at) = self.find_step(step) else {
+            return Ok(());
+        };
+        let StepRecord {
+            scope, undo_scope, ..
+        } = self.ledger().steps[at];
+        for scope in undo_scope.into_iter().chain([scope]) {
+            self.renew_within(scope);
+        }
+        let ledger = self.ledger();
+        self.machine
+            .spend((ledger.requests.len() + ledger.steps.len()) as u64 / 16)
+    }
+
+    fn renew_within(&mut self, scope: NodeId) {
+        let keys = self.keys_within(Some(scope));
+        let requests = self
+            .ledger()
+            .requests
+            .iter()
+            .filter(|sent| keys.contains(&sent.key));
+        let mut explicit: BTreeSet<StepKey> = requests.filter_map(|sent| sent.explicit).collect();
+        let mut steps = std::mem::take(&mut self.ledger_mut().steps);
+        let undone = steps.extract_if(.., |step| {
+            step.scope.index() >= scope.index() && self.is_within(Some(step.scope), Some(scope))
+        });
+        explicit.extend(undone.filter_map(|step| step.explicit));
+        self.ledger_mut().steps = steps;
+        explicit
+            .into_iter()
+            .for_each(|key| self.renewal(key).renew());
+        self.forget_keys(&keys);
+        self.changes.must_prune = true;
+    }
+
+    /// Settles the records of a saga that has completed or has run its undos.
+    pub(crate) fn close_saga(&mut self, saga: &Saga) {
+        if let Some(undo_scope) = saga.undo_scope {
+            let keys = self.keys_within(Some(saga.scope));
+            // A late reply needs no report if its target has received a bare undo for each request.
+            let mut covered = saga.targets.clone();
+            covered.retain(|target| target.undos >= target.steps);
+            self.ledger_mut().requests.update(
+                |sent| sent.is_missed && keys.contains(&sent.key),
+                |sent| sent.is_missed = covered.iter().all(|target| *target.name != *sent.target),
+            );
+            self.report_unknown(&keys);
+            if saga.targets.iter().any(|target| target.undos > 0) {
+                self.mark_maybe_undone(saga.scope);
+            }
+            self.renew_within(undo_scope);
+        }
+        let mut steps = std::mem::take(&mut self.ledger_mut().steps);
+        for step in &mut steps {
+            // The undos of an inner saga that is still open stay.
+            let open = self.saga_of(Some(step.scope));
+            let open = open.map(|at| self.changes.table.sagas[at].scope.index());
+            if open < Some(saga.scope.index()) && self.is_within(Some(step.scope), Some(saga.scope))
+            {
+                (step.undo, step.undo_scope) = (None, None);
+            }
+        }
+        self.ledger_mut().steps = steps;
+    }
+
+    fn mark_maybe_undone(&mut self, saga: NodeId) {
+        let is_covered = |scope| {
+            self.is_within(scope, Some(saga))
+                && self
+                    .undoing_step(scope)
+                    .is_none_or(|at| self.ledger().steps[at].scope.index() < saga.index())
+        };
+        let requests = self.ledger().requests.iter();
+        let requests = requests.filter(|sent| sent.may_have_effect() && is_covered(sent.scope));
+        let keys: BTreeSet<StepKey> = requests.map(|sent| sent.key).collect();
+        let steps = self
+            .ledger()
+            .steps
+            .iter()
+            .map(|step| is_covered(Some(step.scope)));
+        let (steps, mut explicit): (Vec<bool>, _) = (steps.collect(), Vec::new());
+        let ledger = self.ledger_mut();
+        for (step, _) in ledger
+            .steps
+            .iter_mut()
+            .zip(steps)
+            .filter(|(_, is_covered)| *is_covered)
+        {
+            step.must_rerun = true;
+            explicit.extend(step.explicit);
+        }
+        ledger.requests.update(
+            |sent| keys.contains(&sent.key),
+            |sent| {
+                sent.may_be_undone = true;
+                explicit.extend(sent.explicit);
+            },
+        );
+        for key in explicit {
+            self.renewal(key).is_ambiguous = true;
+        }
+    }
+
+    pub(crate) fn maybe_undone_error(&self) -> Trap {
+        Trap::fatal(
+            codes::AMBIGUOUS_KEY,
+            "this request repeats one of a saga that has run a bare `undo`, which may or may not have reversed it; \
+             make each call of the saga a `step`, and pass each undo to its step",
+        )
+    }
+
+    /// Returns the key for a `key` option. In edition 2, a generated instance is identified by its cause, because its
+    /// address changes when it is started again.
+    pub(crate) fn explicit_key(&self, name: &str, may_be_undone: bool) -> StepKey {
+        let core = self.setting.core;
+        let address = &core.identity.address;
+        let is_generated = address.key.as_ref().is_some_and(|key| key.starts_with('~'));
+        match core
+            .cause
+            .filter(|_| is_generated && core.keys_follow_cause)
+        {
+            Some(cause) => {
+                let generation = if may_be_undone {
+                    cause.generation.max(1)
+                } else {
+                    1
+                };
+                let parts: [&[u8]; 3] = [&cause.id, &generation.to_le_bytes(), name.as_bytes()];
+                StepKey(step_hash(b"own", &parts))
+            }
+            None => explicit_key(address, name),
+        }
+    }
+
+    /// Returns the key that an explicit one has after its renewals.
+    pub(crate) fn renewed_key(
+        &mut self,
+        key: StepKey,
+        has_undo: bool,
+    ) -> Result<(StepKey, KeyOrigin), Trap> {
+        let is_in_step = self.current_step().is_some();
+        let mut renewals = self.ledger_mut().renewals.iter_mut();
+        let Some(renewal) = renewals.find(|renewal| renewal.key == key) else {
+            return Ok((key, KeyOrigin::Explicit));
+        };
+        if renewal.is_ambiguous && has_undo {
+            renewal.renew();
+        }
+        let Renewal {
+            count,
+            is_ambiguous,
+            ..
+        } = *renewal;
+        let renewed = match count {
+            0 => (key, KeyOrigin::Explicit),
+            count => (
+                StepKey(step_hash(b"renewed", &[&key.0, &count.to_le_bytes()])),
+                KeyOrigin::Renewed,
+            ),
+        };
+        let earlier = self.ledger().request_with_key(renewed.0);
+        let is_fixed = is_in_step && earlier.is_some_and(|sent| sent.fingerprint.path == 0);
+        if is_ambiguous && !is_fixed {
+            return Err(self.maybe_undone_error());
+        }
+        self.renewal(key).is_ambiguous = false;
+        Ok(renewed)
+    }
+
+    fn renewal(&mut self, key: StepKey) -> &mut Renewal {
+        let renewals = &mut self.ledger_mut().renewals;
+        let found = renewals.iter().position(|renewal| renewal.key == key);
+        let at = found.unwrap_or_else(|| {
+            if renewals.len() >= WAITS_MAX {
+                renewals.pop_front();
+            }
+            renewals.push_back(Renewal {
+                key,
+                count: 0,
+                is_ambiguous: false,
+            });
+            renewals.len() - 1
+        });
+        &mut renewals[at]
+    }
+
+    /// Reports that a handler or child fails after its saga has completed. Its caller retries it in the belief that
+    /// the failure has undone the saga.
+    pub(crate) fn report_committed_saga(&mut self, handler: Option<NodeId>) {
+        let mut spaces = self.ledger().spaces.iter();
+        if spaces.any(|space| {
+            space.scope == handler && space.has_committed && space.cause.generation > 0
+        }) {
+            let at =
+                Location::Offset(self.setting.definition.span.start).line(self.setting.program);
+            let detail = "the work failed after its saga had completed, so the caller's retry repeats the saga's \
+                          steps with new keys; move the failing code into the saga";
+            self.report(Unresolved::new(
+                UnresolvedKind::Ambiguous,
+                at,
+                detail.to_owned(),
+            ));
+        }
+    }
+
+    /// Returns the position of the innermost step around a scope that has an undo.
+    pub(crate) fn undoing_step(&self, scope: Option<NodeId>) -> Option<usize> {
+        let mut steps = self.steps_around(scope);
+        steps.find(|at| self.ledger().steps[*at].undo.is_some())
+    }
+
+    /// Returns the step whose undo is running in the current scope.
+    pub(crate) fn undone_step(&self) -> Option<&StepRecord> {
+        let mut steps = self.ledger().steps.iter();
+        steps.rfind(|step| {
+            step.undo_scope.is_some() && self.is_within(self.machine.state.scope, step.undo_scope)
+        })
+    }
+
+    pub(crate) fn has_own_undo(&self) -> bool {
+        self.undoing_step(self.machine.state.scope).is_some()
+    }
+
+    /// Returns whether the current scope is an undo, or its requests may have one.
+    pub(crate) fn may_be_undone(&self) -> bool {
+        let mut scopes = self.scopes_from(self.machine.state.scope);
+        self.has_own_undo()
+            || (self.current_step().is_none() && scopes.any(|id| self.is_saga_or_undo(id)))
+    }
+
+    pub(crate) fn is_saga_or_undo(&self, scope: NodeId) -> bool {
+        let mut sagas = self.changes.table.sagas.iter();
+        sagas.any(|saga| saga.scope == scope || saga.undo_scope == Some(scope))
+    }
+}
+
+impl Renewal {
+    fn renew(&mut self) {
+        (self.count, self.is_ambiguous) = (self.count.wrapping_add(1), false);
+    }
+}
