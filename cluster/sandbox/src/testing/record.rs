@@ -115,11 +115,7 @@ impl Record {
                     intent,
                 },
             ),
-            Event::Spawned { parent, child, .. } => {
-                if self.is_under_test(root, &parent) && !self.children.contains(&child) {
-                    self.children.push(child);
-                }
-            }
+            Event::Spawned { parent, child, .. } => self.add_child(root, &parent, child),
             Event::DeadLetter {
                 at_ms,
                 from,
@@ -166,6 +162,12 @@ impl Record {
             | Event::Note { .. }
             | Event::Failed { .. }
             | Event::Console { .. } => {}
+        }
+    }
+
+    fn add_child(&mut self, root: &Address, parent: &Address, child: Address) {
+        if self.is_under_test(root, parent) && !self.children.contains(&child) {
+            self.children.push(child);
         }
     }
 

@@ -10,7 +10,7 @@ use transport::{HopKind, MessageId, RunOrigin, Stamp};
 use vm::{CallId, Intent};
 
 use crate::codes;
-use crate::engine::{Context, End, Input, Program, Run, TurnResult, WorkerFacts};
+use crate::engine::{Context, End, Input, Program, Run, Thrown, TurnResult, WorkerFacts};
 use crate::entries::action::{Action, TurnEvent};
 use crate::keys::QueryError;
 use crate::message::Message;
@@ -194,20 +194,14 @@ impl Workers {
         let records = &mut self.outbox.records;
         records.note_unresolved(&instance, &unresolved)?;
         let open = records.unanswered_after(&instance, held_calls, trigger, &ran);
-        let survivor = copy.as_deref().filter(|_| facts.restarts);
-        let survivor = survivor.or(instance.run.as_deref());
-        let survivor = survivor.filter(|_| !facts.restarts_from_start);
+        let survivor = survivor(&facts, copy.as_deref(), instance.run.as_deref());
         let abandoned = records.abandoned_calls(copy.as_deref(), &ran, survivor);
         let before = copy.filter(|_| facts.restarts);
         let must_undo = records.prepare_end(&instance, trigger, &mut ran, facts.restarts)?;
         self.record_turn(&mut instance, trigger, seed, &mut ran, &facts)?;
         self.outbox.send_withdrawals(&instance.record, abandoned)?;
         if must_undo && let End::Trapped(thrown) = ran.end {
-            self.outbox
-                .records
-                .reject_input(&instance, trigger, &thrown)?;
-            let cancel = self.outbox.records.cancel_after(&mut instance, thrown);
-            return self.turn(handle, instance, &cancel);
+            return self.undo_after(handle, instance, trigger, thrown);
         }
         let failures = instance.record.failures;
         self.after_turn(&program, &mut instance, trigger, ran.end, before)?;
@@ -220,7 +214,30 @@ impl Workers {
             instance.record.failures = failures;
         }
         self.publish_state(&mut instance, trigger)?;
-        if was_in_handler && ran.offers_again {
+        self.put_after_turn(handle, instance, was_in_handler && ran.offers_again)
+    }
+
+    /// Starts the undos of a run whose turn was rolled back, after which it fails with `thrown`.
+    fn undo_after(
+        &mut self,
+        handle: CacheHandle,
+        mut instance: Box<Instance>,
+        trigger: &TurnTrigger,
+        thrown: Thrown,
+    ) -> Result<(), ShardError> {
+        let records = &mut self.outbox.records;
+        records.reject_input(&instance, trigger, &thrown)?;
+        let cancel = records.cancel_after(&mut instance, thrown);
+        self.turn(handle, instance, &cancel)
+    }
+
+    fn put_after_turn(
+        &mut self,
+        handle: CacheHandle,
+        instance: Box<Instance>,
+        has_handler_ended: bool,
+    ) -> Result<(), ShardError> {
+        if has_handler_ended {
             return self.put_after_handler(handle, instance);
         }
         self.cache.put(handle, instance);
@@ -465,6 +482,16 @@ impl Outbox {
         instance.set_decoded(run);
         Ok(())
     }
+}
+
+/// Returns the run that remains if a turn fails, given the runs before and after that turn.
+fn survivor<'a>(
+    facts: &WorkerFacts,
+    before: Option<&'a dyn Run>,
+    after: Option<&'a dyn Run>,
+) -> Option<&'a dyn Run> {
+    let run = before.filter(|_| facts.restarts).or(after);
+    run.filter(|_| !facts.restarts_from_start)
 }
 
 fn outcome_of(ran: &TurnResult) -> TurnOutcome {

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use cluster::codes;
 use cluster::limits::PAGE_ROWS_MAX;
 use cluster::outcome::Rejection;
-use cluster::query::listing::{Filter, Order, Position, Search};
+use cluster::query::listing::{Filter, Order, Position, Search, SearchResult};
 use cluster::record::{DisplayStatus, InstanceCounts};
 use futures::future::try_join_all;
 use transport::{Address, Namespace, ShardId};
@@ -131,25 +131,7 @@ impl Gateway {
             limit: limit + 1,
             work_max: (WORK_MAX / shards.len().max(1) as u64).max(SHARD_WORK_MIN),
         };
-        let find = |shard| {
-            let search = search.clone();
-            async move {
-                match problem.map(str::to_owned) {
-                    Some(id) => {
-                        self.query_shard(
-                            shard,
-                            ProblemMembers { id, search },
-                            Consistency::Linearisable,
-                        )
-                        .await
-                    }
-                    None => {
-                        self.query_shard(shard, Find(search), Consistency::Linearisable)
-                            .await
-                    }
-                }
-            }
-        };
+        let find = |shard| self.find_positions(shard, problem, search.clone());
         let found = try_join_all(shards.into_iter().map(find)).await?;
         let is_indexing = found.iter().any(|found| found.is_indexing);
         // Beyond the first position at which a shard stopped, the merge would lack that shard's instances.
@@ -176,6 +158,28 @@ impl Gateway {
             next: last.as_ref().map(parse::format_time_cursor),
             is_indexing,
         })
+    }
+
+    async fn find_positions(
+        &self,
+        shard: ShardId,
+        problem: Option<&str>,
+        search: Search,
+    ) -> Result<SearchResult, GatewayError> {
+        match problem.map(str::to_owned) {
+            Some(id) => {
+                self.query_shard(
+                    shard,
+                    ProblemMembers { id, search },
+                    Consistency::Linearisable,
+                )
+                .await
+            }
+            None => {
+                self.query_shard(shard, Find(search), Consistency::Linearisable)
+                    .await
+            }
+        }
     }
 
     /// Returns whether the filter has a status that no run can have yet, and that an older node could not decode.
