@@ -118,7 +118,6 @@ impl CallRequestView {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct CallRecordView {
     /// The request.
-    #[serde(flatten)]
     pub request: CallRequestView,
     /// The history step that made the call. If that step is not known, the step of the reply.
     pub step: u64,

@@ -13,7 +13,7 @@ use cluster::dispatch::CallAction;
 use cluster::engine::script;
 use cluster::query::InstanceView;
 use cluster::query::calls::RequestStatus;
-use cluster::record::{HistoryRecord, InstanceStatus, RequestState, TurnInput};
+use cluster::record::{DisplayStatus, HistoryRecord, InstanceStatus, RequestState, TurnInput};
 use transport::Address;
 use vm::{CallId, Data, Worker};
 
@@ -45,7 +45,13 @@ impl Inspection {
             }
         });
         let shown = futures::future::join_all(shown).await;
-        shown.into_iter().flatten().collect()
+        // A suspended run holds the replies to the calls that have no request left.
+        let is_suspended = view.display_status() == DisplayStatus::Suspended;
+        shown
+            .into_iter()
+            .flatten()
+            .filter(|call| !is_suspended || call.status != "no-request")
+            .collect()
     }
 
     /// Returns the request of each open call that can be read in time, by the call's public id.
