@@ -223,3 +223,74 @@ fn a_cancelled_batch_counts_exactly_the_instances_that_it_changed() {
         (finished(&node, "batches", &id)["succeeded"].as_u64() == paused()).then_some(())
     });
 }
+
+const PAY: &str = r#""use edition 2";
+export const Bank = act(class { total = 0; charge(cents) { this.total += cents; return {}; } });
+export const Pay = act(async (self, { config }) => {
+  const paid = await step("pay", () => call(worker("Bank", "1"), { type: "charge", args: [5] }));
+  if (config.gift) return paid.card.text;
+  return paid.receipt.id;
+});
+"#;
+
+#[test]
+fn the_runs_that_are_suspended_at_one_line_resume_without_a_second_charge() {
+    let cluster = Cluster::single(&few_shards());
+    let (node, url) = (cluster.any().http(), cluster.any().url());
+    let cli = |line: &str| troupe(&line.split(' ').chain(["--url", &url]).collect::<Vec<_>>());
+    let status =
+        |key: &str| node.get(&format!("/v1/workers/Pay/instances/{key}")).body["status"].clone();
+    cluster.deploy(&[("pay.js", PAY)]);
+    for key in ["a", "b", "gift"] {
+        let start = json!({ "key": key, "config": { "gift": key == "gift" } });
+        node.post("/v1/workers/Pay/instances?wait=turn", &start)
+            .expect(200);
+        until("the suspension", TIMEOUT, || {
+            (status(key) == "suspended").then_some(())
+        });
+    }
+    for command in [
+        "history Pay/a",
+        "calls list Pay/a",
+        "restart Pay/a --dry-run",
+    ] {
+        cli(command)
+            .expect_code(0)
+            .prints(&["Bank/1.charge(5) [step pay]", "succeeded"]);
+    }
+    cli("resume Pay/a").expect_code(1);
+
+    let group = cli("problems -o json").json()["problems"][0].clone();
+    let list = format!(
+        "/v1/instances?limit=1&problem={}",
+        group["id"].as_str().unwrap()
+    );
+    let first = node.get(&list).expect(200).body;
+    let second = node
+        .get(&format!(
+            "{list}&cursor={}",
+            first["next"].as_str().unwrap()
+        ))
+        .body;
+    assert_eq!(
+        [&first, &second].map(|page| page["instances"][0]["key"].clone()),
+        ["b", "a"]
+    );
+
+    cluster.deploy(&[("pay.js", &PAY.replace("receipt.id", "id"))]);
+    cli("resume Pay --at pay.js:6")
+        .expect_code(0)
+        .prints(&["2 succeeded"]);
+    assert_eq!(
+        ["a", "b", "gift"].map(status),
+        ["completed", "completed", "suspended"]
+    );
+    cli("get Bank/1")
+        .expect_code(0)
+        .prints(&[r#"{"total":15}"#]);
+
+    cli("kill Pay/gift").expect_code(0);
+    cli("problems").prints(&["unresolved", "Pay/gift"]);
+    cli("batch dismiss Pay/gift").expect_code(0);
+    assert_eq!(node.get("/v1/problems").body["problems"], json!([]));
+}
