@@ -3,6 +3,7 @@ import {
   ArrowRight,
   Ban,
   Check,
+  Bug,
   Circle,
   CircleCheck,
   CircleDot,
@@ -50,9 +51,11 @@ const GROUPS: [Tone, LucideIcon, string[]][] = [
   ["warning", TriangleAlert, ["draining", "lagging", "late", "dropped", "not found", "not-undone", "interrupted"]],
   ["danger", CircleX, ["failed", "failing", "silent", "unavailable", "undo-failed", "expired"]],
   ["danger", MailX, ["dead-letter"]],
+  ["danger", Bug, ["suspended"]],
+  ["danger", TriangleAlert, ["handler-failed", "unresolved"]],
   ["neutral", OctagonX, ["killed"]],
   ["neutral", Ban, ["cancelled"]],
-  ["neutral", ArrowRight, ["routed", "emitted"]],
+  ["neutral", ArrowRight, ["routed", "emitted", "sent"]],
   ["neutral", CircleMinus, ["ended", "repeated", "unsubscribed"]],
 ];
 

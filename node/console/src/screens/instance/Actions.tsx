@@ -69,10 +69,15 @@ function useEnding(instance: Instance, ending: Ending, disabledReason: string | 
 }
 
 function PauseButton({ instance, disabledReason }: { instance: Instance; disabledReason: string | false }): ReactNode {
-  const verb = instance.status === "paused" ? "resume" : "pause";
+  const verb = ["paused", "suspended"].includes(instance.status) ? "resume" : "pause";
   const action = useAction(
-    (wanted: typeof verb) =>
-      api.POST(`/v1/workers/{name}/instances/{key}/${wanted}`, { params: { path: pathOf(instance) } }),
+    async (wanted: typeof verb) => {
+      const { status, error } = await api.POST(`/v1/workers/{name}/instances/{key}/${wanted}`, {
+        params: { path: pathOf(instance) },
+      });
+      if (wanted === "resume" && status === "suspended")
+        throw new Error(`The run was suspended again: ${error?.message}`);
+    },
     { success: (_, wanted) => `${wanted === "pause" ? "Paused" : "Resumed"} ${addressOf(instance)}` },
   );
   return (

@@ -1,11 +1,14 @@
 // Lists what a restart, cancellation or kill does to a run's open calls, undos, children and mailbox.
 import { List, Stack, Text } from "@mantine/core";
 import type { ReactNode } from "react";
+import { ErrorAlert } from "../../components/ErrorAlert";
 import { JsonPreview } from "../../components/JsonView";
 import { SourceLine } from "../../components/links";
 import { plural } from "../../lib/format";
 import { useProgram } from "../send/program";
+import { describeCall } from "./calls";
 import { type Instance, parseLocation } from "./model";
+import { useCalls } from "./queries";
 
 export type Ending = "restart" | "cancel" | "kill";
 
@@ -36,6 +39,24 @@ function Part({ title, note, items }: { title: string; note?: string; items: Rea
   );
 }
 
+const REPEATED_MAX = 20;
+
+function RepeatedCalls({ instance }: { instance: Instance }): ReactNode {
+  const { data, error } = useCalls(instance);
+  if (!data?.repeats_on_restart) return <ErrorAlert error={error} />;
+  const calls = data.calls.filter((call) => !call.is_undo);
+  const items = calls.slice(0, REPEATED_MAX).map((call) => `${describeCall(call)}: ${call.outcome}`);
+  if (calls.length > REPEATED_MAX || data.is_partial) items.push("Further calls are not listed.");
+  const alternative = instance.status === "suspended" ? " Resume the run instead to keep its keys." : "";
+  return (
+    <Part
+      title="Calls that will be repeated"
+      note={`The new run has new idempotency keys, so services perform them again.${alternative}`}
+      items={items}
+    />
+  );
+}
+
 export function Consequences({ instance, ending }: { instance: Instance; ending: Ending }): ReactNode {
   const { calls = [], undos = [], children = [], waits_for = [], mailbox } = instance;
   const files = useProgram(instance.name, instance.program).data?.files;
@@ -57,6 +78,7 @@ export function Consequences({ instance, ending }: { instance: Instance; ending:
   return (
     <Stack gap="sm">
       <Text size="sm">{EFFECTS[ending]}</Text>
+      {ending === "restart" && <RepeatedCalls instance={instance} />}
       <Part
         title="Open calls"
         note="The run stops waiting for them, but they may still take effect."

@@ -1,9 +1,11 @@
 // Facts about an instance that several parts of its page derive in the same way.
 import type { Schemas } from "../../api/client";
 import { paths } from "../../lib/paths";
+import type { CallRecord } from "./calls";
 
 export type Instance = Schemas["InstanceView"];
-export type Step = Schemas["HistoryEvent"];
+/** A history step. The timeline adds the `request` to which a reply belongs. */
+export type Step = Schemas["HistoryEvent"] & { request?: CallRecord };
 export type Run = Schemas["RunView"];
 
 export interface Location {
@@ -39,7 +41,7 @@ export function pathOf({ name, key }: Instance): { name: string; key: string } {
 
 /** Returns whether the latest run has not ended. */
 export function isRunning({ status }: Instance): boolean {
-  return ["waiting", "paused", "backing-off"].includes(status);
+  return ["waiting", "paused", "backing-off", "suspended"].includes(status);
 }
 
 /** Parses `FILE:LINE`, with an optional column. */
@@ -56,7 +58,7 @@ export function sourceHref({ name, key }: Instance, { file, line }: Location, ru
 /** Returns the error that stops the run. The last error of a daemon that has recovered does not count. */
 export function blockingError({ instance, scope }: ScopeProps): Schemas["ErrorView"] | undefined {
   const { status, error } = scope.earlier ?? instance;
-  return (["failed", "backing-off"].includes(status) && error) || undefined;
+  return (["failed", "backing-off", "suspended"].includes(status) && error) || undefined;
 }
 
 /** Returns the locations at which the latest run waits. */

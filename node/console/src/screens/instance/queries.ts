@@ -9,6 +9,7 @@ import {
 import { useRef } from "react";
 import { api, type Schemas } from "../../api/client";
 import { POLL_MS } from "../../api/queries";
+import { type CallPage, flattenCalls } from "./calls";
 import { type Instance, pathOf, type Step } from "./model";
 
 export type RunsQuery = UseInfiniteQueryResult<InfiniteData<Schemas["RunPage"]>>;
@@ -71,4 +72,19 @@ export function useLatestStep(instance: Instance, last?: number): Step | undefin
 /** Returns when the instance was last read, in Unix milliseconds. */
 export function useReadTime({ name, key }: Instance): number {
   return useQuery({ queryKey: instanceKey(name, key), queryFn: reader(name, key), enabled: false }).dataUpdatedAt;
+}
+
+/** Returns the calls of the run that contains the step `until`, which defaults to the latest step. */
+export function useCalls(instance: Instance, until: number = instance.step): UseQueryResult<CallPage> {
+  return useQuery({
+    queryKey: ["instance", instance.name, instance.key, "calls", until],
+    select: flattenCalls,
+    queryFn: ({ signal }) =>
+      api.GET("/v1/workers/{name}/instances/{key}/calls", {
+        params: { path: pathOf(instance), query: { until } },
+        signal,
+      }),
+    placeholderData: (previous) => previous,
+    gcTime: 0,
+  });
 }

@@ -11,7 +11,7 @@ import type { InstanceRow } from "./useInstanceList";
 
 /** A daemon keeps its last error after it recovers, so the error is shown only while it explains the status. */
 function position({ status, error, waits_at }: InstanceRow): ReactNode {
-  if (error && (status === "failed" || status === "backing-off")) {
+  if (error && ["failed", "backing-off", "suspended"].includes(status)) {
     const [frame] = error.stack ?? [];
     return <ErrorLine error={error} at={frame && <SourceLine file={frame.file} line={frame.line} />} />;
   }

@@ -36,6 +36,7 @@ function fetchPage(filter: InstanceFilter, cursor: string | undefined, signal: A
     key_prefix: filter.key_prefix ?? undefined,
     program: filter.program ?? undefined,
     code: filter.code ?? undefined,
+    problem: filter.problem ?? undefined,
     since_ms: filter.since_ms ?? undefined,
     before_ms: filter.before_ms ?? undefined,
     order: "newest" as const,
@@ -48,7 +49,12 @@ function fetchPage(filter: InstanceFilter, cursor: string | undefined, signal: A
 }
 
 /** Updates rows in place and appends those that follow the last one. `isCovered` says if `fresh` would list a row. */
-function merge(shown: InstanceRow[], fresh: Summary[], isCovered: (row: Summary) => boolean): InstanceRow[] {
+function merge(
+  shown: InstanceRow[],
+  fresh: Summary[],
+  isCovered: (row: Summary) => boolean,
+  isByStart: boolean,
+): InstanceRow[] {
   // An instance that restarted between two requests is listed twice; its newer entry comes first.
   const unseen = new Map<string, Summary>();
   for (const row of fresh) if (!unseen.has(addressOf(row))) unseen.set(addressOf(row), row);
@@ -58,7 +64,7 @@ function merge(shown: InstanceRow[], fresh: Summary[], isCovered: (row: Summary)
     return current ?? (isCovered(row) ? { ...row, isOutdated: true } : row);
   });
   const oldest = shown.reduce((least, row) => Math.min(least, row.started_ms), Infinity);
-  return [...updated, ...[...unseen.values()].filter((row) => row.started_ms <= oldest)];
+  return [...updated, ...[...unseen.values()].filter((row) => !isByStart || row.started_ms <= oldest)];
 }
 
 function covers(pages: Page[] | undefined, row: Summary): boolean {
@@ -96,8 +102,11 @@ export function useInstanceList(filter: InstanceFilter, openedMs: number): Insta
   const fresh = useMemo(() => [later, ...(pages ?? [])].flatMap((page) => page?.instances ?? []), [later, pages]);
   const [shown, setShown] = useState<{ from: Summary[]; rows: InstanceRow[] }>({ from: [], rows: [] });
   if (shown.from !== fresh) {
-    const isCovered = (row: Summary): boolean => covers(row.started_ms < openedMs ? pages : later && [later], row);
-    setShown({ from: fresh, rows: merge(shown.rows, fresh, isCovered) });
+    // The instances of a failure group are ordered by the time of their failure.
+    const isByStart = !filter.problem;
+    const isCovered = (row: Summary): boolean =>
+      (isByStart || !query.hasNextPage) && covers(row.started_ms < openedMs ? pages : later && [later], row);
+    setShown({ from: fresh, rows: merge(shown.rows, fresh, isCovered, isByStart) });
   }
   const arrivals = useMemo(() => {
     const addresses = new Set(shown.rows.map(addressOf));

@@ -1,4 +1,4 @@
-// The failed and backing-off instances, grouped by error code and source line.
+// The instances that need attention, grouped by error code and source line.
 import { Stack, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { CircleCheck } from "lucide-react";
@@ -19,12 +19,18 @@ import { IndexingNotice } from "../instances/IndexingNotice";
 
 type Problem = Schemas["ProblemGroup"];
 
-const listOf = ({ worker, status, code }: Problem): string => paths.instances({ worker, status, code });
+const listOf = ({ worker, id }: Problem): string => paths.instances({ worker, problem: id });
 
 function Cause({ problem }: { problem: Problem }): ReactElement {
   return (
     <Stack gap={0} miw={0} w="100%">
-      <ErrorLine error={problem} />
+      {problem.status === "unresolved" ? (
+        <Text inherit truncate title={problem.message}>
+          <span className="mono">{problem.code}</span> {problem.message}
+        </Text>
+      ) : (
+        <ErrorLine error={problem} />
+      )}
       <Text size="xs" c="dimmed" truncate>
         {problem.worker}
         {problem.file && ` at ${problem.file}:${problem.line}`}
@@ -35,7 +41,7 @@ function Cause({ problem }: { problem: Problem }): ReactElement {
 
 const COLUMNS: Column<Problem>[] = [
   { id: "cause", header: "Error", grow: 4, minWidth: 180, wrap: true, cell: (row) => <Cause problem={row} /> },
-  { id: "status", header: "Status", width: 136, hideBelow: "sm", cell: (row) => <StatusBadge status={row.status} /> },
+  { id: "status", header: "Status", width: 150, hideBelow: "sm", cell: (row) => <StatusBadge status={row.status} /> },
   {
     id: "latest",
     header: "Latest instance",
@@ -72,10 +78,10 @@ export function Failures(): ReactElement {
             label="Failures"
             rows={problems}
             columns={COLUMNS}
-            rowId={(row) => JSON.stringify([row.worker, row.status, row.code, row.file, row.line])}
+            rowId={(row) => row.id}
             rowHref={listOf}
             maxHeight={360}
-            empty={<EmptyState title="No instance has failed or is backing off" icon={CircleCheck} />}
+            empty={<EmptyState title="No instance has failed or needs attention" icon={CircleCheck} />}
           />
         </Section>
       )}

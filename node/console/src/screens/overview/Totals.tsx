@@ -15,6 +15,7 @@ export const STATUS_LABELS = [
   ["paused", "Paused"],
   ["completed", "Completed"],
   ["backing-off", "Backing off"],
+  ["suspended", "Suspended"],
   ["failed", "Failed"],
 ] as const;
 
@@ -48,7 +49,7 @@ function Tile({ label, status, href, count, isLowerBound }: TileProps): ReactEle
 export function Totals({ workers }: { workers: Schemas["CountView"][] }): ReactElement {
   const letters = useLetterCounts({}).data;
   return (
-    <SimpleGrid cols={{ base: 2, xs: 3, lg: 6 }} spacing="sm" role="group" aria-label="Totals">
+    <SimpleGrid cols={{ base: 2, xs: 4, lg: 7 }} spacing="sm" role="group" aria-label="Totals">
       {STATUS_LABELS.map(([status, label]) => (
         <Tile
           key={status}

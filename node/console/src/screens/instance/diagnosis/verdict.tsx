@@ -76,6 +76,11 @@ export function verdictOf(props: ScopeProps): Verdict {
     const queued = mailbox > 0 ? ` Its mailbox holds ${plural(mailbox, "message")}.` : "";
     return { tone: "warning", title: "Paused", detail: `It processes nothing until it is resumed.${queued}` };
   }
+  if (status === "suspended") {
+    const at = instance.error?.stack?.[0];
+    const detail = "The turn was rolled back, and no undo ran. Deploy a fix, then resume the run.";
+    return { tone: "danger", title: `Suspended${at ? ` at ${at.file}:${at.line}` : ""}`, detail };
+  }
   if (status === "backing-off") {
     const detail = waits_until_ms != null && (
       <>

@@ -82,7 +82,9 @@ function renderer({ lanes, marks, scale }: Drawing, colors: ChartColors): Custom
 
 function tooltip(mark: Mark | undefined, zone: TimeZone): string {
   if (!mark) return "";
-  const when = formatTime(mark.endMs, zone, "precise") + (mark.shape === "call" ? `, after ${mark.label}` : "");
+  const when =
+    formatTime(mark.endMs, zone, "precise") +
+    (mark.shape === "call" ? `, after ${formatDuration(mark.endMs - mark.startMs)}` : "");
   const text = mark.step === undefined ? mark.description : `Step ${mark.step} · ${when}\n${mark.description}`;
   // In a tooltip, `{name|text}` would be a style.
   return text.replaceAll("|", "∣");

@@ -1,5 +1,5 @@
 // The Timeline tab: recent steps as lanes, and all steps as a live list.
-import { Select, Switch } from "@mantine/core";
+import { Select, Stack, Switch } from "@mantine/core";
 import { type ReactNode, useMemo, useState } from "react";
 import { EmptyState } from "../../../components/EmptyState";
 import { Section } from "../../../components/Section";
@@ -10,9 +10,10 @@ import { usePastStep } from "../../past";
 import classes from "../instance.module.css";
 import { LiveTable, PrunedNote, StreamBadge } from "../LiveTable";
 import { addressOf, type ScopeProps, type Step } from "../model";
-import { useReadTime } from "../queries";
+import { useCalls, useReadTime } from "../queries";
 import { useSteps } from "../useSteps";
-import { INPUTS } from "./inputs";
+import { CallTable } from "./CallTable";
+import { INPUTS, withRequests } from "./inputs";
 import { LaneChart } from "./LaneChart";
 import { openMarks } from "./lanes";
 import { foldSteps, stepColumns } from "./stepRows";
@@ -50,55 +51,60 @@ export function TimelineTab({ instance, scope }: ScopeProps): ReactNode {
   const [opened, setOpened] = useState<ReadonlySet<number>>(new Set());
   const toggle = (oldest: number): void =>
     setOpened(new Set(opened.has(oldest) ? [...opened].filter((other) => other !== oldest) : [...opened, oldest]));
+  const calls = useCalls(instance, scope.earlier?.last_step).data;
+  const steps = useMemo(() => withRequests(list.items, calls?.calls ?? []), [list.items, calls]);
   const rows = useMemo(
-    () => (input ? list.items.map((step) => ({ step })) : foldSteps(list.items, opened)),
-    [input, list.items, opened],
+    () => (input ? steps.map((step) => ({ step })) : foldSteps(steps, opened)),
+    [input, steps, opened],
   );
   const isPartial = list.items.length > PAGE_SIZE || list.query.hasNextPage;
   return (
-    <Section
-      flush
-      title="Timeline"
-      description={isPartial && `The chart shows the latest ${Math.min(PAGE_SIZE, list.items.length)} steps.`}
-      actions={
-        <>
-          {list.stream.status !== "live" && <StreamBadge list={list} />}
-          <Switch
-            size="xs"
-            mx={4}
-            label="Compress gaps"
-            checked={scale !== "linear"}
-            onChange={({ target }) => setParams({ scale: target.checked ? null : "linear" })}
-          />
-          <Select
-            size="xs"
-            w={150}
-            aria-label="Filter by input"
-            data={[{ value: "", label: "All inputs" }, ...INPUT_OPTIONS]}
-            allowDeselect={false}
-            value={input ?? ""}
-            onChange={(value) => setParams({ input: value })}
-          />
-        </>
-      }
-    >
-      {list.items.length > 0 && <Lanes instance={instance} steps={list.items} showsWaits={!scope.earlier && !input} />}
-      <LiveTable
-        list={list}
-        label="Steps"
-        rows={rows}
-        columns={stepColumns(String(instance.step).length, toggle)}
-        rowId={({ step }) => String(step.step)}
-        rowHref={({ step }) => paths.instance(instance.name, instance.key, { tab: "steps", step: step.step, run })}
-        activeId={usePastStep()?.toString()}
-        empty={
-          <EmptyState
-            title={input ? "No steps with this input" : "No retained steps"}
-            command={troupe("history", addressOf(instance))}
-          />
+    <Stack>
+      <Section
+        flush
+        title="Timeline"
+        description={isPartial && `The chart shows the latest ${Math.min(PAGE_SIZE, list.items.length)} steps.`}
+        actions={
+          <>
+            {list.stream.status !== "live" && <StreamBadge list={list} />}
+            <Switch
+              size="xs"
+              mx={4}
+              label="Compress gaps"
+              checked={scale !== "linear"}
+              onChange={({ target }) => setParams({ scale: target.checked ? null : "linear" })}
+            />
+            <Select
+              size="xs"
+              w={150}
+              aria-label="Filter by input"
+              data={[{ value: "", label: "All inputs" }, ...INPUT_OPTIONS]}
+              allowDeselect={false}
+              value={input ?? ""}
+              onChange={(value) => setParams({ input: value })}
+            />
+          </>
         }
-      />
-      <PrunedNote instance={instance} />
-    </Section>
+      >
+        {list.items.length > 0 && <Lanes instance={instance} steps={steps} showsWaits={!scope.earlier && !input} />}
+        <LiveTable
+          list={list}
+          label="Steps"
+          rows={rows}
+          columns={stepColumns(String(instance.step).length, toggle)}
+          rowId={({ step }) => String(step.step)}
+          rowHref={({ step }) => paths.instance(instance.name, instance.key, { tab: "steps", step: step.step, run })}
+          activeId={usePastStep()?.toString()}
+          empty={
+            <EmptyState
+              title={input ? "No steps with this input" : "No retained steps"}
+              command={troupe("history", addressOf(instance))}
+            />
+          }
+        />
+        <PrunedNote instance={instance} />
+      </Section>
+      <CallTable page={calls} />
+    </Stack>
   );
 }

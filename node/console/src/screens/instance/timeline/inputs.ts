@@ -15,6 +15,7 @@ import {
   TriangleAlert,
 } from "lucide-react";
 import { previewJson } from "../../../lib/json";
+import { callName, type CallRecord } from "../calls";
 import type { Step } from "../model";
 
 export const INPUTS: Record<string, { label: string; icon: LucideIcon }> = {
@@ -43,13 +44,29 @@ export function counterpart({ from, input }: Step): string {
 }
 
 /** Returns how long the call that a reply ends took, if that is known. */
-export function callDuration({ input, call, at_ms }: Step): number | undefined {
-  return input === "reply" && call?.started_ms != null ? Math.max(0, at_ms - call.started_ms) : undefined;
+export function callDuration({ input, call, request, step, at_ms }: Step): number | undefined {
+  const started = call?.started_ms ?? (request && request.step < step ? request.started_ms : undefined);
+  return input === "reply" && started !== undefined ? Math.max(0, at_ms - started) : undefined;
+}
+
+/** Adds the record of its call to each reply. */
+export function withRequests(steps: Step[], calls: CallRecord[]): Step[] {
+  const byId = new Map(calls.map((call) => [call.id, call]));
+  return steps.map((step) => (step.call ? { ...step, request: byId.get(step.call.id) } : step));
+}
+
+/** Returns the error of a step's turn, of one of its handlers, or of the call that it ends. */
+export function errorOf({ error, handler_errors = [], call, request }: Step): string | undefined {
+  const [failed] = handler_errors;
+  if (error) return error.message;
+  if (failed) return `${failed.handler}: ${failed.error.message}`;
+  return call?.error ? `${request ? callName(request) : "The call"} failed: ${call.error.message}` : undefined;
 }
 
 /** Returns one line about a step's input. */
-export function describeInput({ input, message, attempt, outcome }: Step, maxLength: number): string {
+export function describeInput({ input, message, attempt, outcome, request }: Step, maxLength: number): string {
   if (input === "attempt") return (attempt?.error ?? outcome).slice(0, maxLength);
+  if (request?.method) return `${request.method} → ${previewJson(message ?? null, maxLength)}`;
   // The body of a timer is only its internal number.
   return message === undefined || input === "timer" ? "" : previewJson(message, maxLength);
 }

@@ -1,8 +1,9 @@
 // Arranges steps in lanes, one for each counterpart, on a time axis that can compress long gaps.
 import { formatDuration, plural, splitAddress } from "../../../lib/format";
 import type { Tone } from "../../../lib/status";
+import { callRole } from "../calls";
 import type { Instance, Step } from "../model";
-import { callDuration, counterpart, describeInput, inputLabel } from "./inputs";
+import { callDuration, counterpart, describeInput, errorOf, inputLabel } from "./inputs";
 
 const LANES_MAX = 8;
 
@@ -30,21 +31,28 @@ function stepMark(step: Step): Mark {
   const point = { lane: counterpart(step), startMs: at_ms, endMs: at_ms, step: step.step, description, label: "" };
   if (input === "attempt") return { ...point, shape: "failure", tone: "danger" };
   if (input === "progress") return { ...point, shape: "progress", tone: "info" };
-  const tone = step.error
+  // The bar of a call shows the outcome of that call, even if the run fails in the turn that receives the reply.
+  const hasFailed = input === "reply" ? step.call?.error != null : errorOf(step) !== undefined;
+  const tone = hasFailed
     ? "danger"
     : ["dropped", "late", "killed", "cancelled"].includes(outcome)
       ? "neutral"
       : "accent";
   const duration = callDuration(step);
-  if (duration !== undefined)
-    return { ...point, shape: "call", tone, startMs: at_ms - duration, label: formatDuration(duration) };
-  if (step.error) return { ...point, shape: "failure", tone, description: `${description} (failed)` };
+  if (duration !== undefined) {
+    const name = step.request && (callRole(step.request) || step.request.method);
+    const label = [name?.slice(0, 32), hasFailed && "failed", formatDuration(duration)].filter(Boolean).join(" · ");
+    return { ...point, shape: "call", tone, startMs: at_ms - duration, label };
+  }
+  if (hasFailed) return { ...point, shape: "failure", tone, description: `${description} (failed)` };
   const label = (input === "message" && messageType(step.message)) || inputLabel(step).toLowerCase();
   return { ...point, shape: "event", tone, label };
 }
 
-/** Returns the time of the turn that made an open call. The history does not record it, so this is the latest candidate. */
+/** Returns the time of the latest call to a target. For steps that did not record their calls, it is an estimate. */
 function openSince(target: string, steps: Step[]): number | undefined {
+  const made = steps.find((step) => step.calls?.some((call) => call.target === target));
+  if (made) return made.at_ms;
   let since: number | undefined;
   for (const step of steps) {
     const isReport = step.input === "attempt" || step.input === "progress";
@@ -58,6 +66,8 @@ function openSince(target: string, steps: Step[]): number | undefined {
 /** Returns the marks of what the run is waiting for. `steps` is newest first. */
 export function openMarks(instance: Instance, steps: Step[], now: number): Mark[] {
   const { waits_for = [], calls = [], waits = [] } = instance;
+  // A suspended run may already hold the replies that it appears to wait for.
+  if (instance.status === "suspended") return [];
   const mark = (lane: string, label: string, tone: Tone): Mark => {
     const startMs = openSince(lane, steps) ?? now;
     return { lane, shape: "open", tone, startMs, endMs: Math.max(now, startMs), label, description: `Open: ${label}` };

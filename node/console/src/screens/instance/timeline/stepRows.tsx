@@ -8,7 +8,7 @@ import { StatusBadge } from "../../../components/StatusBadge";
 import { Time } from "../../../components/Time";
 import { formatCount, formatDuration } from "../../../lib/format";
 import type { Step } from "../model";
-import { callDuration, describeInput, inputLabel, INPUTS } from "./inputs";
+import { callDuration, describeInput, errorOf, inputLabel, INPUTS } from "./inputs";
 
 export interface StepRow {
   step: Step;
@@ -44,8 +44,8 @@ function InputCell({ step }: { step: Step }): ReactNode {
 }
 
 function Details({ row: { step, series }, onToggle }: { row: StepRow; onToggle: (oldest: number) => void }): ReactNode {
-  const isError = step.error != null || step.input === "attempt";
-  const text = step.error?.message.slice(0, 300) ?? describeInput(step, 300);
+  const isError = errorOf(step) !== undefined || step.input === "attempt";
+  const text = errorOf(step)?.slice(0, 300) ?? describeInput(step, 300);
   return (
     <Group gap={8} wrap="nowrap">
       {series && (
@@ -70,7 +70,7 @@ function Details({ row: { step, series }, onToggle }: { row: StepRow; onToggle: 
   );
 }
 
-function Outcome({ step: { input, outcome, attempt } }: { step: Step }): ReactNode {
+function Outcome({ step: { input, outcome, attempt, call, handler_errors } }: { step: Step }): ReactNode {
   if (input === "attempt") {
     const title = attempt?.retry_ms == null ? undefined : `Next attempt after ${formatDuration(attempt.retry_ms)}`;
     return (
@@ -79,6 +79,8 @@ function Outcome({ step: { input, outcome, attempt } }: { step: Step }): ReactNo
       </span>
     );
   }
+  if (outcome === "taken" && handler_errors) return <StatusBadge status="failed" label="handler failed" />;
+  if (outcome === "taken" && call?.error) return <StatusBadge status="failed" label="call failed" />;
   return <StatusBadge status={outcome} />;
 }
 
@@ -117,7 +119,7 @@ export function stepColumns(digits: number, onToggle: (oldest: number) => void):
       cell: (row) => <Details row={row} onToggle={onToggle} />,
     },
     { id: "duration", header: "Duration", width: 92, align: "right", hideBelow: "md", cell: duration },
-    { id: "outcome", header: "Outcome", width: 120, cell: ({ step }) => <Outcome step={step} /> },
+    { id: "outcome", header: "Outcome", width: 140, cell: ({ step }) => <Outcome step={step} /> },
     {
       id: "story",
       header: "Story",

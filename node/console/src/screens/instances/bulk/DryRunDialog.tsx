@@ -41,6 +41,7 @@ export default function DryRunDialog({ dryRun, onClose }: { dryRun: DryRun; onCl
   const apply = useApplyDryRun();
   const { label, danger, effect } = ACTIONS[batch.action];
   const isReady = batch.status === "completed" && batch.selected > 0;
+  const repeated = Object.entries(batch.repeated_calls ?? {}).map(([call, count]) => `${call} × ${count}`);
   const close = (): void => {
     if (batch.status === "running") cancelBatch(batch.id).catch(notifyError);
     onClose();
@@ -68,6 +69,10 @@ export default function DryRunDialog({ dryRun, onClose }: { dryRun: DryRun; onCl
             { label: "Filter", value: <FilterSummary filter={batch.filter} /> },
             isReady && { label: "Instances", value: <Examples batch={batch} /> },
             { label: "Effect", value: effect },
+            repeated.length > 0 && {
+              label: "Repeated calls",
+              value: repeated.join(", ") + (batch.selected > 100 ? " (in the first 100 instances)" : ""),
+            },
           ]}
         />
       </Stack>

@@ -1,6 +1,6 @@
 // The actions of a batch, its command line, and the requests that follow and apply it.
 import { useQuery, type UseMutationResult, type UseQueryResult } from "@tanstack/react-query";
-import { Ban, type LucideIcon, OctagonX, Pause, Play, RotateCcw } from "lucide-react";
+import { Ban, Check, type LucideIcon, OctagonX, Pause, Play, RotateCcw } from "lucide-react";
 import { api, type Schemas } from "../../../api/client";
 import { POLL_MS } from "../../../api/queries";
 import { useAction } from "../../../api/useAction";
@@ -27,7 +27,15 @@ export const ACTIONS: Record<BatchAction, { label: string; icon: LucideIcon; dan
     label: "Resume",
     icon: Play,
     danger: false,
-    effect: "Each paused instance processes its replies, its overdue timers and its mailbox.",
+    effect:
+      "Each paused or suspended instance processes the inputs that it holds. A suspended run first migrates to the deployed script.",
+  },
+  dismiss: {
+    label: "Dismiss",
+    icon: Check,
+    danger: false,
+    effect:
+      "The handler errors and unresolved side effects of each instance leave the list of failures. Its history still shows them.",
   },
   restart: {
     label: "Restart",

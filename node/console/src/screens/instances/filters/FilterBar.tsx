@@ -74,6 +74,7 @@ export function FilterBar({ defaultWorker, forStateQuery }: FilterBarProps): Rea
         <>
           <LabelFilter />
           <TextFilter param="code" label="Error code" width={100} />
+          {params.problem && <TextFilter param="problem" label="Failure group" width={130} />}
           <ProgramFilter worker={params.worker || defaultWorker} />
         </>
       )}

@@ -36,6 +36,7 @@ export function FilterSummary({ filter }: { filter: InstanceFilter | null | unde
         ["key prefix", filter.key_prefix],
         ["program", filter.program?.slice(0, 8)],
         ["error", filter.code],
+        ["failure group", filter.problem],
         ["started", describeBounds(filter, zone)],
       ]}
     />

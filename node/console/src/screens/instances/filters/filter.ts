@@ -6,8 +6,8 @@ import { boundsOptions, TIME_PARAMS, timeBounds } from "./timeRange";
 
 export type InstanceFilter = Schemas["InstanceFilter"];
 
-export const STATUSES = ["waiting", "backing-off", "paused", "failed", "completed", "cancelled", "killed"];
-export const FILTER_PARAMS = ["worker", "status", "where", "key_prefix", "program", "code", ...TIME_PARAMS];
+export const STATUSES = ["waiting", "backing-off", "paused", "suspended", "failed", "completed", "cancelled", "killed"];
+export const FILTER_PARAMS = ["worker", "status", "where", "key_prefix", "program", "code", "problem", ...TIME_PARAMS];
 
 /** Returns the filter that the URL describes. A recent period ends at `now`. */
 export function instanceFilter(params: UrlParams, now: number): InstanceFilter {
@@ -18,6 +18,7 @@ export function instanceFilter(params: UrlParams, now: number): InstanceFilter {
     key_prefix: params.key_prefix || undefined,
     program: params.program || undefined,
     code: params.code?.trim() || undefined,
+    problem: params.problem?.trim() || undefined,
     ...timeBounds(params, now),
   };
 }
@@ -42,6 +43,7 @@ export function filterOptions(filter: InstanceFilter): Argument[] {
     option("--key-prefix", filter.key_prefix),
     option("--program", filter.program),
     option("--code", filter.code),
+    option("--problem", filter.problem),
   ];
 }
 

@@ -1,0 +1,55 @@
+// Suspended runs: from their failure group to their calls, a fix and a resume.
+
+import { checkScreen, expect, test } from "./support/index.ts";
+
+const SCRIPT = `"use edition 2";
+export const Bank = act(class {
+  charge(cents) { return { cents }; }
+  points() { throw new Error("no loyalty account"); }
+});
+export const Pay = act(async () => {
+  const { gift } = await receive();
+  await call(worker("Bank", "1"), { type: "points", args: [] }).catch(() => 0);
+  const paid = await call(worker("Bank", "1"), { type: "charge", args: [500] });
+  if (gift) return paid.card.text;
+  return paid.receipt.cents;
+});`;
+
+test("a failure group selects its own runs, which resume after a fix", async ({ page, freshNamespace }) => {
+  const ns = await freshNamespace({ empty: true });
+  await ns.deploy({ "pay.js": SCRIPT });
+  await Promise.all(
+    ["a", "b", "gift"].map(async (key) => {
+      await ns.send(`Pay/${key}`, { gift: key === "gift" });
+      await ns.waitFor(`Pay/${key}`, "suspended");
+    }),
+  );
+
+  await page.goto(`/console/ns/${ns.namespace}/instances/Pay/a`);
+  await expect(page.getByRole("heading", { name: "Suspended at pay.js:11" })).toBeVisible();
+  const calls = page.getByRole("table", { name: "Calls of the run" }).getByRole("row");
+  await expect(calls.filter({ hasText: "charge(500)" })).toContainText("succeeded");
+  await expect(calls.filter({ hasText: "points()" })).toContainText("failed");
+  await page.setViewportSize({ width: 1440, height: 1200 });
+  await checkScreen(page, "suspended");
+  await page.getByRole("button", { name: "Resume", exact: true }).click();
+  await expect(page.getByText("The run was suspended again")).toBeVisible();
+
+  await ns.deploy({ "pay.js": SCRIPT.replace("paid.receipt", "paid") });
+  await page.goto(`/console/ns/${ns.namespace}`);
+  const groups = page.getByRole("table", { name: "Failures" }).getByRole("row");
+  await expect(groups.filter({ hasText: "no loyalty account" })).toContainText("pay.js:4");
+  await checkScreen(page, "overview-suspended");
+  await groups.filter({ hasText: "pay.js:11" }).getByRole("link", { name: "2", exact: true }).click();
+  await page.getByRole("button", { name: "Act on all matching" }).click();
+  await page.getByRole("menuitem", { name: "Restart…" }).click();
+  await expect(page.getByRole("dialog")).toContainText("Bank.charge × 2");
+  await checkScreen(page, "restart-repeats");
+  await page.keyboard.press("Escape");
+  await page.getByRole("button", { name: "Act on all matching" }).click();
+  await page.getByRole("menuitem", { name: "Resume…" }).click();
+  await page.getByRole("button", { name: "Resume 2 instances" }).click();
+  expect((await ns.waitFor("Pay/a", "completed")).result).toBe(500);
+  await ns.waitFor("Pay/b", "completed");
+  expect((await ns.instance("Pay/gift")).status).toBe("suspended");
+});
