@@ -1,0 +1,18 @@
+#!/usr/bin/env bash
+# Installs Stripe's npm package for tests/operations/payments.py.
+#
+#   tests/services/stripe.sh [--print-path]
+#
+# Installs the pinned package into tests/.cache/stripe/node_modules, and prints the path of its package.json. Requires
+# Node.js.
+
+. "$(dirname "$0")/lib.sh"
+read_options "$@"
+
+package=stripe@23.4.0
+
+have node || unavailable "Node.js is not installed"
+take_lock
+npm_install "$cache_dir/stripe" "$package" || unavailable "npm could not install $package"
+ln -sf ../stripe/node_modules/stripe/package.json "$cache_dir/bin/stripe"
+usable "$cache_dir/stripe/node_modules/stripe/package.json"
