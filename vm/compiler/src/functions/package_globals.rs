@@ -30,11 +30,6 @@ pub(super) fn check(semantic: &Semantic<'_>, names: &dyn Names, linker: &mut Lin
                 uses.next(),
                 format!("add `import {{ {name} }} from \"troupe\";`"),
             )
-        } else if matches!(name, "now" | "uuid") {
-            (
-                uses.next(),
-                "use `Date.now()` or `crypto.randomUUID()`".to_owned(),
-            )
         } else if name.starts_with(char::is_uppercase) {
             let target = uses.find(|node| is_target(semantic, *node));
             (
