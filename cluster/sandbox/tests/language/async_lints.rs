@@ -85,9 +85,9 @@ fn retry_loops_that_repeat_an_effect_are_reported() {
 #[test]
 fn attempts_that_repeat_an_effect_are_reported() {
     assert_lints("
-        W0029 | W0029 | await attempt(async () => { await reserve(); await bank.charge() }, { retry })
-        W0029 | W0029 | await attempt(async () => { spawn(Child); await bank.charge() }, { retry })
-        W0029 | W0029 | await attempt(() => call(Stock, {}, { timeout: 5 }), { retry })
+        W0029 |       | await attempt(async () => { await reserve(); await bank.charge() }, { retry })
+        W0029 |       | await attempt(async () => { spawn(Child); await bank.charge() }, { retry })
+        W0029 |       | await attempt(() => call(Stock, {}, { timeout: 5 }), { retry })
               |       | await attempt(async () => { await stock.getCount(); await bank.a(); await reserve() }, { retry })
               |       | await attempt(async () => { await reserve(); await bank.charge() })
         n/a   |       | await attempt(async () => { await step('a', reserve); await bank.charge() }, { retry })

@@ -6,7 +6,7 @@ use oxc_span::{GetSpan, Span};
 use vm::codes;
 use vm::source::diagnostic::Diagnostic;
 
-use super::flow::{Retry, RetryKind, is_in_step, reached};
+use super::flow::{Retry, RetryKind, reached};
 use super::requests::request;
 use super::script::{Script, argument, method};
 
@@ -20,13 +20,13 @@ pub(super) fn check(script: &Script<'_, '_, '_>, retries: &[Retry]) -> Vec<Diagn
             let is_followed = || may_fail_after(script, call, &calls[at + 1..], retry.body);
             lints.extend(match retry.kind {
                 RetryKind::Loop => in_loop(script, call).filter(|_| is_followed()),
-                RetryKind::Attempt => request(script, call)
-                    .filter(|request| {
-                        request.has_effect && request.route.is_worker() && !is_in_step(script, call)
-                    })
-                    .filter(|request| request.route.has_timeout || is_followed())
-                    .map(|request| worker_lint(script, call, &request.route.name)),
-                RetryKind::Step => None,
+                RetryKind::Attempt if !script.program.edition.never_guesses_keys() => {
+                    request(script, call)
+                        .filter(|request| request.has_effect && request.route.is_worker())
+                        .filter(|request| request.route.has_timeout || is_followed())
+                        .map(|request| worker_lint(call, &request.route.name))
+                }
+                RetryKind::Attempt | RetryKind::Step => None,
             });
         }
     }
@@ -50,18 +50,10 @@ fn in_loop<'a>(script: &Script<'_, '_, 'a>, call: &'a CallExpression<'a>) -> Opt
     })
 }
 
-/// Describes a request to a worker that `attempt` repeats.
-pub(super) fn worker_lint(
-    script: &Script<'_, '_, '_>,
-    call: &CallExpression<'_>,
-    worker: &str,
-) -> Diagnostic {
+/// Describes a request to a worker that `attempt` repeats in edition 1.
+pub(super) fn worker_lint(call: &CallExpression<'_>, worker: &str) -> Diagnostic {
     let message = format!("each try of `attempt` makes `{worker}` do this again");
-    let hint = if script.program.edition.has_steps() {
-        "wrap it in `step`"
-    } else {
-        "move it out of the `attempt`, or use edition 2 and wrap it in `step`"
-    };
+    let hint = "move it out of the `attempt`, or use edition 2, which performs it once";
     Diagnostic::lint(codes::REPEATED_EFFECT, call.span.into(), message).with_hint(hint)
 }
 

@@ -49,6 +49,10 @@ fn check_saga<'a>(script: &Script<'_, '_, 'a>, retry: &Retry, body: Span) -> Vec
     let calls = reached(script, body, |call| {
         is_undo(script, call, body) || matches!(script.callee(call), Some("saga" | "step"))
     });
+    if script.program.edition.never_guesses_keys() && retry.kind != RetryKind::Loop {
+        let undos = calls.into_iter().filter(|call| is_undo(script, call, body));
+        return undos.map(bare_undo).collect();
+    }
     let (mut undos, mut steps, mut lints) = (Vec::new(), Vec::new(), Vec::new());
     let mut has_unknown_undo = false;
     for (at, &call) in calls.iter().enumerate() {
@@ -69,19 +73,11 @@ fn check_saga<'a>(script: &Script<'_, '_, 'a>, retry: &Retry, body: Span) -> Vec
             steps_before: steps.len(),
         }));
         has_unknown_undo |= undos.len() == before;
-        if script.program.edition.never_guesses_keys() && retry.kind != RetryKind::Loop {
-            let message = "this undo does not say which call it covers, so a retry of the saga can suspend the run";
-            lints.push(
-                Diagnostic::lint(codes::SPENT_KEY, call.span.into(), message).with_hint(
-                    "write the call and its undo as `step(name, () => …, { undo: () => … })`",
-                ),
-            );
-        }
     }
     let has_stray_undo = undos
         .iter()
         .any(|undo| steps.iter().all(|(_, step)| step.route.name != undo.target));
-    let guesses = lints.is_empty() && !undos.is_empty();
+    let guesses = !undos.is_empty();
     for (index, (at, step)) in steps.iter().enumerate() {
         let route = &step.route;
         let mut own = undos.iter().filter(|undo| undo.target == route.name);
@@ -96,7 +92,7 @@ fn check_saga<'a>(script: &Script<'_, '_, 'a>, retry: &Retry, body: Span) -> Vec
             && !has_unknown_undo
             && (has_stray_undo || may_fail_after(script, step.call, &calls[at + 1..], body));
         if route.is_worker() {
-            lints.extend(is_exposed.then(|| worker_lint(script, step.call, &route.name)));
+            lints.extend(is_exposed.then(|| worker_lint(step.call, &route.name)));
         } else if guesses && route.may_have_key && (is_covered || has_stray_undo) {
             lints.extend(spent_key(script, step, retry.body));
         } else if guesses && !route.may_have_key && is_exposed {
@@ -112,6 +108,13 @@ fn check_saga<'a>(script: &Script<'_, '_, 'a>, retry: &Retry, body: Span) -> Vec
         }
     }
     lints
+}
+
+fn bare_undo(call: &CallExpression<'_>) -> Diagnostic {
+    let message =
+        "this undo does not say which call it covers, so a retry of the saga can suspend the run";
+    Diagnostic::lint(codes::SPENT_KEY, call.span.into(), message)
+        .with_hint("write the call and its undo as `step(name, () => …, { undo: () => … })`")
 }
 
 /// A request that an undo makes.
