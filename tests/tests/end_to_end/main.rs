@@ -30,7 +30,6 @@ mod operating;
 mod partitions;
 mod past;
 mod payloads;
-mod projects;
 mod reactive;
 mod readme;
 mod recovery;

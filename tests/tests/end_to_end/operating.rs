@@ -6,6 +6,7 @@ mod erasure;
 mod jobs;
 mod overview;
 mod partial_results;
+mod projects;
 mod read_your_writes;
 mod rebalance;
 mod restarts;

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use anyhow::bail;
 use api::{
     DeployRequest, DeployResponse, DeployedWorkerPage, ObsoleteView, OutdatedInstancesView,
-    PackageLink, Problem, ProgramView, SourceFile, WorkerView,
+    PackageLink, Problem, ProgramView, SourceFile,
 };
 use server::deployment::{Scripts, is_same_file};
 
@@ -60,7 +60,7 @@ pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<Ex
             (worker, row)
         })
     });
-    print_workers(&["worker", "kind", "file", "program"], rows);
+    output::workers(&["worker", "kind", "file", "program"], rows);
     if wanted {
         migration_report::show(&response.migrated);
         // The migration report already lists the instances that keep the old program.
@@ -164,29 +164,6 @@ pub(in crate::commands) fn obsolete(worker: &ObsoleteView, is_dry_run: bool) -> 
     )
 }
 
-/// Prints a table of workers. Scripts may parse it, so it has a column for editions only if one is not the first.
-pub(in crate::commands) fn print_workers<'w>(
-    heading: &[&str],
-    rows: impl Iterator<Item = (&'w WorkerView, Vec<String>)> + Clone,
-) {
-    let has_editions = rows.clone().any(|(worker, _)| worker.edition > Some(1));
-    let heading: Vec<&str> = heading
-        .iter()
-        .copied()
-        .chain(has_editions.then_some("edition"))
-        .collect();
-    let rows = rows.map(|(worker, mut row)| {
-        row.extend(
-            worker
-                .edition
-                .filter(|_| has_editions)
-                .map(|edition| edition.to_string()),
-        );
-        row
-    });
-    output::table(&heading, rows);
-}
-
 /// Explains the error with which a release without editions rejects the fields of a request.
 fn explain_old_node(mut error: anyhow::Error) -> anyhow::Error {
     if let Some(problem) = error.downcast_mut::<Problem>()
@@ -283,7 +260,7 @@ fn request(scripts: Scripts) -> DeployRequest {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use api::ReplacedView;
+    use api::{ReplacedView, WorkerView};
 
     fn response(file: &str, before: &str, lost: &[&str]) -> DeployResponse {
         let worker = WorkerView {

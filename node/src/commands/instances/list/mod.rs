@@ -190,10 +190,7 @@ fn deployed(client: &Client, form: Output) -> anyhow::Result<()> {
         ];
         (&served.worker, row)
     });
-    crate::commands::deploys::deploy::print_workers(
-        &["worker", "kind", "file", "program", "next run"],
-        rows,
-    );
+    output::workers(&["worker", "kind", "file", "program", "next run"], rows);
     Ok(())
 }
 
