@@ -36,7 +36,7 @@ export const Agent = act(async (_self: Troupe.AddressOf<Handlers>, { config, out
     { role: "user", content: config.task },
   ];
 
-  for (let step = 0; step < MAX_STEPS; step++) {
+  for (let round = 0; round < MAX_STEPS; round++) {
     const message = await model.complete({ messages, tools: available.map(tool => tool.definition) });
     messages.push(message);
     send(outbox, { type: "message", text: message.content });
@@ -69,7 +69,7 @@ async function askPerson(request: ToolCall["function"], outbox: Context["outbox"
 
 async function runTool(request: ToolCall["function"]): Promise<string> {
   try {
-    return JSON.stringify(await tools.run(request));
+    return JSON.stringify(await step("tool", () => tools.run(request)));
   } catch (error) {
     // The model can correct a bad request. After any other error the tool may have run, so the agent stops.
     if (error instanceof Error && "status" in error && error.status === 400) return `Error: ${error.message}`;

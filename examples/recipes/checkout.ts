@@ -11,10 +11,10 @@ export const Checkout = act<Basket | Payment>(async () => {
   // An early payment stays in the mailbox until the second `receive`.
   const basket = await receive<Basket>(m => m.items);
   try {
-    await saga(async undo => {
-      // The undo comes first, because the reply to `reserve` may be lost.
-      undo(() => call(Warehouse, { release: basket }));
-      await call(Warehouse, { reserve: basket }, { timeout: "1m" });
+    await saga(async () => {
+      await step("reserve", () => call(Warehouse, { reserve: basket }, { timeout: "1m" }), {
+        undo: () => call(Warehouse, { release: basket }),
+      });
       await receive<Payment>(m => m.payment === "paid", { timeout: "2m", others: "drop" });
     });
     return "shipped";

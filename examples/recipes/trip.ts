@@ -12,11 +12,9 @@ declare const Car: Company;
 export const Trip = act<{ id: string }>(async () => {
   const { id } = await receive<{ id: string }>(m => m.id);
   try {
-    await saga(async undo => {
+    await saga(async () => {
       for (const company of [Hotel, Flight, Car]) {
-        // The undo comes first, because the reply to the booking may be lost.
-        undo(() => call(company, { cancel: id }));
-        await call(company, { book: id }, { timeout: "10s" });
+        await step("book", () => call(company, { book: id }, { timeout: "10s" }), { undo: () => call(company, { cancel: id }) });
       }
     });
     return "booked";

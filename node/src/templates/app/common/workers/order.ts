@@ -13,15 +13,16 @@ type Context = Troupe.Context<Purchase, Update>;
 // Failed requests are retried until the timeout, so an order outlasts an outage of the service.
 const payment = remote(Payment, { timeout: "1d" });
 
-export const Order = act(async (_self: Troupe.AddressOf<Handlers>, { config, outbox }: Context) => saga(async undo => {
+export const Order = act(async (_self: Troupe.AddressOf<Handlers>, { config, outbox }: Context) => saga(async () => {
   state(config); // visible to queries and in the console
   send(outbox, { status: "placed" });
 
-  // Runs if the order fails or is cancelled. It comes first, so that it also covers a charge whose reply is lost.
-  undo(async () => {
-    if (await payment.refund(config.id)) send(outbox, { status: "refunded" });
+  const charge = await step("charge", () => payment.charge({ order: config.id, cents: config.cents }), {
+    // Runs if the order fails or is cancelled, even if the reply to the charge was lost.
+    async undo() {
+      if (await payment.refund(config.id)) send(outbox, { status: "refunded" });
+    },
   });
-  const charge = await payment.charge({ order: config.id, cents: config.cents });
   send(outbox, { status: "paid" });
 
   const request = await receive<Troupe.Call<Handlers>>(m => m.type === "ship", { timeout: "2d", otherwise: null });
