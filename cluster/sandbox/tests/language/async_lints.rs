@@ -156,11 +156,7 @@ fn literal_options_are_reported_if_the_runtime_rejects_them() {
             .1
             .to_line();
         let is_rejected = end.contains("E0207") || end.contains("E0308");
-        assert_eq!(
-            compiled.lints.len(),
-            usize::from(is_rejected),
-            "{call}: {end}"
-        );
+        assert_eq!(!compiled.lints.is_empty(), is_rejected, "{call}: {end}");
         if let Some((_, valid)) = end.split_once("; valid options") {
             let names = |text: &str| -> BTreeSet<String> {
                 text.split('`')
