@@ -1,7 +1,7 @@
 //! Implements `--all` for `pause`, `resume`, `cancel` and `kill`: acts on all instances and queued work of a worker.
 
 use anyhow::bail;
-use api::{Problem, WorkerActionView};
+use api::{DeployedWorkerView, Problem, WorkerActionView};
 
 use crate::arguments::{CancelArguments, InstanceArguments, Output};
 use crate::client::{self, Client, segment};
@@ -27,13 +27,26 @@ pub(in crate::commands) fn cancel(arguments: &CancelArguments) -> anyhow::Result
         Some(within_ms) => format!("cancel?within_ms={within_ms}"),
         None => "cancel".to_owned(),
     };
-    super::cancel::explain_fields(
+    explain_fields(
         &Client::new(&arguments.instance.client),
         &arguments.instance.instance,
     );
     post(&arguments.instance, &route, |_| {
         ("cancelled", DISCARDED.to_owned())
     })
+}
+
+pub(super) const DISCARDS_FIELDS: &str =
+    "in edition 1, cancelling discards the fields of a class instance";
+
+/// Explains what cancelling many instances does to their fields, if the worker is deployed as a class.
+pub(in crate::commands) fn explain_fields(client: &Client, worker: &str) {
+    let deployed = client.get::<DeployedWorkerView>(&format!("/programs/{}", segment(worker)));
+    if deployed.is_ok_and(|deployed| deployed.worker.is_class) {
+        eprintln!(
+            "note: {DISCARDS_FIELDS}; in edition 2, it keeps them and cancels only the running handlers"
+        );
+    }
 }
 
 /// Adds a hint about `--all` if no instance was found for a bare worker name.

@@ -4,11 +4,12 @@
 use std::time::{Duration, Instant};
 
 use anyhow::anyhow;
-use api::{Accepted, DeployedWorkerView, InstanceView, LineView};
+use api::{Accepted, InstanceView, LineView};
 
+use super::all_instances::DISCARDS_FIELDS;
 use super::result::has_ended;
 use crate::arguments::{CancelArguments, Output};
-use crate::client::{Client, instance_path, segment};
+use crate::client::{Client, instance_path};
 use crate::output;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -60,8 +61,6 @@ pub(in crate::commands) fn run(arguments: &CancelArguments) -> anyhow::Result<()
     undone
 }
 
-const DISCARDS_FIELDS: &str = "in edition 1, cancelling discards the fields of a class instance";
-
 fn keeps_fields(edition: Option<u32>) -> bool {
     edition
         .and_then(vm::Edition::from_number)
@@ -82,16 +81,6 @@ fn report_handlers(arguments: &CancelArguments, view: &InstanceView) -> anyhow::
     ));
     super::get::unresolved(&view.unresolved);
     Ok(())
-}
-
-/// Explains what cancelling many instances does to their fields, if the worker is deployed as a class.
-pub(in crate::commands) fn explain_fields(client: &Client, worker: &str) {
-    let deployed = client.get::<DeployedWorkerView>(&format!("/programs/{}", segment(worker)));
-    if deployed.is_ok_and(|deployed| deployed.worker.is_class) {
-        eprintln!(
-            "note: {DISCARDS_FIELDS}; in edition 2, it keeps them and cancels only the running handlers"
-        );
-    }
 }
 
 /// A run that was killed because it did not finish undoing in time.

@@ -11,7 +11,6 @@ use vm::source::diagnostic::Diagnostic;
 
 use super::Names;
 use super::linker::Linker;
-use super::standard::is_global;
 
 /// The number of diagnostics after which no lint is added, so that errors still fit within their limit.
 const DIAGNOSTICS_MAX: usize = 50;
@@ -41,7 +40,7 @@ pub(super) fn check(semantic: &Semantic<'_>, names: &dyn Names, linker: &mut Lin
         } else {
             continue;
         };
-        let Some(node) = node.filter(|_| !is_global(name)) else {
+        let Some(node) = node else {
             continue;
         };
         let is_handled = references.clone().any(|reference| {

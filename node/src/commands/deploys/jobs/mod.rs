@@ -47,7 +47,7 @@ pub(in crate::commands) fn batch(arguments: &BatchArguments) -> anyhow::Result<E
         .iter()
         .map(|(name, value)| format!("{}={}", segment(name), segment(value)));
     if let (api::BatchAction::Cancel, Some(worker)) = (arguments.action, &arguments.worker) {
-        crate::commands::instances::cancel::explain_fields(&client, worker);
+        crate::commands::instances::all_instances::explain_fields(&client, worker);
     }
     let filter = InstanceFilter {
         worker: arguments.worker.clone(),

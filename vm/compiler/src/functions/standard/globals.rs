@@ -30,7 +30,7 @@ fn built_in(name: &str) -> Option<&'static Node> {
     )
 }
 
-pub(in super::super) fn is_global(name: &str) -> bool {
+fn is_global(name: &str) -> bool {
     built_in(name).is_some() || crate::runtime::defines(name)
 }
 

@@ -20,7 +20,6 @@ use vm::data::ErrorKind;
 use super::Compiler;
 
 pub(super) use functions::{FunctionSpec, Lexical};
-pub(super) use globals::is_global;
 pub(super) use references::Reference;
 
 impl Compiler<'_> {
