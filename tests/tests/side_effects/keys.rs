@@ -7,6 +7,9 @@ use cluster::engine::script;
 
 use crate::case::{Case, RETRY_AFTER_MS};
 
+/// The report for a request that the service may still perform after its undo.
+const OVERTAKEN: &str = "outcome unknown at s.js:1: the call to Bank timed out";
+
 /// Runs the body of a function for a second, and checks its requests.
 #[track_caller]
 fn check(body: &str, reactions: &str, expected: &str) -> Case {
@@ -126,7 +129,7 @@ fn an_attempt_stops_the_rest_of_a_failed_try() {
 fn a_retried_saga_gives_undone_steps_new_keys() {
     let first = "await thrice(() => saga(async undo => { undo(() => ask('refund')); await ask('pay'); failOnce() }))";
     let case = check(first, "-", "pay:A refund:B pay:C refund:D pay:E");
-    assert_eq!(case.unresolved(), [""; 0]);
+    assert_eq!(case.unresolved(), [OVERTAKEN]);
     let after = "await thrice(() => saga(async undo => { await ask('pay'); undo(() => ask('refund')); failOnce() }))";
     check(after, "", "pay:A refund:B pay:C");
     check(after, "-", "pay:A pay:A refund:B pay:C");
@@ -164,7 +167,7 @@ fn an_undo_covers_a_step_in_doubt_wherever_it_is_registered() {
     ] {
         let body = format!("await thrice(() => saga(async undo => {{ {steps} }}))");
         let case = check(&body, "+-", "one:A two:B undo:C one:D two:E");
-        assert_eq!(case.unresolved(), [""; 0]);
+        assert_eq!(case.unresolved(), [OVERTAKEN]);
     }
 }
 

@@ -88,7 +88,12 @@ impl<'p> Scheduler<'_, 'p> {
         has_unless: bool,
     ) -> Box<Request> {
         let now_ms = self.setting.context.now_ms;
-        let mut options = RequestOptions::new(key.key, key.may_repeat, limits, now_ms);
+        let mut options = RequestOptions::new(
+            key.key,
+            key.may_repeat || self.repeats_cause(),
+            limits,
+            now_ms,
+        );
         if has_unless {
             options.backoff = Some(NEVER);
         }

@@ -128,6 +128,14 @@ impl Scheduler<'_, '_> {
         }
     }
 
+    /// Returns whether the current work has run before and failed, so that even a new key may have been used.
+    pub(super) fn repeats_cause(&self) -> bool {
+        let mut spaces = self.ledger().spaces.iter();
+        spaces.any(|space| {
+            space.cause.generation > 1 && self.is_within(self.machine.state.scope, space.scope)
+        })
+    }
+
     pub(super) fn run_cause(&self) -> Cause {
         let core = self.setting.core;
         core.cause.unwrap_or(Cause::new(core.identity.run))

@@ -12,6 +12,7 @@ use js::codes::CANCELLED;
 use js::data::Data;
 use js::data::value::NodeId;
 use js::error::Trap;
+use js::image::layout::wait;
 
 fn outcome_of(sent: &SentRequest, call: &Call, reply: &Data, is_in_doubt: bool) -> RequestOutcome {
     let property = |name: &str| match reply {
@@ -199,12 +200,21 @@ impl Scheduler<'_, '_> {
         requests.retain(|sent| !dropped.contains(&sent.key));
     }
 
-    /// Reports the unknown outcomes that no retry has settled in time, because a run may never end.
+    /// Reports the unknown outcomes that no retry can settle in time, because a run may never end.
     pub(crate) fn report_old_doubts(&mut self) {
-        let before_ms = self.setting.context.now_ms.saturating_sub(RETRY_WINDOW_MS);
-        let old = self.ledger().requests.iter();
+        let (table, now_ms) = (&self.changes.table, self.setting.context.now_ms);
+        let ends_soon = |promise| {
+            let deadline = self.term(promise, wait::DEADLINE).as_number();
+            deadline.is_some_and(|at_ms| at_ms < (now_ms + RETRY_WINDOW_MS) as f64)
+        };
+        let may_retry = !table.calls.is_empty()
+            || !table.timers.is_empty()
+            || table.waits.iter().any(|open| ends_soon(open.promise));
+        let before_ms = now_ms.saturating_sub(if may_retry { RETRY_WINDOW_MS } else { 0 });
+        let old = table.ledger.requests.iter();
         let old = old.take_while(|sent| sent.time_ms <= before_ms);
-        let old = old.filter(|sent| sent.link == Link::Closed && !sent.is_reported);
+        let old =
+            old.filter(|sent| sent.link == Link::Closed && sent.is_in_doubt() && !sent.is_reported);
         self.report_unknown(&old.map(|sent| sent.key).collect());
     }
 }
