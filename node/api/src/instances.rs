@@ -182,7 +182,8 @@ pub struct SizeView {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct UnresolvedView {
     /// The kind: `undo-failed`, `not-undone` (the undo did not run or finish), `interrupted` (a step was cut off before
-    /// its undo was recorded) or `open-call` (a call without an undo was abandoned).
+    /// its undo was recorded), `open-call` (a call has no known outcome) or `ambiguous` (a request may be a retry or a
+    /// new one).
     pub kind: String,
     /// The line of the step, as `FILE:LINE`.
     pub at: String,
@@ -196,7 +197,7 @@ impl UnresolvedView {
     /// Returns whether the script defines an undo for this side effect.
     #[must_use]
     pub fn has_undo(&self) -> bool {
-        self.kind != "open-call"
+        !matches!(self.kind.as_str(), "open-call" | "ambiguous")
     }
 }
 
