@@ -72,18 +72,32 @@ class Adds:
             raise Failure(f"an add was not applied: {answer}")
 
 
+class ClassAdds(Adds):
+    script = "class_counter.js"
+
+    def request(self, client: Client, number: int) -> None:
+        path = f"/workers/ClassCounter/instances/{number % INSTANCES}/messages"
+        if "run" not in (answer := client.request("POST", path, {"type": "add", "args": [1]})):
+            raise Failure(f"an add was not applied: {answer}")
+
+
 class Workflows:
-    script, operations = "workflow.js", 1
+    script, operations, worker = "workflow.js", 1, "Workflow"
 
     def prepare(self, client: Client, instance: int) -> None:
         self.request(client, instance)
 
     def request(self, client: Client, number: int) -> None:
         step = number % INSTANCES
-        start = {"key": f"{{{step}}}/{number}", "message": {"steps": [{"$address": f"WorkflowStep/{step}"}] * 5}}
-        answer = client.request("POST", "/workers/Workflow/instances?wait=outcome", start)
+        steps = [{"$address": f"{self.worker}Step/{step}"}] * 5
+        start = {"key": f"{{{step}}}/{number}", "message": {"steps": steps}}
+        answer = client.request("POST", f"/workers/{self.worker}/instances?wait=outcome", start)
         if answer.get("outcome", {}).get("result") != 15:
             raise Failure(f"wrong result of a workflow: {answer}")
+
+
+class AsyncWorkflows(Workflows):
+    script, worker = "async_workflow.js", "AsyncWorkflow"
 
 
 class Hops:
@@ -130,6 +144,8 @@ def compare(options: argparse.Namespace, testbed: Testbed) -> None:
         ("add", Adds(), 64),
         ("workflow", Workflows(), 64),
         ("hop", Hops(), 64),
+        ("class-adds", ClassAdds(), 64),
+        ("async-workflow", AsyncWorkflows(), 64),
     ]
     print(f"| Workload | Clients | {' | '.join(troupe.name for troupe in options.troupe)} |")
     print("| --- | ---: |" + " ---: |" * len(options.troupe))
