@@ -197,6 +197,24 @@ pub(crate) fn run(
     now_ms: u64,
     limits: &Limits,
 ) -> Turn {
+    run_under(
+        vm::semantics::LATEST,
+        program,
+        worker,
+        input,
+        now_ms,
+        limits,
+    )
+}
+
+pub(crate) fn run_under(
+    semantics: u32,
+    program: &Program,
+    worker: &mut Worker,
+    input: Input,
+    now_ms: u64,
+    limits: &Limits,
+) -> Turn {
     turn(
         program,
         worker,
@@ -207,7 +225,7 @@ pub(crate) fn run(
             limits,
             input: None,
             cause: None,
-            semantics: vm::semantics::LATEST,
+            semantics,
         },
     )
 }

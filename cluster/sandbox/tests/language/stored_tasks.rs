@@ -2,7 +2,7 @@
 //!
 //! `tests/formats/program-4-snapshot-6` holds a program and runs that contain every class of node and every record of
 //! the scheduler's table. Every later version must decode them and continue with the same results.
-//! `TROUPE_UPDATE_SAMPLE=1` writes them again from `sample.js`, which is allowed only until the formats are released.
+//! `program-5-snapshot-7` adds the ledger. `TROUPE_UPDATE_SAMPLE=1` writes it again, until those formats are released.
 
 use std::path::{Path, PathBuf};
 
@@ -12,7 +12,7 @@ use vm::{
     Worker,
 };
 
-use crate::snapshots::{Random, damage, new_worker, next_input, run, small_limits};
+use crate::snapshots::{Random, damage, new_worker, next_input, run, run_under, small_limits};
 
 /// The workers of the sample.
 const WORKERS: [&str; 4] = ["Objects", "Waits", "Ending", "Account"];
@@ -93,7 +93,7 @@ fn prepare(program: &Program, name: &str) -> Worker {
 }
 
 /// Answers calls and fires timers until the run ends or is idle. Returns its messages, with their keys, and its end.
-fn finish(program: &Program, worker: &mut Worker) -> Vec<String> {
+fn finish(program: &Program, worker: &mut Worker, semantics: u32) -> Vec<String> {
     let mut lines = Vec::new();
     for step in 1..100 {
         let reply = worker.calls().next().map(|call| Input::Reply {
@@ -103,7 +103,14 @@ fn finish(program: &Program, worker: &mut Worker) -> Vec<String> {
         });
         let timer = worker.timers().min().map(|timer| Input::Timer { timer });
         let Some(input) = reply.or(timer) else { break };
-        let turn = run(program, worker, input, step * 1000, &Limits::default());
+        let turn = run_under(
+            semantics,
+            program,
+            worker,
+            input,
+            step * 1000,
+            &Limits::default(),
+        );
         for effect in turn.effects {
             if let Effect::Send {
                 message, intent, ..
@@ -128,10 +135,10 @@ fn finish(program: &Program, worker: &mut Worker) -> Vec<String> {
     lines
 }
 
-fn transcript(program: &Program, workers: Vec<Worker>) -> String {
+fn transcript(program: &Program, workers: Vec<Worker>, semantics: u32) -> String {
     let mut text = String::new();
     for mut worker in workers {
-        for line in finish(program, &mut worker) {
+        for line in finish(program, &mut worker, semantics) {
             text += &format!("{}: {line}\n", worker.name());
         }
     }
@@ -144,21 +151,8 @@ fn fresh_sample() -> (Program, Vec<Worker>) {
     (program, workers)
 }
 
-fn write_sample() {
-    let write = |name: &str, bytes: &[u8]| std::fs::write(sample_file(name), bytes).unwrap();
-    let (program, workers) = fresh_sample();
-    write("program.bin", &program.encode());
-    for worker in &workers {
-        write(&format!("{}.bin", worker.name()), &worker.encode(&program));
-    }
-    write("expected.txt", transcript(&program, workers).as_bytes());
-}
-
 #[test]
 fn the_stored_sample_decodes_and_continues() {
-    if std::env::var_os("TROUPE_UPDATE_SAMPLE").is_some() {
-        write_sample();
-    }
     let read = |name: &str| std::fs::read(sample_file(name)).unwrap();
     let (bytes, limits) = (read("program.bin"), Limits::default());
     assert_eq!(bytes[0], 4);
@@ -177,7 +171,67 @@ fn the_stored_sample_decodes_and_continues() {
     let missing: Vec<String> = parts.filter(|part| !shown.contains(part)).collect();
     assert_eq!(missing, [""; 0], "the sample is incomplete");
     let expected = String::from_utf8(read("expected.txt")).unwrap();
-    assert_eq!(transcript(&program, workers.into()), expected);
+    assert_eq!(transcript(&program, workers.to_vec(), 4), expected);
+    // Later versions derive other keys for new requests, but keep those that the sample has stored.
+    let stored = WORKERS
+        .map(|name| format!("{:02x?}", read(&format!("{name}.bin"))))
+        .concat();
+    let without_new_keys = |text: &str| -> Vec<String> {
+        let lines = text.lines().map(|line| match line.rsplit_once(" [") {
+            Some((call, key))
+                if line.contains(": call ") && !stored.contains(key.trim_end_matches(']')) =>
+            {
+                call
+            }
+            _ => line,
+        });
+        lines.map(str::to_owned).collect()
+    };
+    let latest = transcript(&program, workers.into(), vm::semantics::LATEST);
+    assert_eq!(without_new_keys(&latest), without_new_keys(&expected));
+}
+
+fn ledger_file(name: &str) -> PathBuf {
+    sample_file("../program-5-snapshot-7").join(name)
+}
+
+fn fresh_ledger_sample() -> (Program, Vec<Worker>) {
+    let program = compile(&std::fs::read_to_string(ledger_file("sample.js")).unwrap());
+    let workers = vec![prepare(&program, "Order")];
+    (program, workers)
+}
+
+#[test]
+fn the_stored_ledger_decodes_and_continues() {
+    if std::env::var_os("TROUPE_UPDATE_SAMPLE").is_some() {
+        let write = |name: &str, bytes: &[u8]| std::fs::write(ledger_file(name), bytes).unwrap();
+        let (program, workers) = fresh_ledger_sample();
+        write("program.bin", &program.encode());
+        write("Order.bin", &workers[0].encode(&program));
+        write("expected.txt", transcript(&program, workers, 5).as_bytes());
+    }
+    let [program, run, expected] = ["program.bin", "Order.bin", "expected.txt"]
+        .map(|name| std::fs::read(ledger_file(name)).unwrap());
+    assert_eq!((program[0], run[0]), (5, 7));
+    let program = Program::decode(&program, &Limits::default()).unwrap();
+    let worker = Worker::decode(&run, &program, &Limits::default()).unwrap();
+    let shown = format!("{worker:?}");
+    for record in [
+        "RequestCount {",
+        "SentRequest {",
+        "StepRecord {",
+        "Renewal {",
+        "LibraryKey {",
+    ] {
+        assert!(shown.contains(record), "{record}");
+    }
+    assert_eq!(
+        worker
+            .encode_segments(&program, &mut Default::default())
+            .concat(),
+        run
+    );
+    assert_eq!(transcript(&program, vec![worker], 5).as_bytes(), expected);
 }
 
 /// Returns `short`, or `long` in `./test --long`.
@@ -187,10 +241,14 @@ fn count(short: u64, long: u64) -> u64 {
 
 #[test]
 fn damaged_tables_and_images_are_rejected_or_run() {
+    run_damaged(fresh_sample());
+    run_damaged(fresh_ledger_sample());
+}
+
+fn run_damaged((program, workers): (Program, Vec<Worker>)) {
     // The table follows the version, the program hash and the fields that trees have too.
     const HEADER_BYTES: usize = 33;
     let (mut random, limits) = (Random::from_environment(), small_limits());
-    let (program, workers) = fresh_sample();
     let mut decoded = 0;
     for bytes in workers.iter().map(|worker| worker.encode(&program)) {
         for _ in 0..count(200, 20_000) {
@@ -223,7 +281,10 @@ fn damaged_tables_and_images_are_rejected_or_run() {
             worker.encode(&program);
         }
     }
-    assert!(decoded > 100, "only {decoded} damaged runs were executed");
+    assert!(
+        decoded > 25 * workers.len(),
+        "only {decoded} damaged runs were executed"
+    );
 }
 
 #[test]
