@@ -212,6 +212,11 @@ pub trait Run: Send {
         false
     }
 
+    /// Returns the explicit keys that the instance has undone, which its next run must not use again.
+    fn renewals(&self) -> &[vm::Renewal] {
+        &[]
+    }
+
     /// Encodes the run.
     fn snapshot(&self) -> Bytes;
 

@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use transport::{Address, MessageId, Stamp};
-use vm::{CallId, Cause, Intent};
+use vm::{CallId, Cause, Intent, Renewal};
 
 /// The hash that identifies a program.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -26,17 +26,25 @@ impl std::fmt::Debug for ProgramId {
 /// A script value in the encoding of `vm::Data`. Only turns interpret it.
 ///
 /// A body that a turn has just sent also caches the decoded value, so that a receiver in the same shard need not decode
-/// it. Only the bytes are compared. They are stored behind the cause, if there is one.
-#[derive(Clone, Default, Serialize, Deserialize)]
-#[serde(from = "Bytes", into = "Bytes")]
+/// it. Only the bytes are compared. They are stored behind the lineage, if there is one.
+#[derive(Clone, Default, Deserialize)]
+#[serde(from = "Bytes")]
 pub struct Body {
     bytes: Bytes,
     data: Option<vm::Data>,
-    cause: Option<Box<Cause>>,
+    lineage: Option<Box<Lineage>>,
 }
 
-/// Precedes the id and the generation of a cause in a stored body. No encoded value starts with it.
-const CAUSE_MARK: [u8; 2] = [0xff, 0];
+/// The facts from which the receiver of a body derives its idempotency keys.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Lineage {
+    cause: Option<Cause>,
+    /// In the `config` of a run, the renewals of the previous run.
+    renewals: Vec<Renewal>,
+}
+
+/// Precedes the lineage in a stored body. No encoded value starts with it.
+const LINEAGE_MARK: [u8; 2] = [0xff, 0];
 
 impl Body {
     /// Wraps bytes without validating them.
@@ -45,7 +53,7 @@ impl Body {
         Body {
             bytes,
             data: None,
-            cause: None,
+            lineage: None,
         }
     }
 
@@ -55,7 +63,7 @@ impl Body {
         Body {
             bytes: Bytes::from(data.encode()),
             data: Some(data),
-            cause: None,
+            lineage: None,
         }
     }
 
@@ -65,21 +73,38 @@ impl Body {
         Body {
             bytes: Bytes::from(data.encode_compact()),
             data: Some(data),
-            cause: None,
+            lineage: None,
         }
     }
 
     /// Sets the cause from which the receiver derives its idempotency keys.
     #[must_use]
     pub fn with_cause(mut self, cause: Option<Cause>) -> Body {
-        self.cause = cause.map(Box::new);
+        self.lineage = cause.map(|_| {
+            Box::new(Lineage {
+                cause,
+                ..Lineage::default()
+            })
+        });
         self
     }
 
     /// Returns the cause, if the sender has set one.
     #[must_use]
     pub fn cause(&self) -> Option<Cause> {
-        self.cause.as_deref().copied()
+        self.lineage.as_ref()?.cause
+    }
+
+    pub(crate) fn set_renewals(&mut self, renewals: &[Renewal]) {
+        if !renewals.is_empty() {
+            self.lineage.get_or_insert_default().renewals = renewals.to_vec();
+        }
+    }
+
+    pub(crate) fn renewals(&self) -> &[Renewal] {
+        self.lineage
+            .as_ref()
+            .map_or(&[], |lineage| &lineage.renewals)
     }
 
     /// Returns the encoded bytes.
@@ -145,26 +170,35 @@ pub fn error_fields(reply: &vm::Data) -> Option<vm::Data> {
 
 impl From<Bytes> for Body {
     fn from(bytes: Bytes) -> Body {
-        let with_cause = || {
-            let (id, rest) = bytes.strip_prefix(&CAUSE_MARK)?.split_first_chunk()?;
-            let (generation, value) = rest.split_first_chunk()?;
-            let cause = Cause {
-                id: *id,
-                generation: u32::from_le_bytes(*generation),
-            };
-            Some(Body::from_bytes(bytes.slice_ref(value)).with_cause(Some(cause)))
+        match bytes
+            .strip_prefix(&LINEAGE_MARK)
+            .map(postcard::take_from_bytes)
+        {
+            Some(Ok((lineage, value))) => Body {
+                lineage: Some(lineage),
+                ..Body::from_bytes(bytes.slice_ref(value))
+            },
+            _ => Body::from_bytes(bytes),
+        }
+    }
+}
+
+impl Serialize for Body {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Some(lineage) = &self.lineage else {
+            return serializer.serialize_bytes(&self.bytes);
         };
-        with_cause().unwrap_or_else(|| Body::from_bytes(bytes))
+        let bytes = Vec::with_capacity(32 + self.bytes.len());
+        let mut bytes = postcard::to_extend(&(LINEAGE_MARK, lineage), bytes)
+            .map_err(serde::ser::Error::custom)?;
+        bytes.extend_from_slice(&self.bytes);
+        serializer.serialize_bytes(&bytes)
     }
 }
 
 impl From<Body> for Bytes {
     fn from(body: Body) -> Bytes {
-        let Some(cause) = body.cause else {
-            return body.bytes;
-        };
-        let generation = cause.generation.to_le_bytes();
-        Bytes::from([&CAUSE_MARK[..], &cause.id, &generation, &body.bytes].concat())
+        body.bytes
     }
 }
 

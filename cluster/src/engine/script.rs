@@ -181,9 +181,11 @@ impl Program for Script {
 impl Run for ScriptRun {
     fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> TurnResult {
         let cause = match input {
-            Input::Start { config: body, .. }
-            | Input::Restart { config: body, .. }
-            | Input::Message { body, .. } => body.cause(),
+            Input::Start { config, .. } | Input::Restart { config, .. } => {
+                self.worker.inherit_renewals(config.renewals());
+                config.cause()
+            }
+            Input::Message { body, .. } => body.cause(),
             _ => None,
         };
         let input = match script_input(input) {
@@ -281,6 +283,10 @@ impl Run for ScriptRun {
 
     fn has_running_handler(&self) -> bool {
         self.worker.has_running_handler()
+    }
+
+    fn renewals(&self) -> &[vm::Renewal] {
+        self.worker.renewals()
     }
 
     fn snapshot(&self) -> Bytes {

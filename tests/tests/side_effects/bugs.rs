@@ -58,3 +58,16 @@ fn a_handler_suspends_only_after_its_first_turn() {
     assert!(!case.send(r#"{"type":"buy"}"#).is_suspended());
     assert!(case.send(r#"{"type":"buy","item":{}}"#).is_suspended());
 }
+
+#[test]
+fn a_suspension_does_not_count_against_the_timeout_of_a_step() {
+    let mut case = check(
+        "await step('order', async () => { (await ask('pay')).a.b; await call(Bank, 'ship') }, { timeout: 200 }); await ask('mail')",
+        "+l",
+        "pay:A",
+    );
+    assert_eq!(
+        case.pass(1000).edit(".a.b", ".a?.b").pass(150).requests(),
+        "pay:A ship:B mail:C"
+    );
+}

@@ -101,6 +101,36 @@ fn an_attempt_does_not_repeat_completed_work() {
 }
 
 #[test]
+fn a_retry_notices_changed_inputs_and_results() {
+    check(
+        "const queue = ['a', 'b']; await thrice(async () => { for (; queue.length; queue.shift()) await step('pay', () => ask(queue[0])) })",
+        "+-",
+        "a:A b:B b:B",
+    );
+    check(
+        "await thrice(async () => { const o = await step('load', () => ({ n: 1 })); o.n++; await step('pay', () => ask(`pay${o.n}`)) })",
+        "-",
+        "pay2:A pay2:A",
+    );
+    check(
+        "const o = { n: 0 }; await thrice(async () => { await step('pay', () => (o.n++, ask('pay'))); o.seen = true; failOnce() }); await ask(`n${o.n}`)",
+        "",
+        "pay:A n1:B",
+    );
+    check(
+        "const t = Date.now(); await step('pay', async () => { const id = Date.now() - t; await ask(`pay${id}`); await ask(`ship${id}`) }, { retry })",
+        "+-",
+        "pay0:A ship0:B pay0:A ship0:B",
+    );
+}
+
+#[test]
+fn a_compensation_in_a_catch_block_is_reported() {
+    let body = "await thrice(async () => { await ask('pay'); try { failOnce() } catch (error) { await ask('refund'); throw error } })";
+    assert!(check(body, "", "pay:A refund:B pay:A").unresolved()[0].starts_with("ambiguous"));
+}
+
+#[test]
 fn a_retry_reaches_the_same_handler_or_the_same_keys_of_a_child() {
     check(
         "await ask(`taken${await step('take', () => remote(Stock, 1).take(120), { retry, timeout: 50 })}`)",
@@ -229,4 +259,18 @@ fn the_stored_size_of_a_loop_is_bounded() {
     };
     let [early, _, late] = [peak(), peak(), peak()];
     assert!(late <= early + early / 20, "{early} {late}");
+}
+
+#[test]
+fn the_next_run_renews_only_the_keys_that_were_undone() {
+    let mut case = check(
+        "await saga(async () => { await ask('mail', { key: 1 }); await pay({ key: 1 }); throw 1 })",
+        "",
+        "mail:A pay:B refund200:C",
+    );
+    case.sandbox.restart(&case.root).unwrap();
+    assert_eq!(
+        case.requests(),
+        "mail:A pay:B refund200:C mail:A pay:D refund200:E"
+    );
 }

@@ -67,7 +67,8 @@ interface Runtime {
   resumeStep(step: Scope): [unknown] | undefined;
   /** Records the result, if there is one. Throws the cancellation that has waited for the step. */
   endStep(step: Scope, result: [unknown] | undefined): void;
-  stepTimeout(name: string): Error;
+  /** Returns `undefined` if the time has passed while the run was suspended. */
+  stepTimeout(name: string, alarm: Promise<void>): Error | undefined;
   addStepUndo(step: Scope, undo: () => Promise<void>): void;
   /** Returns `undefined` if the step has had no effect. */
   beginStepUndo(step: Scope): { scope: Scope; result: unknown } | undefined;

@@ -7,9 +7,14 @@ interface StepOptions {
 }
 
 async function within(name: string, timeout: number, run: () => unknown): Promise<unknown> {
-  const result = await Promise.race([(async (): Promise<[unknown]> => [await run()])(), runtime.api.sleep(timeout)]);
-  if (!result) throw runtime.stepTimeout(name);
-  return result[0];
+  const work = (async (): Promise<[unknown]> => [await run()])();
+  for (;;) {
+    const alarm = runtime.api.sleep(timeout);
+    const result = await Promise.race([work, alarm]);
+    if (result) return result[0];
+    const error = runtime.stepTimeout(name, alarm);
+    if (error) throw error;
+  }
 }
 
 /** Runs a step's function or its undo. `attempt` cancels whatever a try has left running. */
@@ -25,7 +30,7 @@ runtime.step = function step(name: string, body: () => unknown, options?: StepOp
     runtime.addStepUndo(scope, async (): Promise<void> => {
       const due = runtime.beginStepUndo(scope);
       if (!due) return;
-      await runtime.runIn(due.scope, (): unknown => perform(name, (): unknown => undo(due.result), retry, timeout));
+      await runtime.runIn(due.scope, (): unknown => perform(`undo of ${name}`, (): unknown => undo(due.result), retry, timeout));
       runtime.endStepUndo(scope);
     });
   }

@@ -1,6 +1,8 @@
-//! [`Cause`]: the identity of a message from which an async worker derives its idempotency keys.
+//! The facts from outside a run from which an async worker derives its idempotency keys.
 
 use serde::{Deserialize, Serialize};
+
+use super::StepKey;
 
 /// Identifies a message or a start by its meaning. Unlike a message id, it stays the same if a client or a worker
 /// sends the message again, even to a cluster that was restored from a backup.
@@ -19,4 +21,14 @@ impl Cause {
     pub const fn new(id: [u8; 16]) -> Cause {
         Cause { id, generation: 0 }
     }
+}
+
+/// A key that a script has chosen and an undo has covered. Such keys span runs, so the next run inherits the record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Renewal {
+    pub(crate) key: StepKey,
+    /// The number of times that its own undo has succeeded.
+    pub(crate) count: u64,
+    /// Whether a bare `undo` may have reversed it since.
+    pub(crate) is_ambiguous: bool,
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Cause, Renewals, Unresolved};
+use super::{Cause, Renewal, Renewals, Unresolved};
 use crate::commands::instruction::{BlockIndex, WorkerIndex};
 use js::data::{Address, Data};
 use js::error::ScriptError;
@@ -28,6 +28,8 @@ pub(crate) struct RunCore {
     pub(crate) cause: Option<Cause>,
     /// Whether the run started in an edition whose explicit keys use that cause in place of a generated address.
     pub(crate) keys_follow_cause: bool,
+    /// The renewals of explicit keys, oldest first.
+    pub(crate) renewals: Option<std::sync::Arc<Vec<Renewal>>>,
 }
 
 impl RunCore {
@@ -46,6 +48,7 @@ impl RunCore {
             sagas: None,
             cause: None,
             keys_follow_cause: false,
+            renewals: None,
         }
     }
 }

@@ -35,7 +35,7 @@ const WITH_EXTENSION: u8 = 5;
 /// `WITH_EXTENSION`, followed by the table and the image of an async or class worker.
 const WITH_TASKS: u8 = 6;
 
-/// `WITH_EXTENSION`, followed by the run's cause, the ledger of its table, and its tasks if they have started.
+/// `WITH_EXTENSION`, followed by the run's cause and renewals, the ledger of its table, and its tasks if they have started.
 const WITH_LEDGER: u8 = 7;
 
 /// The reason why a snapshot is invalid.
@@ -125,7 +125,9 @@ impl Worker {
         let ledger = self.tasks.as_ref().map(|tasks| &tasks.table().ledger);
         let ledger = ledger.filter(|ledger| !ledger.is_empty());
         let version = match (has_requests, self.tree.step_ids.is_empty()) {
-            _ if ledger.is_some() || self.core.cause.is_some() => WITH_LEDGER,
+            _ if ledger.is_some() || self.core.cause.is_some() || self.core.renewals.is_some() => {
+                WITH_LEDGER
+            }
             _ if self.tasks.is_some() => WITH_TASKS,
             _ if !extension.is_empty() => WITH_EXTENSION,
             (_, false) => WITH_STEP_IDS,
@@ -146,7 +148,11 @@ impl Worker {
             _ => {}
         }
         if version == WITH_LEDGER {
-            out.serialize(&(self.core.cause, self.core.keys_follow_cause));
+            out.serialize(&(
+                self.core.cause,
+                self.core.keys_follow_cause,
+                &self.core.renewals,
+            ));
             match ledger.filter(|_| out.is_segmented()) {
                 Some(ledger) => segmented::write_ledger(ledger, out),
                 None => out.serialize(&ledger),
@@ -209,8 +215,10 @@ impl Worker {
         worker.core.sagas = extension.sagas.map(|sagas| Box::new(sagas.into_owned()));
         let (core, mut ledger) = (&mut worker.core, None);
         if *version == WITH_LEDGER {
-            ((core.cause, core.keys_follow_cause, ledger), rest) =
-                postcard::take_from_bytes(rest).map_err(malformed)?;
+            (
+                (core.cause, core.keys_follow_cause, core.renewals, ledger),
+                rest,
+            ) = postcard::take_from_bytes(rest).map_err(malformed)?;
         }
         if *version == WITH_TASKS || ledger.is_some() || !rest.is_empty() {
             worker.tasks = Some(Box::new(tasks::decode(rest, ledger, &worker, program)?));
@@ -251,6 +259,7 @@ fn restore(stored: Stored<'_>) -> Worker {
         sagas: None,
         cause: None,
         keys_follow_cause: false,
+        renewals: None,
     };
     let tree = Tree {
         branches: stored.branches.into_owned(),

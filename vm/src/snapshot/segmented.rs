@@ -104,7 +104,6 @@ pub(super) fn write_ledger(ledger: &Ledger, out: &mut Output<'_>) {
         requests,
         steps,
         causes,
-        renewals,
         library_keys,
         messages,
         cancelled_calls,
@@ -126,6 +125,6 @@ pub(super) fn write_ledger(ledger: &Ledger, out: &mut Output<'_>) {
         counts.serialize_segments(out);
     }
     requests.serialize_segments(out);
-    out.serialize(&(steps, causes, renewals, library_keys, messages));
+    out.serialize(&(steps, causes, library_keys, messages));
     out.serialize(&(cancelled_calls, last_message_turn, has_abandoned));
 }

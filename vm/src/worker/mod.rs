@@ -376,6 +376,16 @@ impl Worker {
         plain(self) == plain(other)
     }
 
+    /// Returns the explicit keys that this run or an earlier one of its instance has undone.
+    pub fn renewals(&self) -> &[crate::protocol::Renewal] {
+        self.core.renewals.as_deref().map_or(&[], Vec::as_slice)
+    }
+
+    /// Gives a new run the renewals of the previous one.
+    pub fn inherit_renewals(&mut self, renewals: &[crate::protocol::Renewal]) {
+        self.core.renewals = (!renewals.is_empty()).then(|| renewals.to_vec().into());
+    }
+
     /// Sets the counters of a new run, so that it can continue in place of another.
     #[must_use]
     pub fn counting_from(mut self, counts: Counts) -> Worker {

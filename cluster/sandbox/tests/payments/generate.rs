@@ -85,6 +85,14 @@ const BOTH_EDITIONS: &[(Intent, &str)] = &[
 
 const SECOND_EDITION: &[(Intent, &str)] = &[
     (
+        Saga(1),
+        "await attempt(() => saga(async () => { await step('charge', () => call(Http, { method: 'POST', url: 'https://bank.example/', headers: { 'idempotency-key': 'own ID' }, body: 'charge ID' }, { timeout: 900 }).then(r => r.status === 200 || late()), { undo: () => call(Http, { method: 'POST', url: 'https://bank.example/', body: 'refund ID' }, { timeout: 900 }) }); await SHIP; }), { RETRY });",
+    ),
+    (
+        Pay(3),
+        "const queue = [1, 2, 3]; await attempt(async () => { for (; queue.length; queue.shift()) await step('charge', () => call(Bank, { body: `charge ID ${queue[0]}` }), { timeout: 900 }); }, { RETRY });",
+    ),
+    (
         Unclear,
         "await retry(async () => { await CHARGE; await SHIP; });",
     ),
@@ -249,15 +257,8 @@ impl Script {
         });
     }
 
-    fn add_payment(&mut self, id: u64, callees: &mut Vec<String>) -> Payment {
-        let is_second = self.edition == 2;
-        let forms = if is_second && !self.random.one_in(3) {
-            SECOND_EDITION
-        } else {
-            BOTH_EDITIONS
-        };
-        let (mut intent, form) = self.random.pick(forms);
-        let uses_library = self.has_library && !self.random.one_in(4);
+    /// Returns the expressions that charge, refund and ship, and the worker that the first one calls, if any.
+    fn calls(&mut self, uses_library: bool) -> ([String; 3], Option<String>) {
         let [mut charge, refund, ship] = ["charge", "refund", "ship"].map(|name| {
             let options = self
                 .random
@@ -270,7 +271,7 @@ impl Script {
             }
         });
         let mut callee = None;
-        if is_second && self.random.one_in(4) {
+        if self.edition == 2 && self.random.one_in(4) {
             let (definition, call) = self.random.pick(&[
                 (
                     "class { async charge() { await CHARGE; } }",
@@ -291,6 +292,19 @@ impl Script {
             ));
             charge = call.to_owned();
         }
+        ([charge, refund, ship], callee)
+    }
+
+    fn add_payment(&mut self, id: u64, callees: &mut Vec<String>) -> Payment {
+        let is_second = self.edition == 2;
+        let forms = if is_second && !self.random.one_in(3) {
+            SECOND_EDITION
+        } else {
+            BOTH_EDITIONS
+        };
+        let (mut intent, form) = self.random.pick(forms);
+        let uses_library = self.has_library && !self.random.one_in(4);
+        let ([charge, refund, ship], callee) = self.calls(uses_library);
         // Edition 1 reports an unknown outcome only in a saga.
         if !is_second && intent == PayOrFail {
             intent = Pay(1);

@@ -245,6 +245,16 @@ impl Workers {
         let spawn = spawn_again(record, program, record.cause.clone());
         let address = record.address.clone();
         instance.record.status = InstanceStatus::Failed;
+        // The next run inherits the renewals from this snapshot.
+        if self
+            .outbox
+            .program_of(&instance)?
+            .edition()
+            .never_guesses_keys()
+            && let Some(run) = instance.run.as_ref()
+        {
+            instance.record.snapshot = Some(run.snapshot());
+        }
         *instance.run = None;
         self.cache.put(handle, instance);
         // This cannot fail: the program is installed and has the worker.

@@ -114,6 +114,13 @@ impl Workers {
                 .carryover_from(last, &mut spawn, &facts, started_by)?,
             None => None,
         };
+        if let Some((_, last)) = existing
+            .as_ref()
+            .filter(|_| program.edition().never_guesses_keys())
+        {
+            self.outbox
+                .pass_on_renewals(&last.record, &mut spawn.config)?;
+        }
         let pending = PendingStart {
             spawn,
             started_by,

@@ -8,7 +8,8 @@ use vm::Cause;
 
 use crate::entries::command::GatewayHeader;
 use crate::message::{Body, Message};
-use crate::shard::Records;
+use crate::record::InstanceRecord;
+use crate::shard::{Outbox, Records, ShardError};
 
 impl Records {
     fn has_causes(&self) -> bool {
@@ -43,6 +44,23 @@ impl Records {
     pub(in crate::shard) fn routed_cause(&self, message: &Message) -> Option<Cause> {
         let key = message.intent.step_key().filter(|_| self.has_causes());
         message.body.cause().or(key.map(|key| Cause::new(key.0)))
+    }
+}
+
+impl Outbox {
+    /// Tells the next run of an instance which explicit keys its ended run has undone.
+    pub(in crate::shard) fn pass_on_renewals(
+        &mut self,
+        ended: &InstanceRecord,
+        config: &mut Body,
+    ) -> Result<(), ShardError> {
+        let program = self.programs.get(&*self.records.store, ended.program)?;
+        if let Some((program, snapshot)) = program.zip(ended.snapshot.as_ref())
+            && let Ok(run) = program.resume(snapshot)
+        {
+            config.set_renewals(run.renewals());
+        }
+        Ok(())
     }
 }
 

@@ -68,6 +68,11 @@ pub trait Host<'p> {
         ))
     }
 
+    /// Returns the time that the running code sees, given the time of the turn.
+    fn clock(&self, _: &Machine<'p>, now_ms: f64) -> f64 {
+        now_ms
+    }
+
     /// Observes random bytes before a standard program gets them, and may replace them.
     fn draw(&self, _: &Machine<'p>, _: &mut [u8], _is_secure: bool) {}
 

@@ -22,8 +22,6 @@ pub(crate) struct Ledger {
     pub(crate) steps: Vec<StepRecord>,
     /// The causes of an async function's open waits, oldest first. Earlier waits have the cause of the run.
     pub(crate) causes: Vec<CauseRange>,
-    /// The explicit keys that an undo has covered, oldest first.
-    pub(crate) renewals: VecDeque<Renewal>,
     pub(crate) library_keys: Vec<LibraryKey>,
     /// The messages of the running handlers that have no caller, by scope.
     pub(crate) messages: Vec<(NodeId, FailedMessage)>,
@@ -97,6 +95,8 @@ pub(crate) struct Fingerprint {
     pub(crate) exact: RequestHash,
     /// The HTTP headers that select an account, and an idempotency key that the script has chosen.
     pub(crate) headers: u64,
+    /// The hash of that key, before any renewal.
+    pub(crate) chosen: Option<StepKey>,
     /// The target's name and the method.
     pub(crate) kind: u32,
     /// The target, the message and `headers`, without recent times and the random values of the turn.
@@ -141,7 +141,7 @@ pub(crate) struct SentRequest {
     pub(crate) has_short_timeout: bool,
     /// Whether a bare `undo` may have reversed it.
     pub(crate) may_be_undone: bool,
-    /// Whether a retry has sent a different request of the same kind in its place.
+    /// Whether a retry has left it out, or has sent a different request of the same kind in its place.
     pub(crate) is_bypassed: bool,
     /// Whether it succeeded after the script had received an error for it, and no undo is known to cover it.
     pub(crate) is_missed: bool,
@@ -152,6 +152,11 @@ impl SentRequest {
     /// Returns whether it may have had an effect that the run does not know of.
     pub(crate) fn is_in_doubt(&self) -> bool {
         (self.outcome == RequestOutcome::Unknown || self.is_missed) && !self.is_read
+    }
+
+    /// Iterates over the keys that the script has chosen for it, which only a renewal changes.
+    pub(crate) fn own_keys(&self) -> impl Iterator<Item = StepKey> + use<> {
+        self.explicit.into_iter().chain(self.fingerprint.chosen)
     }
 
     pub(crate) fn may_have_effect(&self) -> bool {
@@ -213,8 +218,16 @@ pub(crate) struct StepRecord {
     pub(crate) first_key: Option<StepKey>,
     /// A record of the values that its function has captured, if a retry may reach the step again.
     pub(crate) inputs: Option<NodeId>,
-    /// An array that holds its result.
+    /// The hash of the objects that the inputs refer to, when it began or, later, when it ended.
+    pub(crate) state: u64,
+    /// Whether those objects changed while it ran.
+    pub(crate) has_outputs: bool,
+    /// An array that holds its result, and the hash of that result when it was returned.
     pub(crate) result: Option<NodeId>,
+    pub(crate) result_hash: u64,
+    pub(crate) clock: StepClock,
+    /// Whether no HTTP request of its undo has succeeded. `None` before the first reply.
+    pub(crate) is_undo_refused: Option<bool>,
     /// The function that its saga holds.
     pub(crate) undo: Option<NodeId>,
     pub(crate) undo_scope: Option<NodeId>,
@@ -229,13 +242,40 @@ pub(crate) struct StepRecord {
     pub(crate) must_rerun: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Renewal {
-    pub(crate) key: StepKey,
-    /// The number of times that its own undo has succeeded.
-    pub(crate) count: u64,
-    /// Whether a bare `undo` may have reversed it since.
-    pub(crate) is_ambiguous: bool,
+impl StepRecord {
+    pub(crate) fn new(scope: NodeId, name: &str, path: u64) -> StepRecord {
+        StepRecord {
+            scope,
+            name: name.into(),
+            path,
+            explicit: None,
+            first_key: None,
+            inputs: None,
+            state: 0,
+            has_outputs: false,
+            result: None,
+            result_hash: 0,
+            clock: StepClock::default(),
+            is_undo_refused: None,
+            undo: None,
+            undo_scope: None,
+            seed: None,
+            draws: [0; 2],
+            is_running: true,
+            has_retry: false,
+            has_effect: false,
+            must_rerun: false,
+        }
+    }
+}
+
+/// The first time that a step has read. Once a request may contain it, every try reads it again.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct StepClock {
+    pub(crate) time_ms: u64,
+    /// The turn in which the current try first read the clock.
+    pub(crate) turn: Option<u64>,
+    pub(crate) is_pinned: bool,
 }
 
 /// A random idempotency header. A library that retries on its own sends it again, and must get the same key.
@@ -254,7 +294,6 @@ impl Ledger {
         let records = self.spaces.len()
             + self.steps.len()
             + self.causes.len()
-            + self.renewals.len()
             + self.library_keys.len()
             + self.messages.len()
             + self.cancelled_calls.len();

@@ -15,8 +15,8 @@ use js::data::value::NodeId;
 use js::data::{Address, Data};
 
 pub(crate) use ledger::{
-    CauseRange, Fingerprint, KeySpace, Ledger, LibraryKey, Link, Renewal, RequestCount,
-    RequestOutcome, SentRequest, StepRecord,
+    CauseRange, Fingerprint, KeySpace, Ledger, LibraryKey, Link, RequestCount, RequestOutcome,
+    SentRequest, StepRecord,
 };
 
 /// The size at which a record counts towards the state size limit.

@@ -100,6 +100,7 @@ impl<'p> Scheduler<'_, 'p> {
 
     pub(super) fn end_attempt(&mut self, scope: Value<'p>) {
         self.changes.must_prune = true;
+        self.mark_left_out(scope.as_node());
         let table = &mut self.changes.table;
         table
             .attempts

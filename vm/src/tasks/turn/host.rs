@@ -140,6 +140,14 @@ impl<'p> Host<'p> for TaskHost<'_> {
         self.run.secure_bytes(bytes)
     }
 
+    fn clock(&self, machine: &Machine<'p>, now_ms: f64) -> f64 {
+        let changes = self.changes.try_borrow_mut().ok();
+        let turn = self.setting.core.step;
+        let time_ms =
+            changes.and_then(|mut changes| changes.step_time(machine, turn, now_ms as u64));
+        time_ms.map_or(now_ms, |time_ms| time_ms as f64)
+    }
+
     fn draw(&self, machine: &Machine<'p>, bytes: &mut [u8], is_secure: bool) {
         if js::semantics::derives_keys_from_causes(self.setting.context.semantics)
             && let Ok(mut changes) = self.changes.try_borrow_mut()
@@ -197,7 +205,7 @@ impl<'p> Scheduler<'_, 'p> {
             "beginStep" => self.begin_step(first, second, third),
             "resumeStep" => self.resume_step(first),
             "endStep" => self.end_step(first, second).map(nothing),
-            "stepTimeout" => self.step_timeout(first),
+            "stepTimeout" => self.step_timeout(first, second),
             "addStepUndo" => self.add_step_undo(first, second).map(nothing),
             "beginStepUndo" => self.begin_step_undo(first),
             "endStepUndo" => self.end_step_undo(first).map(nothing),

@@ -89,6 +89,7 @@ struct Changes {
     cause: Option<Cause>,
     /// `new_handler`, until it has a key space.
     handler_without_space: Option<NodeId>,
+    renewals: Option<Arc<Vec<crate::protocol::Renewal>>>,
     draws: Option<Box<randomness::Draws>>,
     /// Whether records of the ledger may have become unnecessary.
     must_prune: bool,
@@ -125,6 +126,7 @@ impl Changes {
             notes: Notes::new(),
             cause: None,
             handler_without_space: None,
+            renewals: core.renewals.clone(),
             draws: None,
             must_prune: false,
             on_bug: OnBug::Throw,
@@ -481,6 +483,7 @@ fn store(
         core.sagas.get_or_insert_default().unresolved = unresolved;
         core.sagas.take_if(|sagas| sagas.unresolved.is_empty());
     }
+    core.renewals = changes.renewals;
     core.step += 1;
     core.phase = Phase::Waiting;
     if end != End::Waiting {

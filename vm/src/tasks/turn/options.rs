@@ -20,7 +20,7 @@ pub(super) struct Options<'p>(SmallVec<[(&'static str, Value<'p>); 4]>);
 
 impl<'p> Options<'p> {
     /// Returns an option, even if its value is `undefined`.
-    fn find(&self, name: &str) -> Option<Value<'p>> {
+    pub(super) fn find(&self, name: &str) -> Option<Value<'p>> {
         let found = self.0.iter().find(|(known, _)| *known == name);
         found.map(|(_, value)| *value)
     }

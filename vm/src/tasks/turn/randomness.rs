@@ -1,4 +1,4 @@
-//! The random values of a turn: repeats them in each try of a step, and recognises them in requests.
+//! Repeats the random values and the time in each try of a step, and recognises a turn's random values in requests.
 
 use std::fmt::Write;
 
@@ -88,6 +88,29 @@ fn called_package(machine: &Machine<'_>) -> Option<u64> {
 }
 
 impl Changes {
+    /// Returns the first time that the current step has read, during the turn in which its try first reads one. A
+    /// package that continues on its own, for example to sign a request, gets the real time.
+    pub(super) fn step_time(
+        &mut self,
+        machine: &Machine<'_>,
+        turn: u64,
+        now_ms: u64,
+    ) -> Option<u64> {
+        let ledger = &mut self.table.ledger;
+        let at = machine
+            .scopes_from(machine.state.scope)
+            .find_map(|scope| ledger.step_at(scope))?;
+        let mut callers = machine
+            .running_functions()
+            .filter_map(|function| machine.code.details(function));
+        callers.find(|details| details.origin == FileOrigin::Script)?;
+        let clock = &mut ledger.steps[at].clock;
+        if clock.turn.is_none() && !clock.is_pinned {
+            clock.time_ms = now_ms;
+        }
+        (*clock.turn.get_or_insert(turn) == turn).then_some(clock.time_ms)
+    }
+
     /// Remembers random bytes. In a step, first replaces them with the next ones from the step's own seed, which
     /// `new_seed` provides on first use.
     pub(super) fn draw(

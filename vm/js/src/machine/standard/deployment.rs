@@ -51,13 +51,16 @@ impl<'p> Machine<'p> {
 
     /// Returns the time in milliseconds since 1970.
     pub fn now_ms(&self) -> Result<f64, Trap> {
-        self.host.now_ms().or_else(|trap| {
-            if self.is_deploying_package() {
-                Ok(0.0)
-            } else {
-                Err(trap)
-            }
-        })
+        let now_ms = self.host.now_ms();
+        now_ms
+            .map(|now_ms| self.host.clock(self, now_ms))
+            .or_else(|trap| {
+                if self.is_deploying_package() {
+                    Ok(0.0)
+                } else {
+                    Err(trap)
+                }
+            })
     }
 
     /// Returns the next 64 random bits.

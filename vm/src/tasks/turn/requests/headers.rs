@@ -2,7 +2,7 @@
 
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::protocol::StepKey;
+use crate::protocol::{StepKey, step_hash};
 use crate::tasks::table::{Fingerprint, LibraryKey, SentRequest};
 use crate::tasks::turn::Scheduler;
 use crate::tasks::turn::randomness::package_at;
@@ -53,10 +53,10 @@ impl Scheduler<'_, '_> {
     /// Sets the fingerprint's `headers`, and returns the random idempotency header if there is one.
     pub(super) fn read_headers(
         &mut self,
-        message: &Data,
+        message: &mut Data,
         fingerprint: &mut Fingerprint,
     ) -> Option<RandomHeader> {
-        let Data::Object(headers) = message.property("headers")? else {
+        let Data::Object(headers) = message.property("headers")?.clone() else {
             return None;
         };
         let mut random = None;
@@ -68,6 +68,8 @@ impl Scheduler<'_, '_> {
                 if random.is_some() {
                     continue;
                 }
+                fingerprint.chosen =
+                    Some(self.renew_header(message, name, &text.to_string_lossy()));
             }
             // The name of a secret selects an account, and stays the same when its value rotates.
             if is_key || is_selector(&lower) || matches!(value, Data::Object(_)) {
@@ -76,6 +78,21 @@ impl Scheduler<'_, '_> {
             }
         }
         random
+    }
+
+    /// Appends the number of its renewals to a key that the script has chosen, and returns the hash of the original.
+    fn renew_header(&self, message: &mut Data, name: &Text, value: &str) -> StepKey {
+        let key = StepKey(step_hash(b"header", &[value.as_bytes()]));
+        if let Some(renewal) = self.find_renewal(key)
+            && let Some(renewed) = with_header(
+                message,
+                name.clone(),
+                Some(&format!("{value}-r{}", renewal.count)),
+            )
+        {
+            *message = renewed;
+        }
+        key
     }
 
     fn random_header(

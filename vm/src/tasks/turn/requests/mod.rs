@@ -93,7 +93,8 @@ impl Scheduler<'_, '_> {
     ) -> Result<Prepared, Trap> {
         let is_service = self.may_be_service(to);
         let is_matched = is_service || self.edition().never_guesses_keys();
-        let (mut fingerprint, header) = self.fingerprint(to, &request, is_matched)?;
+        let (mut fingerprint, header) =
+            self.fingerprint(to, request.message, request.awaits_reply, is_matched)?;
         if !is_matched && !request.has_retry {
             let mut prepared = Prepared::default();
             prepared.label.cause = Some(Cause::new(self.derive_key(&fingerprint)?.key.0));
@@ -155,10 +156,10 @@ impl Scheduler<'_, '_> {
     fn fingerprint(
         &mut self,
         to: &Address,
-        request: &Outgoing<'_>,
+        message: &mut Data,
+        awaits_reply: bool,
         is_matched: bool,
     ) -> Result<(Fingerprint, Option<RandomHeader>), Trap> {
-        let message = &*request.message;
         let mut fingerprint = Fingerprint {
             kind: kind_of(to, message),
             path: self.current_step().map_or(0, |step| step.path),
@@ -170,7 +171,7 @@ impl Scheduler<'_, '_> {
                 step_hash(b"request", &[name, &request_of(&to.name, message)])
             } else {
                 let key = to.key.as_deref().unwrap_or_default().as_bytes();
-                let form = [u8::from(request.awaits_reply)];
+                let form = [u8::from(awaits_reply)];
                 step_hash(b"", &[name, key, &form, &message.encode()])
             };
         }

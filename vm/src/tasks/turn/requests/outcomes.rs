@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::repeats::RETRY_WINDOW_MS;
-use crate::protocol::{KeyOrigin, StepKey, Unresolved, UnresolvedKind};
+use crate::protocol::{StepKey, Unresolved, UnresolvedKind};
 use crate::tasks::table::{Call, Link, RequestOutcome, SentRequest};
 use crate::tasks::turn::Scheduler;
 use js::codes::CANCELLED;
@@ -37,8 +37,13 @@ fn outcome_of(sent: &SentRequest, call: &Call, reply: &Data, is_in_doubt: bool) 
     let body = property("body")
         .and_then(Data::as_text)
         .filter(|_| status >= 400);
+    let may_repeat = sent.explicit.is_none()
+        && call
+            .request
+            .as_ref()
+            .is_some_and(|request| request.options.may_repeat);
     let hides_outcome = body.is_some_and(|body| body.to_string_lossy().contains("dempotency"))
-        || (matches!(status, 401 | 403) && sent.origin != KeyOrigin::New);
+        || (matches!(status, 400 | 401 | 403 | 422) && may_repeat);
     // A handler or child that fails with a transient error has not learned the outcome of its own request.
     let thrown = property("value")
         .filter(|_| call.request.is_none())
@@ -100,6 +105,7 @@ impl Scheduler<'_, '_> {
         }
         let sent = sent.clone();
         self.note_step_request(&sent);
+        self.note_undo_reply(&sent, reply);
         if sent.outcome == RequestOutcome::Unknown || sent.is_missed {
             if call.request.is_none() {
                 self.add_doubt(call, None);
@@ -126,7 +132,7 @@ impl Scheduler<'_, '_> {
         };
         sent.link != Link::Closed
             || self.is_retried(sent.scope)
-            || ((sent.explicit.is_some() || sent.is_in_doubt()) && may_be_undone())
+            || ((sent.own_keys().next().is_some() || sent.is_in_doubt()) && may_be_undone())
     }
 
     /// Returns whether a retry can repeat the work of a scope.
@@ -159,6 +165,49 @@ impl Scheduler<'_, '_> {
         entries.into_iter().for_each(|entry| self.report(entry));
     }
 
+    /// Marks the requests that the successful try of an attempt has left out, although it has repeated an earlier one
+    /// to the same target. A `catch` block may have sent them to reverse that one, whose key is then spent.
+    pub(crate) fn mark_left_out(&mut self, attempt: Option<NodeId>) {
+        let table = &self.changes.table;
+        let log = table
+            .key_logs
+            .iter()
+            .rfind(|log| Some(log.scope) == attempt);
+        let tries = table
+            .attempts
+            .iter()
+            .rfind(|known| Some(known.scope) == attempt);
+        let Some((log, tries)) = log
+            .zip(tries)
+            .filter(|_| self.edition().never_guesses_keys())
+        else {
+            return;
+        };
+        if tries.failures == 0 || tries.failures != log.current.number {
+            return;
+        }
+        let (mut repeated, mut left_out) = (BTreeSet::new(), BTreeSet::new());
+        for logged in &log.keys {
+            let Some(sent) = table
+                .ledger
+                .request_with_key(logged.key)
+                .filter(|sent| !sent.is_read)
+            else {
+                continue;
+            };
+            if logged.last_use == log.current {
+                repeated.insert(sent.target.clone());
+            } else if repeated.contains(&sent.target) {
+                left_out.insert(sent.key);
+            }
+        }
+        let requests = &mut self.ledger_mut().requests;
+        requests.update(
+            |sent| left_out.contains(&sent.key),
+            |sent| sent.is_bypassed = true,
+        );
+    }
+
     /// Makes later requests new, even if they equal those with these keys.
     pub(crate) fn forget_keys(&mut self, keys: &BTreeSet<StepKey>) {
         self.report_unknown(keys);
@@ -186,7 +235,7 @@ impl Scheduler<'_, '_> {
                 dropped.insert(sent.key);
                 if sent.is_bypassed && sent.outcome == RequestOutcome::Succeeded {
                     let detail = format!(
-                        "the request to {} succeeded, and a retry sent a different one with a new key",
+                        "the request to {} took effect, and the retry left it out or sent a different one with a new key",
                         sent.target
                     );
                     let at = sent.at.line(self.setting.program);

@@ -97,7 +97,8 @@ impl Scheduler<'_, '_> {
             return Ok(None);
         };
         // The script would continue with a value that the service has never seen.
-        if earlier.fingerprint.random != request.random && request.path == 0 {
+        let is_fixed = earlier.fingerprint.path == 0 && request.path != 0;
+        if earlier.fingerprint.random != request.random && !is_fixed {
             let message = format!(
                 "this retry sends {} the same request with another random value; \
                  generate the value and send the request in one `step`, whose tries all get the same value",
@@ -105,7 +106,14 @@ impl Scheduler<'_, '_> {
             );
             return Err(Trap::fatal(codes::AMBIGUOUS_KEY, message));
         }
-        Ok(Some(earlier.key))
+        let (key, target) = (earlier.key, earlier.target.clone());
+        if earlier.fingerprint.content != request.content {
+            self.report_ambiguous(
+                &target,
+                "differs from the one that the step's last try left unanswered, which was sent in its place",
+            );
+        }
+        Ok(Some(key))
     }
 
     /// Returns whether a request of an earlier try is this one, although their messages differ.

@@ -4,6 +4,8 @@
 //! work reaches steps of one name in any order, and a loop may resume at a later item. If they disagree, the function
 //! runs again, and its equal requests still have their old keys.
 
+use xxhash_rust::xxh3::xxh3_64;
+
 use crate::tasks::table::StepRecord;
 use crate::tasks::turn::Scheduler;
 use js::data::value::NodeId;
@@ -12,6 +14,10 @@ use js::image::{Class, Node, Slot};
 
 /// The maximum number of pairs of objects that one comparison visits. Larger inputs count as different.
 const PAIRS_MAX: usize = 256;
+
+/// The number of values that a hash covers, nearest first, and the number that it takes from one object.
+const HASHED_MAX: usize = 1024;
+const HASHED_PER_OBJECT: usize = 128;
 
 impl Scheduler<'_, '_> {
     fn current_value<'a>(&'a self, capture: &'a Slot) -> &'a Slot {
@@ -27,6 +33,56 @@ impl Scheduler<'_, '_> {
         let slots = captures.flat_map(|capture| [capture, self.current_value(capture)]);
         let slots: Vec<Slot> = slots.cloned().collect();
         self.machine.allocate(Node::internal(Class::Record, slots))
+    }
+
+    pub(super) fn hash_of_inputs(&mut self, inputs: NodeId) -> Result<u64, Trap> {
+        let captures = self.machine.node(inputs).slots.iter().step_by(2);
+        self.hash_values(captures.cloned().collect())
+    }
+
+    pub(super) fn hash_of(&mut self, value: Slot) -> Result<u64, Trap> {
+        self.hash_values(vec![value])
+    }
+
+    /// Hashes the contents of values, whatever their identity. Module objects and pending work are left out.
+    fn hash_values(&mut self, mut values: Vec<Slot>) -> Result<u64, Trap> {
+        let first_own = self.machine.heap.nodes.base().nodes.len();
+        let (mut bytes, mut seen, mut next) = (Vec::new(), std::collections::BTreeSet::new(), 0);
+        while let Some(value) = values.get(next).filter(|_| next < HASHED_MAX) {
+            next += 1;
+            match value {
+                Slot::Number(number) => bytes.extend(number.to_le_bytes()),
+                Slot::Boolean(flag) => bytes.push(u8::from(*flag)),
+                Slot::Text(text) => bytes.extend(text.slice(0, 256).to_string_lossy().bytes()),
+                _ => {}
+            }
+            bytes.push(0xff);
+            let own = value
+                .reference()
+                .filter(|id| id.index() as usize >= first_own);
+            let node = own
+                .filter(|id| seen.insert(id.index()))
+                .map(|id| self.machine.node(id));
+            if let Some(node) = node.filter(|node| node.class != Class::Promise) {
+                let size = node.slots.len()
+                    + node.properties.len()
+                    + node.entries().map_or(0, |entries| entries.len());
+                bytes.extend((size as u64).to_le_bytes());
+                let entries = node
+                    .entries()
+                    .into_iter()
+                    .flat_map(|entries| entries.iter());
+                let contents = node
+                    .slots
+                    .iter()
+                    .chain(node.properties.iter().map(|entry| &entry.value));
+                let contents = contents.chain(entries.flat_map(|entry| [&entry.key, &entry.value]));
+                values.extend(contents.take(HASHED_PER_OBJECT).cloned());
+            }
+        }
+        self.machine
+            .spend(values.len() as u64 / 4)
+            .map(|()| xxh3_64(&bytes))
     }
 
     /// Forgets the first values of the variables that changed during a step, which are its outputs.

@@ -14,11 +14,14 @@ use crate::tasks::table::{KeySpace, RequestOutcome, SentRequest, StepRecord};
 use js::codes;
 use js::data::value::{NodeId, Value};
 use js::error::Trap;
-use js::image::layout::scope;
+use js::image::layout::{scope, wait};
 use js::machine::standard::Completion;
 
 /// The maximum length of a step's name, in UTF-16 code units.
 const NAME_LENGTH_MAX: usize = 200;
+
+/// The delay beyond which a timer was held back, and is not merely late.
+const OVERDUE_MS: f64 = 1000.0;
 
 impl<'p> Scheduler<'_, 'p> {
     /// Validates the arguments of `step`, and returns the scope of this execution.
@@ -43,6 +46,9 @@ impl<'p> Scheduler<'_, 'p> {
         let has_retry = self.retry(&options)?.0.is_some();
         let undo = options.get("undo");
         undo.map_or(Ok(()), |undo| self.check_undo(&name, &undo))?;
+        if options.find("key").is_some_and(|key| key.is_undefined()) {
+            return Err(self.bad_option("key", "a string or an integer", &Value::Undefined));
+        }
         // The name is part of a key, so that several steps can use the id of one order.
         let key = self
             .key_option(&options)?
@@ -58,26 +64,17 @@ impl<'p> Scheduler<'_, 'p> {
                 .spaces
                 .push(KeySpace::new(Some(scope), cause));
         }
-        let inputs = self
-            .is_retried(Some(scope))
-            .then(|| self.capture_inputs(body));
-        self.changes.table.ledger.steps.push(StepRecord {
-            scope,
-            path: xxh3_64_with_seed(key.as_ref().unwrap_or(&name).as_bytes(), outer),
-            name: name.into(),
+        let path = xxh3_64_with_seed(key.as_ref().unwrap_or(&name).as_bytes(), outer);
+        let mut step = StepRecord {
             explicit,
-            first_key: None,
-            inputs: inputs.transpose()?,
-            result: None,
-            undo: None,
-            undo_scope: None,
-            seed: None,
-            draws: [0; 2],
-            is_running: true,
             has_retry,
-            has_effect: false,
-            must_rerun: false,
-        });
+            ..StepRecord::new(scope, &name, path)
+        };
+        if self.is_retried(Some(scope)) {
+            let inputs = self.capture_inputs(body)?;
+            (step.inputs, step.state) = (Some(inputs), self.hash_of_inputs(inputs)?);
+        }
+        self.ledger_mut().steps.push(step);
         Ok(Value::Node(scope))
     }
 
@@ -102,8 +99,11 @@ impl<'p> Scheduler<'_, 'p> {
         let Some(old) = self.earlier_execution(new)? else {
             return Ok(Value::Undefined);
         };
-        let earlier = &self.ledger().steps[old];
-        let result = earlier.result.filter(|_| !earlier.must_rerun);
+        let earlier = self.ledger().steps[old].clone();
+        // The failed try may have modified the result.
+        let is_intact = self.hash_of(earlier.result.into())? == earlier.result_hash;
+        let result = earlier.result.filter(|_| is_intact && !earlier.must_rerun);
+        self.ledger_mut().steps[new].has_outputs = earlier.has_outputs;
         if result.is_some() {
             // Its requests count as repeated, so that no equal request of this try takes their keys.
             let keys = self.keys_within(Some(earlier.scope));
@@ -141,11 +141,24 @@ impl<'p> Scheduler<'_, 'p> {
                 && !self.is_within(Some(step.scope), Some(id))
         };
         let mut compared = steps.len() as u64 / 8;
-        let found = steps[..new].iter().position(|old| {
-            old.path == step.path
-                && self.scopes_from(Some(old.scope)).any(is_failed_try)
-                && (step.explicit.is_some() || self.has_same_inputs(old, step, &mut compared))
-        });
+        let mut found = None;
+        for (at, old) in steps[..new].iter().enumerate() {
+            if old.path != step.path
+                || !self.scopes_from(Some(old.scope)).any(is_failed_try)
+                || !(step.explicit.is_some() || self.has_same_inputs(old, step, &mut compared))
+            {
+                continue;
+            }
+            if step.explicit.is_some() || old.state == step.state {
+                found = Some(at);
+                break;
+            }
+            // A shared object has changed. Only a step that does nothing but make requests can safely run again.
+            if found.is_none() && (old.has_outputs || self.keys_within(Some(old.scope)).is_empty())
+            {
+                found = Some(at);
+            }
+        }
         self.machine.spend(compared).map(|()| found)
     }
 
@@ -162,6 +175,10 @@ impl<'p> Scheduler<'_, 'p> {
         let earlier = table.ledger.steps[old].clone();
         let step = &mut table.ledger.steps[new];
         step.has_effect |= earlier.has_effect;
+        if step.clock.turn.is_none() {
+            (step.clock.time_ms, step.clock.is_pinned) =
+                (earlier.clock.time_ms, earlier.clock.is_pinned);
+        }
         step.first_key = earlier.first_key.or(step.first_key);
         (step.seed, step.result) = (step.seed.or(earlier.seed), earlier.result);
         let scope = Some(step.scope);
@@ -198,7 +215,14 @@ impl<'p> Scheduler<'_, 'p> {
             ..
         } = *step;
         match inputs {
-            Some(inputs) => self.ignore_assigned_inputs(inputs),
+            Some(inputs) => {
+                self.ignore_assigned_inputs(inputs);
+                let (state, result_hash) =
+                    (self.hash_of_inputs(inputs)?, self.hash_of(result.into())?);
+                let step = &mut self.ledger_mut().steps[at];
+                step.has_outputs |= step.state != state;
+                (step.state, step.result_hash) = (state, result_hash);
+            }
             None if result.is_undefined() => self.report_unknown(&self.keys_within(Some(scope))),
             None => {}
         }
@@ -218,7 +242,20 @@ impl<'p> Scheduler<'_, 'p> {
         Ok(())
     }
 
-    pub(super) fn step_timeout(&mut self, name: Value<'p>) -> Completion<'p> {
+    /// Returns the error for a try whose `alarm` has ended, or `undefined` if the try has made a request well after
+    /// that deadline. Its run was then suspended or paused, which must not count against it.
+    pub(super) fn step_timeout(&mut self, name: Value<'p>, alarm: Value<'p>) -> Completion<'p> {
+        let deadline = alarm
+            .as_node()
+            .and_then(|alarm| self.term(alarm, wait::DEADLINE).as_number());
+        let is_overdue = |sent: &&SentRequest| {
+            deadline.is_some_and(|at_ms| sent.time_ms as f64 > at_ms + OVERDUE_MS)
+        };
+        if (self.ledger().requests.iter().filter(is_overdue))
+            .any(|sent| self.is_within(sent.scope, self.machine.state.scope))
+        {
+            return Ok(Value::Undefined);
+        }
         let name = name.as_text().cloned().unwrap_or_default();
         let error = self.timeout_error(&format!("the step \"{name}\""));
         error.map(Value::Node)
@@ -229,7 +266,8 @@ impl<'p> Scheduler<'_, 'p> {
         if let Some(at) = self.find_step(self.machine.field(attempt, scope::PARENT))
             && self.ledger().steps[at].has_retry
         {
-            self.ledger_mut().steps[at].draws = [0; 2];
+            let step = &mut self.ledger_mut().steps[at];
+            (step.draws, step.clock.turn) = ([0; 2], None);
         }
     }
 
@@ -255,6 +293,10 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Tells the step that would undo a request that it has been sent or answered.
     pub(super) fn note_step_request(&mut self, sent: &SentRequest) {
+        if let Some(at) = self.step_of(sent.scope).filter(|_| sent.may_have_effect()) {
+            let clock = &mut self.ledger_mut().steps[at].clock;
+            clock.is_pinned |= clock.turn.is_some();
+        }
         if let Some(at) = self
             .undoing_step(sent.scope)
             .filter(|_| sent.may_have_effect())

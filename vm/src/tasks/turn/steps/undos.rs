@@ -6,11 +6,12 @@
 use std::collections::BTreeSet;
 
 use crate::protocol::{
-    Cause, KeyOrigin, StepKey, Unresolved, UnresolvedKind, explicit_key, step_hash,
+    Cause, KeyOrigin, Renewal, StepKey, Unresolved, UnresolvedKind, explicit_key, step_hash,
 };
-use crate::tasks::table::{KeySpace, Location, Renewal, Saga, StepRecord};
+use crate::tasks::table::{KeySpace, Location, RequestOutcome, Saga, SentRequest, StepRecord};
 use crate::tasks::turn::Scheduler;
 use js::codes;
+use js::data::Data;
 use js::data::value::{NodeId, Value};
 use js::error::Trap;
 use js::image::layout::scope;
@@ -86,12 +87,40 @@ impl<'p> Scheduler<'_, 'p> {
         let StepRecord {
             scope, undo_scope, ..
         } = self.ledger().steps[at];
+        let step = &self.ledger().steps[at];
+        if step.has_effect && step.is_undo_refused == Some(true) {
+            let message = format!("no request of the undo of \"{}\" has succeeded", step.name);
+            let error = self.coded(codes::SERVICE_REFUSED.code, &message);
+            return Err(self.machine.throw(Value::Node(error)));
+        }
         for scope in undo_scope.into_iter().chain([scope]) {
             self.renew_within(scope);
         }
         let ledger = self.ledger();
         self.machine
             .spend((ledger.requests.len() + ledger.steps.len()) as u64 / 16)
+    }
+
+    /// Notes whether an undo has had an effect, because `fetch` does not throw on an error status.
+    pub(crate) fn note_undo_reply(&mut self, sent: &SentRequest, reply: &Data) {
+        let mut scopes = self.scopes_from(sent.scope);
+        if sent.is_read
+            || matches!(reply, Data::Error(_))
+            || !scopes.any(|id| self.machine.node(id).word == scope::UNDO)
+        {
+            return;
+        }
+        drop(scopes);
+        let is_gone = matches!(reply.property("status"), Some(Data::Number(404.0 | 410.0)));
+        let mut steps = self.ledger().steps.iter();
+        if let Some(at) = steps.rposition(|step| {
+            step.undo_scope.is_some() && self.is_within(sent.scope, step.undo_scope)
+        }) {
+            let is_refused = self.ledger_mut().steps[at]
+                .is_undo_refused
+                .get_or_insert(true);
+            *is_refused &= sent.outcome != RequestOutcome::Succeeded && !is_gone;
+        }
     }
 
     fn renew_within(&mut self, scope: NodeId) {
@@ -101,7 +130,7 @@ impl<'p> Scheduler<'_, 'p> {
             .requests
             .iter()
             .filter(|sent| keys.contains(&sent.key));
-        let mut explicit: BTreeSet<StepKey> = requests.filter_map(|sent| sent.explicit).collect();
+        let mut explicit: BTreeSet<StepKey> = requests.flat_map(SentRequest::own_keys).collect();
         let mut steps = std::mem::take(&mut self.ledger_mut().steps);
         let undone = steps.extract_if(.., |step| {
             step.scope.index() >= scope.index() && self.is_within(Some(step.scope), Some(scope))
@@ -221,10 +250,10 @@ impl<'p> Scheduler<'_, 'p> {
         has_undo: bool,
     ) -> Result<(StepKey, KeyOrigin), Trap> {
         let is_in_step = self.current_step().is_some();
-        let mut renewals = self.ledger_mut().renewals.iter_mut();
-        let Some(renewal) = renewals.find(|renewal| renewal.key == key) else {
+        if self.find_renewal(key).is_none() {
             return Ok((key, KeyOrigin::Explicit));
-        };
+        }
+        let renewal = self.renewal(key);
         if renewal.is_ambiguous && has_undo {
             renewal.renew();
         }
@@ -249,14 +278,22 @@ impl<'p> Scheduler<'_, 'p> {
         Ok(renewed)
     }
 
+    pub(crate) fn find_renewal(&self, key: StepKey) -> Option<&Renewal> {
+        self.changes
+            .renewals
+            .as_ref()?
+            .iter()
+            .find(|renewal| renewal.key == key)
+    }
+
     fn renewal(&mut self, key: StepKey) -> &mut Renewal {
-        let renewals = &mut self.ledger_mut().renewals;
+        let renewals = std::sync::Arc::make_mut(self.changes.renewals.get_or_insert_default());
         let found = renewals.iter().position(|renewal| renewal.key == key);
         let at = found.unwrap_or_else(|| {
             if renewals.len() >= WAITS_MAX {
-                renewals.pop_front();
+                renewals.remove(0);
             }
-            renewals.push_back(Renewal {
+            renewals.push(Renewal {
                 key,
                 count: 0,
                 is_ambiguous: false,
