@@ -571,7 +571,7 @@ pub struct InstanceRecord {
 impl InstanceRecord {
     /// Returns whether the run is paused, backing off or stopped by a bug, so that its inputs must wait.
     #[must_use]
-    pub fn is_suspended(&self) -> bool {
+    pub fn holds_inputs(&self) -> bool {
         self.is_paused || self.backoff_until_ms.is_some()
     }
 
@@ -582,7 +582,7 @@ impl InstanceRecord {
     }
 
     /// Returns whether a bug has suspended the run, or the run is still processing the inputs that it held since.
-    pub(crate) fn is_in_suspension(&self) -> bool {
+    pub(crate) fn is_suspended(&self) -> bool {
         matches!(self.backoff_until_ms, Some(UNTIL_RESUMED | UNTIL_CAUGHT_UP))
     }
 }

@@ -130,7 +130,7 @@ impl Workers {
         let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(());
         };
-        if instance.record.is_in_suspension() {
+        if instance.record.is_suspended() {
             return self.catch_up(handle, instance);
         }
         let due = instance.record.backoff_until_ms;
@@ -173,7 +173,7 @@ impl Workers {
         handle: CacheHandle,
         mut instance: Box<Instance>,
     ) -> Result<(), ShardError> {
-        if instance.record.is_in_suspension() {
+        if instance.record.is_suspended() {
             return self.catch_up(handle, instance);
         }
         if let Some(due_ms) = instance.record.backoff_until_ms {

@@ -56,7 +56,7 @@ impl Workers {
             message.body = error.to_body();
         }
         self.outbox.load_for_input(&mut instance)?;
-        if !instance.record.is_suspended() {
+        if !instance.record.holds_inputs() {
             let failure = self
                 .outbox
                 .records
@@ -119,7 +119,7 @@ impl Workers {
         message: Message,
     ) -> Result<(), ShardError> {
         self.outbox.load_for_input(&mut instance)?;
-        if !instance.record.is_suspended() {
+        if !instance.record.holds_inputs() {
             return self.turn(handle, instance, &TurnTrigger::message(message));
         }
         self.outbox

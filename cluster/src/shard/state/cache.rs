@@ -126,7 +126,7 @@ impl Instance {
 
     /// Returns whether the instance can accept a message now.
     pub(crate) fn is_open(&self) -> bool {
-        !self.record.is_suspended() && self.run.as_ref().is_some_and(|run| run.accepts_messages())
+        !self.record.holds_inputs() && self.run.as_ref().is_some_and(|run| run.accepts_messages())
     }
 }
 

@@ -21,7 +21,7 @@ impl Workers {
             return Ok(());
         };
         let record = &mut *instance.record;
-        let is_suspended = record.is_suspended();
+        let is_suspended = record.holds_inputs();
         if is_suspended {
             record.retry_timers.push(timer);
         }
@@ -65,10 +65,10 @@ impl Workers {
             return Ok(());
         };
         // A suspended run needs the due time, to order the timer among its other held inputs.
-        if !instance.record.is_in_suspension() {
+        if !instance.record.is_suspended() {
             instance.record.timers.remove(at);
         }
-        if instance.record.is_suspended() {
+        if instance.record.holds_inputs() {
             instance.record.retry_timers.push(timer);
             self.cache.put(handle, instance);
             return Ok(());

@@ -103,7 +103,7 @@ impl Workers {
         self.outbox.load_run(instance)?;
         let activity = instance.run.as_ref().map(|run| run.activity());
         let mut activity = activity.unwrap_or_default();
-        activity.is_working |= instance.record.is_suspended();
+        activity.is_working |= instance.record.holds_inputs();
         Ok(activity)
     }
 

@@ -118,8 +118,8 @@ impl Workers {
 impl Outbox {
     /// Ends the pause, backoff or suspension of a run that is being cancelled. Its undos may wait for held replies.
     fn release_held(&mut self, instance: &mut Instance) -> Result<(), ShardError> {
-        let needs_inputs = instance.record.is_in_suspension()
-            || instance.record.is_suspended()
+        let needs_inputs = instance.record.is_suspended()
+            || instance.record.holds_inputs()
                 && self
                     .program_of(instance)?
                     .edition()
@@ -167,7 +167,7 @@ impl Records {
 
     /// Returns whether the run was suspended in its first turn.
     fn is_unstarted(&self, record: &InstanceRecord) -> Result<bool, ShardError> {
-        Ok(record.is_in_suspension()
+        Ok(record.is_suspended()
             && match self.kept_input(record)? {
                 Some(KeptInput::Other { input, .. }) => !matches!(*input, TurnInput::Timer { .. }),
                 _ => false,
@@ -176,7 +176,7 @@ impl Records {
 
     /// Ends the suspension of a run that is ending.
     pub(in crate::shard) fn discard_suspension(&mut self, record: &mut InstanceRecord) {
-        if record.is_in_suspension() {
+        if record.is_suspended() {
             record.backoff_until_ms = None;
             self.store.delete(&keys::kept_input(record.slot));
         }

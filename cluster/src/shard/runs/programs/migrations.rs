@@ -114,7 +114,7 @@ impl Workers {
         let Some((handle, instance)) = self.take(address)? else {
             return Ok(false);
         };
-        if instance.record.program == to || !instance.record.is_in_suspension() {
+        if instance.record.program == to || !instance.record.is_suspended() {
             self.cache.put(handle, instance);
             return Ok(true);
         }
@@ -200,7 +200,7 @@ impl Workers {
             .worker(&instance.record.worker);
         // Skip an instance that will restart from the beginning after its backoff: it has no position to migrate.
         let restarts_from_start = instance.record.backoff_until_ms.is_some()
-            && !instance.record.is_in_suspension()
+            && !instance.record.is_suspended()
             && facts.is_some_and(|facts| facts.restarts_from_start);
         let moved = match restarts_from_start {
             true => None,
@@ -255,7 +255,7 @@ impl Workers {
         if postponed.is_none() {
             record.failures = 0;
         }
-        if !record.is_in_suspension() {
+        if !record.is_suspended() {
             record.backoff_until_ms = None;
         }
         self.outbox.records.remove_handler_errors(record)?;

@@ -118,8 +118,8 @@ impl Workers {
             return Ok(());
         };
         let runs = instance.record.status == InstanceStatus::Running;
-        let is_suspended = instance.record.is_suspended();
-        if runs && (!is_suspended || self.outbox.records.tracks_calls()) {
+        let holds_inputs = instance.record.holds_inputs();
+        if runs && (!holds_inputs || self.outbox.records.tracks_calls()) {
             self.outbox.load_run(&mut instance)?;
             // A calling worker reports its cancellation in the same way, so that it bypasses the mailbox.
             let is_from_caller = message
@@ -128,7 +128,7 @@ impl Workers {
                 .is_some_and(|from| from.key().is_some());
             let awaits = instance.run.as_ref().is_some_and(|run| run.awaits(call))
                 || (is_from_caller && self.outbox.cancels_only_handlers(&instance)?);
-            if awaits && !is_suspended {
+            if awaits && !holds_inputs {
                 return self.turn(handle, instance, &TurnTrigger::message(message));
             }
             if awaits {
