@@ -137,7 +137,7 @@ fn daemons_without_state() {
             "const «W0026 seen» = new Set(); while (true) seen.add(await receive())",
             "const «W0026 counts» = {}; for (;;) counts[await receive()] = 1",
             "const data = state({ total: 0 }); let round = 0; for (;;) data.total += await receive() + round++",
-            "const rates = { a: 1 }; let m; for (;;) { let n = 0; m = await receive(); send(Bank, n += rates[m]) }",
+            "const rates = { a: 1 }; let m; for (;;) { let n = 0; m = await receive(); await call(Bank, n += rates[m]) }",
         ],
     );
     check(
