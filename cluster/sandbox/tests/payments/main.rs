@@ -74,6 +74,21 @@ fn edition_2_pays_as_intended() {
     check(2, 300);
 }
 
+/// If the generator changes, find new seeds for these.
+#[test]
+fn rare_programs_pay_as_intended() {
+    for (seed, situation) in [
+        (43, "a library retries in a cancelled handler"),
+        (178, "an equal request is sent during a library's backoff"),
+        (484, "a library retries after its step has timed out"),
+    ] {
+        let world = World::run(Script::generate(seed, 2, PROGRAMS_PER_SEED), seed, LATEST);
+        for (verdict, description) in verdict::judge(&world, 2) {
+            assert!(!verdict.is_violation(), "{situation}\n{description}");
+        }
+    }
+}
+
 #[test]
 fn edition_1_pays_as_intended() {
     check(1, 150);

@@ -99,6 +99,7 @@ impl<'p> Scheduler<'_, 'p> {
             Some(period_ms) => self.changes.table.timers[at].timer = self.set_timer(period_ms),
             None => drop(self.changes.table.timers.remove(at)),
         }
+        self.machine.state.listener = self.machine.field(terms, wait::FUNCTION).as_node();
         Ok(Step::Callback {
             function: self.machine.field(terms, wait::FUNCTION),
             arguments: self.machine.fields(terms, wait::DETAIL)?,

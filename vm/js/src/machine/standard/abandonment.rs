@@ -11,7 +11,7 @@ use crate::image::layout::{coroutine, promise, reaction};
 use crate::image::{Class, Flags, Slot};
 use crate::semantics;
 
-/// The maximum number of nodes that one search visits. Beyond it, the work counts as awaited.
+/// The maximum number of nodes that one search visits. Beyond it, the work does not count as abandoned.
 const VISITED_MAX: usize = 256;
 
 impl Machine<'_> {
@@ -47,11 +47,24 @@ impl Machine<'_> {
     /// If the result of a promise or listener is abandoned, returns the flagged node at which it gets lost. `root` and
     /// the promises of handlers are awaited.
     pub fn abandoned_at(&mut self, start: NodeId, root: NodeId) -> Result<Option<NodeId>, Trap> {
-        let (mut visited, mut next, mut found) = (vec![start], 0, None);
+        self.follow_result(start, root).map(|(lost_at, _)| lost_at)
+    }
+
+    /// Returns whether the result of a promise or listener is known to reach `root` or a handler.
+    pub fn is_awaited(&mut self, start: NodeId, root: NodeId) -> Result<bool, Trap> {
+        self.follow_result(start, root)
+            .map(|(_, is_awaited)| is_awaited)
+    }
+
+    fn follow_result(
+        &mut self,
+        start: NodeId,
+        root: NodeId,
+    ) -> Result<(Option<NodeId>, bool), Trap> {
+        let (mut visited, mut next, mut found, mut is_awaited) = (vec![start], 0, None, false);
         while let Some(id) = visited.get(next).copied() {
             let node = self.node(id);
-            let is_awaited =
-                node.class == Class::Promise && (id == root || node.has(Flags::TRACKED));
+            is_awaited = node.class == Class::Promise && (id == root || node.has(Flags::TRACKED));
             if is_awaited || visited.len() > VISITED_MAX {
                 found = None;
                 break;
@@ -64,7 +77,8 @@ impl Machine<'_> {
             }
             next += 1;
         }
-        self.spend(visited.len() as u64).map(|()| found)
+        self.spend(visited.len() as u64)
+            .map(|()| (found, is_awaited))
     }
 
     /// Iterates over the nodes to which a node can pass a result. A function can call those that it has captured.

@@ -55,7 +55,7 @@ pub struct State<'p> {
     pub scope: Option<NodeId>,
     /// The coroutine that the current job has resumed.
     resumed: Option<NodeId>,
-    /// The reaction or coroutine that the current job has notified.
+    /// The reaction or coroutine that the current job has notified, or the callback of the turn's timer.
     pub listener: Option<NodeId>,
     /// Whether the input of this turn is a timer.
     pub is_timer_turn: bool,

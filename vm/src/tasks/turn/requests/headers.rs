@@ -30,7 +30,7 @@ const SELECTORS: [&str; 15] = [
 ];
 
 /// The number of library keys that outlive their requests, for a library that retries after a definite reply.
-const SPARE_KEYS: usize = 4;
+const SPARE_KEYS: usize = 16;
 
 /// An idempotency header whose value is random, so that it says nothing about which request this is.
 pub(super) struct RandomHeader {
@@ -38,9 +38,15 @@ pub(super) struct RandomHeader {
     value: String,
     given: u64,
     /// Its record, if the same request has had this value before.
-    pub(super) known: Option<LibraryKey>,
+    known: Option<LibraryKey>,
     /// Whether only the sending package or the current step knows the value, so that the key can replace it.
     is_private: bool,
+    /// Whether an equal request has been sent with this value in the meantime.
+    is_taken: bool,
+}
+
+fn header_key(value: &str) -> StepKey {
+    StepKey(step_hash(b"header", &[value.as_bytes()]))
 }
 
 fn is_selector(name: &str) -> bool {
@@ -65,7 +71,14 @@ impl Scheduler<'_, '_> {
             let is_key = lower.contains("idempoten") || lower == "paypal-request-id";
             if let Some(text) = value.as_text().filter(|_| is_key && random.is_none()) {
                 random = self.random_header(name, text.to_string_lossy(), fingerprint);
-                if random.is_some() {
+                if let Some(random) = &random {
+                    // The script may hold the value, and send it again after an undo.
+                    let is_sent = random
+                        .known
+                        .as_ref()
+                        .is_none_or(|known| known.sent.is_some());
+                    fingerprint.chosen =
+                        (is_sent && !random.is_private).then(|| header_key(&random.value));
                     continue;
                 }
                 fingerprint.chosen =
@@ -82,7 +95,7 @@ impl Scheduler<'_, '_> {
 
     /// Appends the number of its renewals to a key that the script has chosen, and returns the hash of the original.
     fn renew_header(&self, message: &mut Data, name: &Text, value: &str) -> StepKey {
-        let key = StepKey(step_hash(b"header", &[value.as_bytes()]));
+        let key = header_key(value);
         if let Some(renewal) = self.find_renewal(key)
             && let Some(renewed) = with_header(
                 message,
@@ -122,7 +135,32 @@ impl Scheduler<'_, '_> {
             given,
             known,
             is_private,
+            is_taken: false,
         })
+    }
+
+    /// Returns the key of the request that a library retries on its own. During its backoff, an equal request may have
+    /// inherited that key. If the script waits for both, they are separate requests, and this one needs another key.
+    pub(super) fn key_of_header(
+        &mut self,
+        header: &mut RandomHeader,
+    ) -> Result<Option<StepKey>, js::error::Trap> {
+        let Some(key) = header.known.as_ref().map(|known| known.key) else {
+            return Ok(None);
+        };
+        let last = self
+            .ledger()
+            .library_keys
+            .iter()
+            .rfind(|known| known.key == key);
+        if last.is_some_and(|last| last.given != header.given)
+            && let Some(listener) = self.machine.state.listener
+            && self.machine.is_awaited(listener, self.changes.root)?
+        {
+            (header.known, header.is_taken) = (None, true);
+            return Ok(None);
+        }
+        self.refuse_cancelled_retry().map(|()| Some(key))
     }
 
     /// Gives a request the header of its first attempt, and returns that value. Without a header, `Http` sends the
@@ -140,7 +178,7 @@ impl Scheduler<'_, '_> {
         let sent = match (&header.known, earlier) {
             (Some(known), _) => known.sent.clone(),
             (None, Some(earlier)) => earlier.library_key.clone(),
-            (None, None) => (!is_replaced).then(|| header.value.clone()),
+            (None, None) => (!is_replaced && !header.is_taken).then(|| header.value.clone()),
         };
         if header.known.is_none() {
             self.add_library_key(LibraryKey {
@@ -162,11 +200,11 @@ impl Scheduler<'_, '_> {
         if ledger.library_keys.len() >= 2 * (ledger.requests.len() + SPARE_KEYS) {
             let mut keys = std::mem::take(&mut ledger.library_keys);
             let spare = keys.split_off(keys.len() - SPARE_KEYS);
-            let mut needed: std::collections::BTreeSet<StepKey> =
+            let needed: std::collections::BTreeSet<StepKey> =
                 ledger.requests.iter().map(|sent| sent.key).collect();
-            keys.reverse();
-            keys.retain(|known| needed.remove(&known.key));
-            ledger.library_keys = keys.into_iter().rev().chain(spare).collect();
+            keys.retain(|known| needed.contains(&known.key));
+            keys.drain(..keys.len().saturating_sub(2 * needed.len()));
+            ledger.library_keys = keys.into_iter().chain(spare).collect();
         }
         ledger.library_keys.push(key);
     }

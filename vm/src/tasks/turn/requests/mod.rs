@@ -93,7 +93,7 @@ impl Scheduler<'_, '_> {
     ) -> Result<Prepared, Trap> {
         let is_service = self.may_be_service(to);
         let is_matched = is_service || self.edition().never_guesses_keys();
-        let (mut fingerprint, header) =
+        let (mut fingerprint, mut header) =
             self.fingerprint(to, request.message, request.awaits_reply, is_matched)?;
         if !is_matched && !request.has_retry {
             let mut prepared = Prepared::default();
@@ -107,10 +107,10 @@ impl Scheduler<'_, '_> {
         logs.retain(|_| is_matched);
         let explicit = request.explicit.take().filter(|_| is_matched);
         let explicit = explicit.map(|name| self.explicit_key(&name, self.may_be_undone()));
-        let known = header.as_ref().and_then(|header| header.known.as_ref());
-        let (key, origin) = match (explicit, known) {
+        let known = header.as_mut().map(|header| self.key_of_header(header));
+        let (key, origin) = match (explicit, known.transpose()?.flatten()) {
             (Some(explicit), _) => self.renewed_key(explicit, self.has_own_undo())?,
-            (None, Some(known)) => (known.key, KeyOrigin::Repeated),
+            (None, Some(key)) => (key, KeyOrigin::Repeated),
             (None, None) => self.choose_key(&to.name, request.message, &fingerprint, &logs)?,
         };
         let may_repeat = origin != KeyOrigin::New;

@@ -220,7 +220,7 @@ impl Scheduler<'_, '_> {
         ledger.requests.retain(|sent| !keys.contains(&sent.key));
         ledger
             .library_keys
-            .retain(|known| !keys.contains(&known.key));
+            .retain(|known| known.sent.is_none() || !keys.contains(&known.key));
     }
 
     /// Drops the records that nothing needs, or all of them if the run has ended.

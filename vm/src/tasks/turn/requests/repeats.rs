@@ -12,7 +12,7 @@ use js::codes;
 use js::data::Data;
 use js::error::Trap;
 use js::image::Flags;
-use js::image::layout::wait;
+use js::image::layout::{scope, wait};
 
 /// The time after which an equal request is no more likely to be a retry than the next payment.
 pub(super) const RETRY_WINDOW_MS: u64 = 24 * 60 * 60 * 1000;
@@ -37,6 +37,7 @@ impl Scheduler<'_, '_> {
             && self.is_in_effect(doubt.key, fingerprint)?
             && self.inherits(&doubt)
         {
+            self.refuse_cancelled_retry()?;
             self.note_inherited_key(target);
             return Ok((doubt.key, KeyOrigin::Inherited));
         }
@@ -54,6 +55,27 @@ impl Scheduler<'_, '_> {
             );
         }
         Ok((derived.key, KeyOrigin::New))
+    }
+
+    /// Throws the cancellation of the current scope, if it has one. Callbacks see a cancellation as an ordinary error,
+    /// and their retry could take effect after the undo.
+    pub(super) fn refuse_cancelled_retry(&mut self) -> Result<(), Trap> {
+        let is_exempt = |id| matches!(self.machine.node(id).word, scope::UNDO | scope::SHIELDED);
+        let is_cancelled = |id| {
+            self.machine
+                .field(id, scope::CANCELLATION)
+                .as_node()
+                .is_some()
+        };
+        let nearest = self
+            .scopes_from(self.machine.state.scope)
+            .find(|id| is_cancelled(*id) || is_exempt(*id));
+        let is_refused =
+            self.edition().awaits_calls_before_undos() && nearest.is_none_or(is_cancelled);
+        match self.current_cancellation().filter(|_| is_refused) {
+            Some(error) => Err(self.machine.throw(js::data::value::Value::Node(error))),
+            None => Ok(()),
+        }
     }
 
     /// Returns whether the request with a key has the same account and step. One from before version 5 has no record.
