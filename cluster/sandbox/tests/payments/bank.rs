@@ -67,11 +67,12 @@ fn response(request: &Dispatch, status: u16) -> RequestEvent {
         ("body", Data::text(text)),
     ];
     let body = Body::from_data(Data::object_from(fields).unwrap());
-    if status < 400 || request.service.name() == "Http" {
+    if status < 400 {
         return RequestEvent::Answer(Some(body));
     }
     RequestEvent::Error(ServiceError {
         status: Some(status),
+        answer: (request.service.name() == "Http").then(|| body.clone()),
         details: Some(body),
         ..ServiceError::new(
             "E-service-error",

@@ -19,7 +19,8 @@ fn is_in_doubt(call: &Call, reply: &Data) -> bool {
     let is_repeat = call
         .request
         .as_ref()
-        .is_some_and(|request| request.options.may_repeat);
+        .is_some_and(|request| request.options.may_repeat)
+        || reply.property("passing") == Some(&Data::Boolean(true));
     call.address().is_some_and(|to| to.name == "Http")
         && match reply.property("status") {
             Some(Data::Number(status)) => is_retryable(*status as u16, is_repeat),

@@ -120,9 +120,16 @@ impl Workers {
         self.remove_request(&request)?;
         let is_one_way = request.message.intent.is_one_way();
         match error.answer.as_ref().filter(|_| !is_one_way) {
-            Some(answer) => self
-                .outbox
-                .answer_request(&request.message, Some(answer.clone())),
+            Some(answer) => {
+                let is_in_progress = may_pass
+                    && error.status == Some(409)
+                    && vm::semantics::derives_keys_from_causes(self.outbox.records.semantics);
+                let marked = is_in_progress
+                    .then(|| marked_as_transient(answer))
+                    .flatten();
+                self.outbox
+                    .answer_request(&request.message, marked.or_else(|| Some(answer.clone())))
+            }
             None => {
                 let error = ServiceError {
                     passing: may_pass,
@@ -220,6 +227,17 @@ impl Workers {
         let error = ServiceError::new(codes::SERVICE_SILENT, message, true);
         self.outbox.reject_request(&request.message, &error)
     }
+}
+
+/// Adds `passing` to an HTTP response. The worker cannot know that a new leader has repeated its request, so it would
+/// take a 409 for a refusal.
+fn marked_as_transient(response: &Body) -> Option<Body> {
+    let Data::Object(response) = response.data().ok()? else {
+        return None;
+    };
+    let mut fields = response.properties().clone();
+    fields.insert("passing".into(), Data::Boolean(true));
+    Data::object(fields).ok().map(Body::from_data)
 }
 
 impl Records {

@@ -107,7 +107,7 @@ impl Scheduler<'_, '_> {
         self.note_step_request(&sent);
         self.note_undo_reply(&sent, reply);
         if sent.outcome == RequestOutcome::Unknown || sent.is_missed {
-            if call.request.is_none() {
+            if self.edition().never_guesses_keys() && (call.request.is_none() || !is_in_doubt) {
                 self.add_doubt(call, None);
             }
             self.changes.must_prune = true;
