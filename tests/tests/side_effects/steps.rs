@@ -274,3 +274,14 @@ fn the_next_run_renews_only_the_keys_that_were_undone() {
         "mail:A pay:B refund200:C mail:A pay:D refund200:E"
     );
 }
+
+#[test]
+fn a_step_that_will_retry_keeps_its_key_from_an_equal_one() {
+    let step = "step('pay', () => ask('pay'), { retry })";
+    let case = check(
+        &format!("await Promise.all([{step}, sleep(60).then(() => {step})])"),
+        "-",
+        "pay:A pay:B pay:A",
+    );
+    assert_eq!(case.unresolved(), [""; 0]);
+}

@@ -171,9 +171,10 @@ impl Scheduler<'_, '_> {
 
     /// Returns the oldest equal request of the same handler whose outcome the script has not learned.
     fn equal_doubt(&mut self, request: &Fingerprint) -> Result<Option<Doubt>, Trap> {
-        let mut own_work = None;
+        let (mut own_work, mut has_abandoned_backoff) = (None, false);
         if self.has_abandoned() {
             self.find_abandoned_calls(request)?;
+            has_abandoned_backoff = self.has_abandoned_backoff(request)?;
             if let Some(listener) = self.machine.state.listener {
                 own_work = self.machine.abandoned_at(listener, self.changes.root)?;
             }
@@ -185,9 +186,60 @@ impl Scheduler<'_, '_> {
             (doubt.hash, doubt.owner) == (request.exact, owner)
                 && (own_work.is_none() || doubt.promise != own_work)
                 && self.is_unread(doubt)
+                && (has_abandoned_backoff || !self.is_reserved(doubt))
                 && self.has_same_context(doubt.key, request)
         });
         Ok(found.cloned())
+    }
+
+    /// Returns whether a concurrent attempt or step is going to repeat a request itself.
+    fn is_reserved(&self, doubt: &Doubt) -> bool {
+        let table = &self.changes.table;
+        let earlier = table
+            .ledger
+            .request_with_key(doubt.key)
+            .filter(|_| doubt.promise.is_none());
+        let scopes = self.scopes_from(earlier.and_then(|earlier| earlier.scope));
+        scopes
+            .take_while(|id| !self.is_within(self.machine.state.scope, Some(*id)))
+            .any(|id| {
+                table.key_logs.iter().any(|log| log.scope == id)
+                    || table
+                        .ledger
+                        .step_at(id)
+                        .is_some_and(|at| table.ledger.steps[at].is_running)
+            })
+    }
+
+    /// Returns whether work that may repeat an equal request sleeps, although the script has stopped waiting for it.
+    fn has_abandoned_backoff(&mut self, request: &Fingerprint) -> Result<bool, Trap> {
+        let table = &self.changes.table;
+        if table.doubts.iter().all(|doubt| doubt.hash != request.exact) {
+            return Ok(false);
+        }
+        let sleeps = table
+            .waits
+            .iter()
+            .filter(|open| open.kind == wait::SLEEP)
+            .map(|open| open.promise);
+        let callbacks = table
+            .timers
+            .iter()
+            .filter_map(|timer| self.machine.field(timer.terms, wait::FUNCTION).as_node());
+        for start in sleeps
+            .chain(callbacks)
+            .take(EXAMINED_MAX)
+            .collect::<Vec<_>>()
+        {
+            if self
+                .machine
+                .abandoned_at(start, self.changes.root)?
+                .is_some()
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Returns false if the script has awaited an abandoned promise after all.

@@ -165,7 +165,7 @@ impl<'p> Scheduler<'_, 'p> {
     /// Makes one execution answer for the requests and the undo of another execution of the same step.
     pub(super) fn replace_step(&mut self, old: usize, new: usize) {
         let steps = &self.ledger().steps;
-        if steps[old].path != steps[new].path {
+        if steps[old].path != steps[new].path || steps[old].is_running {
             return;
         }
         let own = self.ledger().requests.iter();
