@@ -82,6 +82,7 @@ fn rare_programs_pay_as_intended() {
         (178, "an equal request is sent during a library's backoff"),
         (841, "a new leader repeats a request that is in progress"),
         (1410, "an equal step starts during the backoff of another"),
+        (8355, "an undo gets a 503 after a timeout"),
         (484, "a library retries after its step has timed out"),
     ] {
         let world = World::run(Script::generate(seed, 2, PROGRAMS_PER_SEED), seed, LATEST);

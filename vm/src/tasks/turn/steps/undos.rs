@@ -88,7 +88,7 @@ impl<'p> Scheduler<'_, 'p> {
             scope, undo_scope, ..
         } = self.ledger().steps[at];
         let step = &self.ledger().steps[at];
-        if step.has_effect && step.is_undo_refused == Some(true) {
+        if step.is_undo_refused == Some(true) {
             let message = format!("no request of the undo of \"{}\" has succeeded", step.name);
             let error = self.coded(codes::SERVICE_REFUSED.code, &message);
             return Err(self.machine.throw(Value::Node(error)));
