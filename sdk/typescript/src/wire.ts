@@ -64,9 +64,11 @@ export interface Wire {
     children?: string[];
     computed?: Wire["ReactiveView"] | null;
     deadlock?: string | null;
+    edition?: number | null;
     ended_ms?: number | null;
     error?: Wire["ErrorView"] | null;
     history_first: number;
+    is_class?: boolean;
     key: string;
     labels?: {
       [key: string]: string;
