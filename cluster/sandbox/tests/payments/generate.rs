@@ -2,7 +2,7 @@
 
 use crate::random::Random;
 
-/// What the author of a piece of code means to happen.
+/// The result that the author of a piece of code intends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Intent {
     /// Charge this often if the code completes, and no more often if it fails.

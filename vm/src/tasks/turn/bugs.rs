@@ -8,7 +8,7 @@ use crate::protocol::Input;
 use js::data::value::Value;
 use js::image::layout::scope;
 
-/// What a bug does in one turn.
+/// The effect of a bug in one turn.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum OnBug {
     /// It is an ordinary error, as in edition 1. A run that is being cancelled must be able to end.
