@@ -29,6 +29,7 @@ fn a_caught_error_and_a_throw_do_not_suspend() {
     for body in [
         "try { JSON.parse('{') } catch { await ask('next') }",
         "try { await step('parse', () => JSON.parse('{'), { retry }) } catch { await ask('next') }",
+        "let n = 0; await step('get', () => n++ ? ask('next') : new Response('<html>').json(), { retry })",
         "await (async () => null.a)().catch(() => ask('next'))",
         "await Promise.allSettled([(async () => null.a)(), ask('next')])",
         "await saga(async undo => { undo(() => ask('next')); throw new TypeError('mine') })",

@@ -42,3 +42,17 @@ fn a_workflow_keeps_its_keys_whatever_it_waits_for_or_skips() {
     case.send(r#"{"items":["eve","bob"]}"#);
     assert_eq!(case.requests(), "ann:A bob:B eve:C eve:C bob:B");
 }
+
+#[test]
+fn a_request_keeps_its_key_if_its_id_is_generated_again() {
+    let mut case = crate::steps::start(
+        "await receive(); const ids = [await step('id', () => crypto.randomUUID()), crypto.randomUUID()];
+         for (const at of (await receive()).order) await ask({ method: 'pay', id: ids[at] })",
+        "",
+    );
+    let backup = case.sandbox.back_up().unwrap();
+    case.send("1").send(r#"{"order":[0,1]}"#);
+    case.sandbox.restore(&backup).unwrap();
+    case.send("1").send(r#"{"order":[1,0]}"#);
+    assert_eq!(case.requests(), "pay:A pay:B pay:B pay:A");
+}

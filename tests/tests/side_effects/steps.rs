@@ -7,6 +7,7 @@ use crate::case::Case;
 pub(crate) const TOP: &str = "'use edition 2'; const retry = { attempts: 3, backoff: 20 }, \
     pay = options => step('pay', () => ask('pay', { timeout: 500 }), { undo: r => ask(`refund${r?.status ?? ''}`), ...options }); \
     export const Stock = act(class { taken = 0; async take(ms) { this.taken++; await sleep(ms); return this.taken } \
+      async buy() { await ask('child'); await ask('ship') } \
       async book() { await saga(async () => { await pay(); await sleep('1d') }) } }); \
     const Child = act(async () => { await ask('child'); await ask('ship') });";
 
@@ -284,4 +285,39 @@ fn a_step_that_will_retry_keeps_its_key_from_an_equal_one() {
         "pay:A pay:B pay:A",
     );
     assert_eq!(case.unresolved(), [""; 0]);
+}
+
+#[test]
+fn a_callee_that_fails_after_an_effect_is_reported() {
+    for work in [
+        "remote(Stock, 1).buy()",
+        "spawn(Child, 1, { result: true })",
+    ] {
+        let body =
+            format!("await saga(() => step('buy', () => {work}, {{ undo: () => ask('refund') }}))");
+        assert!(check(&body, "+d", "child:A ship:B").unresolved()[0].starts_with("not undone"));
+        assert!(check(&body, "d", "child:A").unresolved().is_empty());
+    }
+}
+
+#[test]
+fn a_retry_that_resumes_a_loop_of_equal_steps_is_reported() {
+    let body = |start| {
+        format!(
+            "let n = 0; await thrice(async () => {{ for ({start}; n < 2; n++) await step('pay', () => ask('pay')) }})"
+        )
+    };
+    assert!(check(&body(""), "+d", "pay:A pay:B").unresolved()[0].contains("several equal"));
+    assert!(
+        check(&body("n = 0"), "+d", "pay:A pay:B pay:B")
+            .unresolved()
+            .is_empty()
+    );
+}
+
+#[test]
+fn a_refunded_request_from_outside_its_step_is_not_replayed() {
+    let body = "await thrice(() => saga(async () => {
+      const paid = ask('pay'); await step('pay', () => paid, { undo: () => ask('refund') }); failOnce() }))";
+    assert!(check(body, "", "pay:A refund:B").is_suspended());
 }

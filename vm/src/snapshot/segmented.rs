@@ -119,9 +119,12 @@ pub(super) fn write_ledger(ledger: &Ledger, out: &mut Output<'_>) {
             kind_epochs,
             has_committed,
             has_undone,
+            has_effect,
+            generated,
             counts,
         } = space;
         out.serialize(&(scope, cause, epoch, kind_epochs, has_committed, has_undone));
+        out.serialize(&(has_effect, generated));
         counts.serialize_segments(out);
     }
     requests.serialize_segments(out);

@@ -14,6 +14,7 @@ const HELPERS: &str = "
     const within = work => new Promise((resolve, reject) => { setTimeout(reject, 9); work.then(resolve, reject); });
     const raced = work => Promise.race([work, new Promise((_, reject) => setTimeout(reject, 9))]);
     async function again(work) { for (;;) try { return await work(); } catch {} }
+    import twice from 'retry';
     async function reserve() { await stock.take(); }";
 
 fn compile(edition: u32, body: &str) -> Compiled {
@@ -24,6 +25,14 @@ fn compile(edition: u32, body: &str) -> Compiled {
     let files = BTreeMap::from([
         ("main.js".to_owned(), main),
         ("stubs.js".to_owned(), stubs.to_owned()),
+        (
+            "node_modules/retry/package.json".to_owned(),
+            r#"{ "type": "module" }"#.to_owned(),
+        ),
+        (
+            "node_modules/retry/index.js".to_owned(),
+            "export default work => work().catch(work);".to_owned(),
+        ),
     ]);
     let compiled = compile_files("main.js", &files, &BuildLimits::default());
     compiled.unwrap_or_else(|rejected| panic!("{}", rejected.rendered(false).collect::<String>()))
@@ -71,6 +80,9 @@ fn retry_loops_that_repeat_an_effect_are_reported() {
         W0029 | W0029 | await again(() => Promise.all([bank.charge(1), bank.charge(2)]))
         W0029 | W0029 | await again(() => Promise.all([1, 2].map(n => bank.charge(n))))
         n/a   | W0029 | await again(async () => { await step('a', () => bank.a()); await step('b', () => bank.b()) })
+        W0029 | W0029 | await twice(async () => { await bank.charge(); await bank.ship() })
+        n/a   | W0029 | await twice(async () => { await step('a', () => bank.a()); if (id) throw 1 })
+              |       | await twice(async () => { if (!await bank.charge()) throw 1 })
               |       | await again(async () => { await bank.getRate(); await bank.charge() })
               |       | await again(async () => { await call(Bank, 1, { key: 'a' }); await bank.ship() })
               |       | await again(async () => { if (id) await bank.charge(); else await bank.bill() })

@@ -22,7 +22,7 @@ impl<'p> Machine<'p> {
     pub fn error(&mut self, kind: ErrorKind, message: impl Into<String>) -> Trap {
         if self.is_standard() {
             let error = self.new_error(kind, message.into());
-            self.note_engine_error(error);
+            self.note_engine_error(kind, error);
             return self.throw(Value::Node(error));
         }
         let mut properties = PropertyTable::with_capacity(1);

@@ -357,6 +357,17 @@ impl<'p> Machine<'p> {
         open.filter_map(site).take(STACK_FRAMES_MAX).collect()
     }
 
+    /// Iterates over the closures of the active calls of a standard program, innermost first.
+    pub fn running_closures(&self) -> impl Iterator<Item = crate::data::value::NodeId> {
+        let callers = self.frames.iter().rev().map(|frame| &frame.captured);
+        let open = std::iter::once(&self.frame.captured).chain(callers);
+        open.take(STACK_FRAMES_MAX)
+            .filter_map(|captured| match captured {
+                Captured::Node(id) => Some(*id),
+                _ => None,
+            })
+    }
+
     /// Iterates over the functions of [`Machine::call_sites`].
     pub fn running_functions(&self) -> impl Iterator<Item = crate::data::FunctionIndex> {
         let callers = self.frames.iter().rev().map(|frame| frame.code);

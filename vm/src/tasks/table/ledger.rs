@@ -47,6 +47,10 @@ pub(crate) struct KeySpace {
     pub(crate) has_committed: bool,
     /// Whether a saga has run undos.
     pub(crate) has_undone: bool,
+    /// Whether a request that has no undo has succeeded.
+    pub(crate) has_effect: bool,
+    /// The last 48 bits of the first UUIDs that the work has generated. Keys derive from their positions instead.
+    pub(crate) generated: Vec<u64>,
     pub(crate) counts: Rows<RequestCount>,
 }
 
@@ -59,6 +63,8 @@ impl KeySpace {
             kind_epochs: Vec::new(),
             has_committed: false,
             has_undone: false,
+            has_effect: false,
+            generated: Vec::new(),
             counts: Rows::default(),
         }
     }
@@ -220,7 +226,9 @@ pub(crate) struct StepRecord {
     pub(crate) inputs: Option<NodeId>,
     /// The hash of the objects that the inputs refer to, when it began or, later, when it ended.
     pub(crate) state: u64,
-    /// Whether those objects changed while it ran.
+    /// The hash of the variables that its callers had captured when it began, such as a counter outside an `attempt`.
+    pub(crate) caller_state: u64,
+    /// Whether the objects of its inputs changed while it ran.
     pub(crate) has_outputs: bool,
     /// An array that holds its result, and the hash of that result when it was returned.
     pub(crate) result: Option<NodeId>,
@@ -238,6 +246,8 @@ pub(crate) struct StepRecord {
     pub(crate) has_retry: bool,
     /// Whether one of its requests has taken effect.
     pub(crate) has_effect: bool,
+    /// The position of a call whose worker failed after a part of its work had taken effect.
+    pub(crate) partial_call: Option<Location>,
     /// Whether a retry must run its function again, even if it has a result.
     pub(crate) must_rerun: bool,
 }
@@ -252,6 +262,7 @@ impl StepRecord {
             first_key: None,
             inputs: None,
             state: 0,
+            caller_state: 0,
             has_outputs: false,
             result: None,
             result_hash: 0,
@@ -264,6 +275,7 @@ impl StepRecord {
             is_running: true,
             has_retry: false,
             has_effect: false,
+            partial_call: None,
             must_rerun: false,
         }
     }

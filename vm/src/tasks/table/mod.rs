@@ -401,6 +401,12 @@ impl Table {
             locations.extend(&mut saga.last_undo);
         }
         locations.extend(self.ledger.requests.iter_mut().map(|sent| &mut sent.at));
+        locations.extend(
+            self.ledger
+                .steps
+                .iter_mut()
+                .flat_map(|step| &mut step.partial_call),
+        );
         locations
     }
 

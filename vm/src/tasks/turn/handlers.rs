@@ -228,6 +228,9 @@ impl<'p> Scheduler<'_, 'p> {
             self.report_committed_saga(Some(scope));
             let note = self.failure_note(&name.to_string(), error, message);
             self.changes.notes.extend(note);
+            if matches!(caller, Some(Caller::Worker(..))) {
+                self.mark_partial(Some(scope), error)?;
+            }
         }
         let reply = match (reply, &caller) {
             (Ok(reply), _) => reply,

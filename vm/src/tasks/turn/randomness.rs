@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::Changes;
+use super::{Changes, Scheduler};
 use crate::tasks::inspect::module_of;
 use js::bytecode::standard::FileOrigin;
 use js::data::FunctionIndex;
@@ -17,6 +17,10 @@ const DRAWS_MAX: usize = 1 << 16;
 /// The number of hexadecimal digits by which a value is recognised, which is the length of a UUID's last group.
 pub(super) const DIGITS_MIN: usize = 12;
 
+/// The number of generated UUIDs that a key space remembers.
+const GENERATED_MAX: usize = 64;
+const UUID_TAIL: u64 = (1 << (4 * DIGITS_MIN)) - 1;
+
 /// 64 random bits, and the code that drew them.
 #[derive(Clone, Copy)]
 pub(super) struct Draw {
@@ -30,6 +34,8 @@ pub(super) struct Draw {
 #[derive(Default)]
 pub(super) struct Draws {
     all: Vec<Draw>,
+    /// The ends of the UUIDs that later turns may send, each with the scope that generated it.
+    uuids: Vec<(u64, Option<NodeId>)>,
     /// The 16 hexadecimal digits of each draw, and only the first of each, as `Math.random() * 16` gives. Both are
     /// filled in on demand.
     digits: String,
@@ -39,6 +45,12 @@ pub(super) struct Draws {
 impl Draws {
     pub(super) fn count(&self) -> usize {
         self.all.len()
+    }
+
+    /// Forgets a UUID that has only served as a library's idempotency key. Their number depends on retries and polls.
+    pub(super) fn forget_uuid(&mut self, draw: Draw) {
+        self.uuids
+            .retain(|(tail, _)| *tail != draw.bits & UUID_TAIL);
     }
 
     /// Returns the draw from which a word of hexadecimal digits was made.
@@ -134,7 +146,15 @@ impl Changes {
                 .fill(bytes);
             step.scope
         });
-        let all = &mut self.draws.get_or_insert_default().all;
+        let Draws { all, uuids, .. } = &mut **self.draws.get_or_insert_default();
+        if let Ok(uuid) = <[u8; 16]>::try_from(&*bytes)
+            && uuids.len() < GENERATED_MAX
+        {
+            uuids.push((
+                u128::from_be_bytes(uuid) as u64 & UUID_TAIL,
+                machine.state.scope,
+            ));
+        }
         if all.len() >= DRAWS_MAX {
             return;
         }
@@ -148,5 +168,35 @@ impl Changes {
                 step,
             }
         }));
+    }
+}
+
+impl Scheduler<'_, '_> {
+    /// Remembers the UUIDs of this turn, because a restored run generates other ones and must still derive its old keys.
+    pub(super) fn store_uuids(&mut self) {
+        let Some(draws) = self.changes.draws.take() else {
+            return;
+        };
+        for (tail, scope) in draws.uuids {
+            let at = self.space_of(self.handler_of(scope));
+            let generated = &mut self.ledger_mut().spaces[at].generated;
+            if generated.len() < GENERATED_MAX && !generated.contains(&tail) {
+                generated.push(tail);
+            }
+        }
+    }
+
+    /// Returns the UUIDs that the current work has generated in earlier turns.
+    pub(super) fn earlier_uuids(&mut self) -> Vec<u64> {
+        if self
+            .ledger()
+            .spaces
+            .iter()
+            .all(|space| space.generated.is_empty())
+        {
+            return Vec::new();
+        }
+        let at = self.space_of(self.handler_of(self.machine.state.scope));
+        self.ledger().spaces[at].generated.clone()
     }
 }

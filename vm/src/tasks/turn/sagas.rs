@@ -162,7 +162,12 @@ impl<'p> Scheduler<'_, 'p> {
         }
         let target = self.saga_target(&target_of(to, message)).unwrap_or(target);
         if self.edition().never_guesses_keys() {
-            if self.has_own_undo() || self.undone_step().is_some() {
+            // The undo of a step without requests reverses others, such as that of a promise from outside the step.
+            if self.has_own_undo()
+                || self
+                    .undone_step()
+                    .is_some_and(|step| step.first_key.is_some())
+            {
                 return Ok(());
             }
             self.note_bare_undo(&target);

@@ -207,6 +207,9 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     /// Handles an error that has left the worker's function or a callback. If the run restarts, the turn is undone.
     pub(super) fn fail(&mut self, thrown: &Value<'p>) -> Result<Step<'p>, Abort> {
         self.check_bug(thrown)?;
+        if self.setting.core.outbox.is_some() {
+            self.mark_partial(None, thrown)?;
+        }
         let error = self.machine.uncaught(thrown);
         if self.changes.table.ending.is_some() {
             let line = format!("an error occurred while the run was ending: {error}");
@@ -267,6 +270,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     }
 
     fn finish_ledger(&mut self, has_ended: bool) {
+        self.store_uuids();
         if self.setting.class.is_some() {
             self.store_handler_cause();
             self.prune_handlers();

@@ -82,6 +82,19 @@ pub(super) fn reached<'a>(
     found
 }
 
+/// Returns whether a call looks like that of a retry library, judging by the name of its function or module.
+fn is_imported_retry<'a>(script: &Script<'_, '_, 'a>, call: &'a CallExpression<'a>) -> bool {
+    let declaration = script
+        .declaration(&call.callee)
+        .map(|node| script.nodes().parent_kind(node));
+    let (Some(AstKind::ImportDeclaration(import)), Some(name)) = (declaration, call.callee_name())
+    else {
+        return false;
+    };
+    let names = format!("{name} {}", import.source.value).to_ascii_lowercase();
+    !import.source.value.starts_with('.') && (names.contains("retry") || names.contains("backoff"))
+}
+
 /// Returns the retried code of a file.
 pub(super) fn retries(script: &Script<'_, '_, '_>) -> Vec<Retry> {
     let mut found = Vec::new();
@@ -112,6 +125,7 @@ pub(super) fn retries(script: &Script<'_, '_, '_>) -> Vec<Retry> {
         let (kind, at) = match script.callee(call) {
             Some("attempt") if has_retry(1) => (RetryKind::Attempt, Some(0)),
             Some("step") if has_retry(2) => (RetryKind::Step, Some(1)),
+            _ if is_imported_retry(script, call) => (RetryKind::Loop, Some(0)),
             _ => {
                 let declared = match script
                     .function(&call.callee)

@@ -19,7 +19,8 @@ pub(super) fn check(script: &Script<'_, '_, '_>, retries: &[Retry]) -> Vec<Diagn
         for (at, &call) in calls.iter().enumerate() {
             let is_followed = || may_fail_after(script, call, &calls[at + 1..], retry.body);
             lints.extend(match retry.kind {
-                RetryKind::Loop => in_loop(script, call).filter(|_| is_followed()),
+                RetryKind::Loop => in_loop(script, call)
+                    .filter(|_| is_followed() || is_step_before_throw(script, call, retry.body)),
                 RetryKind::Attempt if !script.program.edition.never_guesses_keys() => {
                     request(script, call)
                         .filter(|request| request.has_effect && request.route.is_worker())
@@ -48,6 +49,21 @@ fn in_loop<'a>(script: &Script<'_, '_, 'a>, call: &'a CallExpression<'a>) -> Opt
             "replace the loop with `attempt(…, { retry })`, or retry each call separately",
         )
     })
+}
+
+/// Unlike a plain request, whose reply a `throw` often checks, a step that has returned has succeeded.
+fn is_step_before_throw<'a>(
+    script: &Script<'_, '_, 'a>,
+    call: &'a CallExpression<'a>,
+    body: Span,
+) -> bool {
+    let mut throws = script
+        .nodes()
+        .iter()
+        .filter_map(|node| node.kind().as_throw_statement());
+    script.callee(call) == Some("step")
+        && throws
+            .any(|throw| body.contains_inclusive(throw.span) && throw.span.start >= call.span.end)
 }
 
 /// Describes a request to a worker that `attempt` repeats in edition 1.

@@ -6,11 +6,22 @@
 use super::Machine;
 use crate::bytecode::Instruction;
 use crate::bytecode::standard::FileOrigin;
+use crate::data::ErrorKind;
 use crate::data::value::{NodeId, Value};
 use crate::image::Class;
 
 impl<'p> Machine<'p> {
-    pub(in crate::machine) fn note_engine_error(&mut self, error: NodeId) {
+    pub(in crate::machine) fn note_engine_error(&mut self, kind: ErrorKind, error: NodeId) {
+        // If `response.json()` gets an error page, the server has failed and not the script.
+        let function = self
+            .running_functions()
+            .next()
+            .and_then(|function| self.code.details(function));
+        if kind == ErrorKind::SyntaxError
+            && function.is_some_and(|details| details.origin == FileOrigin::Runtime)
+        {
+            return;
+        }
         let standard = self.code.standard.as_ref();
         if standard.is_some_and(|standard| standard.edition.suspends_on_bugs()) {
             self.state.rare().engine_errors.push((error, false));

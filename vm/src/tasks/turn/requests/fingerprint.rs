@@ -48,6 +48,7 @@ pub(super) fn kind_of(to: &Address, message: &Data) -> u32 {
 pub(super) struct Masker<'a> {
     now_ms: f64,
     draws: Option<&'a mut Draws>,
+    generated: &'a [u64],
     lookups: u32,
     out: Vec<u8>,
     fingerprint: &'a mut Fingerprint,
@@ -58,10 +59,12 @@ impl<'a> Masker<'a> {
         fingerprint: &'a mut Fingerprint,
         now_ms: u64,
         draws: Option<&'a mut Draws>,
+        generated: &'a [u64],
     ) -> Masker<'a> {
         Masker {
             now_ms: now_ms as f64,
             draws,
+            generated,
             lookups: 0,
             out: Vec::with_capacity(128),
             fingerprint,
@@ -158,6 +161,20 @@ impl<'a> Masker<'a> {
         if number.is_some_and(|number| self.is_time(number as f64)) {
             return Some(word.len());
         }
+        self.drawn_length(word, rest)
+            .or_else(|| self.generated_length(rest))
+    }
+
+    /// Writes the position of a UUID from an earlier turn in its place.
+    fn generated_length(&mut self, rest: &str) -> Option<usize> {
+        let uuid = prefix(rest, UUID_SHAPE)?;
+        let tail = u64::from_str_radix(uuid.rsplit('-').next()?, 16).ok()?;
+        let at = self.generated.iter().position(|known| *known == tail)?;
+        self.out.extend([0xfe, at as u8]);
+        Some(uuid.len())
+    }
+
+    fn drawn_length(&mut self, word: &str, rest: &str) -> Option<usize> {
         let draws = self.draws.as_mut().filter(|_| self.lookups < LOOKUPS_MAX)?;
         let is_hex = word.len() >= DIGITS_MIN && word.bytes().all(|byte| byte.is_ascii_hexdigit());
         let random = prefix(rest, UUID_SHAPE).or(is_hex.then_some(word))?;

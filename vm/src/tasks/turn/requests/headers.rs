@@ -125,6 +125,9 @@ impl Scheduler<'_, '_> {
             let mut senders = self.machine.running_functions();
             let is_of_sender = draw.package.is_some()
                 && senders.any(|function| package_at(self.machine, function) == draw.package);
+            if is_of_sender {
+                draws.forget_uuid(draw);
+            }
             let is_of_step =
                 draw.step.is_some() && self.is_within(self.machine.state.scope, draw.step);
             is_private = is_of_sender || is_of_step;

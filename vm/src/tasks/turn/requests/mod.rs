@@ -176,9 +176,16 @@ impl Scheduler<'_, '_> {
             };
         }
         let header = (to.name == "Http").then(|| self.read_headers(message, &mut fingerprint));
+        let generated = self.earlier_uuids();
         let draws = self.changes.draws.as_deref_mut();
         let searched = draws.as_ref().map_or(0, |draws| draws.count());
-        Masker::new(&mut fingerprint, self.setting.context.now_ms, draws).hash(to, message);
+        Masker::new(
+            &mut fingerprint,
+            self.setting.context.now_ms,
+            draws,
+            &generated,
+        )
+        .hash(to, message);
         self.machine.spend(searched as u64 / 32)?;
         Ok((fingerprint, header.flatten()))
     }

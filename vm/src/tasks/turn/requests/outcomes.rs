@@ -106,6 +106,7 @@ impl Scheduler<'_, '_> {
         let sent = sent.clone();
         self.note_step_request(&sent);
         self.note_undo_reply(&sent, reply);
+        self.note_effect(&sent, reply);
         if sent.outcome == RequestOutcome::Unknown || sent.is_missed {
             if self.edition().never_guesses_keys() && (call.request.is_none() || !is_in_doubt) {
                 self.add_doubt(call, None);

@@ -8,6 +8,8 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::tasks::table::StepRecord;
 use crate::tasks::turn::Scheduler;
+use js::bytecode::standard::FileOrigin;
+use js::data::FunctionIndex;
 use js::data::value::NodeId;
 use js::error::Trap;
 use js::image::{Class, Node, Slot};
@@ -38,6 +40,22 @@ impl Scheduler<'_, '_> {
     pub(super) fn hash_of_inputs(&mut self, inputs: NodeId) -> Result<u64, Trap> {
         let captures = self.machine.node(inputs).slots.iter().step_by(2);
         self.hash_values(captures.cloned().collect())
+    }
+
+    /// Hashes the variables that the running functions of the script have captured.
+    pub(super) fn hash_of_callers(&mut self) -> Result<u64, Trap> {
+        let closures = self
+            .machine
+            .running_closures()
+            .map(|id| self.machine.node(id));
+        let own = closures.filter(|closure| {
+            let details = self.machine.code.details(FunctionIndex(closure.word));
+            details.is_some_and(|details| details.origin == FileOrigin::Script)
+        });
+        let captures = own
+            .flat_map(|closure| closure.slots.iter().cloned())
+            .collect();
+        self.hash_values(captures)
     }
 
     pub(super) fn hash_of(&mut self, value: Slot) -> Result<u64, Trap> {

@@ -4,12 +4,13 @@
 //! it replaces that one, so a step is undone at most once however often it was tried.
 
 mod inputs;
+mod partial;
 mod undos;
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::Scheduler;
-use crate::protocol::{CallContext, Cause, KeyOrigin};
+use crate::protocol::{CallContext, Cause, KeyOrigin, Unresolved, UnresolvedKind};
 use crate::tasks::table::{KeySpace, RequestOutcome, SentRequest, StepRecord};
 use js::codes;
 use js::data::value::{NodeId, Value};
@@ -73,6 +74,7 @@ impl<'p> Scheduler<'_, 'p> {
         if self.is_retried(Some(scope)) {
             let inputs = self.capture_inputs(body)?;
             (step.inputs, step.state) = (Some(inputs), self.hash_of_inputs(inputs)?);
+            step.caller_state = self.hash_of_callers()?;
         }
         self.ledger_mut().steps.push(step);
         Ok(Value::Node(scope))
@@ -105,6 +107,7 @@ impl<'p> Scheduler<'_, 'p> {
         let result = earlier.result.filter(|_| is_intact && !earlier.must_rerun);
         self.ledger_mut().steps[new].has_outputs = earlier.has_outputs;
         if result.is_some() {
+            self.check_position(old, new)?;
             // Its requests count as repeated, so that no equal request of this try takes their keys.
             let keys = self.keys_within(Some(earlier.scope));
             let (logs, mut repeated) = (self.open_key_logs(), Vec::new());
@@ -121,6 +124,30 @@ impl<'p> Scheduler<'_, 'p> {
         }
         self.replace_step(old, new);
         Ok(result.map_or(Value::Undefined, Value::Node))
+    }
+
+    /// Reports a retry that takes the first of several equal steps, although its loop may not have started again.
+    fn check_position(&mut self, old: usize, new: usize) -> Result<(), Trap> {
+        let (steps, mut compared) = (&self.ledger().steps, 0);
+        let step = &steps[new];
+        if step.explicit.is_some() || steps[old].caller_state == step.caller_state {
+            return Ok(());
+        }
+        let next = steps[old + 1..new]
+            .iter()
+            .find(|other| other.path == step.path);
+        if next.is_some_and(|next| {
+            next.state == step.state && self.has_same_inputs(next, step, &mut compared)
+        }) {
+            let detail = format!(
+                "the step \"{}\" was taken for the first of several equal ones, although a variable outside the \
+                 `attempt` has changed; if the loop continues where it failed, give the step a `key`",
+                step.name
+            );
+            let at = self.location().line(self.setting.program);
+            self.report(Unresolved::new(UnresolvedKind::Ambiguous, at, detail));
+        }
+        self.machine.spend(compared)
     }
 
     /// Returns the first execution of a failed try that has the same name, and the same key or inputs.

@@ -5,10 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::protocol::{
-    Cause, KeyOrigin, Renewal, StepKey, Unresolved, UnresolvedKind, explicit_key, step_hash,
-};
-use crate::tasks::table::{KeySpace, Location, RequestOutcome, Saga, SentRequest, StepRecord};
+use crate::protocol::{Cause, KeyOrigin, Renewal, StepKey, explicit_key, step_hash};
+use crate::tasks::table::{KeySpace, RequestOutcome, Saga, SentRequest, StepRecord};
 use crate::tasks::turn::Scheduler;
 use js::codes;
 use js::data::Data;
@@ -64,6 +62,7 @@ impl<'p> Scheduler<'_, 'p> {
             requests.any(|sent| sent.is_in_doubt() && self.undoing_step(sent.scope) == Some(at));
         drop(requests);
         if result.is_none() && !has_effect && !is_in_doubt {
+            self.report_partial_call(at);
             return Ok(Value::Undefined);
         }
         let scope = self.new_scope(scope::PLAIN)?;
@@ -301,25 +300,6 @@ impl<'p> Scheduler<'_, 'p> {
             renewals.len() - 1
         });
         &mut renewals[at]
-    }
-
-    /// Reports that a handler or child fails after its saga has completed. Its caller retries it in the belief that
-    /// the failure has undone the saga.
-    pub(crate) fn report_committed_saga(&mut self, handler: Option<NodeId>) {
-        let mut spaces = self.ledger().spaces.iter();
-        if spaces.any(|space| {
-            space.scope == handler && space.has_committed && space.cause.generation > 0
-        }) {
-            let at =
-                Location::Offset(self.setting.definition.span.start).line(self.setting.program);
-            let detail = "the work failed after its saga had completed, so the caller's retry repeats the saga's \
-                          steps with new keys; move the failing code into the saga";
-            self.report(Unresolved::new(
-                UnresolvedKind::Ambiguous,
-                at,
-                detail.to_owned(),
-            ));
-        }
     }
 
     /// Returns the position of the innermost step around a scope that has an undo.
