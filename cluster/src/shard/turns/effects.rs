@@ -400,9 +400,11 @@ fn target_bytes(target: Option<&Target>) -> Vec<u8> {
     let Some(target) = target else {
         return Vec::new();
     };
-    let mut bytes = vec![1 + u8::from(target.key.is_some())];
+    let key = target.key.as_deref().unwrap_or_default();
+    let mut bytes = Vec::with_capacity(5 + target.name.len() + key.len());
+    bytes.push(1 + u8::from(target.key.is_some()));
     bytes.extend_from_slice(&(target.name.len() as u32).to_le_bytes());
     bytes.extend_from_slice(target.name.as_bytes());
-    bytes.extend_from_slice(target.key.as_deref().unwrap_or("").as_bytes());
+    bytes.extend_from_slice(key.as_bytes());
     bytes
 }

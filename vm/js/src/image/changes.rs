@@ -8,6 +8,9 @@ use super::collector::Marker;
 use super::{Base, Class, INTRINSICS_MAX, Image, Node, Origin, Slot};
 use crate::data::value::NodeId;
 
+/// Room for the nodes of a typical turn, which saves growing the list twice.
+const CREATED_CAPACITY: usize = 16;
+
 static EMPTY_BASE: Base = Base::new();
 static EMPTY_IMAGE: Image = Image::new();
 /// Stands in for a node that does not exist, which only a reference that outlived a rollback can name.
@@ -143,6 +146,9 @@ impl<'p> Nodes<'p> {
     #[inline]
     pub fn add(&mut self, node: Node, is_marked: bool) -> NodeId {
         let id = NodeId::new(self.next_index(), is_marked);
+        if self.created.capacity() == 0 {
+            self.created = Vec::with_capacity(CREATED_CAPACITY);
+        }
         self.created.push(node);
         id
     }
@@ -191,7 +197,11 @@ impl<'p> Nodes<'p> {
         roots: &mut [&mut NodeId],
         bytes_max: u64,
     ) -> (Image, bool) {
-        self.written.split_off(&self.first_created);
+        while let Some(last) = self.written.last_entry()
+            && *last.key() >= self.first_created
+        {
+            last.remove();
+        }
         let mut marker = Marker::new(self.first_created, self.created.len());
         roots.iter().for_each(|root| marker.mark(**root));
         for node in self.written.values() {

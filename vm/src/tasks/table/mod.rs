@@ -349,7 +349,7 @@ impl Table {
     /// Like `roots`, but may omit the nodes before `first`. Unless `first` is 0, it must be the first node of the turn
     /// that cloned the table, and `suspended` must be sorted.
     pub(crate) fn roots_from(&mut self, first: u32) -> Vec<&mut NodeId> {
-        let mut roots = Vec::new();
+        let mut roots = Vec::with_capacity(16);
         roots.extend(self.waits.iter_mut().map(|wait| &mut wait.promise));
         match first {
             0 => roots.extend(self.calls.iter_mut().map(|call| &mut call.promise)),

@@ -18,16 +18,16 @@ pub(super) struct TaskHost<'a> {
     pub(super) setting: Setting<'a>,
     run: RunHost<'a>,
     /// Borrowed while the scheduler runs, so script code that the scheduler calls cannot use the API.
-    pub(super) changes: RefCell<Changes>,
+    pub(super) changes: &'a RefCell<Changes>,
 }
 
 impl<'a> TaskHost<'a> {
     #[inline]
-    pub(super) fn new(setting: Setting<'a>) -> TaskHost<'a> {
+    pub(super) fn new(setting: Setting<'a>, changes: &'a RefCell<Changes>) -> TaskHost<'a> {
         TaskHost {
             setting,
             run: RunHost::new(setting.core, setting.context),
-            changes: RefCell::new(Changes::of(setting.core, setting.tasks)),
+            changes,
         }
     }
 
@@ -45,10 +45,10 @@ impl<'a> TaskHost<'a> {
         ))
     }
 
-    /// Returns the changes and the console output.
+    /// Returns the console output.
     #[inline]
-    pub(super) fn finish(self) -> (Changes, Vec<String>) {
-        (self.changes.into_inner(), self.run.take_lines())
+    pub(super) fn finish(self) -> Vec<String> {
+        self.run.take_lines()
     }
 }
 

@@ -222,7 +222,9 @@ pub(crate) fn run_tasks(
         context,
         tracer,
     };
-    let host = TaskHost::new(setting);
+    // The changes are large, so they stay in place.
+    let mut changes = RefCell::new(Changes::of(core, setting.tasks));
+    let host = TaskHost::new(setting, &changes);
     let on_bug = OnBug::of(&setting, &input);
     host.changes.borrow_mut().on_bug = on_bug;
     let memory = program.pool.take();
@@ -255,7 +257,7 @@ pub(crate) fn run_tasks(
         (result, used)
     };
     program.pool.give_back(memory);
-    let (changes, lines) = host.finish();
+    let (lines, changes) = (host.finish(), changes.get_mut());
     let mut turn = match result {
         Ok(committed) => store((program, definition), core, tasks, committed, changes),
         Err(Abort::Deferred) => return without_effects(Outcome::Deferred, used),
@@ -442,7 +444,7 @@ fn store(
     core: &mut RunCore,
     tasks: &mut Option<Box<Tasks>>,
     Committed { end, image, root }: Committed,
-    mut changes: Changes,
+    changes: &mut Changes,
 ) -> Turn {
     if end != End::Waiting {
         for at in (0..changes.effects.len()).rev() {
@@ -452,14 +454,14 @@ fn store(
         }
     }
     let mut causes = smallvec::SmallVec::new();
-    for (at, label) in changes.labels {
+    for (at, label) in changes.labels.drain(..) {
         let effect = at as u32;
         causes.extend(label.cause.map(|cause| (effect, cause)));
         changes
             .notes
             .extend(label.context.map(|context| Note::Call { effect, context }));
     }
-    let table = (!changes.table.is_empty()).then(|| Arc::new(changes.table));
+    let table = (!changes.table.is_empty()).then(|| Arc::new(mem::take(&mut changes.table)));
     let tasks = match tasks {
         Some(tasks) => {
             (tasks.image, tasks.root, tasks.table) = (image, root, table);
@@ -479,20 +481,20 @@ fn store(
         Kind::Class { .. } => changes.has_finished_handler,
     };
     (core.spawns, core.timers, core.calls) = (changes.spawns, changes.timers, changes.calls);
-    if let Some(unresolved) = changes.unresolved {
+    if let Some(unresolved) = changes.unresolved.take() {
         core.sagas.get_or_insert_default().unresolved = unresolved;
         core.sagas.take_if(|sagas| sagas.unresolved.is_empty());
     }
-    core.renewals = changes.renewals;
+    core.renewals = changes.renewals.take();
     core.step += 1;
     core.phase = Phase::Waiting;
     if end != End::Waiting {
         core.phase = Phase::Ended;
     }
     Turn {
-        effects: changes.effects,
+        effects: mem::take(&mut changes.effects),
         causes,
-        notes: changes.notes,
+        notes: mem::take(&mut changes.notes),
         retries_deferred,
         ..without_effects(end.into(), Used::default())
     }

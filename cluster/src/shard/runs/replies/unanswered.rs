@@ -165,9 +165,13 @@ fn killed(reason: &str) -> Thrown {
 
 /// Returns the calls from other workers that a run has accepted but not yet answered.
 fn calls_held_by(instance: &Instance) -> Vec<HeldCall> {
-    let held_calls = instance.run.iter().flat_map(|run| run.unanswered());
+    let held_calls = instance.run.as_deref().map(|run| run.unanswered());
+    let Some(held_calls) = held_calls.filter(|calls| !calls.is_empty()) else {
+        return Vec::new();
+    };
     // `resolve` cannot fail here, because every caller has a valid address.
-    let resolved =
-        held_calls.filter_map(|(call, from)| Some((call, resolve(&instance.record, &from).ok()?)));
+    let resolved = held_calls
+        .into_iter()
+        .filter_map(|(call, from)| Some((call, resolve(&instance.record, &from).ok()?)));
     resolved.collect()
 }
