@@ -1,14 +1,14 @@
 //! The entry point of the `troupe` binary.
 
+mod allocator;
+
 use std::process::ExitCode;
 
 use clap::Parser;
 use node::arguments::Arguments;
 
-/// The allocator. Messages cause many small allocations that another thread frees, and with the system allocator these
-/// took a sixth of a node's CPU time.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: allocator::Allocator = allocator::Allocator;
 
 fn main() -> ExitCode {
     for (name, value) in node::environment::corrections(std::env::vars_os()) {
