@@ -96,11 +96,13 @@ pub trait Program: Send + Sync {
 /// A migration from one program to another.
 pub trait Migration: Send {
     /// Migrates a run. If the run's last step was a migration away from the target program, `unconverted` is the
-    /// snapshot from before that step, which allows a rollback to restore the unconverted state.
+    /// snapshot from before that step, which allows a rollback to restore the unconverted state. `verdict` is the
+    /// result of a check of this run.
     fn migrate(
         &self,
         run: &dyn Run,
         unconverted: Option<&[u8]>,
+        verdict: Option<&[u8]>,
         context: &Context<'_>,
     ) -> Result<MigratedRun, String>;
 }

@@ -15,6 +15,7 @@ mod labels;
 pub mod listing;
 mod mailbox;
 mod messages;
+mod migration;
 mod output;
 pub mod overview;
 mod past_settings;
@@ -35,7 +36,7 @@ pub use instance_counts::{backlog, instance_counts, instances_by_status};
 pub(crate) use instances::frame_before;
 pub use instances::{
     InstanceLinks, InstanceView, frame, has_only_deferred_messages, history, instance,
-    instance_without_snapshot, instances, links, next_timer, unconverted,
+    instance_without_snapshot, instances, links, next_timer,
 };
 pub(crate) use isolation::rows;
 pub use isolation::{Backlog, Usage, UsageCursor, backlogs, quotas, share, stored_bytes, usage};
@@ -47,6 +48,7 @@ pub use mailbox::{QueuedMessage, mailbox};
 pub use messages::{
     WebhookSecret, WebhookSecrets, is_open_request, message, reply, story, webhook_secrets,
 };
+pub use migration::MigrationCheck;
 pub use output::{OutputItem, OutputPage, output};
 pub use past_settings::{deploys, limits_since, served_at, served_before};
 pub(crate) use pending_work::earliest_timer_ms;

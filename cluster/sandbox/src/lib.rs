@@ -38,6 +38,7 @@ mod backup;
 mod driver;
 mod event;
 mod leader;
+mod migration;
 mod operator;
 pub mod recording;
 mod report;

@@ -1,14 +1,11 @@
 //! Operator actions and leader changes in the sandbox. Each applies the command that a gateway would propose, then runs
 //! all work that is due.
 
-use cluster::ProgramId;
 use cluster::Shard;
 use cluster::command::{
-    Command, GatewayHeader, GatewaySequence, KillRequest, Migrate, RestartRequest, ResumeRequest,
+    Command, GatewayHeader, GatewaySequence, KillRequest, RestartRequest, ResumeRequest,
 };
-use cluster::outcome::{Migrated, Outcome};
 use transport::{Address, GatewayOrigin, HybridTime, Incarnation, MessageId, NodeId, Stamp};
-use vm::Program;
 use vm::migration::Plan;
 
 use crate::driver::SHARD;
@@ -49,41 +46,20 @@ impl<O: ExternalServices> Sandbox<O> {
     /// # Errors
     /// Fails if the instance is not running, or the migration is refused.
     pub fn resume(&mut self, target: &Address, plan: Option<&Plan>) -> Result<(), SandboxError> {
+        let view =
+            cluster::query::instance(self.state(), target).map_err(cluster::ShardError::from)?;
+        let plan = plan.filter(|plan| view.is_some_and(|view| view.program.0 != plan.to().0));
+        let migration = plan
+            .map(|plan| self.checked_migration(target, plan))
+            .transpose()?;
         let request = ResumeRequest {
             gateway: self.header(),
             target: target.clone(),
-            migration: plan.map(|plan| (ProgramId(plan.to().0), plan.encode().into())),
+            migration,
         };
         self.turns = 0;
         self.apply_entry(vec![Command::Resume(request)])?;
         self.settle()
-    }
-
-    /// Migrates the instances of `name` that run `old` to the plan's target program. Returns the number migrated.
-    ///
-    /// # Errors
-    /// Fails if the target program is not deployed.
-    pub fn migrate(
-        &mut self,
-        name: &Address,
-        old: &Program,
-        plan: &Plan,
-    ) -> Result<u64, SandboxError> {
-        let (mut total, mut after) = (0, None);
-        loop {
-            let outcomes = self.apply_entry(vec![Command::Migrate(Migrate {
-                name: name.without_key(),
-                to: ProgramId(plan.to().0),
-                plans: vec![(ProgramId(old.hash().0), plan.encode().into())],
-                after: after.take(),
-            })])?;
-            if let Some(Outcome::Migrated(Migrated { moved, next })) = outcomes.into_iter().next() {
-                (total, after) = (total + moved, next);
-            }
-            if after.is_none() {
-                return self.settle().map(|()| total);
-            }
-        }
     }
 
     /// Makes the shard decode a worker from its stored bytes for every entry, until the next failover.

@@ -20,6 +20,8 @@ use crate::codes;
 use crate::message::Body;
 use crate::record::{Failure, HandlerError, KeptState, LabelsRecord, StackLine};
 
+pub(crate) use migration::past_turn;
+
 /// The engine for compiled scripts.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ScriptEngine;
@@ -180,14 +182,10 @@ impl Program for Script {
 
 impl Run for ScriptRun {
     fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> TurnResult {
-        let cause = match input {
-            Input::Start { config, .. } | Input::Restart { config, .. } => {
-                self.worker.inherit_renewals(config.renewals());
-                config.cause()
-            }
-            Input::Message { body, .. } => body.cause(),
-            _ => None,
-        };
+        if let Input::Start { config, .. } | Input::Restart { config, .. } = input {
+            self.worker.inherit_renewals(config.renewals());
+        }
+        let cause = cause_of(input);
         let input = match script_input(input) {
             Ok(input) => input,
             Err(failure) => return TurnResult::trapped(failure),
@@ -354,6 +352,15 @@ impl Run for ScriptRun {
 
     fn as_any(&self) -> &dyn std::any::Any {
         self
+    }
+}
+
+fn cause_of(input: Input<'_>) -> Option<vm::Cause> {
+    match input {
+        Input::Start { config: body, .. }
+        | Input::Restart { config: body, .. }
+        | Input::Message { body, .. } => body.cause(),
+        _ => None,
     }
 }
 

@@ -121,8 +121,8 @@ pub struct ResumeRequest {
     pub gateway: GatewayHeader,
     /// The instance.
     pub target: Address,
-    /// The program to which a suspended run must migrate first, and the encoded plan.
-    pub migration: Option<(ProgramId, Bytes)>,
+    /// The migration that a suspended run must make first.
+    pub migration: Option<MigrateChecked>,
 }
 
 /// A request to dismiss the problems of an instance.
@@ -190,6 +190,8 @@ pub enum Work {
     Prune(Prune),
     /// Pause, resume, cancel or kill the next page of one worker's instances.
     Sweep(Box<Sweep>),
+    /// Migrate runs that have been checked. Requires semantics version 5.
+    MigrateChecked(MigrateChecked),
 }
 
 impl Command {
@@ -466,6 +468,47 @@ pub struct Migrate {
     pub plans: Vec<(ProgramId, Bytes)>,
     /// Migrate only instances after this one.
     pub after: Option<Address>,
+}
+
+/// The migration of runs whose histories have been checked outside the log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MigrateChecked {
+    /// The name, without a key.
+    pub name: Address,
+    /// The target program.
+    pub to: ProgramId,
+    /// Encoded plans (`vm::migration`), each with its source program.
+    pub plans: Vec<(ProgramId, Bytes)>,
+    /// The runs. A slice may end before the last.
+    pub runs: Vec<CheckedRun>,
+}
+
+impl MigrateChecked {
+    /// Returns the approximate encoded size.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        let plans = self.plans.iter().map(|(_, plan)| plan.len());
+        plans
+            .chain(
+                self.runs
+                    .iter()
+                    .map(|run| size_of::<CheckedRun>() + run.verdict.len()),
+            )
+            .sum()
+    }
+}
+
+/// A run as it was checked.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckedRun {
+    /// The instance.
+    pub address: Address,
+    /// Its run.
+    pub run: transport::RunId,
+    /// Its program.
+    pub program: ProgramId,
+    /// The encoded `vm::migration::Verdict`.
+    pub verdict: Bytes,
 }
 
 /// One page of early history pruning. Ended runs go first, in order of expiry, then the oldest steps of running

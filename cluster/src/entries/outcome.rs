@@ -40,6 +40,8 @@ pub enum Outcome {
     Controlled(Controlled),
     /// The result of a step of erasing an instance.
     Erased(Erased),
+    /// For each checked run that the slice has reached, whether it now has the new program.
+    MigratedRuns(Vec<bool>),
 }
 
 /// A step of erasing an instance.

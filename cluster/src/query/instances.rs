@@ -214,19 +214,6 @@ pub fn frame(
     Ok(None)
 }
 
-/// Returns the snapshot taken before the instance migrated away from `program`, provided that the migration was the
-/// instance's last step and converted a state.
-pub fn unconverted(
-    reader: &dyn StateRead,
-    address: &Address,
-    program: ProgramId,
-) -> Result<Option<FrameRecord>, QueryError> {
-    match summary(reader, address)? {
-        Some(record) => frame_before(reader, &record, program),
-        None => Ok(None),
-    }
-}
-
 /// Returns the snapshot from before the run's last step, if that step migrated the run away from `program`.
 pub(crate) fn frame_before(
     reader: &dyn StateRead,

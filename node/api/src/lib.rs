@@ -61,8 +61,8 @@ pub use messages::{
 pub use problem::Problem;
 pub use programs::{
     Accept, ChangedStates, DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView,
-    LintView, MigrateRequest, MigratedView, ObsoleteView, OutdatedInstancesView, PackageLink,
-    ProgramView, ReplacedView, RollbackResponse, SourceFile, WaitView, WorkerView,
+    DifferenceView, LintView, MigrateRequest, MigratedView, ObsoleteView, OutdatedInstancesView,
+    PackageLink, ProgramView, ReplacedView, RollbackResponse, SourceFile, WaitView, WorkerView,
 };
 pub use reactive::{ReactiveEvent, ReactiveView, SourceView};
 pub use replay::{

@@ -79,8 +79,16 @@ pub enum Accept {
     Shape,
     /// Migrate even if a retry may send a service request again under a new idempotency key
     Keys,
-    /// Migrate even if a step has gained an undo (compensation), which runs already past that step will not execute
+    /// Migrate even if a completed step has gained or lost an undo (compensation); runs may not execute a new one
     Undo,
+    /// Migrate even if the new code would have sent a past request with other contents
+    Requests,
+    /// Migrate even if the new code would have given a variable another value; runs keep their own
+    Values,
+    /// Migrate even if a run's history is pruned or cannot be replayed. Includes `requests` and `values`
+    History,
+    /// Give variables the values that the new code computes from a run's history
+    Recompute,
 }
 
 /// A source file.
@@ -157,6 +165,9 @@ pub struct MigratedView {
     pub restarted: u64,
     /// The instances that were not migrated, grouped by the line at which they wait. A dry run lists all instances.
     pub waits: Vec<WaitView>,
+    /// The migrated instances whose past differs from what the new code would have done. Empty in a dry run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<WaitView>,
 }
 
 /// A group of instances that wait at the same line.
@@ -173,7 +184,7 @@ pub struct WaitView {
     /// The reason why the instances cannot be migrated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
-    /// The `accept` value that would force the migration: `order`, `lost`, `shape`, `keys` or `undo`.
+    /// The `accept` values that would allow the migration, separated by commas.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept: Option<String>,
     /// A suggested change to the script that would allow the migration.
@@ -186,6 +197,23 @@ pub struct WaitView {
     /// The states of the first instance in `examples` before and after the migration; absent if they do not change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub states: Option<ChangedStates>,
+    /// How the new code differs from the past of these instances. If they can migrate, these are warnings.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub differences: Vec<DifferenceView>,
+}
+
+/// A difference between the past of a run and a replay of it on the new code.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DifferenceView {
+    /// A description that holds for all instances of the group.
+    pub summary: String,
+    /// What the first instance in `examples` did. It completes the sentence "The run …".
+    pub did: String,
+    /// Completes the sentence "The new code …".
+    pub would: String,
+    /// The `accept` value for this kind of difference; absent if it never needs one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accept: Option<String>,
 }
 
 /// The states of an instance before and after a migration, as JSON strings. Long values are truncated.

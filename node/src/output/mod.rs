@@ -144,6 +144,17 @@ pub fn count(number: usize, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
+/// Quotes a word for a POSIX shell, if it needs that.
+pub(crate) fn shell_word(word: &str) -> String {
+    match word
+        .chars()
+        .all(|character| character.is_alphanumeric() || "-_./+,@%:=".contains(character))
+    {
+        true => word.to_owned(),
+        false => format!("'{}'", word.replace('\'', r"'\''")),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -43,6 +43,12 @@ pub(super) fn install<'js>(
         notes(&survival.differences)
             .into_iter()
             .for_each(|note| shared.print(note));
+        for warning in &survival.warnings {
+            shared.print(format!(
+                "warning: {warning}{}",
+                describe_difference(warning)
+            ));
+        }
         let stays = survival.blocked_waits.iter().map(describe_blocked);
         let throws = survival
             .failures
@@ -61,7 +67,7 @@ fn migration_options(
     let accept = accept.iter().map(|word| {
         let known = serde_json::from_value::<Accept>(Value::from(word.as_str()));
         known.map_err(|_| {
-            format!("invalid `accept` value `{word}`; expected order, keys, undo, lost or shape")
+            format!("invalid `accept` value `{word}`; expected order, keys, undo, lost, shape, requests, values, history or recompute")
         })
     });
     let accept: Vec<Accept> = accept.collect::<std::result::Result<_, _>>()?;
@@ -94,15 +100,28 @@ fn describe_blocked(stayed: &BlockedWait) -> String {
         at,
         text,
         reason,
+        differences,
         remedy,
     } = stayed;
     let mut message = format!(
         "{instance} could not migrate after step {step}, while waiting at {at}: {reason}\n  {text}"
     );
+    message.extend(differences.iter().map(describe_difference));
     if let Some(remedy) = remedy {
         message.push_str(&format!("\n  {remedy}"));
     }
+    if let Some(values) = reason.accept_value() {
+        let list: Vec<&str> = values.split(',').collect();
+        message.push_str(&format!("\n  to proceed: pass {{ accept: {list:?} }} here, and run `troupe deploy --migrate --accept {values}`"));
+    }
     message
+}
+
+fn describe_difference(difference: &vm::migration::Difference) -> String {
+    format!(
+        "\n  the run       {}\n  the new code  {}",
+        difference.did, difference.would
+    )
 }
 
 fn describe_throw(threw: &MigrationFailure, script: &TestScript) -> String {

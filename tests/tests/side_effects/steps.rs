@@ -192,10 +192,7 @@ fn a_retry_after_a_bare_undo_is_suspended_until_it_has_steps() {
     );
     assert_eq!(case.view().error.unwrap().code, "E0360");
     case.edit(bare, "await step('pay', () => ask('pay'), { undo: () => ask('refund') }); await step('mail', () => ask('mail'));");
-    assert_eq!(
-        case.pass(50).requests(),
-        "pay:A mail:B refund:C pay:D mail:B"
-    );
+    assert_eq!(case.pass(50).requests(), "pay:A mail:B refund:C pay:D");
 }
 
 #[test]

@@ -72,5 +72,7 @@ predicates! {
         keeps_fields_on_cancel,
         /// A value crosses a call between workers intact, or is refused.
         preserves_values,
+        /// Every difference between a run's past and the new code prevents a migration until it is accepted.
+        confirms_migrations,
     }
 }

@@ -161,5 +161,7 @@ predicates! {
         accepts_fractional_durations,
         /// Options select what `idle` does to a saga, and whether a child's `timeout` waits for its undos.
         has_timeout_options,
+        /// The migration of async code is checked against each run's history, and the log holds the verdicts.
+        checks_migrations,
     }
 }

@@ -1,12 +1,14 @@
 //! Migrates a run whose async function or class has started: its heap, and the branch that waits for it.
 
+use std::collections::BTreeSet;
+
 use super::{Migrated, checked};
 use crate::commands::instruction::Instruction;
 use crate::program::Program;
 use crate::protocol::migration::Blocker;
-use crate::protocol::{TurnContext, Used};
-use crate::tasks::migration;
-use crate::tasks::migration::{TaskPlan, foreign_plan, without_handlers};
+use crate::protocol::{RunCore, TurnContext, Used};
+use crate::tasks::migration::{MovedTasks, TaskPlan, foreign_plan, without_handlers};
+use crate::tasks::{Tasks, migration};
 use crate::worker::Worker;
 
 pub(super) fn migrate(
@@ -19,6 +21,9 @@ pub(super) fn migrate(
     // The run has had no turn since it left this program, so its earlier heap is exact.
     if let Some(earlier) = unconverted
         .filter(|earlier| earlier.tasks.is_some() && earlier.core.step == worker.core.step)
+        .filter(|earlier| {
+            BTreeSet::from_iter(earlier.timers()) == BTreeSet::from_iter(worker.timers())
+        })
     {
         let worker = earlier.clone();
         return Ok(Migrated {
@@ -32,34 +37,72 @@ pub(super) fn migrate(
     if let Some(refusal) = &plan.refusal {
         return Err(refusal.clone());
     }
-    let moved = move_heap((old, new), (plan, name), worker, context);
-    match (moved, worker.tasks.as_deref()) {
+    let move_heap = |worker: &Worker| match worker.tasks.as_deref() {
+        Some(tasks) if !plan.needs_no_replay(old, tasks) => Err(Blocker::Unchecked),
+        _ => relink((old, new), (plan, name), worker, context),
+    };
+    match (move_heap(worker), worker.tasks.as_deref()) {
         (Err(reason), Some(tasks)) if worker.has_running_handler() => {
             let idle = Worker {
                 tasks: Some(Box::new(without_handlers(tasks))),
                 ..worker.clone()
             };
-            move_heap((old, new), (plan, name), &idle, context)?;
+            move_heap(&idle)?;
             Err(Blocker::Handler(reason.to_string()))
         }
         (moved, _) => moved,
     }
 }
 
-fn move_heap(
+pub(super) fn relink(
     (old, new): (&Program, &Program),
     (plan, name): (&TaskPlan, &str),
     worker: &Worker,
     context: &TurnContext<'_>,
 ) -> Result<Migrated, Blocker> {
+    let (before, after) = old
+        .worker(name)
+        .zip(new.worker(name))
+        .ok_or_else(foreign_plan)?;
+    let tasks = worker.tasks.as_deref().ok_or_else(foreign_plan)?;
+    let heap = migration::migrate(
+        [(old, before), (new, after)],
+        plan,
+        (&worker.core, tasks),
+        None,
+        context,
+    )?;
+    with_relinked((new, name), worker, heap, context)
+}
+
+pub(super) fn with_relinked(
+    new: (&Program, &str),
+    worker: &Worker,
+    heap: MovedTasks,
+    context: &TurnContext<'_>,
+) -> Result<Migrated, Blocker> {
+    Ok(Migrated {
+        worker: with_heap(new, worker, (worker.core.clone(), heap.tasks), context)?,
+        effects: Vec::new(),
+        used: heap.used,
+        is_converted: heap.is_converted,
+        reset: heap.reset,
+    })
+}
+
+/// Returns a run of the worker `name` in the new program that has this core and heap.
+pub(super) fn with_heap(
+    (new, name): (&Program, &str),
+    worker: &Worker,
+    (core, tasks): (RunCore, Tasks),
+    context: &TurnContext<'_>,
+) -> Result<Worker, Blocker> {
     let index = new.index_of(name).ok_or_else(foreign_plan)?;
     let definition = new.definition(index).ok_or_else(foreign_plan)?;
-    let tasks = worker.tasks.as_deref().ok_or_else(foreign_plan)?;
-    let heap = migration::migrate((old, new), plan, definition, &worker.core, tasks, context)?;
     let mut moved = Worker {
-        core: worker.core.clone(),
+        core,
         tree: worker.tree.clone(),
-        tasks: Some(Box::new(heap.tasks)),
+        tasks: Some(Box::new(tasks)),
     };
     moved.core.definition = index;
     let mut instructions = definition.code.instructions.iter();
@@ -69,11 +112,5 @@ fn move_heap(
         .zip(moved.tree.branches.first_mut())
         .ok_or_else(foreign_plan)?;
     branch.instruction = start as u32;
-    Ok(Migrated {
-        worker: checked(moved, new, context)?,
-        effects: Vec::new(),
-        used: heap.used,
-        is_converted: heap.is_converted,
-        reset: heap.reset,
-    })
+    checked(moved, new, context)
 }

@@ -5,9 +5,14 @@
 //!
 //! A run migrates completely or not at all. No completed step is repeated and no pending step is skipped, unless the
 //! user accepts that risk. Plans are stored in the log, so changes to the planner do not affect existing plans.
+//! If async code has changed before a run's wait, the plan is not enough: a [`Checker`] replays the run, and the log
+//! stores its [`Verdict`].
 
+mod checker;
 mod heaps;
+mod history;
 mod remedies;
+mod verdict;
 
 use serde::{Deserialize, Serialize};
 
@@ -19,8 +24,11 @@ use crate::trees::migration::{self as trees, TreePlan};
 use crate::worker::Worker;
 
 pub use crate::protocol::migration::{
-    AFTER_HANDLER, AcceptedRisks, Blocker, ManualPair, PlanError,
+    AFTER_HANDLER, AcceptedRisks, Blocker, Difference, DifferenceKind, ManualPair, PlanError,
 };
+pub use checker::{Checked, Checker};
+pub use history::{NoHistory, PastStep};
+pub use verdict::Verdict;
 
 /// The result of migrating a run.
 #[derive(Clone, Debug)]
@@ -37,7 +45,7 @@ pub struct Migrated {
     pub reset: Vec<String>,
 }
 
-/// Migrates a waiting run to another program. If this rolls back a migration and the run has had no turn since,
+/// Migrates a waiting run that needs no [`Checker`]. If this rolls back a migration and the run has had no turn since,
 /// `unconverted` is the run before that migration, from which converted states are restored.
 pub fn migrate(
     (old, new): (&Program, &Program),
@@ -163,7 +171,7 @@ impl Plan {
             .transpose()?;
         // An async worker also has commands, which wait for a `limit` slot before its code starts.
         let with_pairs = if tasks.is_some() { &[] } else { with_pairs };
-        let commands = trees::plan(sides.0, sides.1, accepted, with_pairs)?;
+        let commands = trees::plan(sides.0, sides.1, accepted.encoded(), with_pairs)?;
         Ok(Plan {
             from: old.hash(),
             to: new.hash(),
@@ -176,6 +184,14 @@ impl Plan {
     /// Returns the plan in a form that every node can decode under the given semantics version.
     #[must_use]
     pub fn for_semantics(mut self, semantics: u32) -> Plan {
+        if let Some(tasks) = self
+            .tasks
+            .as_mut()
+            .filter(|_| !js::semantics::checks_migrations(semantics))
+        {
+            let reason = "async workers cannot migrate until the upgrade of all nodes has finished";
+            **tasks = tasks::TaskPlan::refusing(Blocker::Failed(reason.to_owned()));
+        }
         if js::semantics::guards_migrations(semantics) {
             return self;
         }
@@ -200,6 +216,10 @@ impl Plan {
             Some(tasks) => bytes.and_then(|bytes| postcard::to_extend(tasks, bytes)),
             None => bytes,
         };
+        let bytes = match self.tasks.as_ref().and_then(|tasks| tasks.checks.as_ref()) {
+            Some(checks) => bytes.and_then(|bytes| postcard::to_extend(checks, bytes)),
+            None => bytes,
+        };
         bytes.expect("a plan is always encodable")
     }
 
@@ -214,9 +234,19 @@ impl Plan {
             (plan.commands.guards, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
         }
         if !rest.is_empty() {
-            plan.tasks = Some(postcard::from_bytes(rest).map_err(malformed)?);
+            let (tasks, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
+            let checks = (!rest.is_empty()).then(|| postcard::from_bytes(rest));
+            plan.tasks.insert(tasks).checks = checks.transpose().map_err(malformed)?;
         }
         Ok(plan)
+    }
+
+    /// Returns whether some runs may need a [`Checker`].
+    #[must_use]
+    pub fn has_checks(&self) -> bool {
+        self.tasks
+            .as_ref()
+            .is_some_and(|tasks| tasks.checks.is_some())
     }
 
     /// Returns the hash of the target program.

@@ -18,14 +18,36 @@ impl Plan {
         at: &str,
         reason: &Blocker,
     ) -> Option<String> {
-        let remedy = match reason {
-            Blocker::NoMatch if self.tasks.is_some() => {
-                return Some(format!(
-                    "give the new line of this wait with --place {}=LINE, or deploy again after the run has passed it",
-                    short(old, at)
-                ));
+        Some(match reason {
+            Blocker::NoMatch if self.tasks.is_some() => format!(
+                "give the new line of this wait with --place {}=LINE, or deploy again after the run has passed it",
+                short(old, at)
+            ),
+            Blocker::NoMatch => self.other_waits(old, new, at)?,
+            Blocker::Ambiguous { old: from, .. } => format!(
+                "if these are different steps, give the old step's new line with --place {}=LINE, or name \
+                 both with `as`; if the step has moved, use --accept order",
+                short(old, from)
+            ),
+            Blocker::Differs { accept, .. } => {
+                let meanings: Vec<&str> = accept.split(',').map(meaning_of).collect();
+                format!("with --accept {accept}, {}", meanings.join("; "))
             }
-            Blocker::NoMatch => return self.other_waits(old, new, at),
+            other => Plan::general_remedy(other)?.to_owned(),
+        })
+    }
+
+    fn general_remedy(reason: &Blocker) -> Option<&'static str> {
+        Some(match reason {
+            Blocker::Unchecked => {
+                "check the running instances with `troupe deploy --dry-run`, or recorded ones with `toSurvive`"
+            }
+            Blocker::MovedStep(_) => {
+                "let these runs finish on their program; if the step should run again, give it another name"
+            }
+            Blocker::Outdated(_) => {
+                "convert such values with a new `version` and `migrate`; if the new code handles them, use --accept shape"
+            }
             Blocker::Repeated(_) | Blocker::Skipped(_) | Blocker::MovedAcrossBlock(_) => {
                 "if this is intended, use --accept order"
             }
@@ -41,13 +63,6 @@ impl Plan {
                  --accept shape"
             }
             Blocker::LaterVersion(_) => "alternatively, keep it unchanged with --accept shape",
-            Blocker::Ambiguous { old: from, .. } => {
-                return Some(format!(
-                    "if these are different steps, give the old step's new line with --place {}=LINE, or name \
-                     both with `as`; if the step has moved, use --accept order",
-                    short(old, from)
-                ));
-            }
             Blocker::Attempt | Blocker::NewKey { .. } => {
                 "deploy again after the attempt has ended; if the request is safe to repeat, use --accept keys"
             }
@@ -57,8 +72,7 @@ impl Plan {
             Blocker::Deadline => "migrate again after the call has ended",
             Blocker::Form(..) => "use --restart, which passes the states to a new run",
             Blocker::Variable { .. } => {
-                "if it was renamed, use --place OLD=NEW; otherwise declare it after the wait, or initialise it with \
-                 a literal"
+                "if it was renamed, use --place OLD=NEW; otherwise compute it after the wait"
             }
             Blocker::Reference(_) => {
                 "keep it under its old name; for a function, give its old and new line with --place OLD=NEW"
@@ -70,9 +84,8 @@ impl Plan {
             Blocker::Inside(_) | Blocker::Branches | Blocker::Undo | Blocker::Changed(_) => {
                 "deploy again after the run has passed this wait, or restart it with --restart"
             }
-            Blocker::Incompatible(_) | Blocker::Failed(_) | Blocker::Handler(_) => return None,
-        };
-        Some(remedy.to_owned())
+            _ => return None,
+        })
     }
 
     /// Returns whether the `--place` value `pair` lets the runs at line `at` migrate, possibly with an `--accept`.
@@ -130,6 +143,21 @@ impl Plan {
                 pairs.take(LISTED_MAX).collect::<Vec<_>>().join(" or ")
             ),
         })
+    }
+}
+
+/// Says what happens to a run if the user accepts a kind of difference.
+fn meaning_of(accept: &str) -> &'static str {
+    match accept {
+        "order" => {
+            "a step that now precedes the wait never runs, and one that now follows it runs again"
+        }
+        "requests" => "past requests stand as they were sent",
+        "values" => "variables keep their values (--accept recompute takes the new ones instead)",
+        "keys" => "a retry may repeat a request",
+        "undo" => "the undos are as described",
+        "recompute" => "variables get the values of the replay",
+        _ => "runs continue unchecked, with the values that they have",
     }
 }
 

@@ -75,6 +75,22 @@ pub enum Input {
     Cancel,
 }
 
+impl Input {
+    /// Converts the input for a worker that does not preserve values.
+    #[inline]
+    pub(crate) fn without_tags(mut self) -> Input {
+        if let Input::Start { config: body, .. }
+        | Input::Restart { config: body, .. }
+        | Input::Message { body, .. }
+        | Input::Reply { body, .. } = &mut self
+            && body.has_tags()
+        {
+            *body = body.to_plain();
+        }
+        self
+    }
+}
+
 /// The environment of a turn.
 #[derive(Clone, Copy, Debug)]
 pub struct TurnContext<'a> {

@@ -70,6 +70,27 @@ impl Tasks {
         self.image.node(&self.base, id)
     }
 
+    /// Returns the value of a slot that may hold a shared variable.
+    pub(crate) fn value_of<'a>(&'a self, slot: &'a Slot) -> &'a Slot {
+        match slot {
+            Slot::Variable(id) => self.node(*id).map_or(slot, |variable| variable.slot(0)),
+            value => value,
+        }
+    }
+
+    /// Returns a copy without unreachable nodes.
+    pub(crate) fn collected(&self) -> Tasks {
+        let mut tasks = self.clone();
+        let mut roots = tasks
+            .table
+            .as_mut()
+            .map(|table| Arc::make_mut(table).roots())
+            .unwrap_or_default();
+        roots.push(&mut tasks.root);
+        tasks.image.collect(&self.base, &mut roots);
+        tasks
+    }
+
     /// Copies a value to data; see [`view`].
     pub(crate) fn view(&self, value: &Slot) -> Data {
         view(&|id| self.node(id), value)

@@ -62,7 +62,7 @@ fn turn_by(
         (program, definition),
         core,
         tree,
-        without_tags(input),
+        input.without_tags(),
         context,
         run_all,
     )
@@ -81,7 +81,7 @@ fn turn_async(
     let input = if script.0.edition().preserves_values() {
         input
     } else {
-        without_tags(input)
+        input.without_tags()
     };
     let schedule = |worker: &mut Worker, input| {
         let Worker { core, tree, tasks } = worker;
@@ -117,18 +117,4 @@ fn turn_async(
         *worker = started;
     }
     turn
-}
-
-/// Converts an input for a worker that does not preserve values.
-#[inline]
-fn without_tags(mut input: Input) -> Input {
-    if let Input::Start { config: body, .. }
-    | Input::Restart { config: body, .. }
-    | Input::Message { body, .. }
-    | Input::Reply { body, .. } = &mut input
-        && body.has_tags()
-    {
-        *body = body.to_plain();
-    }
-    input
 }

@@ -40,7 +40,7 @@ impl Protocol for ShardProtocol {
         };
         let kind = match slice.work {
             Work::Backlog => Background::Backlog,
-            Work::Migrate(_) => Background::Migration,
+            Work::Migrate(_) | Work::MigrateChecked(_) => Background::Migration,
             Work::Prune(_) => Background::Pruning,
             Work::Sweep(_) => Background::Sweep,
         };
@@ -75,6 +75,10 @@ impl Protocol for ShardProtocol {
                     _ => 0,
                 },
                 Command::ServiceReport(report) => report.event.bytes(),
+                Command::Slice(slice) if let Work::MigrateChecked(runs) = &slice.work => {
+                    runs.bytes()
+                }
+                Command::Resume(resume) if let Some(runs) = &resume.migration => runs.bytes(),
                 Command::Call(call) => call.action.bytes(),
                 _ => 0,
             }

@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use cluster::engine::{self, script};
 use cluster::message::Body;
 use serde::{Deserialize, Serialize};
-use vm::migration::{AcceptedRisks, Plan, migrate};
+use vm::migration::{AcceptedRisks, Checker, NoHistory, Plan};
 use vm::{Limits, Program, TurnContext, Worker};
 
 use super::replay::{address, track_timers};
@@ -85,7 +85,13 @@ impl RunInProgress {
             .ok_or(RecordingError::NoScripts { instance })?
             .compile()?;
         let worker = self.decode(step, &old)?;
-        let plan = Plan::with_pairs(&old, program, worker.name(), AcceptedRisks::default(), &[])?;
+        // The recording has no earlier steps to check, and a playback sends nothing.
+        let accepted = AcceptedRisks {
+            history: true,
+            keys: true,
+            ..AcceptedRisks::default()
+        };
+        let plan = Plan::new(&old, program, worker.name(), accepted)?;
         let context = TurnContext {
             now_ms: step.time,
             seed: step.seed.0,
@@ -94,7 +100,13 @@ impl RunInProgress {
             cause: None,
             semantics: vm::semantics::LATEST,
         };
-        let migrated = migrate((&old, program), &plan, &worker, None, &context).map_err(|reason| {
+        let checked = Checker::new((&old, program), &plan).check(
+            &worker,
+            None,
+            &mut || Err(NoHistory::Pruned),
+            &context,
+        );
+        let (migrated, _) = checked.outcome.map_err(|reason| {
             RecordingError::LateStart(format!(
                 "the recording begins in the middle of a run, and {} cannot be migrated to the changed script after \
                  step {}: {reason}; record it again, or from the start of the run",

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use serde_json::Value;
 use transport::RunId;
 use vm::migration::{
-    AcceptedRisks, Blocker, ManualPair, Migrated, Plan, PlanError, migrate, text_of, waits_at,
+    AcceptedRisks, Blocker, Checker, ManualPair, Migrated, NoHistory, PastStep, Plan, PlanError,
+    text_of, waits_at,
 };
 use vm::{Limits, Program, ProgramHash, ScriptError, TurnContext, Worker, codes};
 
@@ -23,6 +24,10 @@ use crate::Event;
 /// Approximate limit on the inputs simulated per instance. Each wait after which the new program behaves differently
 /// needs a simulation of all later inputs; above this limit, only a sample of these waits is simulated.
 const INPUTS_MAX: usize = 20_000;
+
+/// The number of waits of one run at which its history is always replayed. Later ones become rarer, because each replay
+/// starts at the beginning.
+const REPLAYS_MIN: usize = 64;
 
 /// Migration options, as for a deploy.
 #[derive(Clone, Debug, Default)]
@@ -38,6 +43,8 @@ pub struct MigrationOptions {
 pub struct MigrationReport {
     /// Waits at which an instance cannot migrate, with each reason listed once.
     pub blocked_waits: Vec<BlockedWait>,
+    /// How the new code differs from the past of the instances that can migrate.
+    pub warnings: Vec<vm::migration::Difference>,
     /// Errors thrown by the new program.
     pub failures: Vec<MigrationFailure>,
     /// Differences from the recorded behaviour.
@@ -57,6 +64,8 @@ pub struct BlockedWait {
     pub text: String,
     /// Why the instance cannot migrate.
     pub reason: Blocker,
+    /// How the new code differs from the instance's past.
+    pub differences: Vec<vm::migration::Difference>,
     /// A suggested fix.
     pub remedy: Option<String>,
 }
@@ -197,9 +206,10 @@ impl MigrationCheck<'_> {
         let olds = self.olds.clone();
         let programs = |step: &Step, _: &str| olds.get(&step.run).cloned();
         let mut replay = Replay::new(&programs);
-        let mut migrated = Vec::new();
+        let (mut migrated, mut history) = (Vec::new(), Vec::new());
         for (after, step) in steps.iter().enumerate() {
             let done = replay.step(step)?;
+            replay.add_to_history(step, &done, &mut history)?;
             // Skip turns that ended the run or failed. After a failure, the worker restarts or resumes its last wait.
             if done.outcome != Outcome::Waiting {
                 continue;
@@ -207,7 +217,7 @@ impl MigrationCheck<'_> {
             let Some((worker, old)) = replay.worker(instance) else {
                 continue;
             };
-            if let Some(moved) = self.try_migrate(step, worker, old) {
+            if let Some(moved) = self.try_migrate(step, worker, old, &history) {
                 migrated.push(MigratedWorker::new(
                     after,
                     worker,
@@ -220,7 +230,13 @@ impl MigrationCheck<'_> {
     }
 
     /// Migrates the worker. If that is impossible, records the reason and returns `None`.
-    fn try_migrate(&mut self, step: &Step, worker: &Worker, old: &Program) -> Option<Migrated> {
+    fn try_migrate(
+        &mut self,
+        step: &Step,
+        worker: &Worker,
+        old: &Program,
+        history: &[PastStep],
+    ) -> Option<Migrated> {
         let plan = self.plans.get(&old.hash())?;
         let limits = Limits::default();
         let context = TurnContext {
@@ -231,8 +247,30 @@ impl MigrationCheck<'_> {
             cause: None,
             semantics: vm::semantics::LATEST,
         };
-        let reason = match migrate((old, self.new), plan, worker, None, &context) {
-            Ok(moved) => return Some(moved),
+        let mut is_left_out = false;
+        let mut history = || {
+            is_left_out = !history
+                .len()
+                .is_multiple_of(history.len().div_ceil(REPLAYS_MIN).pow(2) | 1);
+            (!is_left_out)
+                .then(|| history.to_vec())
+                .ok_or(NoHistory::TooLarge)
+        };
+        let checked =
+            Checker::new((old, self.new), plan).check(worker, None, &mut history, &context);
+        let reason = match checked.outcome {
+            _ if is_left_out => return None,
+            Ok((moved, _)) => {
+                for warning in checked.differences {
+                    let mut known = self.report.warnings.iter();
+                    if !known.any(|known| {
+                        (known.kind, &known.subject) == (warning.kind, &warning.subject)
+                    }) {
+                        self.report.warnings.push(warning);
+                    }
+                }
+                return Some(moved);
+            }
             // The instance migrates at a later wait.
             Err(Blocker::Handler(_)) => return None,
             Err(reason) => reason,
@@ -249,6 +287,7 @@ impl MigrationCheck<'_> {
                 remedy: plan.remedy(old, self.new, &at, &reason),
                 at,
                 reason,
+                differences: checked.differences,
             });
         }
         None

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use vm::migration::PastStep;
 use vm::options::RestartPolicy;
 use vm::{
     Data, Effect, Identity, Intent, Limits, Program, ScriptError, Target, TracedTurn, TurnContext,
@@ -155,6 +156,33 @@ impl<'a> Replay<'a> {
             status: Status::Waiting,
             timers: BTreeMap::new(),
         })
+    }
+
+    /// Adds a step that has just been replayed to the history with which a migration of its run is checked.
+    pub(super) fn add_to_history(
+        &self,
+        step: &Step,
+        done: &StepResult,
+        history: &mut Vec<PastStep>,
+    ) -> Result<(), RecordingError> {
+        if let Input::Start { worker, .. } | Input::Restart { worker, .. } = &step.input {
+            let started = self.start(step, worker)?;
+            *history = vec![PastStep::State(started.program, Box::new(started.worker))];
+        }
+        if let Some((_, program)) = self
+            .worker(&step.of)
+            .filter(|_| done.error.is_none() && step.input.in_progress().is_none())
+        {
+            history.extend(input(&step.input)?.map(|input| PastStep::Turn {
+                input,
+                now_ms: step.time,
+                seed: step.seed.0,
+                id: step.id.0,
+                cause: None,
+                semantics: step.semantics_for(program),
+            }));
+        }
+        Ok(())
     }
 
     /// Returns the current status and state of each instance.

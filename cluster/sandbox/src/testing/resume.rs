@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use cluster::record::{DisplayStatus, InstanceStatus};
 use transport::Address;
-use vm::migration::{AcceptedRisks, Plan, migrate};
-use vm::{Program, TurnContext};
+use vm::Program;
+use vm::migration::{AcceptedRisks, Plan};
 
 use super::running::Running;
 use super::{Script, TestError, TestWorker};
@@ -65,18 +65,10 @@ impl Running {
             AcceptedRisks::default(),
         )
         .map_err(|error| refused(&error))?;
-        let settings = &self.sandbox.settings;
-        let context = TurnContext {
-            now_ms: self.sandbox.shard_ms(),
-            seed: [0; 16],
-            limits: &settings.limits,
-            input: Some([0; 16]),
-            cause: None,
-            semantics: settings.semantics,
-        };
-        if let Some(worker) = self.worker(instance) {
-            migrate((&self.program, fixed), &plan, &worker, None, &context)
-                .map_err(|blocker| refused(&blocker))?;
+        if let Some(view) = self.view(instance)
+            && let Some(checked) = self.sandbox.check_migration(&view, fixed, &plan)?
+        {
+            checked.outcome.map_err(|blocker| refused(&blocker))?;
         }
         Ok(plan)
     }

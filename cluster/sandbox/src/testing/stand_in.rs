@@ -148,6 +148,7 @@ impl Migration for TestedMigration {
         &self,
         run: &dyn Run,
         unconverted: Option<&[u8]>,
+        verdict: Option<&[u8]>,
         context: &Context<'_>,
     ) -> Result<MigratedRun, String> {
         let Some(TestedRun {
@@ -157,7 +158,7 @@ impl Migration for TestedMigration {
         else {
             return Err("a stand-in cannot migrate".to_owned());
         };
-        let mut moved = self.0.migrate(&**run, unconverted, context)?;
+        let mut moved = self.0.migrate(&**run, unconverted, verdict, context)?;
         moved.run = Box::new(TestedRun {
             kind: Kind::Script(moved.run),
             overrides: overrides.clone(),

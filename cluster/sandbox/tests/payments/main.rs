@@ -35,12 +35,15 @@ fn run(edition: u32, semantics: u32, programs: u64) -> BTreeMap<Verdict, u64> {
     let first = setting("TROUPE_TEST_SEED").unwrap_or(0);
     let programs = setting("TROUPE_TEST_CASES").unwrap_or(programs);
     let (mut counts, mut examples, mut resumed) = (BTreeMap::new(), 0, 0);
+    let (mut migrated, mut stayed) = (0, 0);
     for seed in first..first + programs.div_ceil(PROGRAMS_PER_SEED) {
         let world = World::run(
             Script::generate(seed, edition, PROGRAMS_PER_SEED),
             seed,
             semantics,
+            semantics == LATEST && seed % 3 == 1,
         );
+        (migrated, stayed) = (migrated + world.migrated[0], stayed + world.migrated[1]);
         resumed += world.resumed;
         for (verdict, description) in verdict::judge(&world, edition) {
             *counts.entry(verdict).or_default() += 1;
@@ -52,7 +55,10 @@ fn run(edition: u32, semantics: u32, programs: u64) -> BTreeMap<Verdict, u64> {
             }
         }
     }
-    println!("{programs} programs, {resumed} fixed and resumed; payments: {counts:?}");
+    println!(
+        "{programs} programs, {resumed} fixed and resumed, {migrated} migrated and {stayed} not; payments: {counts:?}"
+    );
+    assert!(stayed * 19 <= migrated, "a refactoring needs no flags");
     counts
 }
 
@@ -85,7 +91,12 @@ fn rare_programs_pay_as_intended() {
         (8355, "an undo gets a 503 after a timeout"),
         (484, "a library retries after its step has timed out"),
     ] {
-        let world = World::run(Script::generate(seed, 2, PROGRAMS_PER_SEED), seed, LATEST);
+        let world = World::run(
+            Script::generate(seed, 2, PROGRAMS_PER_SEED),
+            seed,
+            LATEST,
+            false,
+        );
         for (verdict, description) in verdict::judge(&world, 2) {
             assert!(!verdict.is_violation(), "{situation}\n{description}");
         }

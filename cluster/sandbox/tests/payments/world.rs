@@ -1,4 +1,4 @@
-//! Runs the orders of a script against the bank, through cancellations, failovers, fixes and a restore.
+//! Runs the orders of a script against the bank, through cancellations, failovers, fixes, a migration and a restore.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -25,6 +25,7 @@ pub(crate) enum Action {
     BackUp,
     Restore,
     Fix,
+    Migrate,
 }
 
 pub(crate) struct World {
@@ -39,6 +40,8 @@ pub(crate) struct World {
     /// The numbers that the orders have sent to their outboxes.
     pub completed: BTreeSet<u64>,
     pub resumed: u64,
+    /// The numbers of runs that have migrated to a refactored script, and that have not.
+    pub migrated: [u64; 2],
 }
 
 pub(crate) fn compile(text: &str) -> Program {
@@ -89,7 +92,7 @@ fn schedule(random: &mut Random, orders: usize) -> Vec<(u64, Action)> {
 }
 
 impl World {
-    pub(crate) fn run(script: Script, seed: u64, semantics: u32) -> World {
+    pub(crate) fn run(script: Script, seed: u64, semantics: u32, migrates: bool) -> World {
         let settings = Settings {
             seed,
             semantics,
@@ -104,7 +107,15 @@ impl World {
             lost_ms: 0..0,
             completed: BTreeSet::new(),
             resumed: 0,
+            migrated: [0; 2],
         };
+        if migrates {
+            world
+                .actions
+                .push((Random(seed).below(ACTIVE_MS), Action::Migrate));
+            world.actions.sort_by_key(|(at_ms, _)| *at_ms);
+            world.programs.push(compile(&world.refactored()));
+        }
         // Both are slow.
         if seed.is_multiple_of(16) {
             world.sandbox.enable_validation();
@@ -167,8 +178,55 @@ impl World {
                 self.sandbox.restore(&backup).unwrap();
             }
             Action::Fix => self.fix(),
+            Action::Migrate => self.migrate(),
         }
         self
+    }
+
+    /// Returns the fixed script with edits that make a replay necessary. A renamed step derives other keys, which is
+    /// harmless unless it has a `key` or a restore repeats it.
+    fn refactored(&self) -> String {
+        let restores = self
+            .actions
+            .iter()
+            .any(|(_, action)| matches!(action, Action::Restore));
+        let lines = self.script.lines.iter().map(|line| {
+            match restores || line.contains("key") || line.contains("const For") {
+                true => line.clone(),
+                false => line.replace("step('", "step('new "),
+            }
+        });
+        Vec::from_iter(lines)
+            .join("\n")
+            .replace(BUG[0], BUG[1])
+            .replace("=> {", "=> { String();")
+            .replace("buy() {", "buy() { String();")
+    }
+
+    fn migrate(&mut self) {
+        self.deploy(1);
+        let (old, new) = (&self.programs[0], &self.programs[1]);
+        for address in self.instances().into_iter().map(|view| view.address) {
+            let view = query::instance(self.sandbox.state(), &address)
+                .unwrap()
+                .unwrap();
+            if view.status == InstanceStatus::Running && view.program.0 == old.hash().0 {
+                let plan = Plan::new(old, new, &view.worker, AcceptedRisks::default()).unwrap();
+                let checked = self
+                    .sandbox
+                    .check_migration(&view, new, &plan)
+                    .unwrap()
+                    .unwrap();
+                let has_moved = self
+                    .sandbox
+                    .apply_migration(&view, &plan, &checked)
+                    .unwrap();
+                if let Err(reason) = checked.outcome {
+                    println!("{address} stays: {reason}: {:?}", checked.differences);
+                }
+                self.migrated[usize::from(!has_moved)] += 1;
+            }
+        }
     }
 
     /// Resumes the runs that the bug has suspended, with the fix.

@@ -2,8 +2,11 @@
 
 use std::sync::Arc;
 
-use super::{ScriptRun, effect};
-use crate::engine::{Context, MigratedRun, Migration, Run};
+use vm::migration::{PastStep, Verdict};
+
+use super::{ScriptRun, effect, script_input};
+use crate::engine::{Context, Input, MigratedRun, Migration, Run};
+use crate::record::{HistoryRecord, TurnOutcome};
 
 struct ScriptMigration {
     program: Arc<vm::Program>,
@@ -22,6 +25,7 @@ impl Migration for ScriptMigration {
         &self,
         run: &dyn Run,
         unconverted: Option<&[u8]>,
+        verdict: Option<&[u8]>,
         context: &Context<'_>,
     ) -> Result<MigratedRun, String> {
         let run = run.as_any().downcast_ref::<ScriptRun>();
@@ -38,8 +42,10 @@ impl Migration for ScriptMigration {
         let unconverted = unconverted.map(|snapshot| super::run(&self.program, snapshot));
         let unconverted = unconverted.transpose()?;
         let unconverted = unconverted.as_ref();
-        let moved =
-            vm::migration::migrate(programs, &self.plan, &run.worker, unconverted, &context);
+        let verdict = verdict.map_or(Ok(Verdict::Planned), Verdict::decode);
+        let moved = verdict.and_then(|verdict| {
+            verdict.apply(programs, &self.plan, &run.worker, unconverted, &context)
+        });
         let moved = moved.map_err(|error| error.to_string())?;
         Ok(MigratedRun {
             run: Box::new(ScriptRun::new(&self.program, moved.worker)),
@@ -48,4 +54,23 @@ impl Migration for ScriptMigration {
             instructions: moved.used.instructions,
         })
     }
+}
+
+/// Converts a step of history for a replay, unless it ran no turn or was rolled back.
+pub(crate) fn past_turn(step: &HistoryRecord) -> Option<PastStep> {
+    let input = Input::of(&step.input).filter(|_| {
+        !matches!(
+            step.outcome,
+            TurnOutcome::Trapped(_) | TurnOutcome::Suspended(_)
+        )
+    })?;
+    Some(PastStep::Turn {
+        cause: super::cause_of(input),
+        input: script_input(input).ok()?,
+        now_ms: step.time_ms,
+        seed: step.seed,
+        id: step.stamp.id.0,
+        // Async code has run under only one version that history does not record, which is the last of them.
+        semantics: *step.details.semantics.end(),
+    })
 }

@@ -15,8 +15,8 @@ pub(crate) fn apply(shard: &mut Shard, request: &ResumeRequest) -> Result<Outcom
         {
             return Ok(Some(rejection));
         }
-        if let Some((program, plan)) = &request.migration
-            && !workers.migrate_suspended(target, *program, plan)?
+        if let Some(migration) = &request.migration
+            && workers.migrate_checked(migration)?.as_deref() != Ok(&[true])
         {
             let message =
                 format!("{target} cannot migrate to the deployed program, and stays suspended");

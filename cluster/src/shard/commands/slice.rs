@@ -23,6 +23,7 @@ pub(crate) fn apply(workers: &mut Workers, slice: &Slice) -> Result<Outcome, Sha
     let outcome = match &slice.work {
         Work::Backlog => return workers.run_backlog().map(|()| Outcome::Done),
         Work::Migrate(page) => migrate::apply(workers, page),
+        Work::MigrateChecked(runs) => migrate::apply_checked(workers, runs),
         Work::Prune(page) => prune::apply(workers, page),
         Work::Sweep(page) => control::sweep(workers, page),
     }?;

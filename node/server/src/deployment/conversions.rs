@@ -1,9 +1,9 @@
 //! Converts the migration requests and results of the HTTP API.
 
-use api::{Accept, ChangedStates, MigrateRequest, MigratedView, WaitView};
-use vm::migration::{AcceptedRisks, Blocker};
+use api::{Accept, ChangedStates, DifferenceView, MigrateRequest, MigratedView, WaitView};
+use vm::migration::{AcceptedRisks, Blocker, Difference};
 
-use super::migrate::{Migration, MigrationOptions};
+use super::migrate::{Migration, MigrationOptions, WaitGroup};
 use crate::gateway::GatewayError;
 
 impl MigrationOptions {
@@ -26,7 +26,7 @@ impl MigrationOptions {
 
 impl From<Migration> for MigratedView {
     fn from(migration: Migration) -> MigratedView {
-        let waits = migration.waits.into_iter().map(|wait| {
+        let view = |wait: WaitGroup| {
             let preview = wait.preview;
             let (to, stays) = match preview.to {
                 Ok(to) => (Some(to), None),
@@ -47,14 +47,29 @@ impl From<Migration> for MigratedView {
                 states: preview
                     .states
                     .map(|(before, after)| ChangedStates { before, after }),
+                differences: preview
+                    .differences
+                    .into_iter()
+                    .map(difference_view)
+                    .collect(),
             }
-        });
+        };
         MigratedView {
             name: migration.name,
             moved: migration.moved,
             restarted: migration.restarted,
-            waits: waits.collect(),
+            waits: migration.waits.into_iter().map(view).collect(),
+            warnings: migration.warnings.into_iter().map(view).collect(),
         }
+    }
+}
+
+fn difference_view(difference: Difference) -> DifferenceView {
+    DifferenceView {
+        summary: difference.to_string(),
+        accept: difference.kind.accept_value().map(str::to_owned),
+        did: difference.did,
+        would: difference.would,
     }
 }
 
@@ -67,6 +82,10 @@ pub fn accepted_risks(checks: &[Accept]) -> AcceptedRisks {
         shape: checks.contains(&Accept::Shape),
         keys: checks.contains(&Accept::Keys),
         undo: checks.contains(&Accept::Undo),
+        requests: checks.contains(&Accept::Requests),
+        values: checks.contains(&Accept::Values),
+        history: checks.contains(&Accept::History),
+        recompute: checks.contains(&Accept::Recompute),
         back: false,
     }
 }

@@ -3,6 +3,8 @@
 //! An instance moves only if a plan allows it. Repeating an interrupted migration completes it. `vm::migration` decides
 //! where each run resumes.
 
+mod checked;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,18 +14,18 @@ use cluster::codes;
 use cluster::command::{Command, Migrate};
 use cluster::message::ProgramId;
 use cluster::outcome::{Migrated, Outcome};
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use transport::{Address, Namespace, ShardId};
 use vm::Program;
 use vm::migration::{AcceptedRisks, ManualPair, Plan, PlanError, text_of};
 
 use super::{Deployed, Deployment};
 use crate::gateway::queries::PreviewMigration;
-use crate::gateway::queries::migration_preview::{
-    BEGINNING, MigrationPreview, MigrationTarget, PreviewPage,
-};
+use crate::gateway::queries::migration_check::{BEGINNING, CheckedInstance, MigrationTarget};
+use crate::gateway::queries::migration_preview::{MigrationPreview, PreviewPage};
 use crate::gateway::{Consistency, Delivery, GatewayError};
 use crate::telemetry::{operation, traced};
+use checked::CheckedMigration;
 
 /// Options for a migration.
 #[derive(Clone, Debug, Default)]
@@ -58,6 +60,8 @@ pub struct Migration {
     pub restarted: u64,
     /// The remaining instances (all of them in a dry run), grouped by the line at which they wait.
     pub waits: Vec<WaitGroup>,
+    /// The migrated instances whose past differs from the new code.
+    pub warnings: Vec<WaitGroup>,
 }
 
 /// A group of instances that wait at the same line.
@@ -90,6 +94,7 @@ const RESTARTS: usize = 16;
 struct ScanResult {
     programs: Counts,
     previews: Vec<MigrationPreview>,
+    warnings: Vec<MigrationPreview>,
     blocked: Vec<Address>,
     unstarted: Vec<Address>,
 }
@@ -101,8 +106,30 @@ impl ScanResult {
         }
         let previews = other.previews.into_iter();
         previews.for_each(|one| one.add_to(&mut self.previews));
+        other
+            .warnings
+            .into_iter()
+            .for_each(|one| one.add_to(&mut self.warnings));
         self.blocked.extend(other.blocked);
         self.unstarted.extend(other.unstarted);
+    }
+
+    fn add_page(&mut self, page: PreviewPage) {
+        self.add(ScanResult {
+            programs: page.programs.into_iter().collect(),
+            previews: page.previews,
+            warnings: Vec::new(),
+            blocked: page.blocked,
+            unstarted: page.unstarted,
+        });
+    }
+
+    /// Adds an instance that stays. Its address is kept only if it is going to be restarted.
+    fn add_instance(&mut self, one: CheckedInstance, restarts: bool) {
+        let mut page = PreviewPage::default();
+        page.add(one);
+        page.blocked.retain(|_| restarts);
+        self.add_page(page);
     }
 }
 
@@ -166,7 +193,7 @@ impl Deployment {
         dry_run: bool,
     ) -> Result<Option<Migration>, GatewayError> {
         let to = ProgramId(new.hash().0);
-        let mut before: Counts = self.scan_migration(name, None).await?.programs;
+        let mut before: Counts = self.count_instances(name).await?;
         before.remove(&to);
         let mut olds = Vec::new();
         for program in before.keys() {
@@ -185,34 +212,31 @@ impl Deployment {
             Ok((program, MigrationPath { old, plan }))
         });
         let paths: MigrationPaths = paths.collect::<Result<_, GatewayError>>()?;
-        let plans = paths.iter();
-        let plans = plans.map(|(program, path)| (*program, Bytes::from(path.plan.encode())));
-        let plans: Vec<(ProgramId, Bytes)> = plans.collect();
-        if !dry_run {
-            let migrate = |shard| self.migrate_in(shard, name, to, &plans, &options.progress);
-            let shards = stream::iter(self.gateway.shards()).map(migrate);
-            shards.buffer_unordered(SHARDS).try_collect::<()>().await?;
-        }
-        let by = MigrationTarget {
-            program: Bytes::from(new.encode()),
-            plans,
-        };
-        let found = self.scan_migration(name, Some(&by)).await?;
+        let moved_before = options.progress.moved.load(Ordering::Relaxed);
+        let found = self
+            .follow_plans(name, new, &paths, options, dry_run)
+            .await?;
         let count = |counts: &Counts| {
-            let leaves = counts
-                .iter()
-                .filter(|(program, _)| paths.contains_key(program));
-            leaves.map(|(_, count)| count).sum::<u64>()
+            paths
+                .keys()
+                .filter_map(|program| counts.get(program))
+                .sum::<u64>()
         };
-        let (all, remaining) = (count(&before), count(&found.programs));
-        let waits = found.previews.into_iter();
+        let groups = |previews: Vec<MigrationPreview>| {
+            previews
+                .into_iter()
+                .map(|preview| with_remedy(preview, &paths, new))
+                .collect()
+        };
         let mut migration = Migration {
             name: name.name().to_owned(),
-            moved: all.saturating_sub(remaining),
+            moved: match paths.values().any(|path| path.plan.has_checks()) {
+                true => options.progress.moved.load(Ordering::Relaxed) - moved_before,
+                false => count(&before).saturating_sub(count(&found.programs)),
+            },
             restarted: 0,
-            waits: waits
-                .map(|preview| with_remedy(preview, &paths, new))
-                .collect(),
+            waits: groups(found.previews),
+            warnings: groups(found.warnings),
         };
         if !dry_run && !found.unstarted.is_empty() {
             migration.moved += self.restart_all(found.unstarted).await?;
@@ -224,6 +248,75 @@ impl Deployment {
             migration.waits.retain(|wait| wait.preview.to.is_ok());
         }
         Ok(Some(migration))
+    }
+
+    /// Migrates the instances that can migrate, unless `dry_run` is set, and reports the others.
+    async fn follow_plans(
+        &self,
+        name: &Address,
+        new: &Program,
+        paths: &MigrationPaths,
+        options: &MigrationOptions,
+        dry_run: bool,
+    ) -> Result<ScanResult, GatewayError> {
+        let plans = paths
+            .iter()
+            .map(|(program, path)| (*program, Bytes::from(path.plan.encode())));
+        let by = &MigrationTarget {
+            program: Bytes::from(new.encode()),
+            plans: plans.collect(),
+        };
+        let (to, gateway) = (ProgramId(new.hash().0), &*self.gateway);
+        let has_checks = paths.values().any(|path| path.plan.has_checks());
+        // Command trees, and classes between their handlers, follow the plan however busy they are.
+        let is_planned = !has_checks
+            || new
+                .worker(name.name())
+                .is_some_and(|worker| worker.class().is_some());
+        let shards = stream::iter(gateway.shards()).map(|shard| {
+            let migration = CheckedMigration {
+                gateway,
+                shard,
+                name,
+                to,
+                by,
+                options,
+                dry_run,
+            };
+            self.follow_plans_in(migration, is_planned, has_checks)
+                .boxed()
+        });
+        let parts: Vec<ScanResult> = shards.buffered(SHARDS).try_collect().await?;
+        let mut all = ScanResult::default();
+        parts.into_iter().for_each(|part| all.add(part));
+        Ok(all)
+    }
+
+    async fn follow_plans_in(
+        &self,
+        migration: CheckedMigration<'_>,
+        is_planned: bool,
+        has_checks: bool,
+    ) -> Result<ScanResult, GatewayError> {
+        let CheckedMigration {
+            shard,
+            name,
+            to,
+            by,
+            options,
+            dry_run,
+            ..
+        } = migration;
+        if is_planned && !dry_run {
+            self.migrate_in(shard, name, to, &by.plans, &options.progress)
+                .await?;
+        }
+        let found = match has_checks {
+            true => migration.run().await,
+            false => self.scan_migration_in(shard, name, Some(by)).await,
+        };
+        options.progress.shards.fetch_add(1, Ordering::Relaxed);
+        found
     }
 
     /// Restarts instances concurrently and returns how many were restarted.
@@ -271,7 +364,6 @@ impl Deployment {
                 Outcome::Migrated(Migrated { moved, next }) => {
                     progress.moved.fetch_add(moved, Ordering::Relaxed);
                     if next.is_none() {
-                        progress.shards.fetch_add(1, Ordering::Relaxed);
                         return Ok(());
                     }
                     after = next;
@@ -282,18 +374,14 @@ impl Deployment {
         }
     }
 
-    /// Counts a worker's running instances by program and, if `by` is given, previews their migration.
-    async fn scan_migration(
-        &self,
-        name: &Address,
-        by: Option<&MigrationTarget>,
-    ) -> Result<ScanResult, GatewayError> {
+    /// Counts a worker's running instances by program.
+    async fn count_instances(&self, name: &Address) -> Result<Counts, GatewayError> {
         let parts = stream::iter(self.gateway.shards())
-            .map(|shard| self.scan_migration_in(shard, name, by));
+            .map(|shard| self.scan_migration_in(shard, name, None));
         let parts: Vec<ScanResult> = parts.buffered(SHARDS).try_collect().await?;
         let mut all = ScanResult::default();
         parts.into_iter().for_each(|part| all.add(part));
-        Ok(all)
+        Ok(all.programs)
     }
 
     async fn scan_migration_in(
@@ -314,13 +402,9 @@ impl Deployment {
                 .gateway
                 .query_shard(shard, moving, Consistency::Linearisable)
                 .await?;
-            all.add(ScanResult {
-                programs: page.programs.into_iter().collect(),
-                previews: page.previews,
-                blocked: page.blocked,
-                unstarted: page.unstarted,
-            });
-            match page.next {
+            let next = page.next.clone();
+            all.add_page(page);
+            match next {
                 Some(last) => after = Some(last),
                 None => return Ok(all),
             }

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cluster::codes;
-use cluster::command::{Command, ResumeRequest};
-use cluster::engine::script;
+use cluster::command::{Command, MigrateChecked, ResumeRequest};
 use cluster::message::ProgramId;
 use cluster::outcome::Rejection;
 use cluster::query::InstanceView;
@@ -13,8 +12,9 @@ use cluster::record::DisplayStatus;
 use tokio::sync::Mutex;
 use transport::Address;
 use vm::Program;
-use vm::migration::{AcceptedRisks, Blocker, Plan, migrate, waits_at};
+use vm::migration::{AcceptedRisks, Plan};
 
+use super::queries::migration_check::{CheckMigration, MigrationTarget};
 use super::{Consistency, Delivery, Gateway, GatewayError};
 
 /// A migration to the deployed program.
@@ -22,6 +22,7 @@ struct Fix {
     old: Arc<Program>,
     new: Arc<Program>,
     plan: Plan,
+    by: MigrationTarget,
 }
 
 /// The migrations planned so far, by old program, new program and worker, so that a batch plans each once.
@@ -44,30 +45,20 @@ impl Gateway {
         else {
             return self.pause(target, false, delivery).await;
         };
-        let fix = match plans {
-            Some(plans) => self.fix_for(&view, plans).await?,
-            None => None,
-        };
+        let mut migration = None;
+        if let Some(plans) = plans
+            && let Some(fix) = self.fix_for(&view, plans).await?
+        {
+            migration = self.check_fix(target, &fix).await?;
+        }
         let gateway = self.header(delivery.trace.as_ref(), None)?;
         let stamp = gateway.stamp.clone();
         let command = Command::Resume(ResumeRequest {
             gateway,
             target: target.clone(),
-            migration: fix
-                .as_ref()
-                .map(|fix| (ProgramId(fix.plan.to().0), fix.plan.encode().into())),
+            migration,
         });
-        match (self.admit(target, delivery, stamp, command).await, fix) {
-            (Err(GatewayError::Refused(mut refusal)), Some(fix))
-                if refusal.code == codes::NOT_RESUMED =>
-            {
-                refusal
-                    .message
-                    .extend(self.explain_refusal(target, &fix).await);
-                Err(GatewayError::Refused(refusal))
-            }
-            (other, _) => other.map(drop),
-        }
+        self.admit(target, delivery, stamp, command).await.map(drop)
     }
 
     async fn fix_for(
@@ -89,8 +80,14 @@ impl Gateway {
                 let message = format!("{} stays suspended: {error}", view.address);
                 GatewayError::Refused(Rejection::new(codes::NOT_RESUMED, message))
             })?;
+        let by = MigrationTarget {
+            program: new.encode().into(),
+            plans: vec![(view.program, plan.encode().into())],
+        };
         Ok(Some(Arc::clone(
-            plans.entry(key).or_insert(Arc::new(Fix { old, new, plan })),
+            plans
+                .entry(key)
+                .or_insert(Arc::new(Fix { old, new, plan, by })),
         )))
     }
 
@@ -124,27 +121,57 @@ impl Gateway {
         Ok(None)
     }
 
-    /// Repeats a refused migration to find the reason. The shard omits it, because its rejections are replicated state.
-    async fn explain_refusal(
+    /// Checks the migration of a run. Returns `None` if it has left its old program in the meantime.
+    async fn check_fix(
         &self,
         target: &Address,
-        Fix { old, new, plan }: &Fix,
-    ) -> Option<String> {
-        let view = self.instance(target, Consistency::Local).await.ok()??.view;
-        let worker = script::run(old, view.snapshot.as_ref()?).ok()?;
-        let context = vm::TurnContext {
-            now_ms: self.groups.wall_ms(),
-            seed: [0; 16],
-            limits: &self.limits,
-            input: Some([0; 16]),
-            cause: None,
-            semantics: self.system().semantics,
+        fix: &Fix,
+    ) -> Result<Option<MigrateChecked>, GatewayError> {
+        let (name, by) = (target.without_key(), fix.by.clone());
+        let query = CheckMigration {
+            name: name.clone(),
+            after: None,
+            only: Some(target.clone()),
+            by,
+            is_busy: false,
         };
-        let blocker: Blocker = migrate((old, new), plan, &worker, None, &context).err()?;
-        let at = waits_at(old, &worker);
-        let remedy = plan
-            .remedy(old, new, &at, &blocker)
-            .map(|remedy| format!("; {remedy}"));
-        Some(format!(" at {at}: {blocker}{}", remedy.unwrap_or_default()))
+        let page = self
+            .query_shard(self.shard_of(target)?, query, Consistency::Linearisable)
+            .await?;
+        let Some(checked) = page.instances.into_iter().next() else {
+            return Ok(None);
+        };
+        let Err(blocker) = &checked.to else {
+            let (to, plans) = (ProgramId(fix.plan.to().0), fix.by.plans.clone());
+            return Ok(Some(MigrateChecked {
+                name,
+                to,
+                plans,
+                runs: vec![checked.run],
+            }));
+        };
+        let mut message = format!(
+            "{target} cannot migrate to the deployed program, and stays suspended at {}: {blocker}",
+            checked.at
+        );
+        message.extend(
+            checked
+                .differences
+                .first()
+                .map(|first| format!(" (the run {}; the new code {})", first.did, first.would)),
+        );
+        message.extend(match blocker.accept_value() {
+            Some(values) => Some(format!(
+                "; to proceed, deploy with --migrate --accept {values}, and resume again"
+            )),
+            None => fix
+                .plan
+                .remedy(&fix.old, &fix.new, &checked.at, blocker)
+                .map(|remedy| format!("; {remedy}")),
+        });
+        Err(GatewayError::Refused(Rejection::new(
+            codes::NOT_RESUMED,
+            message,
+        )))
     }
 }

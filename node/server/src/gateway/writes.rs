@@ -320,6 +320,7 @@ impl Gateway {
             | Outcome::Cut(_)
             | Outcome::Wanted(_)
             | Outcome::Migrated(_)
+            | Outcome::MigratedRuns(_)
             | Outcome::Controlled(_)
             | Outcome::Erased(_)
             | Outcome::ChannelExpectsInCut { .. } => {

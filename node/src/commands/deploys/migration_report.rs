@@ -1,10 +1,11 @@
 //! Prints the result of a migration or its dry run.
 
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 
-use api::{MigratedView, WaitView};
+use api::{DifferenceView, MigratedView, WaitView};
 
-use super::remedies::remedies;
+use super::remedies::{accepting, remedies};
 use crate::output;
 
 /// Prints how a migration would affect the running instances.
@@ -28,6 +29,7 @@ pub(in crate::commands) fn dry_run(workers: &[MigratedView], restart: bool) {
         rows,
     );
     workers.iter().for_each(|worker| changes(&worker.waits));
+    workers.iter().for_each(differences);
     if !restart {
         advise(workers);
     }
@@ -41,6 +43,51 @@ fn changes(waits: &[WaitView]) {
             output::line(&format!("  before  {}", states.before));
             output::line(&format!("  after   {}", states.after));
         }
+    }
+}
+
+/// Prints each difference between the past of the runs and the new code once, with one run as its example.
+fn differences(worker: &MigratedView) {
+    let mut groups: Vec<(&WaitView, &DifferenceView, u64)> = Vec::new();
+    for wait in worker.waits.iter().chain(&worker.warnings) {
+        for difference in &wait.differences {
+            let mut known = groups.iter_mut();
+            match known.find(|(first, known, _)| {
+                known.summary == difference.summary && first.to.is_some() == wait.to.is_some()
+            }) {
+                Some((_, _, count)) => *count += wait.instances,
+                None => groups.push((wait, difference, wait.instances)),
+            }
+        }
+    }
+    for (
+        wait,
+        DifferenceView {
+            summary,
+            did,
+            would,
+            ..
+        },
+        count,
+    ) in groups
+    {
+        let label = if wait.to.is_some() {
+            "warning"
+        } else {
+            "difference"
+        };
+        let example = format!(
+            "{}/{}",
+            worker.name,
+            wait.examples.first().map_or("", String::as_str)
+        );
+        let width = example.chars().count().max("the new code".len());
+        output::line(&format!(
+            "{label}: {summary} ({count} {})",
+            if count == 1 { "run" } else { "runs" }
+        ));
+        output::line(&format!("  {example:width$}  {did}"));
+        output::line(&format!("  {:width$}  {would}", "the new code"));
     }
 }
 
@@ -86,12 +133,14 @@ pub(in crate::commands) fn show(workers: &[MigratedView]) {
                 failure_reason(wait)
             ));
         }
+        differences(worker);
     }
     advise(workers);
 }
 
 fn planned_outcome(wait: &WaitView, restart: bool) -> String {
     match &wait.to {
+        Some(to) if !wait.differences.is_empty() => format!("continue at {to}, with a warning"),
         Some(to) => format!("continue at {to}"),
         None if restart => "restart and send earlier messages again".to_owned(),
         None => format!(
@@ -114,8 +163,30 @@ fn failure_reason(wait: &WaitView) -> String {
 /// Prints remedies for the instances that cannot migrate.
 fn advise(workers: &[MigratedView]) {
     let waits = workers.iter().flat_map(|worker| &worker.waits);
-    remedies(waits.filter_map(|wait| {
-        let remedy = wait.remedy.as_deref()?;
-        Some((wait.at.as_str(), wait.text.as_str(), remedy))
-    }));
+    let risks = waits
+        .clone()
+        .filter_map(|wait| wait.accept.as_deref())
+        .flat_map(|values| values.split(','));
+    let mut risks: BTreeSet<&str> = risks.collect();
+    if risks.contains("history") {
+        risks.retain(|risk| !matches!(*risk, "requests" | "values"));
+    }
+    let blocked = workers
+        .iter()
+        .find(|worker| worker.waits.iter().any(|wait| wait.accept.is_some()));
+    let arguments: Vec<String> = std::env::args_os()
+        .skip(1)
+        .map(|word| word.to_string_lossy().into_owned())
+        .collect();
+    let fixes = waits.filter_map(|wait| {
+        Some((
+            wait.at.as_str(),
+            wait.text.as_str(),
+            wait.remedy.as_deref()?,
+        ))
+    });
+    remedies(
+        fixes,
+        blocked.map(|worker| accepting(&arguments, &worker.name, &Vec::from_iter(risks))),
+    );
 }

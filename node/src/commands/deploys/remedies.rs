@@ -6,7 +6,11 @@ use crate::output;
 const LINE_CHARS_MAX: usize = 100;
 
 /// Prints each distinct suggested fix once, with the first script line that needs it. Items are (location, line, fix).
-pub(in crate::commands) fn remedies<'a>(waits: impl Iterator<Item = (&'a str, &'a str, &'a str)>) {
+/// `command` accepts all risks.
+pub(in crate::commands) fn remedies<'a>(
+    waits: impl Iterator<Item = (&'a str, &'a str, &'a str)>,
+    command: Option<String>,
+) {
     let mut printed: Vec<&str> = Vec::new();
     for (at, text, remedy) in waits {
         if !printed.contains(&remedy) {
@@ -15,7 +19,73 @@ pub(in crate::commands) fn remedies<'a>(waits: impl Iterator<Item = (&'a str, &'
             printed.push(remedy);
         }
     }
-    if printed.iter().any(|remedy| remedy.contains("--")) {
+    if let Some(command) = command {
+        eprintln!("to proceed: {command}");
+    } else if printed
+        .iter()
+        .any(|remedy| remedy.contains("--") && !remedy.contains("troupe deploy"))
+    {
         eprintln!("these flags belong to `troupe deploy --migrate`");
+    }
+}
+
+/// Returns the command line `arguments` as a migration of `worker` that also accepts `risks`.
+pub(super) fn accepting(arguments: &[String], worker: &str, risks: &[&str]) -> String {
+    let has = |word: &str| arguments.iter().any(|argument| argument == word);
+    let mut words = vec!["troupe"];
+    match arguments.first().map(String::as_str) {
+        // A second rollback would go back another deploy.
+        Some("rollback") if !has("--dry-run") => words.push("migrate"),
+        Some(command @ ("deploy" | "migrate" | "rollback")) => words.push(command),
+        _ => return format!("troupe migrate {worker} --accept {}", risks.join(",")),
+    }
+    let (mut rest, mut risks) = (arguments[1..].iter(), risks.to_vec());
+    while let Some(argument) = rest.next() {
+        let (flag, value) = argument
+            .split_once('=')
+            .map_or((argument.as_str(), None), |(flag, value)| {
+                (flag, Some(value))
+            });
+        let mut value = || {
+            value
+                .or_else(|| rest.next().map(String::as_str))
+                .unwrap_or_default()
+        };
+        match flag {
+            "--dry-run" | "--migrate" => {}
+            "--accept" => risks.extend(value().split(',')),
+            "--token" => words.extend([flag, if value().is_empty() { "" } else { "TOKEN" }]),
+            _ => words.push(argument),
+        }
+    }
+    words.extend((words[1] == "deploy").then_some("--migrate"));
+    risks.sort_unstable();
+    risks.dedup();
+    let words: Vec<String> = words.into_iter().map(output::shell_word).collect();
+    format!("{} --accept {}", words.join(" "), risks.join(","))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_command_that_proceeds_keeps_the_cluster_and_earlier_flags() {
+        for (typed, expected) in [
+            (
+                "deploy a&b.ts --dry-run --url u --accept=lost",
+                "deploy 'a&b.ts' --url u --migrate --accept lost,order",
+            ),
+            (
+                "rollback Order --token secret",
+                "migrate Order --token TOKEN --accept order",
+            ),
+            ("rollback Order --dry-run", "rollback Order --accept order"),
+            ("dev a.ts", "migrate Order --accept order"),
+        ] {
+            let arguments: Vec<String> = typed.split(' ').map(str::to_owned).collect();
+            assert_eq!(
+                super::accepting(&arguments, "Order", &["order"]),
+                format!("troupe {expected}")
+            );
+        }
     }
 }

@@ -141,16 +141,10 @@ fn readme(name: &str, typescript: bool) -> String {
 
 /// Quotes a path for the shell if it contains special characters.
 fn quoted(path: &str) -> String {
-    let is_plain =
-        |character: char| character.is_alphanumeric() || "-_./+,@%:=".contains(character);
     // A leading `-` would be parsed as an option.
-    let path = match path.starts_with('-') {
-        true => format!("./{path}"),
-        false => path.to_owned(),
-    };
-    match path.chars().all(is_plain) {
-        true => path,
-        false => format!("'{}'", path.replace('\'', r"'\''")),
+    match path.starts_with('-') {
+        true => output::shell_word(&format!("./{path}")),
+        false => output::shell_word(path),
     }
 }
 

@@ -10,5 +10,4 @@ mod migration_steps;
 mod random_migration;
 mod resume;
 mod standard;
-mod task_migration;
 mod verify;

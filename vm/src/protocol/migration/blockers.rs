@@ -108,13 +108,33 @@ pub enum Blocker {
     /// Only a running handler prevents the migration of a class, so the shard tries again when it has finished.
     #[error("a running handler must finish in the old code first: {0}")]
     Handler(String),
+    /// The plan alone does not decide whether the run can migrate.
+    #[error(
+        "the code before this wait has changed, so each run must be checked against its history"
+    )]
+    Unchecked,
+    /// The new code differs from the run's past.
+    #[error("{summary}")]
+    Differs {
+        /// The first difference that the user has not accepted.
+        summary: String,
+        /// The `--accept` values that allow all differences, separated by commas.
+        accept: String,
+    },
+    /// A completed `step` with this name now follows the wait.
+    #[error("the step \"{0}\" has moved from before this wait to after it, and would run twice")]
+    MovedStep(String),
+    /// The run has a value that the new code would misread.
+    #[error("this run has {0}")]
+    Outdated(String),
 }
 
 impl Blocker {
-    /// Returns the `--accept` value that overrides this reason.
+    /// Returns the `--accept` values that override this reason, separated by commas.
     #[must_use]
-    pub fn accept_value(&self) -> Option<&'static str> {
+    pub fn accept_value(&self) -> Option<&str> {
         match self {
+            Blocker::Differs { accept, .. } => Some(accept),
             Blocker::Repeated(_)
             | Blocker::Skipped(_)
             | Blocker::MovedAcrossBlock(_)
@@ -122,7 +142,10 @@ impl Blocker {
             Blocker::Attempt | Blocker::NewKey { .. } => Some("keys"),
             Blocker::UndoNotRecorded(_) => Some("undo"),
             Blocker::Lost(_) | Blocker::AmbiguousState(_) => Some("lost"),
-            Blocker::Shape(_) | Blocker::LaterVersion(_) | Blocker::Field(_) => Some("shape"),
+            Blocker::Shape(_)
+            | Blocker::LaterVersion(_)
+            | Blocker::Field(_)
+            | Blocker::Outdated(_) => Some("shape"),
             _ => None,
         }
     }

@@ -2,12 +2,14 @@
 
 mod alignment;
 mod blockers;
+mod differences;
 mod manual_pairs;
 
 use serde::{Deserialize, Serialize};
 
 pub(crate) use alignment::align;
 pub use blockers::Blocker;
+pub use differences::{Difference, DifferenceKind};
 pub use manual_pairs::ManualPair;
 pub(crate) use manual_pairs::{is_at, is_line};
 
@@ -30,6 +32,31 @@ pub struct AcceptedRisks {
     pub keys: bool,
     /// A completed step gains an undo, which does not apply to runs that are already past the step.
     pub undo: bool,
+    /// The new code would have sent a past request with other contents.
+    #[serde(skip)]
+    pub requests: bool,
+    /// A variable keeps its value, although the new code would have computed another.
+    #[serde(skip)]
+    pub values: bool,
+    /// The run migrates although its past cannot be checked. This includes `requests` and `values`.
+    #[serde(skip)]
+    pub history: bool,
+    /// The variables get the values that the new code computes from the run's history.
+    #[serde(skip)]
+    pub recompute: bool,
+}
+
+impl AcceptedRisks {
+    /// Returns the risks that all plans encode. Only the check of async code has the others.
+    pub(crate) fn encoded(self) -> AcceptedRisks {
+        AcceptedRisks {
+            requests: false,
+            values: false,
+            history: false,
+            recompute: false,
+            ..self
+        }
+    }
 }
 
 /// The reason why a plan cannot be created or decoded.

@@ -24,7 +24,7 @@ pub(super) struct Body {
     pub(super) heights: Vec<Option<Heights>>,
 }
 
-/// An operation whose position relative to a wait matters.
+/// An operation by which the waits around it are recognised.
 #[derive(Debug)]
 pub(super) struct Step {
     pub(super) at: u32,
@@ -64,6 +64,10 @@ pub(super) fn token(code: &Code, instruction: Instruction) -> String {
         Some(Data::Address(address)) => address.to_string(),
         Some(Data::Number(number)) => number.to_string(),
         Some(Data::Text(text)) => format!("\"{text}\""),
+        // Its `Debug` form shows whether it has been compiled yet.
+        Some(Data::RegExp(expression)) => {
+            format!("/{}/{:?}", expression.source(), expression.flags())
+        }
         other => format!("{other:?}"),
     };
     let key = |at: u32| key(code, at);
@@ -98,6 +102,8 @@ pub(super) fn token(code: &Code, instruction: Instruction) -> String {
             arguments,
             key: name,
         } => format!(".{}({arguments})", key(name)),
+        Native(native) => native_name(code, native).to_owned(),
+        InstanceOf(name) => format!("instanceof {}", key(name)),
         CallNative { arguments, native } => format!("{}({arguments})", native_name(code, native)),
         other => format!("{other:?}"),
     }

@@ -2,8 +2,11 @@
 //!
 //! The code that runs here has no time, randomness or script API, so a dry run gives the same result.
 
+use std::collections::BTreeMap;
+
 use super::plan::{BRAND, ClassMove, Converter, Field, FrameMove, Source, TaskPlan};
 use super::relink::{Heap, Instance, missing_capture};
+use super::replayed::{self, Replayed};
 use super::script::{Script, Unit};
 use crate::functions::RunHost;
 use crate::protocol::migration::{AcceptedRisks, Blocker};
@@ -85,6 +88,7 @@ pub(super) fn complete(
     plan: &TaskPlan,
     heap: &mut Heap<'_>,
     core: &RunCore,
+    replayed: Option<Replayed<'_>>,
     context: &TurnContext<'_>,
 ) -> Result<Used, Blocker> {
     let image = std::mem::take(&mut heap.image);
@@ -107,6 +111,8 @@ pub(super) fn complete(
             new,
             plan,
             core,
+            replayed,
+            calls: BTreeMap::new(),
             addresses,
         };
         match completer.run(heap) {
@@ -147,6 +153,9 @@ struct Completer<'a, 'p> {
     new: Unit<'a>,
     plan: &'a TaskPlan,
     core: &'a RunCore,
+    replayed: Option<Replayed<'a>>,
+    /// The number of completed calls at each wait.
+    calls: BTreeMap<(u32, u32), usize>,
     /// The worker's own address, and its outbox.
     addresses: [Slot; 2],
 }
@@ -222,16 +231,31 @@ impl<'p> Completer<'_, 'p> {
             .zip(frame.registers.iter().flatten())
             .collect();
         registers.sort_by_key(|(_, register)| matches!(register.source, Source::Closure(_)));
+        let count = self
+            .calls
+            .entry((frame.function, frame.instruction))
+            .or_default();
+        let nth = std::mem::replace(count, *count + 1);
         for (at, register) in registers {
+            let slot = (at - coroutine::REGISTERS) as u16;
+            let replayed = replayed::value_of(
+                self.replayed,
+                self.new,
+                (frame, nth),
+                (slot, &register.source),
+            )?;
             let value: Slot = match &register.source {
                 Source::Uninitialised | Source::Old(..) | Source::Completion(_) => continue,
-                Source::Literal(data) => self.machine.thaw(data)?.into(),
+                Source::Literal(data) => {
+                    self.machine.thaw(replayed.as_ref().unwrap_or(data))?.into()
+                }
+                Source::Replayed => self.machine.thaw(&replayed.unwrap_or_default())?.into(),
                 Source::Config => self.machine.thaw(&self.core.config)?.into(),
                 Source::Itself => self.addresses[0].clone(),
                 Source::Outbox => self.addresses[1].clone(),
                 Source::Closure(function) => self.closure(call, *function)?,
                 Source::State(data, name, version) => {
-                    let object = self.machine.thaw(data)?;
+                    let object = self.machine.thaw(replayed.as_ref().unwrap_or(data))?;
                     let object = self.machine.require_node(&object, "a state")?;
                     if name.is_some() && states.iter().any(|state| state.name == *name) {
                         return Err(Blocker::AmbiguousState(format!(

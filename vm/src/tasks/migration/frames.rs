@@ -3,12 +3,11 @@
 use super::bodies::{Body, Step, StepKind};
 use super::flow::Flow;
 use super::functions::is_identical;
-use super::order::Sequence;
-use super::plan::{FrameMove, Shift};
+use super::plan::FrameMove;
+use super::registers;
 use super::registers::Place;
 use super::script::Script;
 use super::terms::{Kind, Term};
-use super::{order, registers};
 use crate::protocol::migration::{AcceptedRisks, Blocker, ManualPair, PlanError, align, is_at};
 
 /// The outcome for each `Suspend` instruction of a function.
@@ -47,7 +46,7 @@ fn pair_steps(old: &Body, new: &Body) -> Vec<Option<usize>> {
     let mut pairs = align(olds.len(), news.len(), |row, column| {
         similarity(&olds[row], &news[column])
     });
-    // A wait that occurs once on each side pairs wherever it has moved. The order of steps is checked afterwards.
+    // A wait that occurs once on each side pairs wherever it has moved. A replay checks the order of steps.
     for (row, step) in olds.iter().enumerate().filter(|(_, step)| is_wait(step)) {
         let twins = |all: &[Step]| -> Vec<usize> {
             let twins = all
@@ -125,7 +124,6 @@ impl FramePlanner<'_> {
             Flow::new(old.unit.code, was.0, before),
             Flow::new(new.unit.code, is.0, after),
         ];
-        let sequences = [&Sequence::of(old, from), &Sequence::of(new, to)];
         let plan = |wait: &Step, other: &Step| {
             if was.1.kind != is.1.kind {
                 return Err(Blocker::Changed(old.unit.describe_function(from)));
@@ -141,9 +139,8 @@ impl FramePlanner<'_> {
                 instruction: other.at,
                 registers: None,
                 dropped_states: Vec::new(),
-                shifts: order::shifts(sequences, [wait, other]),
+                shifts: Vec::new(),
             };
-            self.check_undos(&frame.shifts)?;
             if !is_identical || wait.at != other.at {
                 let old = Place::new(old, (from, was), &flows[0], wait.at);
                 let new = Place::new(new, (to, is), &flows[1], other.at);
@@ -151,7 +148,6 @@ impl FramePlanner<'_> {
                     registers::plan(old, new, self.accepted, self.main == Some(from))?;
                 (frame.registers, frame.dropped_states) = (Some(registers), dropped);
             }
-            frame.shifts.retain(|_| !self.accepted.order);
             Ok(frame)
         };
         let waits = before
@@ -166,29 +162,6 @@ impl FramePlanner<'_> {
             (wait.at, other.and_then(|other| plan(wait, other)))
         });
         Ok(moves.collect())
-    }
-
-    /// Fails if the code before the wait has gained an undo, but no step to which it could belong.
-    fn check_undos(&self, shifts: &[Shift]) -> Result<(), Blocker> {
-        let before = || {
-            shifts
-                .iter()
-                .filter(|shift| shift.is_before && !shift.is_nested)
-        };
-        let undos = |is_added: bool| {
-            before().filter(move |shift| shift.is_added == is_added && shift.step == "`undo()`")
-        };
-        let has_new_step = before().any(|shift| shift.is_added && shift.is_wait);
-        match undos(true).next() {
-            Some(undo)
-                if undos(true).count() > undos(false).count()
-                    && !has_new_step
-                    && !self.accepted.undo =>
-            {
-                Err(Blocker::UndoNotRecorded(undo.at.clone()))
-            }
-            _ => Ok(()),
-        }
     }
 
     fn pair_manually(

@@ -4,25 +4,33 @@
 //! of their bases, and `classes` and `states` their data. Applying the [`TaskPlan`] to a run has two phases. `relink`
 //! rewrites the heap without running code, and `complete` runs the initialisers of new fields and the `migrate`
 //! functions. Whatever has no counterpart blocks the migration only if the run still refers to it afterwards.
+//!
+//! A plan says where a run would continue, not whether that is safe. Unless the code before the wait is `unchanged`,
+//! `check` decides that from the run's history.
 
 mod bodies;
 mod captures;
+mod check;
 mod classes;
 mod complete;
+mod digests;
 mod flow;
 mod frames;
 mod functions;
 mod handlers;
 mod links;
 mod manual_pairs;
-mod order;
 mod overlay;
 mod plan;
 mod registers;
 mod relink;
+mod replayed;
 mod script;
+mod shapes;
 mod states;
 mod terms;
+mod unchanged;
+mod waits;
 
 use std::sync::Arc;
 
@@ -33,13 +41,15 @@ use crate::tasks::Tasks;
 use bodies::Renames;
 use frames::FramePlanner;
 use functions::Outline;
-use js::bytecode::standard::FileOrigin;
 use js::data::value::NodeId;
-use plan::{FunctionMove, check_order};
+use plan::{Checks, FunctionMove, Shapes};
+use replayed::Replayed;
 use script::{Script, Unit};
 
+pub(crate) use check::{Decision, INSTRUCTIONS_MAX, Move, Past, RunState, TaskChecker};
 pub(crate) use handlers::without_handlers;
 pub(crate) use plan::TaskPlan;
+pub(crate) use waits::waits;
 
 type Side<'a> = (&'a Program, &'a WorkerDefinition);
 
@@ -63,7 +73,7 @@ pub(crate) fn plan(
         .collect();
     let none = Renames::new();
     let mut plan = TaskPlan {
-        accepted,
+        accepted: accepted.encoded(),
         ..TaskPlan::default()
     };
     let forms = (form(old.1), form(new.1));
@@ -109,7 +119,32 @@ pub(crate) fn plan(
     plan_conversion(&mut plan, old.worker, new.worker, migrate);
     let converted = root.filter(|_| plan.conversion.is_some());
     plan.classes = classes::plan(&unrenamed, &new, &plan.links, &renames, converted);
+    plan.checks = Some(Checks {
+        is_placed: manual.iter().any(ManualPair::pairs_lines),
+        renames: renames.clone(),
+        ..plan_checks([&unrenamed, &new], &plan, accepted)
+    });
     Ok(plan)
+}
+
+fn plan_checks([old, new]: [&Script<'_>; 2], plan: &TaskPlan, accepted: AcceptedRisks) -> Checks {
+    let version = |script: &Script<'_>| script.worker.class().map(|class| class.version);
+    Checks {
+        unchanged: unchanged::plan([old, new], plan),
+        shapes: Shapes {
+            is_waived: accepted.shape
+                || version(old) != version(new)
+                || plan.states.iter().any(|state| state.change.is_ok()),
+            literals: shapes::extended_literals(old.unit, new.unit),
+            members: shapes::changed_members(old.unit, new.unit, &plan.links),
+        },
+        message_loops: waits::message_loops(old),
+        accepts_requests: accepted.requests,
+        accepts_values: accepted.values,
+        accepts_history: accepted.history,
+        accepts_recompute: accepted.recompute,
+        ..Checks::default()
+    }
 }
 
 /// Compares the versions of a class. A rollback never calls `migrate`, which cannot know later versions.
@@ -159,63 +194,19 @@ fn is_called_once(script: &Script<'_>) -> bool {
         })
 }
 
-/// Lists the lines at which a run can wait, each with its new line or the reason why it cannot migrate. A class waits
-/// between its handlers at its own line.
-pub(crate) fn waits(
-    plan: &TaskPlan,
-    old: Side<'_>,
-    new: Side<'_>,
-) -> Vec<(String, Result<String, Blocker>)> {
-    let line = |(program, worker): Side<'_>| {
-        crate::tasks::table::Location::Offset(worker.span.start).line(program)
-    };
-    let renames = Renames::new();
-    let (Some(script), Some(unit), None) =
-        (Script::new(old, &renames), Unit::of(new.0), &plan.refusal)
-    else {
-        return vec![(
-            line(old),
-            Err(plan.refusal.clone().unwrap_or(Blocker::NoMatch)),
-        )];
-    };
-    let mut waits = Vec::new();
-    let data = complete::check_data(plan, &script);
-    if old.1.class().is_some() || data.is_err() {
-        waits.push((old.1.span.start, line(old), data.map(|()| line(new))));
+impl TaskPlan {
+    /// Returns whether a run of the program `old` may follow the plan without a check of its history.
+    pub(crate) fn needs_no_replay(&self, old: &Program, tasks: &Tasks) -> bool {
+        let checks = self.checks.as_ref().zip(Unit::of(old));
+        checks.is_none_or(|(checks, old)| checks.unchanged.covers(old, tasks))
     }
-    for (index, (function, details)) in script.unit.functions() {
-        if details.origin != FileOrigin::Script || script.is_of_other_worker(index) {
-            continue;
-        }
-        for wait in script.body(index).waits() {
-            let frame = match (plan.function(index), plan.frame(index, wait.at)) {
-                (FunctionMove::Blocked(reason), _) if script.creator(index).is_some() => {
-                    Err(Blocker::clone(reason))
-                }
-                (_, Some(frame)) => frame.as_ref().map_err(Blocker::clone),
-                (_, None) => Err(Blocker::Reference(script.unit.describe_function(index))),
-            };
-            let to = frame.and_then(|frame| {
-                check_order(&Vec::from_iter(&frame.shifts))?;
-                Ok(unit.line_at(frame.function, frame.instruction))
-            });
-            let to = match to {
-                Err(_) if is_in_handler(&script, index) => {
-                    Ok(crate::protocol::migration::AFTER_HANDLER.to_owned())
-                }
-                to => to,
-            };
-            waits.push((
-                function.span_of(wait.at).start,
-                script.unit.line_at(index, wait.at),
-                to,
-            ));
-        }
-    }
-    waits.sort_by_key(|(offset, ..)| *offset);
-    let mut waits: Vec<_> = waits.into_iter().map(|(_, at, to)| (at, to)).collect();
-    waits.dedup();
-    waits
+}
+
+/// Returns the functions and instructions at which the script's own code waits.
+pub(crate) fn waits_of(program: &Program, tasks: &Tasks) -> Vec<(u32, u32)> {
+    Unit::of(program)
+        .map(|unit| unit.waits_of(tasks))
+        .unwrap_or_default()
 }
 
 /// The heap and table of a run in the new program.
@@ -232,43 +223,43 @@ pub(crate) fn foreign_plan() -> Blocker {
     Blocker::Incompatible("the plan belongs to another worker".to_owned())
 }
 
-/// Moves the heap and table of a run to `definition` in the new program.
+/// Relinks the heap and table of a run for the new program.
 pub(crate) fn migrate(
-    (old, new): (&Program, &Program),
+    sides: [Side<'_>; 2],
     plan: &TaskPlan,
-    definition: &WorkerDefinition,
-    core: &RunCore,
-    tasks: &Tasks,
+    (core, tasks): (&RunCore, &Tasks),
+    replayed: Option<Replayed<'_>>,
     context: &TurnContext<'_>,
 ) -> Result<MovedTasks, Blocker> {
+    let [(old, _), (new, definition)] = sides;
     let units = Unit::of(old).zip(Unit::of(new)).ok_or_else(foreign_plan)?;
     handlers::check_concurrency(tasks, definition)?;
     let mut heap = relink::relink(units, plan, tasks)?;
-    let used = complete::complete(units.1, plan, &mut heap, core, context)?;
+    let mut used = complete::complete(units.1, plan, &mut heap, core, replayed, context)?;
     heap.collect(units.1)?;
+    let moved = Tasks {
+        base: Arc::clone(new.code().shared_base()),
+        kind: definition.task_kind(),
+        image: heap.image,
+        root: heap.root,
+        table: (!heap.table.is_empty()).then(|| Arc::new(heap.table)),
+    };
+    if let Some(checks) = plan
+        .checks
+        .as_ref()
+        .filter(|checks| !checks.shapes.is_waived && !checks.unchanged.is_all)
+    {
+        if definition.class().is_some() {
+            used.instructions += shapes::check_fields(sides, core, &moved, context)?;
+        }
+        if definition.class().is_some() || !checks.unchanged.covers(units.0, tasks) {
+            checks.shapes.check(&moved)?;
+        }
+    }
     Ok(MovedTasks {
-        tasks: Tasks {
-            base: Arc::clone(new.code().shared_base()),
-            kind: definition.task_kind(),
-            image: heap.image,
-            root: heap.root,
-            table: (!heap.table.is_empty()).then(|| Arc::new(heap.table)),
-        },
+        tasks: moved,
         used,
         is_converted: heap.is_converted,
         reset: heap.reset,
     })
-}
-
-/// Returns whether a function lies within a handler of the worker's class.
-fn is_in_handler(script: &Script<'_>, function: u32) -> bool {
-    let Some((class, main)) = script.worker.class().zip(script.main()) else {
-        return false;
-    };
-    let mut handlers = script
-        .unit
-        .functions()
-        .filter(|(_, (code, _))| class.handlers.iter().any(|name| code.name == **name));
-    handlers
-        .any(|(handler, _)| script.is_within(handler, main) && script.is_within(function, handler))
 }

@@ -1,5 +1,7 @@
 //! [`TaskPlan`]: the decisions of a migration. Plans are stored in the log, so fields and variants are only appended.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::protocol::migration::{AcceptedRisks, Blocker};
@@ -28,6 +30,52 @@ pub(crate) struct TaskPlan {
     pub(super) main: Option<u32>,
     /// The `migrate` function of the worker's class and the old version, if the instance must be converted.
     pub(super) conversion: Option<(NodeId, u32)>,
+    /// `None` in plans from before semantics version 5, which apply to every run. It is encoded after the plan.
+    #[serde(skip)]
+    pub(crate) checks: Option<Checks>,
+}
+
+/// The conditions under which a run may follow the plan.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Checks {
+    pub(super) unchanged: Unchanged,
+    pub(super) shapes: Shapes,
+    /// The old waits at which a loop receives its next message.
+    pub(super) message_loops: Vec<(u32, u32)>,
+    /// The names that `--place` has paired, and whether it has paired lines.
+    pub(super) renames: BTreeMap<String, String>,
+    pub(super) is_placed: bool,
+    pub(super) accepts_requests: bool,
+    pub(super) accepts_values: bool,
+    pub(super) accepts_history: bool,
+    pub(super) accepts_recompute: bool,
+}
+
+/// The parts of a worker that are unchanged, including all that they use.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Unchanged {
+    pub(super) is_all: bool,
+    /// The waits before which nothing has changed, by old function and instruction, sorted.
+    pub(super) waits: Vec<(u32, u32)>,
+    pub(super) handlers: Vec<String>,
+}
+
+/// The stored values that the new code would misread.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Shapes {
+    /// Whether the user has taken care of them, with a new `version` or `--accept shape`.
+    pub(super) is_waived: bool,
+    /// The old keys of each object literal that has gained a property, and a description.
+    pub(super) literals: Vec<(Vec<String>, String)>,
+    pub(super) members: Vec<Member>,
+}
+
+/// A member of an enum whose value has changed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Member {
+    pub(super) name: String,
+    pub(super) before: Data,
+    pub(super) after: Data,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -118,9 +166,11 @@ pub(super) enum Source {
     Itself,
     Config,
     Outbox,
+    /// A new variable whose value only a replay can give.
+    Replayed,
 }
 
-/// A step that one side of a wait has gained or lost.
+/// A step that one side of a wait has gained or lost. Only the logged plans of semantics version 4 have these.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Shift {
     /// A hash of the step's target, or of the whole step.
@@ -187,6 +237,31 @@ impl ClassMove {
 }
 
 impl TaskPlan {
+    /// Returns a plan that keeps every run in its program.
+    pub(crate) fn refusing(reason: Blocker) -> TaskPlan {
+        TaskPlan {
+            refusal: Some(reason),
+            ..TaskPlan::default()
+        }
+    }
+
+    pub(super) fn all_accepted(&self) -> AcceptedRisks {
+        self.checks
+            .as_ref()
+            .map_or(self.accepted, |checks| AcceptedRisks {
+                requests: checks.accepts_requests,
+                values: checks.accepts_values,
+                history: checks.accepts_history,
+                recompute: checks.accepts_recompute,
+                ..self.accepted
+            })
+    }
+
+    /// Returns whether the version or the declared shape of one of a run's states has changed.
+    pub(super) fn converts(&self, tasks: &crate::tasks::Tasks) -> bool {
+        self.conversion.is_some() || !(self.states.is_empty() || tasks.table().states.is_empty())
+    }
+
     pub(super) fn link(&self, id: NodeId) -> Link {
         let link = self.links.get(id.index() as usize);
         link.copied().unwrap_or(Link::Missing)

@@ -285,10 +285,7 @@ fn source(
     match new.initial(variable, is_main) {
         Some(source) => Ok(source),
         None if !new.is_needed(variable) => Ok(Source::Uninitialised),
-        None => Err(Blocker::Variable {
-            name,
-            function: new.script.unit.describe_function(new.index),
-        }),
+        None => Ok(Source::Replayed),
     }
 }
 

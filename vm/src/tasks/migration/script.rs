@@ -6,11 +6,13 @@ use super::bodies::{Body, Renames, StepKind, key};
 use crate::commands::instruction;
 use crate::commands::instruction::OperandIndex;
 use crate::program::{Program, WorkerDefinition};
+use crate::tasks::Tasks;
 use crate::tasks::table::Location;
 use js::bytecode::standard::{Details, FileOrigin, Standard, Statement};
 use js::bytecode::{Code, Function, Instruction};
 use js::data::value::NodeId;
 use js::data::{Capture, Data};
+use js::image::layout::coroutine;
 use js::image::{Base, Class, Node, Slot};
 
 /// A standard program.
@@ -56,6 +58,33 @@ impl<'a> Unit<'a> {
         self.node(id)
             .filter(|node| node.class == Class::Closure)
             .map(|node| node.word)
+    }
+
+    /// Returns the function and the instruction of a node that is a suspended call of the script's own code.
+    pub(super) fn wait_of(&self, tasks: &Tasks, call: &Node) -> Option<(u32, u32)> {
+        let is_call = matches!(
+            call.class,
+            Class::AsyncCall | Class::Generator | Class::AsyncGenerator
+        );
+        let function = tasks
+            .node(
+                call.slot(coroutine::FUNCTION)
+                    .as_node()
+                    .filter(|_| is_call)?,
+            )?
+            .word;
+        (self.function(function)?.1.origin == FileOrigin::Script).then_some((function, call.word))
+    }
+
+    /// Returns the distinct places in the script's own code at which a run awaits something, sorted.
+    pub(super) fn waits_of(&self, tasks: &Tasks) -> Vec<(u32, u32)> {
+        let calls = tasks
+            .table()
+            .suspended
+            .iter()
+            .filter_map(|call| tasks.node(*call));
+        let waits: BTreeSet<_> = calls.filter_map(|call| self.wait_of(tasks, call)).collect();
+        Vec::from_iter(waits)
     }
 
     /// Returns the value of a module variable at deployment.
@@ -178,8 +207,6 @@ pub(super) struct Script<'a> {
     /// The module variables that a function assigns.
     assigned: BTreeSet<u32>,
     creators: BTreeMap<u32, (u32, u32)>,
-    /// The functions of the script that the worker may run, by name.
-    named: BTreeMap<String, Vec<u32>>,
     empty: Body,
 }
 
@@ -213,30 +240,15 @@ impl<'a> Script<'a> {
                 }
             }
         }
-        let mut script = Script {
+        Some(Script {
             unit,
             worker,
             bodies,
             creators,
             renames,
             assigned: assigned.collect(),
-            named: BTreeMap::new(),
             empty: Body::default(),
-        };
-        for (index, (function, details)) in unit.functions() {
-            if details.origin == FileOrigin::Script && !script.is_of_other_worker(index) {
-                script
-                    .named
-                    .entry(function.name.to_string())
-                    .or_default()
-                    .push(index);
-            }
-        }
-        Some(script)
-    }
-
-    pub(super) fn functions_named(&self, name: &str) -> &[u32] {
-        self.named.get(name).map_or(&[], Vec::as_slice)
+        })
     }
 
     pub(super) fn body(&self, function: u32) -> &Body {

@@ -168,7 +168,7 @@ pub(super) fn call_label(callee: &Term, arguments: &[Rc<Term>]) -> String {
     }
 }
 
-/// Returns whether a call is known to have no effect, so that an edit may move it across a wait.
+/// Returns whether a call is known to have no effect, so that it says little about the waits around it.
 pub(super) fn is_pure(callee: &Term) -> bool {
     const METHODS: &[&str] = &[
         "at",

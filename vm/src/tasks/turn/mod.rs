@@ -58,6 +58,7 @@ use scheduler::Scheduler;
 use states::Inheritance;
 
 pub(crate) use queries::read_getter;
+pub(crate) use requests::is_key_header;
 pub(crate) use tracer::Tracer;
 
 /// The parts of a turn that do not change.

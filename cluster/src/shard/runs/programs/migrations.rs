@@ -11,7 +11,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use bytes::Bytes;
 
 use crate::engine::{Context, MigratedRun, Migration};
-use crate::entries::command::Migrate;
+use crate::entries::command::{Migrate, MigrateChecked};
 use crate::entries::outcome::Migrated;
 use crate::keys::{self, decode};
 use crate::large;
@@ -44,18 +44,26 @@ enum Attempt {
 type Postponed = (ProgramId, Box<dyn Migration>);
 
 impl Workers {
+    fn decode_plans(
+        &mut self,
+        to: ProgramId,
+        plans: &[(ProgramId, Bytes)],
+    ) -> Result<Result<Migrations, String>, ShardError> {
+        let program = self.outbox.installed(to)?.map_err(|cause| cause.message);
+        Ok(program.and_then(|program| {
+            plans
+                .iter()
+                .map(|(from, plan)| Ok((*from, program.migration(plan)?)))
+                .collect()
+        }))
+    }
+
     /// Migrates the next page of a worker's instances.
     pub(crate) fn migrate(
         &mut self,
         migrate: &Migrate,
     ) -> Result<Result<Migrated, String>, ShardError> {
-        let program = match self.outbox.installed(migrate.to)? {
-            Ok(program) => program,
-            Err(cause) => return Ok(Err(cause.message)),
-        };
-        let migrations = migrate.plans.iter();
-        let migrations = migrations.map(|(from, plan)| Ok((*from, program.migration(plan)?)));
-        let migrations: Migrations = match migrations.collect::<Result<_, String>>() {
+        let migrations = match self.decode_plans(migrate.to, &migrate.plans)? {
             Ok(migrations) => migrations,
             Err(reason) => return Ok(Err(reason)),
         };
@@ -83,7 +91,7 @@ impl Workers {
                 && stored.status == InstanceStatus::Running
                 && let Some((handle, instance)) = self.take(&stored.address)?
             {
-                match self.migrate_one(handle, instance, migrate.to, &**migration)? {
+                match self.migrate_one(handle, instance, migrate.to, &**migration, None)? {
                     Attempt::Moved(used) => {
                         (moved, instructions) = (moved + 1, instructions + used);
                     }
@@ -100,44 +108,70 @@ impl Workers {
         Ok(Ok(Migrated { moved, next }))
     }
 
-    /// Migrates one run if it is suspended on another program. Returns false if the migration is refused.
-    pub(in crate::shard) fn migrate_suspended(
+    /// Applies verdicts within the budget of the command. Returns whether each of those runs has the new program.
+    pub(crate) fn migrate_checked(
         &mut self,
-        address: &transport::Address,
-        to: ProgramId,
-        plan: &[u8],
-    ) -> Result<bool, ShardError> {
-        let program = self.outbox.installed(to)?.ok();
-        let Some(migration) = program.and_then(|program| program.migration(plan).ok()) else {
-            return Ok(false);
+        checked: &MigrateChecked,
+    ) -> Result<Result<Vec<bool>, String>, ShardError> {
+        let migrations = match self.decode_plans(checked.to, &checked.plans)? {
+            Ok(migrations) => migrations,
+            Err(reason) => return Ok(Err(reason)),
         };
-        let Some((handle, instance)) = self.take(address)? else {
-            return Ok(false);
-        };
-        if instance.record.program == to || !instance.record.is_suspended() {
-            self.cache.put(handle, instance);
-            return Ok(true);
+        let records = &self.outbox.records;
+        let (rows, instructions_max) = (
+            records.page_rows(MIGRATION_PAGE),
+            records.slice.unwrap_or(MIGRATION_INSTRUCTIONS),
+        );
+        let (mut results, mut instructions) = (Vec::new(), 0);
+        for run in checked.runs.iter().take(rows) {
+            if instructions > instructions_max {
+                break;
+            }
+            let Some((handle, instance)) = self.take(&run.address)? else {
+                results.push(false);
+                continue;
+            };
+            let record = &instance.record;
+            let is_checked = (record.run, record.program, record.status)
+                == (run.run, run.program, InstanceStatus::Running);
+            let Some((_, migration)) = migrations
+                .iter()
+                .find(|(from, _)| is_checked && *from == run.program)
+            else {
+                results.push(record.program == checked.to);
+                self.cache.put(handle, instance);
+                continue;
+            };
+            let attempt = self.migrate_one(
+                handle,
+                instance,
+                checked.to,
+                &**migration,
+                Some(&run.verdict),
+            )?;
+            results.push(matches!(attempt, Attempt::Moved(_)));
+            if let Attempt::Moved(used) = attempt {
+                instructions += used;
+            }
         }
-        Ok(matches!(
-            self.migrate_one(handle, instance, to, &*migration)?,
-            Attempt::Moved(_)
-        ))
+        Ok(Ok(results))
     }
 
     /// Returns whether a later deploy has replaced the target program. Always false before semantics version 3.
     pub(in crate::shard) fn is_superseded(
         &mut self,
-        migrate: &Migrate,
+        name: &transport::Address,
+        to: ProgramId,
     ) -> Result<bool, ShardError> {
-        let serves = self.outbox.programs.active(&migrate.name);
+        let serves = self.outbox.programs.active(name);
         if !vm::semantics::skips_superseded_migrations(self.outbox.records.semantics)
-            || serves.is_none_or(|serves| serves == migrate.to)
+            || serves.is_none_or(|serves| serves == to)
         {
             return Ok(false);
         }
         // An unexported child may share its name with another script's worker, whose deploy does not supersede it.
-        let program = self.outbox.installed(migrate.to)?.ok();
-        let worker = program.and_then(|program| program.worker(migrate.name.name()));
+        let program = self.outbox.installed(to)?.ok();
+        let worker = program.and_then(|program| program.worker(name.name()));
         Ok(worker.is_some_and(|worker| worker.exported))
     }
 
@@ -149,7 +183,7 @@ impl Workers {
     ) -> Result<(), ShardError> {
         match self.postponed_migration(&instance.record)? {
             Some((to, migration)) => self
-                .migrate_one(handle, instance, to, &*migration)
+                .migrate_one(handle, instance, to, &*migration, None)
                 .map(drop),
             None => {
                 self.cache.put(handle, instance);
@@ -178,7 +212,7 @@ impl Workers {
         let Some((_, plan)) = plan else {
             return Ok(None);
         };
-        if self.is_superseded(&migrate)? {
+        if self.is_superseded(&migrate.name, migrate.to)? {
             return Ok(None);
         }
         let program = self.outbox.installed(migrate.to)?.ok();
@@ -192,6 +226,7 @@ impl Workers {
         mut instance: Box<Instance>,
         to: ProgramId,
         migration: &dyn Migration,
+        verdict: Option<&[u8]>,
     ) -> Result<Attempt, ShardError> {
         self.outbox.load_run(&mut instance)?;
         let facts = self
@@ -204,7 +239,10 @@ impl Workers {
             && facts.is_some_and(|facts| facts.restarts_from_start);
         let moved = match restarts_from_start {
             true => None,
-            false => self.outbox.records.migrate_run(&instance, to, migration)?,
+            false => self
+                .outbox
+                .records
+                .migrate_run(&instance, to, migration, verdict)?,
         };
         let Some(moved) = moved else {
             let run = instance.run.as_deref();
@@ -319,6 +357,7 @@ impl Records {
         instance: &Instance,
         to: ProgramId,
         migration: &dyn Migration,
+        verdict: Option<&[u8]>,
     ) -> Result<Option<MigratedRun>, ShardError> {
         let context = Context {
             now_ms: self.now_ms,
@@ -335,7 +374,7 @@ impl Records {
         let unconverted = query::frame_before(&*self.store, &instance.record, to)?;
         let unconverted = unconverted.as_ref().map(|frame| &*frame.snapshot);
         let moved = catch_unwind(AssertUnwindSafe(|| {
-            migration.migrate(run, unconverted, &context)
+            migration.migrate(run, unconverted, verdict, &context)
         }));
         Ok(moved.ok().and_then(Result::ok))
     }

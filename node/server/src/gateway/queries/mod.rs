@@ -7,6 +7,7 @@ pub(crate) mod expression;
 mod flow;
 mod isolation;
 mod listing;
+pub(crate) mod migration_check;
 pub(crate) mod migration_preview;
 mod records;
 pub(crate) mod select;
@@ -25,16 +26,18 @@ use serde::{Deserialize, Serialize};
 use transport::{Address, HybridTime, MessageId, Namespace, ShardId};
 
 use super::Gateway;
-use super::queries::migration_preview::{MigrationTarget, PreviewPage};
+use super::queries::migration_preview::PreviewPage;
 use super::queries::select::{Select, Selected};
 use super::reply_status::{ReplyStatus, reply_status};
 pub use isolation::{Backlogs, QuotaUsage, StoredBytes};
 pub use listing::{
     BacklogOf, CountLetters, Find, ListRow, ListRows, Minutes, OpenRequests, Problems,
 };
+use migration_check::MigrationTarget;
 
 pub use details::{Deploys, LatestRun, Links, Mailbox, RequestBodies, SendTimes};
 pub use flow::{Missed, WaitsFor};
+pub use migration_check::CheckMigration;
 pub use records::{DetailedHistory, ProblemMembers};
 
 /// A read-only query on a shard's state.

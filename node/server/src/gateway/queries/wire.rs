@@ -143,7 +143,7 @@ pub(in crate::gateway) fn decode_query(call: &[u8]) -> Result<IncomingQuery, Str
     one_of! {
         Instance Instances History Output Computed Message Story Serving Program DeadLetters Sent Received Frame
         Missed WaitsFor
-        Reply PreviewMigration InstancesByStatus Counts LastUntil StepTime
+        Reply PreviewMigration CheckMigration InstancesByStatus Counts LastUntil StepTime
         Backlogs QuotaUsage StoredBytes
         LimitsSince ServedAt ServedBefore IsPaused Labelled LabelsOf NextTimer DefersMailbox CallbackToken
         ScheduledRun Requests InterimCondition

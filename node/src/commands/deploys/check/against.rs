@@ -25,7 +25,7 @@ pub(super) struct WaitOutcome {
 /// The reason why instances cannot migrate, and how to fix it.
 struct Obstacle {
     text: String,
-    accept: Option<&'static str>,
+    accept: Option<String>,
     remedy: Option<String>,
 }
 
@@ -76,7 +76,7 @@ fn of_worker(old: &Program, worker: &str, programs: &[Program]) -> Vec<WaitOutco
             let waits = waits.map(|(at, to)| {
                 let why = |stays: Blocker| Obstacle {
                     text: stays.to_string(),
-                    accept: stays.accept_value(),
+                    accept: stays.accept_value().map(str::to_owned),
                     remedy: plan.remedy(old, new, &at, &stays),
                 };
                 let to = to.map_err(why);
@@ -101,15 +101,21 @@ pub(super) fn print(waits: &[WaitOutcome]) {
     let rows = waits.iter().map(|wait| {
         let then = match &wait.to {
             Ok(to) => format!("continue at {to}"),
+            Err(why) if why.text == Blocker::Unchecked.to_string() => {
+                "depends on the run's history".to_owned()
+            }
             Err(why) => format!("cannot migrate: {}", why.text),
         };
         vec![wait.worker.clone(), wait.at.clone(), then]
     });
     output::table(&["worker", "waiting at", "outcome"], rows);
-    remedies(waits.iter().filter_map(|wait| {
-        let remedy = wait.to.as_ref().err()?.remedy.as_deref()?;
-        Some((wait.at.as_str(), wait.text.as_str(), remedy))
-    }));
+    remedies(
+        waits.iter().filter_map(|wait| {
+            let remedy = wait.to.as_ref().err()?.remedy.as_deref()?;
+            Some((wait.at.as_str(), wait.text.as_str(), remedy))
+        }),
+        None,
+    );
 }
 
 pub(super) fn to_json(waits: &[WaitOutcome]) -> Value {
@@ -121,7 +127,7 @@ pub(super) fn to_json(waits: &[WaitOutcome]) -> Value {
             "text": wait.text,
             "to": wait.to.as_ref().ok(),
             "why": why.map(|why| &why.text),
-            "accept": why.and_then(|why| why.accept),
+            "accept": why.and_then(|why| why.accept.as_deref()),
             "remedy": why.and_then(|why| why.remedy.as_deref()),
         })
     });

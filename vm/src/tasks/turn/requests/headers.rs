@@ -49,6 +49,11 @@ fn header_key(value: &str) -> StepKey {
     StepKey(step_hash(b"header", &[value.as_bytes()]))
 }
 
+/// Returns whether a header with this lower-case name holds an idempotency key.
+pub(crate) fn is_key_header(name: &str) -> bool {
+    name.contains("idempoten") || name == "paypal-request-id"
+}
+
 fn is_selector(name: &str) -> bool {
     let has_part = |parts: &[&str]| name.split(['-', '_']).any(|part| parts.contains(&part));
     (has_part(&SELECTORS) && !has_part(&["token", "signature"]))
@@ -68,7 +73,7 @@ impl Scheduler<'_, '_> {
         let mut random = None;
         for (name, value) in headers.properties().iter() {
             let lower = name.to_string_lossy().to_ascii_lowercase();
-            let is_key = lower.contains("idempoten") || lower == "paypal-request-id";
+            let is_key = is_key_header(&lower);
             if let Some(text) = value.as_text().filter(|_| is_key && random.is_none()) {
                 random = self.random_header(name, text.to_string_lossy(), fingerprint);
                 if let Some(random) = &random {

@@ -21,6 +21,8 @@ use headers::RandomHeader;
 use js::data::{Address, Data};
 use js::error::Trap;
 
+pub(crate) use headers::is_key_header;
+
 /// The longest `timeout` that a cancellation waits for.
 const SHORT_TIMEOUT_MS: u64 = 60 * 60 * 1000;
 

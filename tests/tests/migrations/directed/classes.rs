@@ -88,3 +88,35 @@ fn a_worker_keeps_its_form() {
         [FUNCTION, &class(COUNTER), "", "|", "stays: and is now a class"],
     ]);
 }
+
+#[test]
+#[rustfmt::skip]
+fn a_stored_value_of_another_shape_needs_a_new_version() {
+    const CART: &str = "items = []; add(n) { this.items.push({ id: n, count: 1 }) } sum() { return this.items.map(item => item.count) }";
+    const STATUS: &str = "enum S { Open, Paid } @@ status = S.Open; pay() { this.status = S.Paid }";
+    let taxed = CART.replace("count: 1", "count: 1, tax: 2").replace("item.count", "item.tax");
+    check(class, &[
+        ["terms = { limit: 9 }", "terms = { limit: 9, fee: 5 }", "", "|", "stays: nothing in `this.terms.fee`, where a new instance has a number [shape]"],
+        ["const D = { a: {} }; @@ #terms = structuredClone(D)", "const D = { a: { fee: 5 } }; @@ #terms = structuredClone(D)", "", "|", "stays: `this.#terms.a.fee`"],
+        ["terms = {}; set() { this.terms.fee = 1 }", "terms = { fee: 5 }", "", "set() | state", "{terms:{fee:1}}"],
+        ["terms = {}", "terms = { fee: 5 } %% version: 2, migrate: () => ({ terms: { fee: 1 } })", "", "| state", "{terms:{fee:1}}"],
+        ["seen = []", "seen = new Set()", "", "|", "stays: an array in `this.seen`"],
+        [CART, &taxed, "", "add(1) |", "stays: without the property `tax`"],
+        [CART, &taxed, "", "| add(1) sum()", "null [2]"],
+        [STATUS, &STATUS.replace("Open, Paid", "Open, Review, Paid"), "", "pay() |", "stays: the value 1, which meant `S.Paid`"],
+        [STATUS, &STATUS.replace("Open, Paid", "Open, Paid, Review"), "", "pay() | state", "{status:1}"],
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn only_the_running_handler_is_replayed() {
+    const BUY: &str = "n = 0; add(by) { this.n += by } async buy(cents) { await call(Bank, cents); await sleep(5); return this.n }";
+    let edited = BUY.replace("+= by", "+= 10 * by").replace("return this", "return -this");
+    check(class, &[
+        [BUY, &edited.replace("cents", "amount"), "", "add(1) buy(2) reply | timer", "-1"],
+        [BUY, &edited.replace("Bank, cents", "Bank, cents + 1"), "", "add(1) buy(2) reply |", "stays: must finish in the old code first"],
+        [BUY, &edited.replace("Bank, cents", "Bank, cents + 1"), "requests", "add(1) buy(2) reply | timer", "(Changed) -1"],
+        [BUY, &edited, "", "add(1) buy(2) reply prune | timer", "-1"],
+    ]);
+}

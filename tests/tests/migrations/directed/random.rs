@@ -4,7 +4,7 @@
 //! `TROUPE_TEST_SEED` sets the random seed (default 0).
 
 use super::{Run, compile, function, plan};
-use crate::test_support::Random;
+use crate::random::Random;
 
 /// Statements in which `B` is a block, `N` a fresh number, and `~` a place for an edit.
 const STATEMENTS: &[&str] = &[
@@ -34,7 +34,9 @@ fn block(random: &mut Random, depth: u32, fresh: &mut u32) -> String {
     for _ in 0..=random.below(2) {
         *fresh += 1;
         let choices = if depth == 0 { 4 } else { STATEMENTS.len() };
-        let statement = STATEMENTS[random.below(choices)].replace('N', &fresh.to_string());
+        let statement = random
+            .pick(&STATEMENTS[..choices])
+            .replace('N', &fresh.to_string());
         for (at, part) in statement.split('B').enumerate() {
             if at > 0 {
                 text += &block(random, depth - 1, fresh);
@@ -62,7 +64,7 @@ fn edited(template: &str, random: &mut Random) -> String {
 
 #[test]
 fn neutral_edits_never_change_a_run() {
-    let mut random = Random::from_environment();
+    let mut random = Random(crate::setting("TROUPE_TEST_SEED").unwrap_or(0));
     let mut moves = 0;
     for _ in 0..12 {
         let body = block(&mut random, 2, &mut 0);

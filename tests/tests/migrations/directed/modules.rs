@@ -7,9 +7,9 @@ use super::{check, function};
 fn unchanged_module_state_is_kept() {
     const COUNT: &str = "let n = 0; const seen = new Map(); @@ for (;;) { const m = await receive(); out([++n, seen.set(m, {}).size]) }";
     check(function, &[
-        [COUNT, &format!("const first = [{{}}]; {}", COUNT.replace("++n", "++n + first.length")), "", "1 | 2", "[3,2]"],
-        [COUNT, &COUNT.replace("n = 0", "n = 5"), "", "1 | 2", "(reset a value of `n` at test.ts:1) [6,2]"],
-        [&COUNT.replace("let n = 0", "const K = 0; let n = K"), &COUNT.replace("let n = 0", "const K = 5; let n = K"), "", "1 | 2", "(reset a value of `n` at test.ts:1) [6,2]"],
+        [COUNT, &format!("const first = [{{}}]; {}", COUNT.replace("++n", "++n + first.length")), "", "1 | 2", "(Output) [3,2]"],
+        [COUNT, &COUNT.replace("n = 0", "n = 5"), "history", "1 prune | 2", "(Unchecked) (reset a value of `n` at test.ts:1) [6,2]"],
+        [&COUNT.replace("let n = 0", "const K = 0; let n = K"), &COUNT.replace("let n = 0", "const K = 5; let n = K"), "history", "1 prune | 2", "(Unchecked) (reset a value of `n` at test.ts:1) [6,2]"],
         [COUNT, &COUNT.replace("@@", "seen.set(0, 0); @@"), "", "1 |", "stays: this run's changes to a value of `seen`"],
         [
             "const o = { a: 1 }; o.b = 1; @@ o.a = 2; await receive(); return o",
@@ -39,12 +39,12 @@ fn references_follow_names_but_not_changed_positions() {
     const STEPS: &str = "const STEPS = ['a', 'b']; @@ for (const s of STEPS) { await receive(); out(s) }";
     check(function, &[
         [NAMED, &NAMED.replace("{ basic", "{ free: {}, basic").replace("price: 2", "price: 3"), "", "| 0", "=[3,true]"],
-        [NAMED, &NAMED.replace("pro:", "plus:"), "", "|", "stays: a value of `PLANS`"],
+        [NAMED, &NAMED.replace("pro:", "plus:"), "history", "prune |", "stays: a value of `PLANS`"],
         [LISTED, &LISTED.replace("return p", "return -p"), "", "| 0", "=-2"],
-        [LISTED, &LISTED.replace("{ price: 1 }, { price: 2 }", "{ price: 2 }, { price: 1 }"), "", "|", "stays: a value of `PLANS`"],
-        [ALIAS, &ALIAS.replace("NOW = A", "NOW = B"), "", "| 0", "=[1,1,2,2]"],
-        [STEPS, &STEPS.replace("out(s)", "out(s + s)"), "", "0 | 0", "bb =null"],
-        [STEPS, &STEPS.replace("['a'", "['z', 'a'"), "", "0 |", "stays: a loop over a value of `STEPS`"],
+        [LISTED, &LISTED.replace("{ price: 1 }, { price: 2 }", "{ price: 2 }, { price: 1 }"), "history", "prune |", "stays: a value of `PLANS`"],
+        [ALIAS, &ALIAS.replace("NOW = A", "NOW = B"), "values", "| 0", "(Value) =[1,1,2,2]"],
+        [STEPS, &STEPS.replace("out(s)", "out(s + s)"), "", "0 | 0", "(Output) bb =null"],
+        [STEPS, &STEPS.replace("['a'", "['z', 'a'"), "history", "0 prune |", "stays: a loop over a value of `STEPS`"],
     ]);
 }
 
@@ -57,7 +57,7 @@ fn a_run_stays_inside_a_changed_package() {
     let changed = PACKAGE.replace("return 1", "return 2");
     check(str::to_owned, &[
         [&script(inside, PACKAGE), &script(&inside.replace("id()]", "id(), new Box().get()]"), PACKAGE), "", "4 | 5", "=[[4,5],2,1]"],
-        [&script(inside, PACKAGE), &script(inside, &changed), "", "4 |", "stays: the package npm:p,"],
+        [&script(inside, PACKAGE), &script(inside, &changed), "history", "4 prune |", "stays: the package npm:p,"],
         [&script(outside, PACKAGE), &script(outside, &changed), "", "| 0", "=2"],
     ]);
 }

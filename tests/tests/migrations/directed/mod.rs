@@ -4,10 +4,14 @@ mod classes;
 mod functions;
 mod modules;
 mod random;
+mod replays;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
-use vm::migration::{AcceptedRisks, Blocker, ManualPair, Plan, migrate};
+use vm::migration::{
+    AcceptedRisks, Blocker, Checker, ManualPair, NoHistory, PastStep, Plan, Verdict,
+};
 use vm::turn::Effect;
 use vm::worker::{CallId, Intent, Target};
 use vm::{
@@ -15,14 +19,14 @@ use vm::{
 };
 
 /// Compiles a script. The text after a line `//// PATH` is another file.
-fn compile(script: &str) -> Program {
+fn compile(script: &str) -> Arc<Program> {
     let mut parts = script.split("//// ");
     let mut files = BTreeMap::from([("test.ts".to_owned(), parts.next().unwrap().to_owned())]);
     for (path, text) in parts.filter_map(|part| part.split_once('\n')) {
         files.insert(path.to_owned(), text.to_owned());
     }
-    match crate::compile_files("test.ts", &files, &BuildLimits::default()) {
-        Ok(compiled) => compiled.program,
+    match compiler::compile_files("test.ts", &files, &BuildLimits::default()) {
+        Ok(compiled) => Arc::new(compiled.program),
         Err(rejected) => panic!("{}", rejected.rendered(false).collect::<String>()),
     }
 }
@@ -36,7 +40,11 @@ fn plan(old: &Program, new: &Program, flags: &str) -> Plan {
         shape: has("shape"),
         back: has("back"),
         undo: has("undo"),
-        keys: false,
+        keys: has("keys"),
+        requests: has("requests"),
+        values: has("values"),
+        history: has("history"),
+        recompute: has("recompute"),
     };
     let pairs: Vec<ManualPair> = flags
         .split(' ')
@@ -55,6 +63,8 @@ struct Run {
     log: Vec<String>,
     calls: VecDeque<CallId>,
     timers: VecDeque<u64>,
+    /// Empty once it is pruned.
+    history: Vec<PastStep>,
 }
 
 fn context(limits: &Limits) -> TurnContext<'_> {
@@ -69,13 +79,17 @@ fn context(limits: &Limits) -> TurnContext<'_> {
 }
 
 impl Run {
-    fn start(program: &Program) -> Run {
+    fn start(program: &Arc<Program>) -> Run {
         let identity = Identity {
             address: Address::keyed("W", "1"),
             run: [1; 16],
         };
         let worker = Worker::new(program, "W", identity).unwrap();
         let mut run = Run {
+            history: vec![PastStep::State(
+                Arc::clone(program),
+                Box::new(worker.clone()),
+            )],
             worker,
             log: Vec::new(),
             calls: VecDeque::new(),
@@ -92,13 +106,14 @@ impl Run {
         run
     }
 
-    /// Delivers an input: `timer`, `cancel`, `reply`, a call such as `add(2)`, or a JSON message.
+    /// Delivers an input: `timer`, `cancel`, `reply`, `prune`, a call such as `add(2)`, or a JSON message.
     fn step(&mut self, program: &Program, input: &str) {
         let json = |text: &str| Data::from_json(text, &Limits::default()).unwrap();
         let input = match (input, input.split_once('(')) {
             ("timer", _) => Input::Timer {
                 timer: self.timers.pop_front().expect("a timer is set"),
             },
+            ("prune", _) => return self.history.clear(),
             ("cancel", _) => Input::Cancel,
             ("reply", _) => Input::Reply {
                 call: self.calls.pop_front().expect("a call is open"),
@@ -127,6 +142,14 @@ impl Run {
 
     fn deliver(&mut self, program: &Program, input: Input) {
         let limits = Limits::default();
+        self.history.push(PastStep::Turn {
+            input: input.clone(),
+            now_ms: 0,
+            seed: [7; 16],
+            id: [1; 16],
+            cause: None,
+            semantics: vm::semantics::LATEST,
+        });
         let turn = vm::turn(program, &mut self.worker, input, &context(&limits));
         assert_eq!(self.worker.validate(), Ok(()));
         for effect in turn.effects {
@@ -171,62 +194,101 @@ impl Run {
         }
     }
 
+    /// Returns the warnings and the module values that are reset.
     #[allow(
         clippy::panic_in_result_fn,
         reason = "the error is an expected outcome"
     )]
     fn migrate(
         &mut self,
-        programs: (&Program, &Program),
+        (old, new): (&Program, &Arc<Program>),
         plan: &Plan,
     ) -> Result<Vec<String>, Blocker> {
         let limits = Limits::default();
-        migrate(programs, plan, &self.worker, None, &context(&limits)).map(|moved| {
-            assert!(moved.effects.is_empty());
-            self.worker =
-                Worker::decode(&moved.worker.encode(programs.1), programs.1, &limits).unwrap();
-            assert_eq!(self.worker, moved.worker);
-            moved.reset
-        })
+        let mut history = || {
+            Some(self.history.clone())
+                .filter(|steps| !steps.is_empty())
+                .ok_or(NoHistory::Pruned)
+        };
+        let checked = Checker::new((old, new), plan).check(
+            &self.worker,
+            None,
+            &mut history,
+            &context(&limits),
+        );
+        let (preview, verdict) = checked.outcome?;
+        let moved = Verdict::decode(&verdict.encode())?.apply(
+            (old, new),
+            plan,
+            &self.worker,
+            None,
+            &context(&limits),
+        )?;
+        self.worker = Worker::decode(&moved.worker.encode(new), new, &limits).unwrap();
+        assert_eq!(self.worker, preview.worker);
+        assert_eq!(self.worker.validate(), Ok(()));
+        for effect in moved.effects {
+            match effect {
+                Effect::SetTimer { timer, .. } => self.timers.push_back(timer),
+                Effect::CancelTimer { timer } => self.timers.retain(|other| *other != timer),
+                other => panic!("{other:?}"),
+            }
+        }
+        self.history
+            .push(PastStep::State(Arc::clone(new), Box::new(moved.worker)));
+        let warnings = checked
+            .differences
+            .iter()
+            .map(|difference| format!("({:?})", difference.kind));
+        Ok(warnings
+            .chain(preview.reset.iter().map(|value| format!("(reset {value})")))
+            .collect())
     }
 }
 
-/// Runs `old`, migrates at the input `|` to `new`, and returns what happens afterwards or why the run stays. The input
-/// `state` shows the states.
-fn outcome(old: &str, new: &str, flags: &str, inputs: &str) -> String {
-    let (old, new) = (compile(old), compile(new));
-    let (before, after) = inputs.split_once('|').unwrap();
-    let mut run = Run::start(&old);
-    before
-        .split_whitespace()
-        .for_each(|input| run.step(&old, input));
-    assert!(
-        run.log.iter().all(|line| !line.starts_with(['!', '='])),
-        "{:?}",
-        run.log
-    );
-    run.log = match run.migrate((&old, &new), &plan(&old, &new, flags)) {
-        Ok(reset) => reset
-            .iter()
-            .map(|value| format!("(reset {value})"))
-            .collect(),
-        Err(blocker) => return format!("stays: {blocker}"),
-    };
-    for input in after.split_whitespace() {
+/// Runs the first script, migrates at each input `|` to the next, and returns what happens from then on or why the run
+/// stays. The input `state` shows the states.
+fn outcome(scripts: &[String], flags: &str, inputs: &str) -> String {
+    let programs: Vec<_> = scripts.iter().map(|script| compile(script)).collect();
+    let (mut run, mut at, mut flags) = (Run::start(&programs[0]), 0, flags.split(">>>"));
+    for input in inputs.split_whitespace() {
         match input {
+            "|" => {
+                assert!(
+                    run.log.iter().all(|line| !line.starts_with(['!', '='])),
+                    "{:?}",
+                    run.log
+                );
+                run.log.retain(|_| at > 0);
+                let (old, new) = (&programs[at], &programs[at + 1]);
+                match run.migrate(
+                    (old, new),
+                    &plan(old, new, flags.next().unwrap_or_default()),
+                ) {
+                    Ok(notes) => run.log.extend(notes),
+                    Err(blocker) => {
+                        return format!(
+                            "stays: {blocker} [{}]",
+                            blocker.accept_value().unwrap_or_default()
+                        );
+                    }
+                }
+                at += 1;
+            }
             "state" => run.log.extend(
                 run.worker
                     .open_states()
                     .iter()
                     .map(|state| state.to_json().replace('"', "")),
             ),
-            input => run.step(&new, input),
+            input => run.step(&programs[at], input),
         }
     }
     run.log.join(" ")
 }
 
-/// An old script, its new version, the flags, the inputs, and the outcome. Of a refusal, only a part is given.
+/// An old script, its new version, the flags, the inputs, and the outcome. Of a refusal, only a part is given. `>>>`
+/// separates several new versions, and their flags.
 type Case<'a> = [&'a str; 5];
 
 /// Checks cases whose scripts `wrap` completes.
@@ -235,13 +297,21 @@ fn check(wrap: impl Fn(&str) -> String, cases: &[Case<'_>]) {
     let failures = cases
         .iter()
         .filter_map(|[old, new, flags, inputs, expected]| {
-            let actual = outcome(&wrap(old), &wrap(new), flags, inputs);
+            let scripts: Vec<String> = [*old]
+                .into_iter()
+                .chain(new.split(">>>"))
+                .map(&wrap)
+                .collect();
+            let actual = outcome(&scripts, flags, inputs);
             let is_expected = match expected.strip_prefix("stays: ") {
                 Some(part) => actual.starts_with("stays: ") && actual.contains(part),
                 None => actual == *expected,
             };
-            (!is_expected)
-                .then(|| format!("{old}\n{new}\n  expected {expected}\n  actual   {actual}\n"))
+            (!is_expected).then(|| {
+                format!(
+                    "{old}\n{new}\n  {flags} {inputs}\n  expected {expected}\n  actual   {actual}\n"
+                )
+            })
         });
     let failures: String = failures.collect();
     assert!(failures.is_empty(), "{failures}");

@@ -1,0 +1,204 @@
+//! Checks the migration of a stored run, and reads its history if the check must replay it.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use vm::migration::{Blocker, Checked, Checker, NoHistory, PastStep, Verdict};
+use vm::{Program, TurnContext, Worker};
+
+use super::InstanceView;
+use super::instances::{frame_before, summary};
+use crate::engine::script;
+use crate::keys::{self, QueryError, decode, number_of};
+use crate::limits::{FRAME_EVERY, VALUE_BYTES_MAX};
+use crate::message::ProgramId;
+use crate::record::{FrameRecord, HistoryRecord, InstanceRecord, TurnInput};
+use crate::store::StateRead;
+
+/// The number of steps, and their size, up to which a run is replayed.
+const STEPS_MAX: u64 = 10_000;
+const BYTES_MAX: usize = 64 << 20;
+/// The number of steps that are read at a time.
+const PAGE_ROWS: usize = 16;
+
+/// Looks up a decoded program.
+pub(super) type Programs<'a> = dyn Fn(ProgramId) -> Result<Option<Arc<Program>>, QueryError> + 'a;
+
+/// Checks runs against the stored state of their shard.
+pub struct MigrationCheck<'a> {
+    /// The state of the shard.
+    pub reader: &'a dyn StateRead,
+    /// The programs that runs have had.
+    pub programs: &'a Programs<'a>,
+    /// The new program.
+    pub new: &'a Program,
+    /// The time of the migration, in milliseconds since 1970.
+    pub now_ms: u64,
+    /// The limits of the shard's turns.
+    pub limits: &'a vm::Limits,
+    /// Whether earlier verdicts were outdated before they arrived, so that another replay would be in vain.
+    pub is_busy: bool,
+}
+
+impl MigrationCheck<'_> {
+    /// Checks `worker`, which is the decoded run of `view`.
+    pub fn check(
+        &self,
+        checker: &mut Checker<'_>,
+        view: &InstanceView,
+        worker: &Worker,
+    ) -> Result<Checked, QueryError> {
+        let context = TurnContext {
+            now_ms: self.now_ms,
+            seed: [0; 16],
+            limits: self.limits,
+            input: Some([0; 16]),
+            cause: None,
+            semantics: vm::semantics::LATEST,
+        };
+        let record = summary(self.reader, &view.address)?;
+        let frame = record
+            .as_ref()
+            .map(|record| frame_before(self.reader, record, ProgramId(self.new.hash().0)));
+        let unconverted = frame
+            .transpose()?
+            .flatten()
+            .and_then(|frame| script::run(self.new, &frame.snapshot).ok());
+        let mut failure = None;
+        let mut history = || {
+            let record = record
+                .as_ref()
+                .filter(|_| !self.is_busy)
+                .ok_or(NoHistory::Busy)?;
+            self.history(record, view, worker).unwrap_or_else(|error| {
+                failure = Some(error);
+                Err(NoHistory::Pruned)
+            })
+        };
+        let checked = catch_unwind(AssertUnwindSafe(|| {
+            let checked = checker.check(worker, unconverted.as_ref(), &mut history, &context);
+            match &checked.outcome {
+                Ok((_, Verdict::Replaced { snapshot, .. })) if snapshot.len() > VALUE_BYTES_MAX => {
+                    checker.check(worker, None, &mut || Err(NoHistory::TooLarge), &context)
+                }
+                _ => checked,
+            }
+        }));
+        let checked = checked.unwrap_or_else(|_| Checked {
+            outcome: Err(Blocker::Failed(
+                "a bug in the check; please report it with the history of this instance".to_owned(),
+            )),
+            differences: Vec::new(),
+            instructions: 0,
+        });
+        failure.map_or(Ok(checked), Err)
+    }
+
+    /// Returns the steps of a run from its start, or else from the oldest snapshot within the budget.
+    fn history(
+        &self,
+        record: &InstanceRecord,
+        view: &InstanceView,
+        worker: &Worker,
+    ) -> Result<Result<Vec<PastStep>, NoHistory>, QueryError> {
+        // The start is out of reach, but a recent frame is enough for the running handlers of a class.
+        let is_long = worker.step() > STEPS_MAX;
+        if is_long && !worker.has_running_handler() {
+            return Ok(Err(NoHistory::TooLarge));
+        }
+        let records = self.latest_steps(
+            record,
+            view,
+            if is_long { 4 * FRAME_EVERY } else { STEPS_MAX },
+        )?;
+        let is_cut = records
+            .last()
+            .is_some_and(|(first, _)| *first > record.history_first);
+        let mut steps = Vec::with_capacity(records.len() + 1);
+        for (number, step) in records.iter().rev() {
+            match &step.input {
+                TurnInput::Start {
+                    program, config, ..
+                }
+                | TurnInput::Restart {
+                    program, config, ..
+                } => {
+                    steps.extend((self.programs)(*program)?.and_then(|program| {
+                        let mut started =
+                            Worker::new(&program, &view.worker, worker.identity().clone()).ok()?;
+                        started.inherit_renewals(config.renewals());
+                        Some(PastStep::State(program, Box::new(started)))
+                    }));
+                }
+                TurnInput::Migrated { program, snapshot } => {
+                    match self.state(*program, snapshot.as_deref())? {
+                        Some(state) => steps.push(state),
+                        None => steps.clear(),
+                    }
+                }
+                _ => {}
+            }
+            if !steps.is_empty() {
+                steps.extend(script::past_turn(step));
+            } else if number.is_multiple_of(FRAME_EVERY) {
+                let key = keys::frame(record.slot, *number);
+                if let Some(bytes) = self.reader.get(&key)? {
+                    let frame: FrameRecord = decode(&key, &bytes)?;
+                    steps.extend(self.state(frame.program, Some(&frame.snapshot))?);
+                }
+            }
+        }
+        Ok(Some(steps)
+            .filter(|steps| !steps.is_empty())
+            .ok_or(if is_cut {
+                NoHistory::TooLarge
+            } else {
+                NoHistory::Pruned
+            }))
+    }
+
+    fn state(
+        &self,
+        program: ProgramId,
+        snapshot: Option<&[u8]>,
+    ) -> Result<Option<PastStep>, QueryError> {
+        Ok((self.programs)(program)?.and_then(|program| {
+            let worker = script::run(&program, snapshot?).ok()?;
+            Some(PastStep::State(program, Box::new(worker)))
+        }))
+    }
+
+    /// Returns the steps up to that of `view`, newest first. The run may have advanced since.
+    fn latest_steps(
+        &self,
+        record: &InstanceRecord,
+        view: &InstanceView,
+        count: u64,
+    ) -> Result<Vec<(u64, HistoryRecord)>, QueryError> {
+        let from = keys::history(record.slot, view.step.saturating_sub(count));
+        let (mut steps, mut bytes, mut until) = (Vec::new(), 0, view.step + 1);
+        while bytes <= BYTES_MAX {
+            let page = self.reader.scan_back(
+                &from,
+                Some(&keys::history(record.slot, until)),
+                PAGE_ROWS,
+            )?;
+            for (key, value) in &page {
+                let (step, _) = keys::step(key, value)?;
+                let is_start = matches!(
+                    step.input,
+                    TurnInput::Start { .. } | TurnInput::Restart { .. }
+                );
+                (until, bytes) = (number_of(key)?, bytes + value.len());
+                steps.extend((step.run == view.run).then_some((until, step)));
+                if is_start {
+                    return Ok(steps);
+                }
+            }
+            if page.len() < PAGE_ROWS {
+                break;
+            }
+        }
+        Ok(steps)
+    }
+}

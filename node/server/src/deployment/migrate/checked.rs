@@ -1,0 +1,160 @@
+//! Migrates async workers: a replica checks a page of runs outside the apply thread, and the shard applies the verdicts.
+//!
+//! A verdict is valid only for the state that was checked, so a run that has advanced in between is checked again.
+
+use std::sync::atomic::Ordering;
+
+use cluster::command::{CheckedRun, Command, MigrateChecked, Work};
+use cluster::message::ProgramId;
+use cluster::outcome::Outcome;
+use transport::{Address, ShardId};
+use vm::migration::Blocker;
+
+use super::{MigrationOptions, ScanResult};
+use crate::gateway::queries::migration_check::{
+    CheckMigration, CheckedInstance, CheckedPage, MigrationTarget,
+};
+use crate::gateway::queries::migration_preview::MigrationPreview;
+use crate::gateway::{Consistency, Gateway, GatewayError};
+
+/// The number of times that a run is replayed. Further checks ignore its history, so their verdicts outlast a turn.
+const REPLAYS_MAX: usize = 4;
+const CHECKS_MAX: usize = 12;
+/// The number of runs in the first command for a shard.
+const FIRST_BATCH: usize = 32;
+const BATCH_BYTES: usize = 512 << 10;
+
+/// The migration of one worker's instances in one shard.
+pub(super) struct CheckedMigration<'a> {
+    pub(super) gateway: &'a Gateway,
+    pub(super) shard: ShardId,
+    pub(super) name: &'a Address,
+    pub(super) to: ProgramId,
+    pub(super) by: &'a MigrationTarget,
+    pub(super) options: &'a MigrationOptions,
+    pub(super) dry_run: bool,
+}
+
+impl CheckedMigration<'_> {
+    pub(super) async fn run(self) -> Result<ScanResult, GatewayError> {
+        let (mut all, mut after, mut batch) = (ScanResult::default(), None, FIRST_BATCH);
+        loop {
+            let page = self.check(after, None, false).await?;
+            self.settle(page.instances, &mut all, &mut batch).await?;
+            after = page.next;
+            if after.is_none() {
+                return Ok(all);
+            }
+        }
+    }
+
+    async fn check(
+        &self,
+        after: Option<Address>,
+        only: Option<Address>,
+        is_busy: bool,
+    ) -> Result<CheckedPage, GatewayError> {
+        let query = CheckMigration {
+            name: self.name.clone(),
+            after,
+            only,
+            by: self.by.clone(),
+            is_busy,
+        };
+        self.gateway
+            .query_shard(self.shard, query, Consistency::Linearisable)
+            .await
+    }
+
+    /// Migrates the instances of a page that can migrate, and reports the others.
+    async fn settle(
+        &self,
+        mut instances: Vec<CheckedInstance>,
+        all: &mut ScanResult,
+        batch: &mut usize,
+    ) -> Result<(), GatewayError> {
+        for checks in 1..=CHECKS_MAX {
+            let staying =
+                instances.extract_if(.., |one| self.dry_run || one.run.verdict.is_empty());
+            staying.for_each(|one| all.add_instance(one, self.options.restart));
+            let moved = self.apply(&instances, batch).await?;
+            let mut advanced = Vec::new();
+            for (one, has_moved) in instances.into_iter().zip(moved) {
+                match has_moved {
+                    true if one.differences.is_empty() => {}
+                    true => MigrationPreview::from(one).add_to(&mut all.warnings),
+                    false if checks < CHECKS_MAX => advanced.push(one.run.address),
+                    false => {
+                        let reason =
+                            "the run is busy or about to restart; migrate again, or pause it first";
+                        all.add_instance(
+                            CheckedInstance {
+                                to: Err(Blocker::Failed(reason.to_owned())),
+                                ..one
+                            },
+                            false,
+                        );
+                    }
+                }
+            }
+            instances = Vec::new();
+            for address in advanced {
+                let page = self
+                    .check(None, Some(address), checks >= REPLAYS_MAX)
+                    .await?;
+                instances.extend(page.instances);
+            }
+        }
+        Ok(())
+    }
+
+    /// Applies the verdicts, and returns which runs have migrated. `batch` follows the size of the leader's slices, so
+    /// that few verdicts are logged twice.
+    async fn apply(
+        &self,
+        instances: &[CheckedInstance],
+        batch: &mut usize,
+    ) -> Result<Vec<bool>, GatewayError> {
+        let mut moved = Vec::with_capacity(instances.len());
+        while moved.len() < instances.len() {
+            let runs = first_runs(&instances[moved.len()..], *batch);
+            let (sent, mut plans) = (runs.len(), self.by.plans.clone());
+            plans.retain(|(from, _)| runs.iter().any(|run| run.program == *from));
+            let work = Work::MigrateChecked(MigrateChecked {
+                name: self.name.clone(),
+                to: self.to,
+                plans,
+                runs,
+            });
+            let results = match self
+                .gateway
+                .propose(self.shard, Command::slice(work))
+                .await?
+            {
+                Outcome::MigratedRuns(results) => results,
+                Outcome::Rejected(refusal) => return Err(GatewayError::Refused(refusal)),
+                other => panic!("unexpected outcome of a migration: {other:?}"),
+            };
+            if results.len() < sent || sent == *batch {
+                *batch = results.len() + results.len().div_ceil(4);
+            }
+            let count = results.iter().filter(|has_moved| **has_moved).count();
+            self.options
+                .progress
+                .moved
+                .fetch_add(count as u64, Ordering::Relaxed);
+            moved.extend(results);
+        }
+        Ok(moved)
+    }
+}
+
+/// Returns the runs for one command: at least one, and at most `count`.
+fn first_runs(instances: &[CheckedInstance], count: usize) -> Vec<CheckedRun> {
+    let mut bytes = 0;
+    let runs = instances.iter().take(count).take_while(|one| {
+        bytes += one.run.verdict.len();
+        bytes <= one.run.verdict.len().max(BATCH_BYTES)
+    });
+    runs.map(|one| one.run.clone()).collect()
+}

@@ -1,0 +1,94 @@
+//! [`Finding`]: a difference, with the facts that decide whether it is harmless.
+
+use super::actions::{Action, Form, excerpt, excerpts};
+use crate::protocol::migration::{Difference, DifferenceKind};
+
+#[derive(Clone, Debug)]
+pub(super) struct Finding {
+    pub(super) difference: Difference,
+    /// The position of the turn in which it arose.
+    pub(super) turn: usize,
+    /// The name of its request, or an empty string.
+    pub(super) name: String,
+    /// The step that made its request.
+    pub(super) step: Option<String>,
+    /// Whether it involves no amount and no side effect, so that the replayed variables are still true.
+    pub(super) is_minor: bool,
+}
+
+impl From<Difference> for Finding {
+    fn from(difference: Difference) -> Finding {
+        Finding {
+            difference,
+            turn: usize::MAX,
+            name: String::new(),
+            step: None,
+            is_minor: false,
+        }
+    }
+}
+
+impl Finding {
+    fn of(kind: DifferenceKind, action: &Action, did: String, would: String) -> Finding {
+        let kind = if action.form == Form::Output {
+            DifferenceKind::Output
+        } else {
+            kind
+        };
+        Finding {
+            difference: Difference::new(kind, action.subject(), did, would),
+            turn: action.turn,
+            name: action.name.clone(),
+            step: action.step.clone(),
+            is_minor: action.is_harmless(),
+        }
+    }
+
+    pub(super) fn removed(old: &Action) -> Finding {
+        Finding::of(
+            DifferenceKind::Removed,
+            old,
+            excerpt(old.describe()),
+            "would not have done so up to this wait".to_owned(),
+        )
+    }
+
+    pub(super) fn skipped(new: &Action) -> Finding {
+        let would = format!("would have {}", excerpt(new.describe()));
+        Finding::of(
+            DifferenceKind::Skipped,
+            new,
+            "is already past it".to_owned(),
+            would,
+        )
+    }
+
+    pub(super) fn changed(old: &Action, new: &Action) -> Finding {
+        let [did, mut would] = excerpts([old, new].map(Action::describe));
+        if did == would {
+            would = "sent it with other headers or data".to_owned();
+        }
+        Finding {
+            is_minor: old.has_same_amounts(new),
+            ..Finding::of(
+                DifferenceKind::Changed,
+                old,
+                did,
+                format!("would have {would}"),
+            )
+        }
+    }
+
+    pub(super) fn key(old: &Action, would: &str) -> Finding {
+        Finding::of(
+            DifferenceKind::Key,
+            old,
+            format!("{}, and may retry it", excerpt(old.describe())),
+            would.to_owned(),
+        )
+    }
+
+    pub(super) fn kind(&self) -> DifferenceKind {
+        self.difference.kind
+    }
+}
