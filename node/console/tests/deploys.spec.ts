@@ -17,7 +17,7 @@ export const Tally = act(class {
 });
 `;
 
-/** The second wait is ambiguous, and the field `note` is gone. */
+/** The second wait is replaced with two others, and the field `note` is gone. */
 const SECOND = `export const Ticket = act(async () => {
   await receive(m => m.type === "open");
   await receive(m => m.kind === "review");
@@ -53,11 +53,11 @@ test("an upload migrates instances after a line is chosen and a risk is accepted
   await expect(page.getByRole("alert")).toContainText("desk.js:2");
   await upload(page, "desk.js", SECOND);
   await button(page, "Review changes").click();
-  await expect(page.getByText("0 instances will migrate, and 2 will not.")).toBeVisible();
+  await expect(page.getByText("1 instance will migrate, and 1 will not.")).toBeVisible();
 
   const ticket = page.getByRole("group", { name: "Ticket at desk.js:3" });
-  await expect(ticket).toContainText("no wait in the new script is an unambiguous match");
-  await button(ticket, "Choose line").click();
+  await expect(ticket).toContainText("Continues at desk.js:3");
+  await button(ticket, "Change line").click();
   await page.getByRole("dialog").getByText('"resolve"').click();
   await button(page, "Use this line").click();
   await expect(ticket).toContainText('Continues at desk.js:4await receive(m => m.kind === "resolve");');
@@ -78,6 +78,56 @@ test("an upload migrates instances after a line is chosen and a risk is accepted
   expect((await ns.instance("Tally/a")).state).toEqual([{ count: 2 }]);
   await ns.send("Ticket/a", { kind: "resolve" });
   expect((await ns.waitFor("Ticket/a", "completed")).result).toBe("resolved");
+});
+
+const INVOICE = `"use edition 2";
+export const Invoice = act(async (self, { outbox }) => {
+  const { cents } = await receive(m => m.type === "open");
+  const total = cents + 10;
+  send(outbox, { total });
+  await receive(m => m.type === "approve");
+  await receive(m => m.type === "close");
+  return total;
+});
+`;
+
+test("runs whose past differs are refused, and move with a warning once accepted", async ({ page, freshNamespace }) => {
+  const ns = await freshNamespace({ empty: true });
+  await ns.deploy({ "invoice.js": INVOICE });
+  for (const key of ["a", "b"]) await ns.send(`Invoice/${key}`, { type: "open", cents: 500 });
+  await ns.send("Invoice/b", { type: "approve" });
+  const refusals = page.getByRole("group", { name: /^Refusal for Invoice/ });
+  const warnings = page.getByRole("group", { name: /^Warning for Invoice/ });
+  const proceed = page.getByRole("group", { name: "To proceed" });
+  // The runs wait at different lines, and share two differences: the output and the variable.
+  const differences = Array<RegExp>(2).fill(/2 instances.*510.*The new code.*520/);
+
+  await page.goto(`/console/ns/${ns.namespace}/deploys`);
+  await button(page, "New deploy").click();
+  await upload(page, "invoice.js", INVOICE.replace("+ 10", "+ 20"));
+  await button(page, "Review changes").click();
+  await expect(refusals).toHaveText(differences);
+  await expect(warnings).toHaveCount(0);
+  await expect(proceed).toContainText("troupe deploy invoice.js --migrate --accept requests,values ");
+  await checkScreen(page, "deploy-differences");
+  await expect(button(page, "Accept risks: requests, recompute")).toHaveCount(2);
+
+  await confirm(page, "Deploy and migrate");
+  await expect(page.getByText("2 could not be migrated.")).toBeVisible();
+  await expect(refusals).toHaveText(differences);
+  await expect(proceed).toContainText(/troupe migrate Invoice --to \w+ --accept requests,values /);
+
+  await button(page, "Review remaining instances").click();
+  await confirm(page, "Accept all: requests, values", "Accept risks");
+  await expect(page.getByText("2 instances will migrate (2 with a warning).")).toBeVisible();
+  await confirm(page, "Migrate");
+  await expect(page.getByText("Migrated 2 instances (2 with a warning).")).toBeVisible();
+  await expect(warnings).toHaveText(differences);
+  await expect(refusals.or(proceed)).toHaveCount(0);
+  await checkScreen(page, "migration-warnings");
+
+  await ns.send("Invoice/b", { type: "close" });
+  expect((await ns.waitFor("Invoice/b", "completed")).result).toBe(510);
 });
 
 test("a worker is edited, compared, migrated, rolled back and undeployed", async ({ page, freshNamespace }) => {

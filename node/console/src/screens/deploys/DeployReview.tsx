@@ -18,7 +18,7 @@ import { deploy, migrate, programFiles, sideEffects } from "./deploy";
 import { Diagnostics } from "./Diagnostics";
 import { type Draft, type SourceFile, toRequest } from "./draft";
 import { Consequences, DryRun, type DryRunProps, notReviewed } from "./DryRun";
-import { type Location, NO_OVERRIDES, overrideFlags, totals, workerKind } from "./plan";
+import { type Location, NO_OVERRIDES, overrideFlags, type Overrides, totals, workerKind } from "./plan";
 import { ONCE } from "./queries";
 import { DiffFromVersion, SourceDiff } from "./SourceDiff";
 
@@ -33,6 +33,10 @@ export interface DeployReviewProps {
 }
 
 type ActionsProps = Pick<DeployReviewProps, "draft" | "onDeployed"> & Pick<DryRunProps, "result" | "overrides">;
+
+function migrateCommand(draft: Draft, overrides: Overrides): string {
+  return troupe("deploy", draft.entries, "--migrate", overrideFlags(overrides));
+}
 
 function DeployActions({ draft, onDeployed, result, overrides }: ActionsProps): ReactNode {
   const go = useGo();
@@ -72,7 +76,7 @@ function DeployActions({ draft, onDeployed, result, overrides }: ActionsProps): 
           icon={Rocket}
           permission="deploy"
           disabledReason={notReviewed(result)}
-          command={troupe("deploy", draft.entries, "--migrate", overrideFlags(overrides))}
+          command={migrateCommand(draft, overrides)}
           confirm={{
             title: `Deploy ${scripts} and migrate?`,
             body: <Consequences result={result} overrides={overrides} />,
@@ -164,7 +168,13 @@ export function DeployReview({ draft, first, onEdit, onDeployed }: DeployReviewP
         </Alert>
       ))}
       <Diagnostics isWarning title={plural(lints.length, "compiler warning")} diagnostics={lints} onShow={onEdit} />
-      <DryRun result={result} filesOf={filesOf} overrides={overrides} onChange={setOverrides} />
+      <DryRun
+        result={result}
+        filesOf={filesOf}
+        commandFor={(chosen) => migrateCommand(draft, chosen)}
+        overrides={overrides}
+        onChange={setOverrides}
+      />
       <QueryState query={workers}>
         {(page) =>
           programs.map((program) => (

@@ -11,8 +11,21 @@ import { Section } from "../../components/Section";
 import { formatCount, plural } from "../../lib/format";
 import type { SourceFile } from "./draft";
 import { LineDialog, RenameDialog } from "./MappingDialogs";
-import { MigrationReport } from "./MigrationReport";
-import { isRisk, lineToMap, type Overrides, RISKS, suggestsRename, totals, type Wait, withMapping } from "./plan";
+import { MigrationReport, Proceed } from "./MigrationReport";
+import {
+  lineToMap,
+  neededRisks,
+  type Overrides,
+  type Risk,
+  RISKS,
+  suggestsRecompute,
+  suggestsRename,
+  totals,
+  type Wait,
+  warningNote,
+  withMapping,
+  withRisks,
+} from "./plan";
 
 export interface DryRunResult {
   workers: Schemas["MigratedView"][] | undefined;
@@ -29,6 +42,8 @@ interface OverrideProps {
 export interface DryRunProps extends OverrideProps {
   result: DryRunResult;
   filesOf: (worker: string) => SourceFile[];
+  /** Returns the command that performs the migration with these overrides. */
+  commandFor: (overrides: Overrides) => string;
 }
 
 /** Returns why a migration cannot start: only one whose dry run is on the screen can. */
@@ -41,7 +56,7 @@ export function notReviewed({ workers, error, isRunning }: DryRunResult): string
 export function summarize(workers: Schemas["MigratedView"][], { restart }: Pick<Overrides, "restart">): string {
   const { movable, blocked } = totals(workers);
   if (movable + blocked === 0) return "No running instances need to be migrated.";
-  const moving = `${plural(movable, "instance")} will migrate`;
+  const moving = `${plural(movable, "instance")} will migrate${warningNote(workers.flatMap(({ waits }) => waits))}`;
   if (blocked === 0) return `${moving}.`;
   return `${moving}, and ${formatCount(blocked)} will ${restart ? "restart from the top" : "not"}.`;
 }
@@ -66,6 +81,29 @@ export function Consequences({ result, overrides }: Pick<DryRunProps, "result" |
   );
 }
 
+function AcceptButton({
+  risks,
+  label,
+  overrides,
+  onChange,
+}: OverrideProps & { risks: Risk[]; label?: string }): ReactNode {
+  const noun = risks.length === 1 ? "risk" : "risks";
+  return (
+    <ActionButton
+      size="xs"
+      danger
+      label={`${label ?? `Accept ${noun}`}: ${risks.join(", ")}`}
+      permission="deploy"
+      confirm={{
+        title: `Accept the ${noun} ${risks.map((risk) => `“${risk}”`).join(", ")}?`,
+        confirmLabel: `Accept ${noun}`,
+        body: `${risks.map((risk) => RISKS[risk]).join(" ")} This applies to every instance in this migration. Nothing changes until you start it.`,
+      }}
+      onAction={() => onChange(withRisks(overrides, risks))}
+    />
+  );
+}
+
 function WaitControls({
   wait,
   files,
@@ -74,7 +112,7 @@ function WaitControls({
 }: OverrideProps & { wait: Wait; files: SourceFile[] }): ReactNode {
   const [dialog, setDialog] = useState<"line" | "name">();
   const from = lineToMap(wait);
-  const risk = isRisk(wait.accept) ? wait.accept : undefined;
+  const risks = neededRisks([wait]);
   const mapping = {
     onMap: (old: string, to: string) => onChange(withMapping(overrides, old, to)),
     onClose: () => setDialog(undefined),
@@ -91,18 +129,12 @@ function WaitControls({
           Map a new name
         </Button>
       )}
-      {risk && (
-        <ActionButton
-          size="xs"
-          danger
-          label={`Accept risk: ${risk}`}
-          permission="deploy"
-          confirm={{
-            title: `Accept the risk “${risk}”?`,
-            confirmLabel: "Accept risk",
-            body: `${RISKS[risk]} This applies to every instance in this migration. Nothing changes until you start it.`,
-          }}
-          onAction={() => onChange({ ...overrides, accept: [...new Set([...overrides.accept, risk])] })}
+      {risks.length > 0 && <AcceptButton risks={risks} overrides={overrides} onChange={onChange} />}
+      {suggestsRecompute(wait) && (
+        <AcceptButton
+          risks={[...risks.filter((risk) => risk !== "values"), "recompute"]}
+          overrides={overrides}
+          onChange={onChange}
         />
       )}
       {dialog === "line" && from && <LineDialog wait={wait} from={from} files={files} {...mapping} />}
@@ -139,7 +171,7 @@ function ActiveOverrides({ overrides, onChange }: OverrideProps): ReactNode {
   );
 }
 
-function Result({ result, filesOf, ...override }: DryRunProps): ReactNode {
+function Result({ result, filesOf, commandFor, ...override }: DryRunProps): ReactNode {
   const { workers, error, isRunning } = result;
   if (error != null && !isRunning) {
     return (
@@ -152,6 +184,7 @@ function Result({ result, filesOf, ...override }: DryRunProps): ReactNode {
   if (workers.every(({ waits }) => waits.length === 0)) {
     return <EmptyState icon={CircleCheck} title="No running instance uses another version" />;
   }
+  const risks = neededRisks(workers.flatMap(({ waits }) => waits));
   return (
     <div aria-busy={isRunning}>
       <MigrationReport
@@ -161,6 +194,11 @@ function Result({ result, filesOf, ...override }: DryRunProps): ReactNode {
         restart={override.overrides.restart}
         controls={(wait, worker) => <WaitControls wait={wait} files={filesOf(worker)} {...override} />}
       />
+      {risks.length > 0 && !override.overrides.restart && (
+        <Proceed command={commandFor(withRisks(override.overrides, risks))}>
+          <AcceptButton label="Accept all" risks={risks} {...override} />
+        </Proceed>
+      )}
     </div>
   );
 }

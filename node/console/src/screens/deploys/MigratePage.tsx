@@ -16,10 +16,10 @@ import { useGo } from "../../lib/navigation";
 import { paths } from "../../lib/paths";
 import { Consequences, DryRun, type DryRunProps, notReviewed } from "./DryRun";
 import { ONCE, useCancelOnLeave, useMigration, useVersion, useVersions } from "./queries";
-import { NO_OVERRIDES, overrideFlags } from "./plan";
+import { NO_OVERRIDES, overrideFlags, type Overrides } from "./plan";
 import { DiffFromVersion } from "./SourceDiff";
 
-interface ReviewProps extends Omit<DryRunProps, "filesOf"> {
+interface ReviewProps extends Omit<DryRunProps, "filesOf" | "commandFor"> {
   name: string;
   /** The target version. For a rollback, the dry run determines it. */
   hash: string | undefined;
@@ -45,6 +45,7 @@ function Review({ name, hash, isRollback, ...dryRun }: ReviewProps): ReactNode {
   );
   const verb = isRollback ? "Roll back" : "Migrate";
   const command = isRollback ? ["rollback", name] : ["migrate", name, "--to", hash?.slice(0, 12)];
+  const commandFor = (overrides: Overrides): string => troupe(command, overrideFlags(overrides));
   return (
     <Page
       title={`${verb} ${name}`}
@@ -69,13 +70,17 @@ function Review({ name, hash, isRollback, ...dryRun }: ReviewProps): ReactNode {
           icon={isRollback ? Undo2 : ArrowRightLeft}
           permission="deploy"
           disabledReason={notReviewed(dryRun.result)}
-          command={troupe(command, overrideFlags(dryRun.overrides))}
+          command={commandFor(dryRun.overrides)}
           confirm={{ title: `${verb} ${name} to ${hash?.slice(0, 8)}?`, body: <Consequences {...dryRun} /> }}
           onAction={start.mutateAsync}
         />
       }
     >
-      {canDeploy ? <DryRun {...dryRun} filesOf={() => target?.files ?? []} /> : <Forbidden permission="deploy" />}
+      {canDeploy ? (
+        <DryRun {...dryRun} commandFor={commandFor} filesOf={() => target?.files ?? []} />
+      ) : (
+        <Forbidden permission="deploy" />
+      )}
       {target && base && (
         <Section flush title="Source changes" description={`From ${base.slice(0, 8)} to ${target.program.slice(0, 8)}`}>
           <DiffFromVersion name={name} hash={base} files={target.files} />

@@ -2,6 +2,7 @@
 import { Group, SimpleGrid, Stack, Text, Title } from "@mantine/core";
 import { Fragment, type ReactNode } from "react";
 import type { Schemas } from "../../api/client";
+import { CommandLine } from "../../components/CommandLine";
 import { ErrorText } from "../../components/ErrorAlert";
 import { JsonView } from "../../components/JsonView";
 import { InstanceLink } from "../../components/links";
@@ -10,7 +11,7 @@ import { plural } from "../../lib/format";
 import { parseJson } from "../../lib/json";
 import classes from "./deploys.module.css";
 import type { SourceFile } from "./draft";
-import { findFile, parseLocation, type Wait } from "./plan";
+import { type DifferenceGroup, differenceGroups, findFile, hasWarning, parseLocation, type Wait } from "./plan";
 
 export interface MigrationReportProps {
   workers: Schemas["MigratedView"][];
@@ -64,6 +65,7 @@ function State({ label, text }: { label: string; text: string }): ReactNode {
 }
 
 function Outcome({ wait, dryRun, restart }: { wait: Wait; dryRun: boolean; restart: boolean }): ReactNode {
+  if (dryRun && hasWarning(wait)) return <StatusBadge status="can migrate with a warning" tone="info" />;
   if (wait.to)
     return <StatusBadge status={dryRun ? "can migrate" : "not migrated yet"} tone={dryRun ? "success" : "info"} />;
   if (!dryRun) return <StatusBadge status="not migrated" tone="warning" />;
@@ -100,21 +102,63 @@ function WaitGroup({ wait, worker, ...report }: MigrationReportProps & { wait: W
       </SimpleGrid>
       {wait.remedy && (
         <Text inherit>
-          <b>Remedy:</b> <ErrorText text={wait.remedy.replaceAll(/--(?:restart|(?:accept|place) [^\s,;]+)/g, "`$&`")} />
+          <b>Remedy:</b>{" "}
+          <ErrorText text={wait.remedy.replaceAll(/--(?:restart|(?:accept|place) [^\s,;]+(?:,\w+)*)/g, "`$&`")} />
         </Text>
       )}
     </Stack>
   );
 }
 
+function Difference({ group, worker }: { group: DifferenceGroup; worker: string }): ReactNode {
+  const { difference, example, instances, isWarning } = group;
+  const label = `${isWarning ? "Warning" : "Refusal"} for ${worker}: ${difference.summary}`;
+  return (
+    <Stack gap={8} className={classes.wait} role="group" aria-label={label}>
+      <Group gap="4px 10px">
+        <StatusBadge status={isWarning ? "warning" : "refused"} tone={isWarning ? "info" : "danger"} />
+        <b>{plural(instances, "instance")}</b>
+        <span>
+          <ErrorText text={difference.summary} />
+        </span>
+      </Group>
+      <SimpleGrid cols={{ base: 1, sm: 2 }} spacing={8} verticalSpacing={8}>
+        <Side label={<InstanceLink name={worker} instanceKey={example} />}>
+          <code className="mono">{difference.did}</code>
+        </Side>
+        <Side label="The new code" blocked={!isWarning}>
+          <code className="mono">{difference.would}</code>
+        </Side>
+      </SimpleGrid>
+    </Stack>
+  );
+}
+
+/** The command that accepts the risks of a report, with a control or a note above it. */
+export function Proceed({ command, children }: { command: string; children: ReactNode }): ReactNode {
+  return (
+    <Stack gap={8} className={classes.wait} role="group" aria-label="To proceed">
+      <Group justify="space-between" gap={8}>
+        <b>To proceed</b>
+        {children}
+      </Group>
+      <CommandLine command={command} />
+    </Stack>
+  );
+}
+
 export function MigrationReport(props: MigrationReportProps): ReactNode {
   return props.workers
-    .filter(({ waits }) => waits.length > 0)
-    .map(({ name, waits }) => (
+    .map((worker) => ({ ...worker, groups: differenceGroups(worker) }))
+    .filter(({ waits, groups }) => waits.length + groups.length > 0)
+    .map(({ name, waits, groups }) => (
       <Fragment key={name}>
         <Title order={3} className={classes.heading}>
           {name}
         </Title>
+        {groups.map((group, index) => (
+          <Difference key={index} group={group} worker={name} />
+        ))}
         {waits
           .toSorted((one, other) => Number(Boolean(one.to)) - Number(Boolean(other.to)))
           .map((wait, index) => (

@@ -20,8 +20,8 @@ import { useGo, usePathParams, useUrlState } from "../../lib/navigation";
 import { paths } from "../../lib/paths";
 import { statusTone, TONE_COLORS } from "../../lib/status";
 import { summarize } from "./DryRun";
-import { MigrationReport } from "./MigrationReport";
-import { totals } from "./plan";
+import { MigrationReport, Proceed } from "./MigrationReport";
+import { neededRisks, totals, warningNote } from "./plan";
 import { useMigration, useVersion } from "./queries";
 
 type Job = Schemas["MigrationView"];
@@ -35,7 +35,7 @@ function outcome(job: Job): string {
   const restarted = job.migrated.reduce((sum, worker) => sum + (worker.restarted ?? 0), 0);
   const { blocked } = totals(job.migrated);
   return [
-    `Migrated ${moved}.`,
+    `Migrated ${moved}${warningNote(job.migrated.flatMap(({ warnings }) => warnings ?? []))}.`,
     restarted > 0 ? ` Restarted ${formatCount(restarted)}.` : "",
     blocked > 0 ? ` ${formatCount(blocked)} could not be migrated.` : "",
   ].join("");
@@ -76,6 +76,7 @@ function JobAction({ job }: { job: Job }): ReactNode {
 
 function JobSection({ job }: { job: Job }): ReactNode {
   const files = useVersion(job.worker, job.program).data?.files ?? [];
+  const risks = neededRisks(job.migrated.flatMap(({ waits }) => waits));
   const percent = job.status === "completed" ? 100 : Math.floor((100 * job.shards_done) / Math.max(job.shards, 1));
   return (
     <Section
@@ -121,6 +122,13 @@ function JobSection({ job }: { job: Job }): ReactNode {
         />
       </Stack>
       <MigrationReport workers={job.migrated} filesOf={() => files} dryRun={job.dry_run} restart={job.restart} />
+      {risks.length > 0 && !job.restart && (
+        <Proceed command={troupe("migrate", job.worker, "--to", job.program.slice(0, 12), "--accept", risks.join(","))}>
+          <Text span inherit c="dimmed">
+            If this migration had overrides, add them too.
+          </Text>
+        </Proceed>
+      )}
     </Section>
   );
 }

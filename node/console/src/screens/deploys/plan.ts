@@ -1,6 +1,7 @@
 // The overrides of a migration, and what its report means.
 import type { Schemas } from "../../api/client";
 import { type Argument, option } from "../../lib/command";
+import { formatCount } from "../../lib/format";
 
 export type Risk = Schemas["Accept"];
 export type Wait = Schemas["WaitView"];
@@ -9,15 +10,68 @@ export type Overrides = Required<Pick<Schemas["MigrateRequest"], "accept" | "pla
 export const NO_OVERRIDES: Overrides = { accept: [], place: [], restart: false };
 
 export const RISKS: Record<Risk, string> = {
-  order: "A step that has moved across the wait runs twice or is skipped.",
+  order: "A moved or new step runs twice or is skipped.",
   keys: "A retry may repeat a request with a new idempotency key, so the service may act twice.",
-  undo: "A new undo does not apply to runs that have already performed its step.",
+  undo: "A completed step has gained or lost an undo. A new undo applies only if the report says so.",
   lost: "The value of a removed state, field or variable is discarded.",
   shape: "A state keeps a value whose properties differ from those that the new script expects.",
+  requests: "Past requests stand as they were sent, although the new code would have sent other contents.",
+  values: "A variable keeps its value, although the new code would have computed another.",
+  history: "A run that cannot be replayed continues with the values that it has, and its past requests stand.",
+  recompute: "Variables get the values that the new code computes from the run's history.",
 };
 
-export function isRisk(value: string | null | undefined): value is Risk {
-  return value != null && Object.hasOwn(RISKS, value);
+function isRisk(value: string): value is Risk {
+  return Object.hasOwn(RISKS, value);
+}
+
+/** Returns the fewest risks that unblock these waits. */
+export function neededRisks(waits: Wait[]): Risk[] {
+  const risks = new Set(waits.flatMap((wait) => wait.accept?.split(",") ?? []).filter(isRisk));
+  const implied: Risk[] = risks.has("history") ? ["requests", "values"] : [];
+  return [...risks].filter((risk) => !implied.includes(risk)).toSorted();
+}
+
+export function withRisks(overrides: Overrides, risks: Risk[]): Overrides {
+  return { ...overrides, accept: [...new Set([...overrides.accept, ...risks])] };
+}
+
+/** Recomputing is an alternative to keeping values, so only the remedy names it. */
+export function suggestsRecompute(wait: Wait): boolean {
+  return !wait.accept?.includes("recompute") && /--accept \S*recompute/.test(wait.remedy ?? "");
+}
+
+export interface DifferenceGroup {
+  difference: Schemas["DifferenceView"];
+  /** The key of the instance that `difference` describes. */
+  example: string;
+  instances: number;
+  /** Whether the instances migrate in spite of the difference. */
+  isWarning: boolean;
+}
+
+/** Groups a worker's instances by difference, wherever they wait. Refusals come first. */
+export function differenceGroups({ waits, warnings = [] }: Schemas["MigratedView"]): DifferenceGroup[] {
+  const groups = new Map<string, DifferenceGroup>();
+  for (const { differences = [], examples, instances, to } of [...waits, ...warnings]) {
+    for (const difference of differences) {
+      const isWarning = Boolean(to);
+      const key = `${isWarning} ${difference.summary}`;
+      const group = groups.get(key) ?? { difference, example: examples[0] ?? "", instances: 0, isWarning };
+      groups.set(key, { ...group, instances: group.instances + instances });
+    }
+  }
+  return [...groups.values()].toSorted((one, other) => Number(one.isWarning) - Number(other.isWarning));
+}
+
+export function hasWarning(wait: Wait): boolean {
+  return Boolean(wait.to && wait.differences?.length);
+}
+
+/** Returns a note on the instances that migrate with a warning, to follow the count of all that migrate. */
+export function warningNote(waits: Wait[]): string {
+  const count = waits.filter(hasWarning).reduce((sum, wait) => sum + wait.instances, 0);
+  return count > 0 ? ` (${formatCount(count)} with a warning)` : "";
 }
 
 /** Returns the command-line flags for the overrides. */
