@@ -255,16 +255,15 @@ impl Script {
              {end} if (config.fails) throw new Error('declined'); return TALLY.sum + {result};\n  }});{close}\n}});\n",
             imports.join(", ")
         );
+        let parts =
+            format!("import {{ each }} from 'each';\nexport const BANK = remote('Bank');\n{other}");
+        [parts, main].map(|text| self.with_names(&text))
+    }
+
+    fn with_names(&self, text: &str) -> String {
         let [bank, tally, class] = self.names;
-        [
-            format!("import {{ each }} from 'each';\nexport const BANK = remote('Bank');\n{other}"),
-            main,
-        ]
-        .map(|text| {
-            let text = text
-                .replace("BANK", &format!("bank{bank}"))
-                .replace("TALLY", &format!("tally{tally}"));
-            text.replace("CLASS", &format!("Checkout{class}"))
-        })
+        text.replace("BANK", &format!("bank{bank}"))
+            .replace("TALLY", &format!("tally{tally}"))
+            .replace("CLASS", &format!("Checkout{class}"))
     }
 }

@@ -12,7 +12,7 @@ use cluster::store::StateRead;
 use serde::{Deserialize, Serialize};
 use transport::Address;
 use vm::Program;
-use vm::migration::{Blocker, Checker, Difference, Migrated, Plan, waits_at};
+use vm::migration::{Blocker, Checked, Checker, Difference, Migrated, Plan, waits_at};
 
 use super::ShardQuery;
 use crate::gateway::Gateway;
@@ -66,6 +66,34 @@ pub struct CheckedInstance {
     pub differences: Vec<Difference>,
     /// Its states before and after the migration, if they change.
     pub states: Option<(String, String)>,
+}
+
+impl CheckedInstance {
+    fn new(
+        view: &InstanceView,
+        [old, new]: [&Program; 2],
+        worker: &vm::Worker,
+        checked: Checked,
+    ) -> CheckedInstance {
+        let migrated = checked.outcome.as_ref().ok();
+        let verdict = migrated.map(|(_, verdict)| verdict.encode());
+        CheckedInstance {
+            run: CheckedRun {
+                address: view.address.clone(),
+                run: view.run,
+                program: view.program,
+                verdict: verdict.unwrap_or_default().into(),
+            },
+            at: waits_at(old, worker),
+            states: migrated.and_then(|(moved, _)| changed_states(worker, moved)),
+            to: match checked.outcome {
+                // The run waits under a concurrency limit that the new program no longer has.
+                Err(Blocker::NoMatch) if worker.waits_for_slot(old) => Ok(BEGINNING.to_owned()),
+                outcome => outcome.map(|(moved, _)| waits_at(new, &moved.worker)),
+            },
+            differences: checked.differences,
+        }
+    }
 }
 
 /// The response to [`CheckMigration`].
@@ -175,32 +203,10 @@ impl Gateway {
                 continue;
             };
             let checked = check.check(checker, view, &worker)?;
-            let verdict = checked
-                .outcome
-                .as_ref()
-                .map(|(_, verdict)| verdict.encode())
-                .unwrap_or_default();
-            (instructions, bytes) = (instructions + checked.instructions, bytes + verdict.len());
-            instances.push(CheckedInstance {
-                run: CheckedRun {
-                    address: view.address.clone(),
-                    run: view.run,
-                    program: view.program,
-                    verdict: verdict.into(),
-                },
-                at: waits_at(old, &worker),
-                states: checked
-                    .outcome
-                    .as_ref()
-                    .ok()
-                    .and_then(|(moved, _)| changed_states(&worker, moved)),
-                to: match checked.outcome {
-                    // The run waits under a concurrency limit that the new program no longer has.
-                    Err(Blocker::NoMatch) if worker.waits_for_slot(old) => Ok(BEGINNING.to_owned()),
-                    outcome => outcome.map(|(moved, _)| waits_at(&new, &moved.worker)),
-                },
-                differences: checked.differences,
-            });
+            instructions += checked.instructions;
+            let instance = CheckedInstance::new(view, [old, &new], &worker, checked);
+            bytes += instance.run.verdict.len();
+            instances.push(instance);
         }
         Ok((instances, views.len()))
     }

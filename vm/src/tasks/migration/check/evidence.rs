@@ -192,16 +192,8 @@ impl<'a> TaskChecker<'a> {
             && !(self.is_between_messages(run.tasks)
                 && comparison.loses_variable()
                 && self.loses_state(run));
-        // The undo of a skipped step must never run.
-        let has_false_undo = evidence.has_skipped()
-            && undo_count(tasks.table()) > 0
-            && (undo_count(tasks.table()) != undo_count(run.tasks.table())
-                || evidence
-                    .findings
-                    .iter()
-                    .any(|finding| finding.kind() == DifferenceKind::Removed));
         evidence.is_adoptable = !is_guessed
-            && !has_false_undo
+            && !evidence.has_undo_of_skipped_step(run.tasks.table(), tasks.table())
             && check_concurrency(run.tasks, self.sides[1].1).is_ok()
             && !self.plan.converts(run.tasks)
             && (run.tasks.kind == Kind::Function || !is_from_start)
@@ -225,6 +217,14 @@ impl<'a> TaskChecker<'a> {
 }
 
 impl Evidence<'_> {
+    /// Returns whether the replay may have registered an undo for a step that the run never performed.
+    fn has_undo_of_skipped_step(&self, actual: &Table, replayed: &Table) -> bool {
+        let is_removed = |finding: &Finding| finding.kind() == DifferenceKind::Removed;
+        self.has_skipped()
+            && undo_count(replayed) > 0
+            && (undo_count(replayed) != undo_count(actual) || self.findings.iter().any(is_removed))
+    }
+
     /// Takes note of a replay on the run's current program.
     fn add_known(&mut self, old: Heap<'_>, current: Replay<'_>) {
         self.instructions += current.instructions;
