@@ -1,9 +1,9 @@
 """Client and service host for Troupe. Test fixtures are in `troupe.testing`."""
 
 from troupe import wire
-from troupe._async_client import AsyncClient, AsyncRun, AsyncWorker
-from troupe._client import Client, Run, Worker
-from troupe._context import Context
+from troupe._async_client import AsyncClient, AsyncMessage, AsyncRun, AsyncWorker
+from troupe._client import Client, Message, Run, Worker
+from troupe._context import Context, context
 from troupe._errors import (
     Cancelled,
     FinalError,
@@ -24,6 +24,7 @@ from troupe._service import Service
 __all__ = [
     "SSE_HEADERS",
     "AsyncClient",
+    "AsyncMessage",
     "AsyncRun",
     "AsyncWorker",
     "Cancelled",
@@ -33,6 +34,7 @@ __all__ = [
     "FinalError",
     "Host",
     "InvalidValue",
+    "Message",
     "NotDelivered",
     "OutcomeUnknown",
     "RetryableError",
@@ -44,6 +46,7 @@ __all__ = [
     "WaitTimeout",
     "Worker",
     "WorkerFailed",
+    "context",
     "serve",
     "wire",
 ]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Callable
+from datetime import datetime
 from typing import Literal, Protocol, cast
 
 from typing_extensions import Self, Unpack
@@ -10,14 +11,14 @@ from typing_extensions import Self, Unpack
 from troupe import wire
 from troupe._cluster import Cluster, Options, Urls
 from troupe._events import Event
-from troupe._operations import Address, Filter, Operations
+from troupe._operations import Address, Delivery, Filter, Operations
 from troupe._stubs import H, Handlers, Stub
 from troupe._transport import AsyncTransport
-from troupe._values import ResultType, T
+from troupe._values import Duration, ResultType, T
 
 
 class AsyncClient:
-    """A client of a cluster. Use it from one asyncio event loop.
+    """A client of a cluster. Threads, event loops and forked processes can share it, and it can be pickled.
 
     `url` is one or more node addresses (default: TROUPE_URL). A request is retried on all of them for `timeout`
     seconds. Waits for a reply, a result or output have no default limit, but give up after an outage of that length.
@@ -35,12 +36,16 @@ class AsyncClient:
         await self.close()
 
     async def close(self) -> None:
-        """Closes the connections. Runs continue."""
-        await self._transport.http.aclose()
+        """Closes the connections of this process and event loop. Runs continue, and a later request reconnects."""
+        await self._transport.close()
 
     def worker(self, name: str, key: str | None = None) -> AsyncWorker:
         """Returns a handle for an instance or, without `key`, for the worker. It makes no request."""
         return AsyncWorker(self, Address(name, key))
+
+    def message(self, id: str) -> AsyncMessage:
+        """Returns a handle for a message that any process has sent. It makes no request."""
+        return AsyncMessage(self, id)
 
     def list(
         self, worker: str | None = None, **conditions: Unpack[Filter]
@@ -69,6 +74,16 @@ class AsyncHandler(Protocol):
         timeout: float | None = None,
     ) -> T: ...
 
+    async def submit(
+        self,
+        *args: object,
+        delay: Duration | None = None,
+        at: datetime | None = None,
+        start: bool = True,
+        idempotency_key: str | None = None,
+        timeout: float | None = None,
+    ) -> AsyncMessage: ...
+
 
 class AsyncWorker:
     """A handle for a worker or one of its instances."""
@@ -87,7 +102,7 @@ class AsyncWorker:
     @property
     def handlers(self) -> Handlers[AsyncHandler]:
         """The methods of a class worker: `handlers.deposit(5)`. Keyword arguments are the options of `call`."""
-        return Handlers(self.call)
+        return Handlers(self.call, self.submit)
 
     def stub(self, interface: Callable[..., H]) -> H:
         """Returns the handlers with the types of a protocol class, whose return annotations validate the replies."""
@@ -99,16 +114,20 @@ class AsyncWorker:
         *,
         message: object = None,
         again: bool = False,
+        deliver: bool = False,
         idempotency_key: str | None = None,
         timeout: float | None = None,
     ) -> AsyncRun:
         """Starts a run, or returns the key's running or retained run with `created` false.
 
         With `again`, starts a new run after an earlier one has ended, and raises `E-running` if it has not.
+
+        With `deliver`, `message` also reaches a run that is already running, and the run's `message` is its handle.
+        If the last run has ended, this raises `NotDelivered`, or with `again` starts another.
         """
-        operation = self._operations.start(self._address, config, message, again, idempotency_key, timeout)
-        address, created = await self._run(operation)
-        return AsyncRun(self._client, address, created)
+        operation = self._operations.start(self._address, config, message, again, deliver, idempotency_key, timeout)
+        address, created, message_id = await self._run(operation)
+        return AsyncRun(self._client, address, created, message_id)
 
     async def attach(self, run: str | None = None, *, timeout: float | None = None) -> AsyncRun:
         """Returns the run with this id, or else the current or last run. Never starts one."""
@@ -119,6 +138,8 @@ class AsyncWorker:
         message: object,
         *,
         wait: Literal["commit", "turn"] = "commit",
+        delay: Duration | None = None,
+        at: datetime | None = None,
         start: bool = True,
         idempotency_key: str | None = None,
         timeout: float | None = None,
@@ -126,8 +147,25 @@ class AsyncWorker:
         """Sends a message, and returns once it is durable. With `start=False`, it cannot start a run.
 
         `wait="turn"` also waits until the worker has processed it, and so detects that it was dropped.
+        With `delay` or `at`, it is delivered later, unless `client.message(receipt["message"]).cancel()` comes first.
         """
-        return await self._run(self._operations.send(self._address, message, wait, start, idempotency_key, timeout))
+        delivery = Delivery(start, delay, at)
+        return await self._run(self._operations.send(self._address, message, wait, delivery, idempotency_key, timeout))
+
+    async def submit(
+        self,
+        message: object,
+        *,
+        delay: Duration | None = None,
+        at: datetime | None = None,
+        start: bool = True,
+        idempotency_key: str | None = None,
+        timeout: float | None = None,
+    ) -> AsyncMessage:
+        """Sends a message like `send`, and returns a handle with which to await the reply later."""
+        delivery = Delivery(start, delay, at)
+        operation = self._operations.submit(self._address, message, delivery, idempotency_key, timeout)
+        return AsyncMessage(self._client, await self._run(operation))
 
     async def call(
         self,
@@ -161,20 +199,52 @@ class AsyncWorker:
         return await self._run(self._operations.end(self._address, False, idempotency_key, timeout))
 
 
+class AsyncMessage:
+    """A message that the cluster has accepted. Pass `id` to `client.message` to get this handle in another process."""
+
+    def __init__(self, client: AsyncClient, id: str) -> None:
+        self.id = id
+        self._operations = client._operations
+        self._run = client._transport.run
+
+    def __repr__(self) -> str:
+        return f"<AsyncMessage {self.id}>"
+
+    async def reply(self, *, result_type: ResultType[T] = None, timeout: float | None = None) -> T:
+        """Waits for the reply. Raises `WorkerFailed`, `NotDelivered` or `WaitTimeout`."""
+        return cast(T, await self._run(self._operations.reply(self.id, result_type, timeout)))
+
+    async def status(self, *, timeout: float | None = None) -> str:
+        """Returns `delayed`, `accepted`, `applied`, `withdrawn`, `dead-letter` or `unknown`, without waiting."""
+        return await self._run(self._operations.message_status(self.id, timeout))
+
+    async def cancel(self, *, timeout: float | None = None) -> bool:
+        """Withdraws a delayed message. Returns true if it will never be delivered, and false if it is too late."""
+        return await self._run(self._operations.withdraw(self.id, timeout))
+
+
 class AsyncRun:
     """One execution of an instance. `worker` is the handle of that instance; `id` can be `None` for a generated key."""
 
-    def __init__(self, client: AsyncClient, address: Address, created: bool) -> None:
+    def __init__(self, client: AsyncClient, address: Address, created: bool, message_id: str | None = None) -> None:
         self.id = address.run
         self.key = address.key or ""
         self.created = created
         self.worker = client.worker(address.name, address.key)
+        self._message = None if message_id is None else client.message(message_id)
         self._address = address
         self._operations = client._operations
         self._transport = client._transport
 
     def __repr__(self) -> str:
         return f"<AsyncRun {self.id} of {self._address}>"
+
+    @property
+    def message(self) -> AsyncMessage:
+        """The message that `start(message=..., deliver=True)` delivered. Other runs do not have this attribute."""
+        if self._message is None:
+            raise AttributeError("only a run from start(message=..., deliver=True) has a `message`")
+        return self._message
 
     async def status(self, *, timeout: float | None = None) -> str:
         """Returns the run's status, such as `waiting` or `completed`, without waiting for it to end."""
@@ -185,19 +255,26 @@ class AsyncRun:
         return cast(T, await self._transport.run(self._operations.result(self._address, result_type, timeout)))
 
     def output(
-        self, *, after: str | None = None, result_type: ResultType[T] = None, timeout: float | None = None
+        self,
+        *,
+        after: str | None = None,
+        skip_missing: bool = False,
+        result_type: ResultType[T] = None,
+        timeout: float | None = None,
     ) -> AsyncGenerator[Event[T], None]:
         """Iterates over the run's output until the run ends, and resumes after lost connections.
 
         `after` is the id of the last event already seen. `timeout` limits the wait for each event.
+        Raises `E-gone` if events are not retained. `skip_missing` accepts that for the start of the output.
         """
-        return self._transport.iterate(self._operations.output(self._address, after, result_type, timeout))
+        operation = self._operations.output(self._address, after, skip_missing, result_type, timeout)
+        return self._transport.iterate(operation)
 
-    async def sse(self, *, after: str | None = None) -> AsyncGenerator[bytes, None]:
+    async def sse(self, *, after: str | None = None, skip_missing: bool = False) -> AsyncGenerator[bytes, None]:
         """Returns the output as the body of a response with `SSE_HEADERS`. Pass `Last-Event-ID` as `after`.
 
         It opens the stream first, so that an error such as `E-gone` is raised while it can still set the status.
         """
-        body = self._transport.iterate(self._operations.relay(self._address, after))
+        body = self._transport.iterate(self._operations.relay(self._address, after, skip_missing))
         await anext(body)
         return body

@@ -2,12 +2,14 @@
 
 import codecs
 import ipaddress
+import math
 import os
 import random
 import ssl
+import time
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TypeAlias
+from typing import Any, TypeAlias
 from urllib.parse import quote, urlsplit
 
 from typing_extensions import TypedDict
@@ -17,6 +19,11 @@ from troupe._errors import InvalidValue, TroupeError
 Urls: TypeAlias = str | Sequence[str] | None
 
 CONNECT_SECONDS = 5.0
+_WAIT_SECONDS_MIN = 0.5
+_WAIT_DOUBLING_SECONDS = 120.0
+
+# The default generator is the application's to seed, and forked children can share its state.
+_random = random.SystemRandom()
 
 
 class Options(TypedDict, total=False):
@@ -35,7 +42,7 @@ class Options(TypedDict, total=False):
 
 
 class Cluster:
-    """The resolved options, and the node that is currently in use."""
+    """The resolved options, the node that is currently in use, and how long a proxy lets a request wait."""
 
     def __init__(self, url: Urls, options: Options) -> None:
         if unknown := options.keys() - Options.__annotations__.keys():
@@ -49,8 +56,29 @@ class Cluster:
         self.prefix = "/v1" if self.namespace == "default" else f"/v1/ns/{segment(self.namespace, 'namespace')}"
         self._token = options.get("token")
         self._token_file = options.get("token_file") or os.environ.get("TROUPE_TOKEN_FILE")
-        authority = options.get("authority") or os.environ.get("TROUPE_AUTHORITY")
-        self.tls = options.get("ssl_context") or _tls(self.urls, authority)
+        self._authority = options.get("authority") or os.environ.get("TROUPE_AUTHORITY")
+        self._has_own_tls = options.get("ssl_context") is not None
+        self.tls = options.get("ssl_context") or _tls(self.urls, self._authority)
+        self._shortened: tuple[float, float] | None = None
+
+    def __getstate__(self) -> dict[str, Any]:
+        if self._has_own_tls:
+            raise TypeError("a client with `ssl_context` cannot be pickled; create one in each process")
+        return {**vars(self), "tls": None, "_shortened": None}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state)
+        self.tls = _tls(self.urls, self._authority)
+
+    def wait_limit(self) -> float:
+        """Returns the seconds for which a node may hold a request. After a cut, it grows back slowly."""
+        if self._shortened is None:
+            return math.inf
+        limit, since = self._shortened
+        return limit * math.pow(2, min((time.monotonic() - since) / _WAIT_DOUBLING_SECONDS, 10))
+
+    def shorten_waits(self, cut_after: float) -> None:
+        self._shortened = max(min(cut_after / 2, self.wait_limit()), _WAIT_SECONDS_MIN), time.monotonic()
 
     def avoid(self, url: str) -> None:
         """Moves on to the next node, unless a concurrent request has already done so."""
@@ -60,7 +88,7 @@ class Cluster:
     def backoff(self, failures: int) -> float:
         """Returns the seconds to wait after consecutive failures. Each node is tried once without a delay."""
         rounds, rest = divmod(failures, len(self.urls))
-        return 0 if rest else min(0.05 * 2.0 ** min(rounds, 10), 2) * random.uniform(0.5, 1)
+        return 0 if rest else min(0.05 * 2.0 ** min(rounds, 10), 2) * _random.uniform(0.5, 1)
 
     def headers(self) -> dict[str, str]:
         token = self._token

@@ -3,13 +3,17 @@
 import asyncio
 import contextlib
 import math
+import os
+import sys
 import time
 
 from websockets.asyncio.client import ClientConnection, connect
 from websockets.exceptions import ConnectionClosed, InvalidStatus, WebSocketException
 
+from troupe import _forks
 from troupe._cluster import CONNECT_SECONDS, Cluster, is_loopback, segment, tls_error
 from troupe._errors import TroupeError, Unavailable, response_error
+from troupe._exchange import RETRYABLE
 from troupe._execution import logger
 from troupe._session import Session
 
@@ -20,6 +24,20 @@ _WELCOME_SECONDS = 15.0
 # A socket that lasted this long was healthy, so its loss does not lengthen the backoff.
 _STABLE_SECONDS = 1.0
 _GOING_AWAY = 1001
+
+
+class _Socket(ClientConnection):
+    """A WebSocket that forked children do not keep open."""
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        super().connection_made(transport)
+        if sys.platform != "win32" and (socket := transport.get_extra_info("socket")):
+            with contextlib.suppress(OSError):
+                _forks.sockets[self] = socket.fileno(), os.fstat(socket.fileno())
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        _forks.sockets.pop(self, None)
+        super().connection_lost(exc)
 
 
 class Connection:
@@ -61,7 +79,7 @@ class Connection:
                 self._untrusted.add(url)
                 is_fatal = len(self._untrusted) == len(self._cluster.urls)
             else:
-                is_fatal = not isinstance(error, Unavailable) and (error.status or 0) not in (408, 429, 502, 503, 504)
+                is_fatal = not isinstance(error, Unavailable) and error.status not in RETRYABLE
             if is_fatal:
                 raise error
             if now + delay >= self._give_up:
@@ -86,6 +104,7 @@ class Connection:
                 ping_interval=10,
                 ping_timeout=20,
                 close_timeout=1,
+                create_connection=_Socket,
             )
         except InvalidStatus as error:
             return response_error(url, error.response.status_code, bytes(error.response.body or b""))

@@ -2,14 +2,17 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Generator
+from contextvars import ContextVar
 from typing import Any
 
+from troupe._copies import share, shared
 from troupe._errors import Cancelled
 from troupe._values import Duration
 
 
+@shared
 class Context(ABC):
-    """The request that a handler is processing. A handler receives it in a parameter with this annotation.
+    """The request that a handler is processing. `context()` returns it; so does a parameter with this annotation.
 
     All methods can be called from `def` and `async def` handlers, and from threads that those start.
     """
@@ -51,6 +54,24 @@ class Context(ABC):
         """Raises `Cancelled` if the caller no longer waits. A thread cannot be interrupted, so it has to check."""
         if self.cancelled:
             raise Cancelled
+
+    def _is_running(self) -> bool:
+        return True
+
+
+current: ContextVar[Context | None] = share("context", ContextVar("troupe_context"))
+
+
+def context() -> Context:
+    """Returns the context of the running handler. Raises `RuntimeError` elsewhere."""
+    found = current.get(None)
+    # A task that outlives its handler could otherwise apply that request's key to other requests.
+    if found is None or not found._is_running():
+        raise RuntimeError(
+            "troupe.context() was called outside a running handler; call it in the handler and pass the result to "
+            "threads and background tasks, or its `key` to child processes; in a test, use `with FakeContext():`"
+        )
+    return found
 
 
 class Ready:

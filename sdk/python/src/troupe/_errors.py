@@ -5,10 +5,12 @@ import json
 from typing import Any
 
 from troupe import wire
+from troupe._copies import shared
 
-UNDELIVERED = ("dropped", "dead-letter", "undone", "late")
+UNDELIVERED = ("dropped", "dead-letter", "undone", "late", "withdrawn")
 
 
+@shared
 class TroupeError(Exception):
     """The base of all errors of the SDK. A write that raises exactly this class was rejected and had no effect.
 
@@ -26,24 +28,29 @@ class TroupeError(Exception):
         return f"[{self.code}] {self.message}" + (f" (hint: {self.hint})" if self.hint else "")
 
 
+@shared
 class InvalidValue(TroupeError, ValueError):
     """A value cannot be sent, for example because it contains NaN. Nothing was sent."""
 
 
+@shared
 class UnexpectedValue(TroupeError, ValueError):
     """The operation succeeded, but its `value` does not match `result_type`."""
 
     value: Any = None
 
 
+@shared
 class Unavailable(TroupeError):
     """No node accepted the request in time. A write was certainly not applied."""
 
 
+@shared
 class WaitTimeout(TroupeError, TimeoutError):
-    """The `timeout` of a wait for a result or for output expired. The run continues."""
+    """The `timeout` of a wait for a result, a submitted message's reply or output expired. The run continues."""
 
 
+@shared
 class OutcomeUnknown(TroupeError):
     """A write may have been applied. Repeat it with `idempotency_key` to learn its outcome without applying it twice.
 
@@ -54,6 +61,7 @@ class OutcomeUnknown(TroupeError):
     message_id: str | None = None
 
 
+@shared
 class WorkerFailed(TroupeError):
     """The run or handler failed, or ended without a reply.
 
@@ -66,10 +74,11 @@ class WorkerFailed(TroupeError):
     stack: tuple[str, ...] = ()
 
 
+@shared
 class NotDelivered(TroupeError):
     """The worker did not take the message.
 
-    `outcome` is `dropped`, `dead-letter`, or `rejected` if `start=False` found no run.
+    `outcome` is `dropped`, `dead-letter`, `withdrawn` if it was cancelled, or `rejected` if it found no running run.
     `dead_letter` is the id to pass to `troupe dead-letters retry`.
     """
 
@@ -78,6 +87,7 @@ class NotDelivered(TroupeError):
     value: Any = None
 
 
+@shared
 class FinalError(Exception):
     """Raise this in a handler to fail the call without a retry. The worker's error has `status` and `body`."""
 
@@ -87,6 +97,7 @@ class FinalError(Exception):
         self.body = body
 
 
+@shared
 class RetryableError(Exception):
     """Raise this in a handler to have the request retried, but not within `retry_after` seconds."""
 
@@ -96,6 +107,7 @@ class RetryableError(Exception):
         self.retry_after = retry_after
 
 
+@shared
 class Cancelled(asyncio.CancelledError):
     """Raised by the methods of `Context` once the caller no longer waits. `except Exception` does not catch it."""
 

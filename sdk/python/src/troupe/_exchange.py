@@ -6,18 +6,25 @@ synchronously or asynchronously.
 
 import logging
 import math
+import secrets
 import time
-from collections.abc import Generator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, TypeAlias, TypeVar
 from urllib.parse import quote, urlencode
 
 from troupe import _tracing
 from troupe._cluster import Cluster, tls_error
-from troupe._errors import NotDelivered, OutcomeUnknown, TroupeError, Unavailable, WorkerFailed, response_error
+from troupe._errors import (
+    NotDelivered,
+    OutcomeUnknown,
+    TroupeError,
+    Unavailable,
+    WorkerFailed,
+    parse_problem,
+    response_error,
+)
+from troupe._steps import REQUEST_ID, Failure, Operation, Response, Send, Sleep
 from troupe._values import decode
-
-R = TypeVar("R")
 
 logger = logging.getLogger("troupe.client")
 
@@ -25,7 +32,13 @@ logger = logging.getLogger("troupe.client")
 _RESPONSE_SECONDS = 15.0
 # A wrong URL should be visible long before the timeout, but a brief failover is not worth a warning.
 _WARNING_SECONDS = 2.0
-_RETRYABLE = {408, 429, 502, 503, 504}
+# A long poll that fails sooner than this was rejected, not cut.
+_CUT_SECONDS = 0.2
+RETRYABLE = {408, 429, 502, 503, 504, 520, 521, 522, 523, 524}
+# The node holds a wait for a message this long; the other waits are shorter, to notice a hung node sooner.
+MESSAGE_WAIT_SECONDS = 60.0
+POLL_SECONDS = 20.0
+EXPECT_REPLY = {"Troupe-Expect-Reply": "true"}
 _NOT_APPLIED = {"E-disk-full", "E-not-ready", "E-unavailable"}
 # Rejections that precede the check for duplicates, and so reveal nothing about an earlier attempt.
 _INCONCLUSIVE = {
@@ -42,53 +55,6 @@ _INCONCLUSIVE = {
 
 
 @dataclass
-class Send:
-    """A step whose result is a `Response` or a `Failure`. The body of a successful stream is left for `Read`."""
-
-    method: str
-    url: str
-    headers: dict[str, str]
-    body: bytes | None
-    timeout: float
-    is_stream: bool
-
-
-class Read:
-    """A step whose result is the next bytes of the open stream, or `None` if it has ended or broken."""
-
-
-@dataclass
-class Sleep:
-    seconds: float
-
-
-@dataclass
-class Emit:
-    """A step that passes an item to the caller's loop."""
-
-    item: Any
-
-
-@dataclass
-class Response:
-    status: int
-    headers: Mapping[str, str]
-    body: bytes
-    url: str = ""
-    value: Any = None
-
-
-@dataclass
-class Failure:
-    error: Exception
-    was_sent: bool
-
-
-Step: TypeAlias = Send | Read | Sleep | Emit
-Operation: TypeAlias = Generator[Step, Any, R]
-
-
-@dataclass
 class Request:
     method: str
     path: str
@@ -96,7 +62,7 @@ class Request:
     body: bytes | None = None
     headers: dict[str, str] = field(default_factory=dict)
     wait: float = 0
-    """The seconds for which the node may hold the request."""
+    """The seconds for which the node may hold the request. With `wait` in the query, it is a long poll."""
     timeout_min: float = 0.001
     """The seconds that an attempt gets even if the deadline is nearer."""
     requires: str | None = None
@@ -115,7 +81,11 @@ def outcome_unknown(reason: str, key: str | None, message_id: str | None = None)
 
 
 class Exchange:
-    """The attempts of one request. Without a deadline, it gives up `patience` seconds after the first failure."""
+    """The attempts of one request. Without a deadline, it gives up `patience` seconds after the first failure.
+
+    If a long poll fails after a while, the further attempts do not wait. That tells a proxy's timeout from an outage,
+    even with a node that ignores `Prefer`. The caller then polls again.
+    """
 
     def __init__(self, cluster: Cluster, request: Request, deadline: float, patience: float) -> None:
         self._cluster = cluster
@@ -126,6 +96,9 @@ class Exchange:
         self._errors: dict[str, TroupeError] = {}
         self._may_be_applied = False
         self._retry_after = 0.0
+        self._is_polling = request.wait > 0 and "wait" in request.query
+        self._was_cut = False
+        self._give_up = deadline
 
     def run(self) -> Operation[Response]:
         try:
@@ -142,65 +115,95 @@ class Exchange:
             raise
 
     def _retry(self) -> Operation[Response]:
-        failures, give_up, warn = 0, self._deadline, math.inf
+        failures, warn = 0, math.inf
         while True:
-            url = self._cluster.url
+            url, started = self._cluster.url, time.monotonic()
             result = yield self._attempt(url)
-            error = self._failed(url, result) if isinstance(result, Failure) else self._responded(url, result)
+            now = time.monotonic()
+            is_cut = self._is_polling and started + _CUT_SECONDS <= now < self._deadline
+            error = self._failed(url, result) if isinstance(result, Failure) else self._responded(url, result, is_cut)
             if isinstance(error, Response):
                 return error
             self._errors[url] = error
             self._cluster.avoid(url)
+            if is_cut and (result.was_sent if isinstance(result, Failure) else result.status != 429):
+                if isinstance(result, Failure) or parse_problem(result.body) is None:
+                    self._cluster.shorten_waits(now - started)
+                self._is_polling, self._was_cut, failures = False, True, 0
+                self._give_up = now + self._patience if self._deadline == math.inf else self._deadline
+                continue
             failures += 1
-            now = time.monotonic()
             if failures == 1:
                 warn = now + _WARNING_SECONDS
-                give_up = now + self._patience if give_up == math.inf else give_up
+                self._give_up = now + self._patience if self._give_up == math.inf else self._give_up
             if [known.code for known in self._errors.values()] == ["E-https"] * len(self._cluster.urls):
                 raise error
             delay = self._cluster.backoff(failures)
             if error.status == 429 or delay:
                 delay, self._retry_after = max(delay, self._retry_after), 0
-            if now + delay >= give_up:
+            if now + delay >= self._give_up:
                 raise self._unavailable(error)
             if now >= warn:
-                logger.warning("%s; retrying for %.0f s", error.message, give_up - now)
+                logger.warning("%s; retrying for %.0f s", error.message, self._give_up - now)
                 warn = math.inf
             yield Sleep(delay)
 
     def _attempt(self, url: str) -> Send:
         request = self._request
-        remaining = self._deadline - time.monotonic()
+        remaining = (self._give_up if self._was_cut else self._deadline) - time.monotonic()
+        if (self._was_cut or not (request.wait or self._errors)) and len(self._cluster.urls) > 1:
+            # Leave time for another node in case this one hangs.
+            remaining /= 2
         if self._errors:
             # A last attempt that is cut short would turn a series of clear rejections into an unknown outcome.
             remaining = max(remaining, 1)
-        elif not request.wait and len(self._cluster.urls) > 1:
-            # Leave time for another node in case this one hangs.
-            remaining /= 2
-        query = urlencode({name: value for name, value in request.query.items() if value is not None}, quote_via=quote)
+        query = {name: value for name, value in request.query.items() if value is not None}
         headers = {**self._cluster.headers(), **_tracing.headers(), **request.headers}
+        headers[REQUEST_ID] = secrets.token_hex(12)
         if request.body is not None:
             headers["Content-Type"] = "application/json"
-        target = url + self._cluster.prefix + request.path + (query and f"?{query}")
-        timeout = min(request.wait + _RESPONSE_SECONDS, max(remaining, request.timeout_min))
+        wait = self._shorten(query, headers) if self._is_polling or self._was_cut else request.wait
+        target = url + self._cluster.prefix + request.path + (f"?{urlencode(query, quote_via=quote)}" if query else "")
+        timeout = min(wait + _RESPONSE_SECONDS, max(remaining, 0 if self._was_cut else request.timeout_min))
         return Send(request.method, target, headers, request.body, timeout, self._is_stream)
 
-    def _failed(self, url: str, failure: Failure) -> TroupeError:
-        reason = str(failure.error) or type(failure.error).__name__
-        if not failure.was_sent:
-            return tls_error(url, failure.error) or TroupeError(f"cannot connect to {url}: {reason}")
-        self._may_be_applied |= self._request.method != "GET"
-        return TroupeError(f"no response from {url}: {reason}")
+    def _shorten(self, query: dict[str, object], headers: dict[str, str]) -> float:
+        """Limits the wait of a long poll, and returns the seconds for which the node may still hold it."""
+        wait = 0 if self._was_cut else min(self._request.wait, self._cluster.wait_limit())
+        if isinstance(query["wait"], int):
+            query["wait"] = round(wait * 1000)
+            return wait
+        if self._was_cut:
+            if query["wait"] == "reply" and self._request.method == "POST":
+                headers.update(EXPECT_REPLY)
+            query["wait"] = "commit"
+        elif wait < self._request.wait:
+            headers["Prefer"] = f"wait={wait:.3g}"
+        return wait
 
-    def _responded(self, url: str, response: Response) -> Response | TroupeError:
+    def _failed(self, url: str, failure: Failure) -> TroupeError:
+        if failure.is_final:
+            raise Unavailable(failure.reason, code="E-unavailable")
+        if not failure.was_sent:
+            misconfigured = tls_error(url, failure.cause) if failure.cause else None
+            return misconfigured or TroupeError(f"cannot connect to {url}: {failure.reason}")
+        self._may_be_applied |= self._request.method != "GET"
+        return TroupeError(f"no response from {url}: {failure.reason}")
+
+    def _responded(self, url: str, response: Response, is_cut: bool) -> Response | TroupeError:
         """Returns the response if it is a success, or an error to retry. Raises a final error."""
-        if response.status in (200, 202) and self._parse(response):
-            response.url = url
+        status = response.status
+        if status in (200, 202) and self._parse(response):
+            response.url, response.has_waited = url, not self._was_cut
             return response
-        error = response_error(url, response.status, response.body, self._request.method)
-        if response.status >= 500 and self._request.method != "GET":
-            self._may_be_applied |= error.code not in _NOT_APPLIED
-        if response.status not in _RETRYABLE:
+        error = response_error(url, status, response.body, self._request.method)
+        # A proxy has truncated the node's response, or has replaced it with a page of its own.
+        is_lost = parse_problem(response.body) is None and (
+            status == 408 or (status < 300 and REQUEST_ID in response.headers) or (is_cut and not 300 <= status < 500)
+        )
+        if self._request.method != "GET":
+            self._may_be_applied |= is_lost or (status >= 500 and error.code not in _NOT_APPLIED)
+        if status not in RETRYABLE and not is_lost:
             raise error
         after = response.headers.get("retry-after", "")
         self._retry_after = int(after) if after.isdecimal() else 0

@@ -12,14 +12,18 @@ import threading
 import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Generator
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeGuard, TypeVar
 
-from troupe import _tracing
-from troupe._context import READY, Context
+from troupe import _forks, _tracing
+from troupe._context import READY, Context, current
+from troupe._copies import extends
+from troupe._encoding import encode
 from troupe._errors import Cancelled, FinalError, InvalidValue, RetryableError
 from troupe._service import Handler, Service
 from troupe._threads import Threads
-from troupe._values import Duration, encode, milliseconds
+from troupe._values import Duration, milliseconds
+
+E = TypeVar("E", bound=BaseException)
 
 logger = logging.getLogger("troupe.host")
 
@@ -39,6 +43,7 @@ class Owner(Protocol):
     service: Service
     loop: asyncio.AbstractEventLoop
     loop_thread: int
+    forks: int
     threads: Threads
     variables: contextvars.Context
     condition: threading.Condition
@@ -127,7 +132,7 @@ class Execution(Context):
         owner = self._owner
         try:
             handler = owner.service._select(self._message, self)
-        except FinalError as error:
+        except Exception as error:  # a FinalError, of any copy of this package
             logger.warning("%s", error)
             self._returned(self._failure(error))
             return
@@ -142,22 +147,22 @@ class Execution(Context):
         self._is_interruptible = True
         try:
             self.raise_if_cancelled()
-            _tracing.current_request.set(self._request)
+            current.set(self)
             if self._owner.is_traced:
                 with _tracing.span(self._owner.service.name, handler.name, self._request):
                     ending = self._success(await (started or handler.invoke(self._message, self)))
             else:
                 ending = self._success(await (started or handler.invoke(self._message, self)))
-        except (GeneratorExit, KeyboardInterrupt):
-            raise
         except BaseException as error:
+            if isinstance(error, GeneratorExit | KeyboardInterrupt) and self._owner.forks == _forks.count:
+                raise
             ending = self._failure(error)
         self._returned(ending)
 
     def _run_sync(self, handler: Handler) -> Callable[[], None]:
         try:
             self.raise_if_cancelled()
-            _tracing.current_request.set(self._request)
+            current.set(self)
             if self._owner.is_traced:
                 with _tracing.span(self._owner.service.name, handler.name, self._request):
                     value = handler.invoke(self._message, self)
@@ -182,11 +187,15 @@ class Execution(Context):
         return data
 
     def _success(self, value: object) -> tuple[bytes, bytes]:
+        if self._owner.forks != _forks.count:
+            _forks.exit_child(None)
         if self._defer_ms is not None:
             return b"defer", b'"for_ms":%d' % self._defer_ms
         return b"answer", b'"value":' + self._encode(value, "answer")
 
     def _failure(self, error: BaseException) -> tuple[bytes, bytes]:
+        if self._owner.forks != _forks.count:
+            _forks.exit_child(error)
         try:
             fields = self._error_fields(error)
         except InvalidValue as invalid:
@@ -197,16 +206,16 @@ class Execution(Context):
 
     def _error_fields(self, error: BaseException) -> bytes:
         message, extra = str(error), b""
-        if isinstance(error, FinalError):
+        if _is(error, FinalError):
             status, extra = _status(error.status, 400), b',"final":true'
             if error.body is not None:
                 extra += b',"body":' + self._encode(error.body, "error body")
-        elif isinstance(error, RetryableError):
+        elif _is(error, RetryableError):
             status = _status(error.status, 503)
             if error.retry_after is not None:
                 extra = b',"retry_after_ms":%d' % milliseconds(max(error.retry_after, 0))
         else:
-            if isinstance(error, InvalidValue):
+            if _is(error, InvalidValue):
                 status = 413 if error.code == "E-too-large" else 422
             else:
                 status, message = 500, f"{type(error).__name__}: {message}"
@@ -289,7 +298,18 @@ class Execution(Context):
             with contextlib.suppress(RuntimeError):
                 self._owner.loop.call_soon_threadsafe(callback)
 
+    def __reduce__(self) -> tuple[object, ...]:
+        raise TypeError("a handler's context cannot be sent to another process; send its `key`")
+
+    def _is_running(self) -> bool:
+        return not self._has_returned and self._owner.forks == _forks.count
+
+    def _require_host(self, method: str) -> None:
+        if self._owner.forks != _forks.count:
+            raise RuntimeError(f"ctx.{method} cannot be called in a child process; pass the value to the handler")
+
     def emit(self, chunk: object) -> Awaitable[None]:
+        self._require_host("emit")
         data, condition = self._encode(chunk, "chunk", overhead=len("[]")), self._owner.condition
         with condition:
             self.raise_if_cancelled()
@@ -312,21 +332,30 @@ class Execution(Context):
         return READY
 
     def progress(self, value: object) -> None:
+        self._require_host("progress")
         self._progress = self._encode(value, "progress")
         if not self._is_progress_scheduled:
             self._is_progress_scheduled = True
             self._schedule(self._report_progress)
 
     def defer(self, timeout: Duration | None = None) -> str:
+        self._require_host("defer")
         self._defer_ms = max(self._request["timeout_ms"] if timeout is None else milliseconds(timeout), 1)
         return f"{self._owner.service.name}/{self.id}"
 
     def sleep(self, seconds: float) -> None:
+        if self._owner.forks != _forks.count:
+            # No cancellation reaches a child, which may have inherited the lock in its held state.
+            return time.sleep(seconds)
         if threading.get_ident() == self._owner.loop_thread:
             raise RuntimeError("ctx.sleep would block the event loop; use `await asyncio.sleep` instead")
         with self._owner.condition:
             if self._owner.condition.wait_for(lambda: self.cancelled, seconds):
                 raise Cancelled
+
+
+def _is(error: BaseException, kind: type[E]) -> TypeGuard[E]:
+    return extends(type(error), kind)
 
 
 def _status(status: object, default: int) -> int:

@@ -1,15 +1,14 @@
 """Runs services, either as the main program or inside an application's event loop."""
 
 import asyncio
-import contextlib
-import signal
-import threading
-from collections.abc import Iterator
+import multiprocessing
 
 from typing_extensions import Self, Unpack
 
+from troupe import _forks
 from troupe._cluster import Cluster, Options, Urls
 from troupe._connection import Connection
+from troupe._copies import extends
 from troupe._execution import logger
 from troupe._service import Service
 from troupe._session import Session
@@ -34,7 +33,7 @@ class Host:
         connect_timeout: float | None = 30,
         **options: Unpack[Options],
     ) -> None:
-        if not services or not all(isinstance(service, Service) for service in services):
+        if not services or not all(extends(type(service), Service) for service in services):
             raise TypeError("expected one or more Service objects as positional arguments")
         if len({service.name for service in services}) < len(services):
             raise ValueError("two services have the same name")
@@ -50,6 +49,7 @@ class Host:
         self._aborting = asyncio.Event()
         self._sessions: list[Session] = []
         self._main: asyncio.Task[None] | None = None
+        self._process = _forks.process()
 
     async def __aenter__(self) -> Self:
         await self.start()
@@ -62,6 +62,10 @@ class Host:
         """Returns once all services are connected. Raises `TroupeError` if one cannot connect."""
         if self._main is not None:
             raise RuntimeError("a host can be started only once")
+        if getattr(multiprocessing.current_process(), "_inheriting", False):
+            problem = "a child process would start a host while it imports the main module"
+            raise RuntimeError(f'{problem}; start the host under `if __name__ == "__main__":`')
+        self._process = _forks.process()
         sessions = self._sessions = [Session(service, limit) for service, limit in self._limits.items()]
         connections = [Connection(self._cluster, session, self._connect_timeout) for session in sessions]
         self._main = asyncio.create_task(self._supervise(sessions, connections))
@@ -78,11 +82,13 @@ class Host:
 
     async def wait(self) -> None:
         """Waits until the host has stopped. Raises the error that stopped it, if any."""
-        if self._main is not None:
+        if self._main is not None and self._process == _forks.process():
             await asyncio.shield(self._main)
 
     async def stop(self, *, immediately: bool = False) -> None:
         """Takes no more requests, lets running handlers finish within the grace period, and disconnects."""
+        if self._main is not None and self._process != _forks.process():
+            return  # the host is the parent's
         self._stopping.set()
         if immediately:
             self._aborting.set()
@@ -90,7 +96,8 @@ class Host:
 
     async def run(self) -> None:
         """Serves until SIGTERM or SIGINT, and then stops gracefully. A second signal ends the grace period."""
-        with self._signals():
+        loop = asyncio.get_running_loop()
+        with _forks.on_stop_signal(lambda: loop.call_soon_threadsafe(self._escalate)):
             try:
                 await self.start()
                 await self.wait()
@@ -98,27 +105,8 @@ class Host:
                 await self.stop()
                 raise
 
-    @contextlib.contextmanager
-    def _signals(self) -> Iterator[None]:
-        loop = asyncio.get_running_loop()
-
-        def escalate() -> None:
-            (self._aborting if self._stopping.is_set() else self._stopping).set()
-
-        numbers = (signal.SIGTERM, signal.SIGINT) if threading.current_thread() is threading.main_thread() else ()
-        previous = {number: signal.getsignal(number) for number in numbers}
-        for number in numbers:
-            try:
-                loop.add_signal_handler(number, escalate)
-            except NotImplementedError:  # Windows
-                signal.signal(number, lambda *_: loop.call_soon_threadsafe(escalate))
-        try:
-            yield
-        finally:
-            for number, handler in previous.items():
-                with contextlib.suppress(NotImplementedError):
-                    loop.remove_signal_handler(number)
-                signal.signal(number, signal.SIG_DFL if handler is None else handler)
+    def _escalate(self) -> None:
+        (self._aborting if self._stopping.is_set() else self._stopping).set()
 
     async def _supervise(self, sessions: list[Session], connections: list[Connection]) -> None:
         running = [asyncio.create_task(connection.run()) for connection in connections]

@@ -1,9 +1,8 @@
 """What each method of the clients does, written once and without I/O."""
 
-import contextlib
 import time
 import uuid
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any, Literal
@@ -13,14 +12,23 @@ from typing_extensions import TypedDict
 
 from troupe import wire
 from troupe._cluster import Cluster, segment
+from troupe._encoding import encode
 from troupe._errors import UNDELIVERED, InvalidValue, TroupeError, Unavailable, WaitTimeout, outcome_error
-from troupe._events import Event, Parser, RawEvent, format_event
-from troupe._exchange import Emit, Exchange, Operation, Read, Request, Response, Sleep, deadline_after, outcome_unknown
-from troupe._values import adapter_for, convert, decode, encode
+from troupe._events import Event, format_event
+from troupe._exchange import (
+    EXPECT_REPLY,
+    MESSAGE_WAIT_SECONDS,
+    POLL_SECONDS,
+    Exchange,
+    Request,
+    deadline_after,
+    outcome_unknown,
+)
+from troupe._output import OutputReader
+from troupe._steps import Emit, Operation, Response, Sleep
+from troupe._values import Duration, adapter_for, convert, milliseconds
 
-# The node holds a wait for a message this long; the other waits are shorter, to notice a hung node sooner.
-_MESSAGE_WAIT_SECONDS = 60.0
-_POLL_SECONDS = 20.0
+_REPLY_SECONDS_MIN = 0.25
 
 
 class Filter(TypedDict, total=False):
@@ -66,6 +74,30 @@ class Address:
         return f"{self.worker_path() if self.key is None else self.instance_path()}/messages"
 
 
+@dataclass(frozen=True)
+class Delivery:
+    """When a message is delivered, and whether it may start a run."""
+
+    start: bool
+    delay: Duration | None
+    at: datetime | None
+
+    def query(self, wait: str) -> dict[str, object]:
+        query: dict[str, object] = {"wait": wait, "start": None if self.start else "never"}
+        if self.delay is None and self.at is None:
+            return query
+        if wait != "commit" or (self.delay is not None and self.at is not None):
+            raise InvalidValue('pass only one of `delay`, `at` and wait="turn"', code="E-bad-request")
+        if self.delay is not None:
+            try:
+                return query | {"delay_ms": milliseconds(self.delay)}
+            except (TypeError, ValueError) as error:
+                raise InvalidValue(f"delay: {error}", code="E-bad-request") from None
+        if not isinstance(self.at, datetime) or self.at.utcoffset() is None:
+            raise InvalidValue(f"`at` must be a datetime with a time zone, not {self.at!r}", code="E-bad-request")
+        return query | {"at_ms": max(round(self.at.timestamp() * 1000), 0)}
+
+
 class Operations:
     """The operations of a client. `timeout` is the default deadline, and the longest outage that a wait survives."""
 
@@ -81,20 +113,33 @@ class Operations:
         return response.value
 
     def start(
-        self, to: Address, config: object, message: object, again: bool, key: str | None, timeout: float | None
-    ) -> Operation[tuple[Address, bool]]:
+        self,
+        to: Address,
+        config: object,
+        message: object,
+        again: bool,
+        deliver: bool,
+        key: str | None,
+        timeout: float | None,
+    ) -> Operation[tuple[Address, bool, str | None]]:
+        """Returns the run, whether it is new, and with `deliver` the id of the message."""
+        if deliver and message is None:
+            raise InvalidValue("deliver=True needs a `message`", code="E-bad-request")
         if to.key is not None:
             to.key_segment()
         values = {"key": to.key, "config": config, "message": message}
         fields = [b'"%b":%b' % (name.encode(), encode(item, name)) for name, item in values.items() if item is not None]
-        query = {"if_exists": None if again else "attach"}
+        query = {"if_exists": None if again else "attach", "deliver": "true" if deliver else None}
         request = _write("POST", f"{to.worker_path()}/instances", query, b"{%b}" % b",".join(fields), key)
+        if deliver:
+            request.headers.update(EXPECT_REPLY)
         accepted: wire.Accepted = yield from self._fetch(request, timeout)
         outcome = accepted.get("outcome")
         if outcome and outcome["status"] == "dead-letter":
             raise outcome_error(f"the start of {to}", outcome)
         instance_key = (accepted.get("instance") or "").partition("/")[2] or to.key
-        return Address(to.name, instance_key, accepted.get("run")), accepted.get("created") is not False
+        message_id = (accepted.get("first") or accepted["message"]) if deliver else None
+        return Address(to.name, instance_key, accepted.get("run")), accepted.get("created") is not False, message_id
 
     def attach(self, to: Address, run: str | None, timeout: float | None) -> Operation[Address]:
         request = Request("GET", f"{to.instance_path()}/result", {"run": run}, requires="run")
@@ -105,20 +150,31 @@ class Operations:
         return str((yield from self._fetch(request, timeout))["status"])
 
     def send(
-        self, to: Address, message: object, wait: str, start: bool, key: str | None, timeout: float | None
+        self, to: Address, message: object, wait: str, delivery: Delivery, key: str | None, timeout: float | None
     ) -> Operation[wire.Accepted]:
-        query = {"wait": wait, "start": None if start else "never"}
-        request = _write("POST", to.messages_path(), query, encode(message, "message"), key)
-        if wait != "commit":
-            request.wait = _MESSAGE_WAIT_SECONDS
+        request = _write("POST", to.messages_path(), delivery.query(wait), encode(message, "message"), key)
+        return self._send(to, request, timeout)
+
+    def submit(
+        self, to: Address, message: object, delivery: Delivery, key: str | None, timeout: float | None
+    ) -> Operation[str]:
+        request = _write("POST", to.messages_path(), delivery.query("commit"), encode(message, "message"), key)
+        request.headers.update(EXPECT_REPLY)
+        return (yield from self._send(to, request, timeout))["message"]
+
+    def _send(self, to: Address, request: Request, timeout: float | None) -> Operation[wire.Accepted]:
+        waits = request.query["wait"] != "commit"
+        if waits:
+            request.wait = MESSAGE_WAIT_SECONDS
         elif timeout is None:
             timeout = self._timeout
         deadline = deadline_after(timeout)
-        accepted: wire.Accepted = (yield from self._exchange(request, deadline)).value
-        if wait != "commit" and not accepted.get("outcome"):
+        response = yield from self._exchange(request, deadline)
+        accepted: wire.Accepted = response.value
+        if waits and not (accepted.get("outcome") and response.has_waited):
             accepted["outcome"] = (yield from self._follow(request, accepted["message"], deadline)).get("outcome")
         outcome = accepted.get("outcome")
-        if outcome and (outcome["status"] in UNDELIVERED or (wait != "commit" and outcome["status"] == "failed")):
+        if outcome and (outcome["status"] in UNDELIVERED or (waits and outcome["status"] == "failed")):
             raise outcome_error(f"the message to {to}", outcome)
         return accepted
 
@@ -128,9 +184,9 @@ class Operations:
         adapter, deadline = adapter_for(result_type), deadline_after(timeout)
         query = {"wait": "reply", "start": None if start else "never"}
         request = _write("POST", to.messages_path(), query, encode(message, "message"), key)
-        request.wait = _MESSAGE_WAIT_SECONDS
+        request.wait = MESSAGE_WAIT_SECONDS
         response = yield from self._exchange(request, deadline)
-        if response.status == 200:
+        if response.status == 200 and response.has_waited:
             return convert(response.value, adapter, "reply")
         view = yield from self._follow(request, response.value["message"], deadline)
         if outcome := view.get("outcome"):
@@ -139,27 +195,67 @@ class Operations:
 
     def _follow(self, write: Request, message_id: str, deadline: float) -> Operation[wire.MessageView]:
         """Continues the wait of an accepted message until it has a reply or an outcome."""
-        path = f"/messages/{segment(message_id, 'message id')}"
-        request = Request("GET", path, {"wait": write.query["wait"]}, wait=_MESSAGE_WAIT_SECONDS, requires="status")
         reason = "the timeout expired"
         try:
-            while (started := time.monotonic()) < deadline:
-                view: wire.MessageView = (yield from self._exchange(request, deadline)).value
-                if "reply" in view or view.get("outcome"):
-                    return view
-                if view["status"] == "unknown":
-                    reason = "its record is no longer retained"
-                    break
-                yield Sleep(max(started + 0.1 - time.monotonic(), 0))
+            view = yield from self._poll(message_id, write.query["wait"], deadline)
+            if view is not None and view["status"] != "unknown":
+                return view
+            reason = reason if view is None else "its record is no longer retained"
         except TroupeError as error:
             reason = error.message if time.monotonic() < deadline else reason
         reason = f"message {message_id} was accepted, but its outcome is unknown: {reason}"
         raise outcome_unknown(reason, write.headers["Idempotency-Key"], message_id)
 
+    def _poll(self, message_id: str, wait: object, deadline: float) -> Operation[wire.MessageView | None]:
+        """Returns the view of a message once it has a reply or an outcome or is unknown, or `None` at the deadline."""
+        path = _message_path(message_id)
+        while (started := time.monotonic()) < deadline:
+            request = Request("GET", path, {"wait": wait}, wait=MESSAGE_WAIT_SECONDS, requires="status")
+            response = yield from self._exchange(request, deadline)
+            view: wire.MessageView = response.value
+            # Without a wait, `outcome` describes the turn, after which a reply can still come.
+            if "reply" in view or (view.get("outcome") and response.has_waited) or view["status"] == "unknown":
+                return view
+            yield Sleep(max(started + 0.1 - time.monotonic(), 0))
+        return None
+
+    def reply(self, message_id: str, result_type: object, timeout: float | None) -> Operation[Any]:
+        adapter = adapter_for(result_type)
+        # Even the shortest timeout leaves time to fetch a reply that exists.
+        deadline = deadline_after(None if timeout is None else max(timeout, _REPLY_SECONDS_MIN))
+        try:
+            view = yield from self._poll(message_id, "reply", deadline)
+        except Unavailable:
+            if time.monotonic() < deadline:
+                raise
+            view = None
+        if view is None:
+            raise WaitTimeout(f"message {message_id} has no reply after {timeout} s", code="E-timeout")
+        if outcome := view.get("outcome"):
+            raise outcome_error(f"message {message_id}", outcome)
+        if "reply" not in view:
+            unknown = outcome_unknown(f"message {message_id} is unknown, or no longer retained", None, message_id)
+            unknown.hint = None
+            raise unknown
+        return convert(view["reply"], adapter, "reply")
+
+    def message_status(self, message_id: str, timeout: float | None) -> Operation[str]:
+        request = Request("GET", _message_path(message_id), requires="status")
+        return str((yield from self._fetch(request, timeout))["status"])
+
+    def withdraw(self, message_id: str, timeout: float | None) -> Operation[bool]:
+        try:
+            yield from self._fetch(Request("DELETE", _message_path(message_id), requires="status"), timeout)
+        except TroupeError as error:
+            if error.code != "E-not-delayed":
+                raise
+            return False
+        return True
+
     def result(self, run: Address, result_type: object, timeout: float | None) -> Operation[Any]:
         adapter, deadline = adapter_for(result_type), deadline_after(timeout)
         while True:
-            wait = max(min(deadline - time.monotonic(), _POLL_SECONDS), 0)
+            wait = max(min(deadline - time.monotonic(), POLL_SECONDS), 0)
             query = {"run": run.run, "wait": round(wait * 1000)}
             request = Request("GET", f"{run.instance_path()}/result", query, wait=wait, requires="status")
             # The node ends the last poll at the deadline, so its response arrives a little later.
@@ -215,7 +311,9 @@ class Operations:
             if query["cursor"] is None:
                 return
 
-    def output(self, run: Address, after: str | None, result_type: object, timeout: float | None) -> Operation[None]:
+    def output(
+        self, run: Address, after: str | None, skip_missing: bool, result_type: object, timeout: float | None
+    ) -> Operation[None]:
         adapter = adapter_for(result_type)
 
         def present(name: str, data: Any) -> object:
@@ -223,9 +321,9 @@ class Operations:
                 return None
             return Event(data["id"], data["at_ms"], convert(data["message"], adapter, "value"))
 
-        return self._stream(run, after, timeout, present)
+        return self._stream(run, OutputReader(present, after, skip_missing, timeout))
 
-    def relay(self, run: Address, after: str | None) -> Operation[None]:
+    def relay(self, run: Address, after: str | None, skip_missing: bool) -> Operation[None]:
         """Emits a comment once the stream is open, and then its events."""
         is_open = False
 
@@ -241,41 +339,19 @@ class Operations:
             return b":\n\n"
 
         try:
-            yield from self._stream(run, after, None, present)
+            yield from self._stream(run, OutputReader(present, after, skip_missing, None))
         except TroupeError as error:
             if not is_open or isinstance(error, Unavailable):
                 raise
             # The response has begun, so only an event can tell the reader why it ends.
             yield Emit(format_event({"code": error.code, "message": error.message}, field="event: error"))
 
-    def _stream(
-        self, run: Address, after: str | None, timeout: float | None, present: Callable[[str, Any], object]
-    ) -> Operation[None]:
-        """Emits what `present` makes of each event until the run ends, and resumes after lost connections."""
-        deadline, failures = deadline_after(timeout), 0
-        while True:
-            query = {"run": run.run, "until": "end", "after": after or None}
-            headers = {"Accept": "text/event-stream"}
-            request = Request("GET", f"{run.instance_path()}/outbox", query, headers=headers, wait=_POLL_SECONDS)
-            response = yield from self._exchange(request, deadline)
-            if (item := present("open", None)) is not None:
-                yield Emit(item)
-            parser = Parser()
-            while time.monotonic() < deadline and (chunk := (yield Read())) is not None:
-                for event in parser.feed(chunk):
-                    name, data = _parse_event(event)
-                    if (item := present(name, data)) is not None:
-                        yield Emit(item)
-                    if name == "end":
-                        return
-                    if name == "message":
-                        after, deadline, failures = data["id"], deadline_after(timeout), 0
-            failures += 1
-            delay = self._cluster.backoff(failures)
-            if time.monotonic() + delay >= deadline:
-                raise WaitTimeout(f"{run} sent no output for {timeout} s", code="E-timeout")
-            self._cluster.avoid(response.url)
-            yield Sleep(delay)
+    def _stream(self, run: Address, reader: OutputReader) -> Operation[None]:
+        yield from reader.read(self._cluster, self._timeout, str(run), f"{run.instance_path()}/outbox", run.run)
+
+
+def _message_path(message_id: str) -> str:
+    return f"/messages/{segment(message_id, 'message id')}"
 
 
 def _write(method: str, path: str, query: Mapping[str, object], body: bytes | None, key: str | None) -> Request:
@@ -285,14 +361,3 @@ def _write(method: str, path: str, query: Mapping[str, object], body: bytes | No
         message = "idempotency_key must be 1 to 256 printable ASCII characters, without surrounding spaces"
         raise InvalidValue(message, code="E-bad-request")
     return Request(method, path, query, body, {"Idempotency-Key": key}, requires="message")
-
-
-def _parse_event(event: RawEvent) -> tuple[str, Any]:
-    required = {"message": ("id", "at_ms", "message"), "end": ("status",)}.get(event.name)
-    if not event.data or required is None:
-        return "", None
-    with contextlib.suppress(ValueError):
-        data = decode(event.data)
-        if isinstance(data, dict) and all(name in data for name in required):
-            return event.name, data
-    raise TroupeError(f"malformed event in the output stream: {event.data[:120]!r}", code="E-bad-response")

@@ -2,18 +2,47 @@
 
 import functools
 import inspect
+import re
 import types
 from collections.abc import Callable
-from typing import Any, TypeVar, get_type_hints, overload
+from typing import Annotated, Any, TypeVar, Union, get_args, get_origin, get_type_hints, overload
 
 from pydantic import PydanticUserError, TypeAdapter, ValidationError
 
 from troupe._cluster import segment
 from troupe._context import Context
+from troupe._copies import extends
 from troupe._errors import FinalError
 from troupe._values import describe, validate
 
 F = TypeVar("F", bound=Callable[..., Any])
+
+_CONTEXT_TEXT = re.compile(r"(?:(?:typing\.)?Optional\[)?(troupe\.)?Context(?:\]| \| None)?")
+
+
+def _innermost(function: Any) -> Any:
+    """Returns the function behind decorators, partial applications and callable objects."""
+    function = inspect.unwrap(function)
+    if isinstance(function, functools.partial):
+        return _innermost(function.func)
+    return function if inspect.isroutine(function) else inspect.unwrap(type(function).__call__)
+
+
+def _name(function: Any) -> str:
+    while isinstance(function, functools.partial) and not hasattr(function, "__name__"):
+        function = function.func
+    if not hasattr(function, "__name__"):
+        raise TypeError(f"the handler {function!r} has no name; pass `name`")
+    return str(function.__name__)
+
+
+def _is_context(annotation: Any) -> bool:
+    origin, arguments = get_origin(annotation), get_args(annotation)
+    if origin is Annotated:
+        return _is_context(arguments[0])
+    if origin in (Union, types.UnionType):
+        return all(each is type(None) or _is_context(each) for each in arguments)
+    return extends(annotation, Context)
 
 
 class Handler:
@@ -21,7 +50,7 @@ class Handler:
 
     def __init__(self, function: Callable[..., Any], name: str | None) -> None:
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
-            raise TypeError(f"the handler {function.__name__} is a generator; stream with `ctx.emit` instead")
+            raise TypeError(f"the handler {_name(function)} is a generator; stream with `ctx.emit` instead")
         self.function = function
         self.name = name
         self.is_async = inspect.iscoroutinefunction(function)
@@ -38,10 +67,14 @@ class Handler:
         if self._is_prepared:
             return
         inputs: list[tuple[inspect.Parameter, TypeAdapter[Any] | None]] = []
+        self._context = None
         for parameter in inspect.signature(self.function).parameters.values():
             try:
                 annotation = self._annotation(parameter)
-                if annotation is Context or (annotation is Any and parameter.name == "ctx"):
+                is_rest = parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD)
+                if _is_context(annotation) or (annotation is Any and parameter.name == "ctx" and not is_rest):
+                    if is_rest or self._context is not None:
+                        raise TypeError("only one ordinary parameter can take the context; or call `troupe.context()`")
                     self._context, self._context_index = parameter, len(inputs)
                 elif parameter.kind not in (parameter.KEYWORD_ONLY, parameter.VAR_KEYWORD):
                     inputs.append((parameter, None if annotation is Any else TypeAdapter(annotation)))
@@ -59,13 +92,19 @@ class Handler:
     def _annotation(self, parameter: inspect.Parameter) -> Any:
         if parameter.annotation is parameter.empty:
             return Any
-        function = self.function
-        while isinstance(function, functools.partial):
-            function = function.func
         # One annotation at a time, because the return annotation need not be resolvable at run time.
         holder = types.SimpleNamespace(__annotations__={"value": parameter.annotation})
-        scope = getattr(inspect.unwrap(function), "__globals__", {})
-        return get_type_hints(holder, scope, include_extras=True)["value"]
+        scope = getattr(_innermost(self.function), "__globals__", {})
+        try:
+            return get_type_hints(holder, scope, include_extras=True)["value"]
+        except NameError:
+            # The name may be imported only for type checkers.
+            match = _CONTEXT_TEXT.fullmatch(str(parameter.annotation).strip("'\""))
+            if match and (match[1] or parameter.name == "ctx"):
+                return Context
+            if parameter.kind in (parameter.KEYWORD_ONLY, parameter.VAR_KEYWORD):
+                return object  # a message cannot fill it
+            raise
 
     def invoke(self, message: Any, context: Context) -> Any:
         """Validates the input and calls the function. Raises `FinalError` if the input is invalid."""
@@ -116,7 +155,7 @@ class Service:
         """
 
         def register(function: F) -> F:
-            return self._register(function, name or function.__name__)
+            return self._register(function, name or _name(function))
 
         return register if function is None else register(function)
 

@@ -8,7 +8,7 @@ import time
 from collections import deque
 from typing import Any
 
-from troupe import _tracing
+from troupe import _forks, _tracing
 from troupe._errors import TroupeError
 from troupe._execution import Execution, logger
 from troupe._service import Service
@@ -25,6 +25,7 @@ class Session:
         self.service = service
         self.loop = asyncio.get_running_loop()
         self.loop_thread = threading.get_ident()
+        self.forks = _forks.count
         self.threads = Threads(self.loop, service.name)
         self.variables = contextvars.copy_context()
         self.condition = threading.Condition()

@@ -10,8 +10,9 @@ H = TypeVar("H")
 class Handlers(Generic[H]):
     """Has an attribute for each handler. Index it for a name that is not a Python identifier."""
 
-    def __init__(self, call: Callable[..., Any]) -> None:
+    def __init__(self, call: Callable[..., Any], submit: Callable[..., Any]) -> None:
         self._call = call
+        self._submit = submit
 
     def __getattr__(self, name: str) -> H:
         if name.startswith("_"):
@@ -19,10 +20,20 @@ class Handlers(Generic[H]):
         return self[name]
 
     def __getitem__(self, name: str) -> H:
-        def handler(*args: object, **options: object) -> Any:
-            return self._call({"type": name, "args": args}, **options)
+        return cast(H, _Method(name, self._call, self._submit))
 
-        return cast(H, handler)
+
+class _Method:
+    def __init__(self, name: str, call: Callable[..., Any], submit: Callable[..., Any]) -> None:
+        self.__name__ = name
+        self._call = call
+        self._submit = submit
+
+    def __call__(self, *args: object, **options: object) -> Any:
+        return self._call({"type": self.__name__, "args": args}, **options)
+
+    def submit(self, *args: object, **options: object) -> Any:
+        return self._submit({"type": self.__name__, "args": args}, **options)
 
 
 class Stub:
@@ -31,6 +42,9 @@ class Stub:
     def __init__(self, interface: Callable[..., object], call: Callable[..., Any]) -> None:
         self._interface = interface
         self._call = call
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return Stub, (self._interface, self._call)
 
     def __getattr__(self, name: str) -> Callable[..., Any]:
         if name.startswith("_"):

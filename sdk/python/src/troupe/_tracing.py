@@ -2,17 +2,15 @@
 
 from collections.abc import Mapping
 from contextlib import AbstractContextManager
-from contextvars import ContextVar
 from typing import Any
 
 from opentelemetry import trace
 from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
+from troupe._context import current
+
 _propagator = TraceContextTextMapPropagator()
 _tracer = trace.get_tracer("troupe")
-
-current_request: ContextVar[Mapping[str, Any]] = ContextVar("troupe_request")
-"""The request frame being handled. It keeps a trace connected through a service that records no spans."""
 
 
 def _carrier(request: Mapping[str, Any]) -> dict[str, str]:
@@ -23,7 +21,8 @@ def headers() -> dict[str, str]:
     """Returns the headers that continue the active trace."""
     carrier: dict[str, str] = {}
     _propagator.inject(carrier)
-    return carrier or _carrier(current_request.get({}))
+    # The request being handled keeps a trace connected through a service that records no spans.
+    return carrier or _carrier(getattr(current.get(None), "_request", {}))
 
 
 def is_enabled() -> bool:

@@ -41,6 +41,7 @@ class Accepted(TypedDict):
     duplicate: NotRequired[bool]
     outcome: NotRequired[Outcome | None]
     left: NotRequired[dict[str, Any] | None]
+    due_ms: NotRequired[int | None]
 
 
 class MessageView(TypedDict):
@@ -49,6 +50,7 @@ class MessageView(TypedDict):
     applied: NotRequired[dict[str, Any] | None]
     outcome: NotRequired[Outcome | None]
     reply: NotRequired[Any]
+    due_ms: NotRequired[int | None]
 
 
 class OutboxMessage(TypedDict):

@@ -150,7 +150,7 @@ class Environment:
     def _clock(self, change: dict[str, int] | None) -> datetime:
         # Not through the client, whose retries could advance the clock twice.
         method, url = "GET" if change is None else "POST", f"{self.url}/v1/dev/clock"
-        response = self.client._transport.http.request(method, url, json=change, timeout=httpx.Timeout(None))
+        response = self.client._transport.pool().http.request(method, url, json=change, timeout=httpx.Timeout(None))
         if response.status_code != 200:
             raise response_error(self.url, response.status_code, response.content)
         return datetime.fromtimestamp(0, timezone.utc) + timedelta(milliseconds=response.json()["now_ms"])

@@ -1,16 +1,22 @@
 """Records the requests that services receive in a test, and optionally delivers each twice."""
 
 import contextlib
+import contextvars
 import copy
 import inspect
 import time
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from troupe._context import READY, Context
+from typing_extensions import Self
+
+from troupe._context import READY, Context, current
+from troupe._encoding import encode
 from troupe._service import Handler, Service
-from troupe._values import Duration, decode, encode
+from troupe._values import Duration, decode
+
+_entered: contextvars.ContextVar[tuple[Any, ...]] = contextvars.ContextVar("troupe_fake_contexts", default=())
 
 
 @dataclass(frozen=True)
@@ -27,7 +33,10 @@ class Request:
 
 @dataclass
 class FakeContext(Context):
-    """A context for calling a handler directly, without a node. It collects `chunks` and `reports` of progress."""
+    """A context for calling a handler directly, without a node. It collects `chunks` and `reports` of progress.
+
+    Within `with FakeContext() as ctx:`, `troupe.context()` returns it.
+    """
 
     key: str = "test"
     attempt: int = 1
@@ -37,6 +46,15 @@ class FakeContext(Context):
     deferred: bool = False
     chunks: list[Any] = field(default_factory=list)
     reports: list[Any] = field(default_factory=list)
+
+    def __enter__(self) -> Self:
+        _entered.set((*_entered.get(), current.set(self)))
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        *outer, token = _entered.get()
+        _entered.set(tuple(outer))
+        current.reset(token)
 
     def emit(self, chunk: object) -> Awaitable[None]:
         self.raise_if_cancelled()
@@ -76,6 +94,21 @@ class _Unheard(Context):
     def sleep(self, seconds: float) -> None:
         self._real.sleep(seconds)
 
+    def _is_running(self) -> bool:
+        return self._real._is_running()
+
+
+@contextlib.contextmanager
+def _discarded(real: Context) -> Iterator[Context]:
+    """Provides the context of the first delivery, and discards its exception."""
+    unheard = _Unheard(real)
+    token = current.set(unheard)
+    try:
+        with contextlib.suppress(Exception):
+            yield unheard
+    finally:
+        current.reset(token)
+
 
 class _Twice(Handler):
     """Runs a handler, discards its outcome as if the answer were lost, and runs it again with the same key."""
@@ -87,15 +120,15 @@ class _Twice(Handler):
     def invoke(self, message: Any, context: Context) -> Any:
         if self.is_async:
             return self._invoke_async(message, context)
-        with contextlib.suppress(Exception):
-            first = self._handler.invoke(copy.deepcopy(message), _Unheard(context))
+        with _discarded(context) as unheard:
+            first = self._handler.invoke(copy.deepcopy(message), unheard)
             if inspect.iscoroutine(first):
                 return self._invoke_async(message, context, first)
         return self._handler.invoke(message, context)
 
     async def _invoke_async(self, message: Any, context: Context, first: Awaitable[object] | None = None) -> Any:
-        with contextlib.suppress(Exception):
-            await (first or self._handler.invoke(copy.deepcopy(message), _Unheard(context)))
+        with _discarded(context) as unheard:
+            await (first or self._handler.invoke(copy.deepcopy(message), unheard))
         return await self._handler.invoke(message, context)
 
 
