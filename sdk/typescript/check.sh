@@ -58,7 +58,7 @@ check() {
     echo "$wire" >src/wire.ts
   fi
   rm -rf tests/build
-  tsc -p . && tsc -p tests || return
+  tsc -p . && npm run --silent build:cjs && tsc -p tests || return
   wire=$(node tools/wire.mjs "$TROUPE_BINARY" "$generator") || return
   if ! diff -u src/wire.ts - <<<"$wire"; then
     echo "sdk/typescript/src/wire.ts is stale; run: sdk/typescript/check.sh --update $TROUPE_BINARY" >&2

@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import tls from "node:tls";
 import { TroupeError, messageOf } from "./errors.js";
+import { proxyFor } from "./proxy.js";
 
 export interface ConnectOptions {
   /** The URL of a node, or several separated by commas. Default: `TROUPE_URL`, or `http://127.0.0.1:7070`. */
@@ -19,6 +20,8 @@ export interface ConnectOptions {
   authority?: string | undefined;
   /** A client certificate and its key, as PEM text. */
   certificate?: { cert: string | Buffer; key: string | Buffer } | undefined;
+  /** The URL of a forward proxy, or `false` for none. Default: `https_proxy` and the related variables. */
+  proxy?: string | false | undefined;
   /** How long to keep retrying after a request, or the first connection of a service, has failed. Default: 30,000. */
   retryForMs?: number | undefined;
 }
@@ -27,6 +30,8 @@ export class Cluster {
   readonly urls: readonly URL[];
   readonly retryForMs: number;
   readonly secureContext: tls.SecureContext | undefined;
+  /** The proxy of each of `urls` that has one. */
+  readonly proxies: ReadonlyMap<URL, URL | undefined>;
   readonly #prefix: string;
   readonly #token: string | undefined;
   readonly #tokenFile: string | undefined;
@@ -36,6 +41,7 @@ export class Cluster {
     const urls = options.urls ?? (options.url ?? (env.TROUPE_URL || "http://127.0.0.1:7070")).split(",");
     if (urls.length === 0) throw new TroupeError("E-setting", "`urls` is empty; list at least one node");
     this.urls = urls.map(parseUrl);
+    this.proxies = new Map(this.urls.map(url => [url, proxyFor(url, options.proxy)]));
     this.retryForMs = atLeast(0, options.retryForMs ?? 30_000, "retryForMs");
     const namespace = options.namespace ?? (env.TROUPE_NAMESPACE || "default");
     this.#prefix = namespace === "default" ? "/v1" : `/v1/ns/${segment(namespace, "the namespace")}`;

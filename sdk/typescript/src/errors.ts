@@ -8,6 +8,23 @@ export interface ErrorDetails {
   cause?: unknown;
 }
 
+/**
+ * Makes `instanceof` also accept the errors of another copy of this package. The errors of an older copy have no mark,
+ * and are identified by their name and one of their properties.
+ */
+function recognize(type: Function, name: string, property: string): void {
+  const mark = Symbol.for(`@troupe/sdk/${name}`);
+  Object.defineProperty(type.prototype, mark, { value: true });
+  Object.defineProperty(type, Symbol.hasInstance, {
+    value(this: Function, value: any): boolean {
+      // A subclass inherits this method, but not the instances of its parent.
+      if (this !== type) return Function.prototype[Symbol.hasInstance].call(this, value);
+      if (typeof value !== "object" || value === null) return false;
+      return mark in value || (value.name === name && "stack" in value && Object.hasOwn(value, property));
+    },
+  });
+}
+
 /** The base of all errors of the SDK. Unless it is one of the subclasses, a write that throws it was not applied. */
 export class TroupeError extends Error {
   override name = "TroupeError";
@@ -41,10 +58,10 @@ export class WorkerFailed extends TroupeError {
   }
 }
 
-/** The worker did not process a message: it dropped it, it became a dead letter, or no run was there to take it. */
+/** The worker did not process a message: it was dropped or cancelled, became a dead letter, or found no run. */
 export class NotDelivered extends TroupeError {
   override name = "NotDelivered";
-  /** `dropped`, `dead-letter`, or `rejected` if the message required an existing run. */
+  /** `dropped`, `dead-letter`, `withdrawn` after `cancel`, or `rejected` if the message required an existing run. */
   readonly outcome: string;
 
   constructor(code: string, message: string, details: ErrorDetails & { outcome: string }) {
@@ -96,14 +113,20 @@ export class RetryableError extends Error {
   }
 }
 
+recognize(TroupeError, "TroupeError", "hint");
+recognize(WorkerFailed, "WorkerFailed", "outcome");
+recognize(NotDelivered, "NotDelivered", "outcome");
+recognize(OutcomeUnknown, "OutcomeUnknown", "idempotencyKey");
+recognize(FinalError, "FinalError", "body");
+recognize(RetryableError, "RetryableError", "retryAfterMs");
+
 /** Describes anything that can be thrown. */
 export function messageOf(error: unknown): string {
-  // A connection to a name with several addresses fails with an AggregateError that has no message of its own.
-  if (error instanceof AggregateError && !error.message) return error.errors.map(messageOf).join(", ");
-  const message = (error as { message?: unknown } | null | undefined)?.message;
-  if (typeof message === "string" && message) return message;
   try {
-    return String(error);
+    const { message, errors } = (error ?? {}) as { message?: unknown; errors?: unknown };
+    if (typeof message === "string" && message) return message;
+    // A connection to a name with several addresses fails with an AggregateError that has no message of its own.
+    return Array.isArray(errors) ? errors.map(messageOf).join(", ") : String(error);
   } catch {
     return "an object without a message";
   }
@@ -117,6 +140,8 @@ export function outcomeError(subject: string, outcome: Wire["Outcome"], details:
   switch (status) {
     case "dropped":
       return new NotDelivered("E-no-reply", `${subject} dropped the message, because it waits for another`, all);
+    case "withdrawn":
+      return new NotDelivered("E-cancelled", `the delayed message to ${subject} was cancelled`, all);
     case "dead-letter":
       return new NotDelivered(error?.code ?? "E-no-reply", `the message to ${subject} is a dead letter${reason}`, all);
     case "failed":
@@ -136,10 +161,19 @@ export function outcomeError(subject: string, outcome: Wire["Outcome"], details:
 /** Converts an HTTP response with an unexpected status into the matching error. */
 export function responseError(url: URL, status: number, text: string): TroupeError {
   const problem = parseProblem(text);
+  if (!problem && [413, 414, 431].includes(status)) {
+    const hint = "send less data, or raise the limit of the proxy in front of the node";
+    return new TroupeError("E-too-large", `the request is too large for ${url.origin}`, { status, hint });
+  }
+  if (!problem && status === 407) {
+    const hint = "put the user and password in the proxy's URL, list the node in NO_PROXY, or pass `proxy: false`";
+    return new TroupeError("E-setting", `the proxy for ${url.origin} requires credentials`, { status, hint });
+  }
   if (!problem) {
     const message = `${url.origin} responded with status ${status}, but not like a Troupe node`;
     const hint = "check the URL, and any proxy in front of the node";
-    return new TroupeError(status >= 500 || status === 429 ? "E-unavailable" : "E-bad-response", message, { status, hint });
+    const isTransient = status >= 500 || status === 408 || status === 429;
+    return new TroupeError(isTransient ? "E-unavailable" : "E-bad-response", message, { status, hint });
   }
   const { code, detail, hint, value } = problem;
   if (code === "E-no-path" || code === "E-method") {
@@ -156,7 +190,8 @@ export function responseError(url: URL, status: number, text: string): TroupeErr
   return new TroupeError(code, detail, { status, hint });
 }
 
-function parseProblem(text: string): Wire["Problem"] | undefined {
+/** Returns the error in the body of a response, unless that is not from a node. */
+export function parseProblem(text: string): Wire["Problem"] | undefined {
   try {
     const problem = JSON.parse(text) as Wire["Problem"];
     return typeof problem.code === "string" && typeof problem.detail === "string" ? problem : undefined;

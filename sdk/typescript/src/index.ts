@@ -1,6 +1,7 @@
 // The client and the service host. The test fixture is in `@troupe/sdk/testing`.
 
 export { Client, connect, type FailOptions, type InstanceSummary, type ListOptions } from "./client/client.js";
+export type { MessageHandle, MessageStatus } from "./client/message.js";
 export type { Output, OutputEvent, OutputOptions } from "./client/output.js";
 export type { Run, RunStatus } from "./client/run.js";
 export type { ReadOptions, WriteOptions } from "./client/transport.js";
@@ -9,6 +10,7 @@ export type {
 } from "./client/worker.js";
 export type { ConnectOptions } from "./cluster.js";
 export { FinalError, NotDelivered, OutcomeUnknown, RetryableError, TroupeError, WorkerFailed } from "./errors.js";
+export { context, type Context } from "./host/context.js";
 export { serve, startHost, type Host, type HostOptions } from "./host/host.js";
-export { service, validate, type Context, type Schema, type Service } from "./host/service.js";
+export { service, validate, type Schema, type Service, type ServiceOptions } from "./host/service.js";
 export type { Deferred, Json, TypesOf } from "./types.js";

@@ -1,5 +1,6 @@
 // Carries W3C trace context through the OpenTelemetry API. Does nothing unless the application has set up tracing.
 
+import { types } from "node:util";
 import {
   ROOT_CONTEXT, SpanKind, SpanStatusCode, context, createTraceState, isSpanContextValid, trace, type Attributes,
 } from "@opentelemetry/api";
@@ -39,7 +40,7 @@ export function inSpan(name: string, attributes: Attributes, headers: TraceHeade
     try {
       return await run();
     } catch (error) {
-      span.recordException(error instanceof Error ? error : messageOf(error));
+      span.recordException(types.isNativeError(error) ? error : messageOf(error));
       span.setStatus({ code: SpanStatusCode.ERROR, message: messageOf(error) });
       throw error;
     } finally {

@@ -61,12 +61,5 @@ export type Returned<Method> = unknown extends Method
     ? Sent<Awaited<Value>>
     : never;
 
-/** Functions that call the handlers of a worker. */
-export type HandlerCalls<Handlers> = unknown extends Handlers
-  ? any
-  : { readonly [Name in keyof Handlers]: (...args: Arguments<Handlers[Name]>) => Promise<Returned<Handlers[Name]>> };
-
-declare const answeredWith: unique symbol;
-
 /** The address of a deferred request. It is a string, which can be stored and later passed to `answer` or `fail`. */
-export type Deferred<Reply = any> = string & { readonly [answeredWith]: { reply: Reply } };
+export type Deferred<Reply = any> = string & { readonly "~deferred": { reply: Reply } };

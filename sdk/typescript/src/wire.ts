@@ -3,6 +3,7 @@
 export interface Wire {
   Accepted: {
     created?: boolean | null;
+    due_ms?: number | null;
     duplicate?: boolean;
     first?: string | null;
     instance?: string | null;
@@ -107,6 +108,7 @@ export interface Wire {
   };
   MessageView: {
     applied?: Wire["StoryMessage"] | null;
+    due_ms?: number | null;
     id: string;
     outcome?: Wire["Outcome"] | null;
     reply?: Wire["JsonText"] | null;

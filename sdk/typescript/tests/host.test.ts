@@ -21,17 +21,6 @@ async function start(t: TestContext, handle: Service["handle"], options: HostOpt
 
 const ack = (frame: { seq: number }, wanted = true) => ({ type: "ack", seq: frame.seq, wanted });
 
-test("handlers get their arguments and then the context", () => {
-  const ctx = { key: "k" } as Context;
-  const { handle } = service("S", { one: (a, c) => [a, c], two: (a: 1, b: 2 | undefined, c: Context) => [a, b, c] });
-  assert.deepEqual(handle({ type: "two", args: [1, 2] }, ctx), [1, 2, ctx]);
-  assert.deepEqual(handle({ type: "two", args: [1] }, ctx), [1, undefined, ctx]);
-  assert.deepEqual(handle({ type: "one", args: [] }, ctx), [undefined, ctx]);
-  assert.deepEqual(handle({ type: "one", n: 1 }, ctx), [{ type: "one", n: 1 }, ctx]);
-  assert.throws(() => handle({ type: "constructor" }, ctx), { status: 404, message: /its handlers are `one`, `two`/ });
-  assert.throws(() => handle(null, ctx), /without `type`/);
-});
-
 test("quick requests are answered in one message, without heartbeats", async t => {
   const { node } = await start(t, async n => n * 2);
   const before = node.messages;

@@ -163,3 +163,48 @@ test("chunks, output and a waiting result survive a crash of the node", async ()
   const last = reports.filter(({ attempt }) => attempt === reports.at(-1).attempt);
   assert.deepEqual([reply, last.flatMap(({ chunks }) => chunks)], [1000, upTo(1000)]);
 });
+
+test("a submitted message has a reply that any client can await", async () => {
+  const counter = troupe.worker("Counter", "submit");
+  const slow = await counter.handlers.slowly.submit();
+  await env.advance("1h");
+  assert.deepEqual([await connect({ url: env.url }).message(slow.id).reply(), await slow.status(), await slow.cancel()], [0, "applied", false]);
+  const rejected = await counter.handlers.reject.submit();
+  const [direct, later] = await Promise.all([counter.handlers.reject(), rejected.reply()].map(reply => reply.catch(error => error)));
+  assert.deepEqual([later.name, later.code, later.value], [direct.name, direct.code, direct.value]);
+  await assert.rejects(troupe.worker("Counter", "absent").with({ existing: true }).handlers.add.submit(), { name: "NotDelivered" });
+});
+
+test("a delayed message arrives on time, unless it is cancelled", async () => {
+  const counter = troupe.worker("Counter", "delay");
+  const kept = await counter.with({ delayMs: 3_600_000 }).handlers.add.submit(1);
+  const receipt = await counter.send({ type: "add", args: [10] }, { at: new Date(Number(await env.now()) + 3_600_000) });
+  const cancelled = troupe.message(receipt.message);
+  assert.deepEqual([await kept.status(), await cancelled.cancel(), await cancelled.cancel()], ["delayed", true, true]);
+  const reply = kept.reply();
+  await env.advance("2h");
+  assert.deepEqual([await reply, await kept.cancel(), await counter.query("doubled")], [1, false, 2]);
+  await assert.rejects(cancelled.reply(), { name: "NotDelivered", outcome: "withdrawn" });
+  assert.equal(await counter.with({ delayMs: 1 }).handlers.add(1), 2);
+  for (const options of [{ delayMs: NaN }, { delayMs: -1 }, { at: new Date(NaN) }, { delayMs: 1, at: new Date() }]) {
+    await assert.rejects(counter.with(options).handlers.add(1), { code: "E-bad-request" });
+  }
+  await assert.rejects(counter.with({ delayMs: 1 }).kill(), /cannot be delayed/);
+});
+
+test("start with deliver hands its message to a new or running instance", async () => {
+  const counter = connect({ url: env.url }).worker("Counter", "deliver");
+  const options = { message: { type: "add", args: [2] }, deliver: true } as const;
+  const [first, second] = [await counter.start(undefined, options), await counter.start(undefined, options)];
+  assert.deepEqual([first.created, second.created, second.id], [true, false, first.id]);
+  assert.deepEqual([await first.message.reply(), await second.message.reply()], [2, 4]);
+  await counter.kill();
+  await assert.rejects(counter.start(undefined, options), { name: "NotDelivered", code: "E-ended" });
+  assert.equal(await (await counter.start(undefined, { ...options, again: true })).message.reply(), 2);
+});
+
+test("a lone surrogate and the deepest nesting reach a worker", async () => {
+  assert.equal((await call("text")).reply, "a\ud83d");
+  assert.match((await call("deep", 129)).error?.message, /nested deeper/);
+  assert.equal(await troupe.worker("Depth").start(128).then(run => run.result()), 128);
+});

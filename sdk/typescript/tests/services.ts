@@ -31,6 +31,8 @@ export const Probe = service("Probe", {
     throw attempt === 1 ? new RetryableError("busy") : new FinalError("taken", { status: attempt === 2 ? 409 : 400 });
   },
   bad: (kind: keyof typeof unserializable) => unserializable[kind],
+  text: () => "a\ud83d",
+  deep: (depth: number) => JSON.parse("[".repeat(depth) + "]".repeat(depth)),
   checked: validate(z.object({ n: z.string().transform(Number) }), input => input.n + 1),
   async stream(count: number, { emit }) {
     for (let n = 0; n < count; n++) {

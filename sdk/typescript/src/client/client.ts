@@ -5,6 +5,7 @@ import { TroupeError } from "../errors.js";
 import { encode } from "../json.js";
 import type { Deferred, TypesOf, WorkerName } from "../types.js";
 import type { Wire } from "../wire.js";
+import { MessageHandle } from "./message.js";
 import { Transport, type ReadOptions } from "./transport.js";
 import { WorkerHandle } from "./worker.js";
 
@@ -45,6 +46,11 @@ export class Client<Module = any> {
   /** Returns a handle for a worker, or for its instance with this key. Sends no request. */
   worker<Name extends WorkerName<Module>>(name: Name, key?: string | number): WorkerHandle<TypesOf<Module, Name>> {
     return new WorkerHandle(this.#transport, name, key);
+  }
+
+  /** Returns a handle for the message with this id, which any process may have sent. Sends no request. */
+  message<Reply = any>(id: string): MessageHandle<Reply> {
+    return new MessageHandle(this.#transport, id);
   }
 
   /** Iterates over the matching instances, and fetches pages as needed. */

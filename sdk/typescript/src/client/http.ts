@@ -3,7 +3,9 @@
 
 import http from "node:http";
 import https from "node:https";
-import type { SecureContext } from "node:tls";
+import { clearTimeout, setTimeout } from "../clock.js";
+import type { Cluster } from "../cluster.js";
+import { Proxies } from "../proxy.js";
 
 const CONNECT_MS = 5000;
 /** Below the 60 seconds after which a node closes an idle connection. */
@@ -25,45 +27,68 @@ export interface Attempt {
 export class Connections {
   readonly #plain = new http.Agent({ keepAlive: true, timeout: IDLE_MS });
   readonly #secure: https.Agent;
+  readonly #cluster: Cluster;
+  readonly #proxies: Proxies;
 
-  constructor(secureContext: SecureContext | undefined) {
-    this.#secure = new https.Agent({ keepAlive: true, timeout: IDLE_MS, secureContext });
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    this.#secure = new https.Agent({ keepAlive: true, timeout: IDLE_MS, secureContext: cluster.secureContext });
+    this.#proxies = new Proxies(cluster.secureContext);
   }
 
   /** Resolves when the response's headers have arrived. */
-  open(attempt: Attempt): Promise<http.IncomingMessage> {
-    const { url, method, path, headers, signal, timeoutMs } = attempt;
+  async open(attempt: Attempt): Promise<http.IncomingMessage> {
+    const { url, path } = attempt;
     const secure = url.protocol === "https:";
-    return new Promise((resolve, reject) => {
-      const agent = secure ? this.#secure : this.#plain;
-      const request = (secure ? https : http).request(url, { method, path, headers, signal, agent });
-      const expireAfter = (ms: number) => setTimeout(() => request.destroy(new Error(`timed out after ${ms} ms`)), ms);
-      let timer = expireAfter(CONNECT_MS);
-      const connected = () => {
-        attempt.sent = true;
-        clearTimeout(timer);
-        if (!request.destroyed) timer = expireAfter(timeoutMs);
-      };
-      request.on("socket", socket => {
-        if (request.reusedSocket) connected();
-        else socket.once(secure ? "secureConnect" : "connect", connected);
-      });
-      request.on("response", response => {
-        clearTimeout(timer);
-        resolve(response);
-      });
-      request.on("error", error => {
-        clearTimeout(timer);
-        reject(error);
-      });
-      request.end(attempt.body);
-    });
+    const proxy = this.#cluster.proxies.get(url);
+    if (!proxy) return send(attempt, { agent: secure ? this.#secure : this.#plain });
+    // Outside a tunnel, the keys `.` and `..` would be removed from the path.
+    return send(attempt, await this.#proxies.options(url, proxy, secure || /\/\.\.?([/?]|$)/.test(path)));
   }
 
   close(): void {
     this.#plain.destroy();
     this.#secure.destroy();
+    this.#proxies.close();
   }
+}
+
+function send(attempt: Attempt, options: https.RequestOptions): Promise<http.IncomingMessage> {
+  const { url, method, path, headers, signal, timeoutMs } = attempt;
+  const secure = url.protocol === "https:";
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const request = (secure ? https : http).request(url, { ...options, method, path, headers });
+    // A request that still waits for a proxy's tunnel reports no error when it is destroyed.
+    const fail = (error: Error) => {
+      clearTimeout(timer);
+      request.destroy(error);
+      reject(error);
+    };
+    const abort = () => fail(new Error("the request was aborted"));
+    const expireAfter = (ms: number) => setTimeout(() => fail(new Error(`timed out after ${ms} ms`)), ms);
+    let timer = expireAfter(CONNECT_MS);
+    const connected = () => {
+      attempt.sent = true;
+      clearTimeout(timer);
+      if (!request.destroyed) timer = expireAfter(timeoutMs);
+    };
+    signal?.addEventListener("abort", abort);
+    request.on("close", () => signal?.removeEventListener("abort", abort));
+    request.on("socket", socket => {
+      if (request.reusedSocket) return connected();
+      // A write can fail after the response has ended, when Node.js no longer listens for errors of the socket.
+      socket.on("error", () => {});
+      if (secure || socket.connecting) socket.once(secure ? "secureConnect" : "connect", connected);
+      else connected();
+    });
+    request.on("response", response => {
+      clearTimeout(timer);
+      resolve(response);
+    });
+    request.on("error", fail);
+    request.end(attempt.body);
+  });
 }
 
 /** Yields the text of a body. Fails if the node is silent for too long; time that the consumer takes does not count. */

@@ -1,8 +1,8 @@
 // Reads the output of a run as a stream that resumes after a lost connection.
 
 import type { IncomingMessage } from "node:http";
-import { setTimeout as sleep } from "node:timers/promises";
 import { createParser, type EventSourceMessage } from "eventsource-parser";
+import { now, pause } from "../clock.js";
 import { backoffMs } from "../cluster.js";
 import { TroupeError } from "../errors.js";
 import type { Wire } from "../wire.js";
@@ -15,6 +15,8 @@ const SILENCE_MS = 45_000;
 export interface OutputOptions extends ReadOptions {
   /** The `id` of the last event that was already read, such as a browser's `Last-Event-ID`. */
   after?: string | null | undefined;
+  /** Continues with the oldest retained event if earlier ones are gone, instead of throwing `E-gone`. */
+  skipMissing?: boolean | undefined;
 }
 
 export interface OutputEvent<Value> {
@@ -27,7 +29,7 @@ export interface OutputEvent<Value> {
 }
 
 type Item<Value> = { kind: "alive" } | { kind: "event"; event: OutputEvent<Value> } | { kind: "end"; status: string };
-type Open = (after: string | undefined, signal: AbortSignal | undefined) => Promise<IncomingMessage>;
+type Open = (after: string | undefined, signal: AbortSignal | undefined) => Promise<IncomingMessage | undefined>;
 
 /** The output of a run. Iteration ends when the run has ended, with any status. Events are read only on demand. */
 export class Output<Value> implements AsyncIterable<OutputEvent<Value>> {
@@ -78,32 +80,99 @@ export class Output<Value> implements AsyncIterable<OutputEvent<Value>> {
   }
 
   async *#items(signal: AbortSignal | undefined): AsyncGenerator<Item<Value>, void> {
-    let after = this.#options.after || undefined;
+    const position = new Position(this.#options);
     for (let failures = 0; ; failures++) {
-      const response = await this.#open(after, signal);
+      const response = await this.#connect(position, signal);
+      const opened = now();
       try {
         yield { kind: "alive" };
         for await (const message of messages(response)) {
           signal?.throwIfAborted();
-          if (message?.event === "end") {
-            yield { kind: "end", status: (JSON.parse(message.data) as { status: string }).status };
-            return;
+          const item = parseItem<Value>(message);
+          if (!item) break;
+          if (item.kind === "event") {
+            const order = position.advance(item.event.id);
+            if (order === "repeated") continue;
+            if (order === "ahead") break;
+            failures = 0;
           }
-          if (!message?.id) {
-            yield { kind: "alive" };
-            continue;
-          }
-          const entry = JSON.parse(message.data) as Wire["OutboxMessage"];
-          after = entry.id;
-          failures = 0;
-          yield { kind: "event", event: { id: entry.id, value: entry.message as Value, atMs: entry.at_ms } };
+          yield item;
+          if (item.kind === "end") return;
         }
       } finally {
         response.destroy();
       }
       signal?.throwIfAborted();
-      await sleep(backoffMs(failures), undefined, { signal }).catch(() => {});
+      // A stream that a proxy closed for being idle has not failed.
+      if (now() - opened > 500) failures = 0;
+      await pause(backoffMs(failures), signal);
     }
+  }
+
+  async #connect(position: Position, signal: AbortSignal | undefined): Promise<IncomingMessage> {
+    const { skipMissing } = this.#options;
+    let { after } = position;
+    for (;;) {
+      let response: IncomingMessage | undefined;
+      try {
+        response = await this.#open(after, signal);
+      } catch (error) {
+        if (!skipMissing || after === undefined || !(error instanceof TroupeError) || error.status !== 410) throw error;
+        after = undefined;
+      }
+      if (!response) continue;
+      const oldest = response.headers["troupe-output-gap"];
+      if (oldest === undefined || skipMissing) return response;
+      response.destroy();
+      throw gone(`the start of the output is no longer retained; the oldest event is ${oldest}`);
+    }
+  }
+}
+
+/** The last event that was read. Checks that the next one follows it. */
+class Position {
+  after: string | undefined;
+  /** Whether any later event may come next. The first event of a run can have any number. */
+  #allowsJump = true;
+  #hasRetried = false;
+  readonly #skipMissing: boolean;
+
+  constructor({ after, skipMissing = false }: OutputOptions) {
+    this.after = after || undefined;
+    this.#skipMissing = skipMissing;
+  }
+
+  /** After `ahead`, the stream must be opened again, which either supplies the missing events or fails. */
+  advance(id: string): "next" | "repeated" | "ahead" {
+    const [incarnation, number] = id.split("-");
+    const [lastIncarnation, lastNumber] = this.after?.split("-") ?? [];
+    const step = incarnation === lastIncarnation ? Number(number) - Number(lastNumber) : 1;
+    if (step < 1) return "repeated";
+    if (step > 1 && !this.#allowsJump) {
+      if (this.#hasRetried) throw gone(`the events between ${this.after} and ${id} are missing`);
+      this.#hasRetried = true;
+      return "ahead";
+    }
+    this.after = id;
+    this.#allowsJump = this.#skipMissing;
+    this.#hasRetried = false;
+    return "next";
+  }
+}
+
+function gone(message: string): TroupeError {
+  return new TroupeError("E-gone", message, { status: 410, hint: "pass `skipMissing: true` to read the rest" });
+}
+
+/** Returns `undefined` for a damaged event: a proxy that cuts a stream can append its own text. */
+function parseItem<Value>(message: EventSourceMessage | undefined): Item<Value> | undefined {
+  try {
+    if (message?.event === "end") return { kind: "end", status: (JSON.parse(message.data) as Wire["RunResult"]).status };
+    if (!message?.id) return { kind: "alive" };
+    const entry = JSON.parse(message.data) as Wire["OutboxMessage"];
+    return { kind: "event", event: { id: entry.id, value: entry.message as Value, atMs: entry.at_ms } };
+  } catch {
+    return undefined;
   }
 }
 

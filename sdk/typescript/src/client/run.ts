@@ -3,8 +3,9 @@
 import { segment } from "../cluster.js";
 import { outcomeError } from "../errors.js";
 import type { Wire } from "../wire.js";
+import type { MessageHandle } from "./message.js";
 import { Output, type OutputOptions } from "./output.js";
-import type { ReadOptions, Transport } from "./transport.js";
+import type { ReadOptions, Request, Transport } from "./transport.js";
 
 /** The length of one long poll. A node that hangs is noticed only after this time. */
 const POLL_MS = 20_000;
@@ -26,16 +27,19 @@ export class Run<Result = any, Value = any> {
   readonly id: string | undefined;
   /** Whether this call of `start` created the run. */
   readonly created: boolean;
+  /** The message that `start` delivered, with the option `deliver`. */
+  readonly message: MessageHandle | undefined;
   readonly #transport: Transport;
   readonly #route: string;
 
   /** @internal */
-  constructor(transport: Transport, instance: string, id: string | undefined, created: boolean) {
+  constructor(transport: Transport, instance: string, id: string | undefined, created: boolean, message?: MessageHandle) {
     const slash = instance.indexOf("/");
     this.instance = instance;
     this.key = instance.slice(slash + 1);
     this.id = id;
     this.created = created;
+    this.message = message;
     this.#transport = transport;
     this.#route = instanceRoute(instance.slice(0, slash), this.key);
   }
@@ -49,7 +53,8 @@ export class Run<Result = any, Value = any> {
   /** Waits for the run to end, however long that takes. Throws `WorkerFailed` unless it completed. */
   async result({ signal }: ReadOptions = {}): Promise<Result> {
     const route = `${this.#route}/result`;
-    const poll = { method: "GET", route, query: { run: this.id, wait: POLL_MS }, waitMs: POLL_MS, signal } as const;
+    const query = { run: this.id };
+    const poll: Request = { method: "GET", route, query, waitMs: POLL_MS, shorten: "query", probe: { query }, signal };
     for (;;) {
       const { status, body } = await this.#transport.json<Wire["RunResult"]>(poll);
       if (status === 202) continue;
@@ -62,7 +67,8 @@ export class Run<Result = any, Value = any> {
   output(options: OutputOptions = {}): Output<Value> {
     const route = `${this.#route}/outbox`;
     return new Output((after, signal) => {
-      return this.#transport.events({ method: "GET", route, query: { run: this.id, until: "end", after }, signal });
+      const query = { run: this.id, until: "end", after };
+      return this.#transport.events({ method: "GET", route, query, probe: { query: { limit: 1 } }, signal });
     }, options);
   }
 }

@@ -2,15 +2,20 @@
 
 import { randomUUID } from "node:crypto";
 import type { IncomingMessage } from "node:http";
-import { setTimeout as sleep } from "node:timers/promises";
+import { now, pause } from "../clock.js";
 import { backoffMs, type Cluster } from "../cluster.js";
-import { OutcomeUnknown, TroupeError, connectionError, responseError } from "../errors.js";
+import { OutcomeUnknown, TroupeError, connectionError, parseProblem, responseError } from "../errors.js";
 import { traceHeaders } from "../tracing.js";
 import { Connections, read, type Attempt } from "./http.js";
+import { WaitLimit } from "./wait-limit.js";
 
 /** How long a node may take to respond, in addition to the time for which the request asks it to wait. */
 const RESPONSE_MS = 15_000;
-const TRANSIENT = new Set([408, 429, 502, 503, 504, 507]);
+const REQUEST_ID = "troupe-request-id";
+/** A request that fails sooner was refused, not cut off by a timeout. */
+const CUT_MS = 100;
+/** The statuses from 520 are those of content delivery networks. */
+const TRANSIENT = new Set([408, 429, 502, 503, 504, 507, 520, 521, 522, 523, 524]);
 /** The codes with which a node reports, in a 5xx response, that it did not apply the request. */
 const NOT_APPLIED = new Set(["E-unavailable", "E-not-ready", "E-disk-full"]);
 
@@ -32,6 +37,13 @@ export interface Request extends WriteOptions {
   headers?: Record<string, string>;
   /** How long the node may hold the request before it responds. */
   waitMs?: number;
+  /** How to ask for a shorter wait: with `Prefer`, or with the parameter `wait`. */
+  shorten?: "header" | "query";
+  /**
+   * A form of the request that does not wait. It is sent instead after a wait was cut off, because only a response
+   * distinguishes an impatient proxy from a dead cluster, and older nodes cannot shorten every wait.
+   */
+  probe?: Pick<Request, "query" | "headers">;
   /** Set for a request that must not be repeated once it has been sent. */
   once?: boolean;
 }
@@ -39,6 +51,8 @@ export interface Request extends WriteOptions {
 export interface Response<Body> {
   status: number;
   body: Body;
+  /** Whether this is the response to the request's `probe`. */
+  isProbe: boolean;
 }
 
 /** A failed attempt. */
@@ -48,6 +62,8 @@ class Failure {
     /** `elsewhere`: this node will fail again, but another one may not. */
     readonly retry: "later" | "elsewhere" | "never",
     readonly maybeApplied: boolean,
+    /** Whether a node responded, as opposed to a proxy or nothing. */
+    readonly fromNode = false,
     readonly retryAfterMs = 0,
   ) {}
 }
@@ -64,30 +80,32 @@ export class Transport {
   readonly #cluster: Cluster;
   readonly #connections: Connections;
   readonly #closing = new AbortController();
+  readonly #waitLimit = new WaitLimit();
   /** The index of the node that requests try first. */
   #preferred = 0;
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
-    this.#connections = new Connections(cluster.secureContext);
+    this.#connections = new Connections(cluster);
   }
 
   /** Sends a request whose response is JSON. */
   json<Body>(request: Request): Promise<Response<Body>> {
-    return this.#retry(request, async (response, url) => {
+    return this.#retry(request, async (response, url, isProbe) => {
       const status = response.statusCode ?? 0;
       const text = await readAll(response);
       if (!response.headers["content-type"]?.includes("json")) return notTroupe(url, status);
-      return { status, body: JSON.parse(text) as Body };
+      return { status, body: JSON.parse(text) as Body, isProbe };
     });
   }
 
-  /** Opens a stream of server-sent events. */
-  events(request: Request): Promise<IncomingMessage> {
+  /** Opens a stream of server-sent events. Returns `undefined` if a proxy cut it off, but a node is responding. */
+  events(request: Request): Promise<IncomingMessage | undefined> {
     const headers = { ...request.headers, accept: "text/event-stream" };
-    return this.#retry({ ...request, headers }, async (response, url) => {
+    return this.#retry({ ...request, headers }, async (response, url, isProbe) => {
       if (response.headers["content-type"]?.startsWith("text/event-stream")) return response;
       response.destroy();
+      if (isProbe && response.headers["content-type"]?.includes("json")) return undefined;
       return notTroupe(url, response.statusCode ?? 0);
     });
   }
@@ -99,35 +117,45 @@ export class Transport {
 
   async #retry<Value>(request: Request, accept: Accept<Value>): Promise<Value> {
     const { urls, retryForMs } = this.#cluster;
-    const headers: Record<string, string> = { ...traceHeaders(), ...request.headers };
+    const headers: Record<string, string> = { ...traceHeaders() };
     if (request.idempotencyKey) headers["idempotency-key"] = request.idempotencyKey;
     if (request.body !== undefined) headers["content-type"] = "application/json";
     const first = this.#preferred;
     let maybeApplied = false;
     let deadline: number | undefined;
     let round: Failure[] = [];
+    let isProbe = false;
     try {
       for (let count = 0; ; count++) {
         this.#throwIfStopped(request);
         const index = (first + count) % urls.length;
-        const started = performance.now();
-        const outcome = await this.#attempt(urls[index] as URL, request, headers, accept);
+        const started = now();
+        const wasProbe: boolean = isProbe;
+        const form = isProbe ? { ...request, headers: {}, ...request.probe, waitMs: 0 } : this.#shortened(request);
+        const attempt = this.#prepare(urls[index] as URL, form, headers);
+        let outcome = await this.#attempt(attempt, (response, url) => accept(response, url, isProbe));
         if (!(outcome instanceof Failure)) {
           this.#preferred = index;
           return outcome;
+        }
+        if (request.probe && !isProbe && attempt.sent && isCut(outcome, now() - started) && !request.signal?.aborted) {
+          if (request.shorten) this.#waitLimit.cut(started);
+          outcome = new Failure(outcome.error, "later", true);
+          isProbe = true;
         }
         if (outcome.retry === "never" && !outcome.maybeApplied && isVerdict(outcome.error)) maybeApplied = false;
         maybeApplied ||= outcome.maybeApplied && request.method !== "GET";
         if (outcome.retry === "never" || (request.once && maybeApplied)) throw outcome.error;
         this.#throwIfStopped(request);
         if (this.#preferred === index) this.#preferred = (index + 1) % urls.length;
-        if (wasWaiting(request, outcome, performance.now() - started)) deadline = undefined;
-        deadline ??= performance.now() + retryForMs;
+        deadline ??= now() + retryForMs;
         if (round.push(outcome) < urls.length) continue;
 
-        const remainingMs = deadline - performance.now();
+        const remainingMs = deadline - now();
         const requestedMs = Math.max(...round.map(failure => failure.retryAfterMs));
-        if (remainingMs <= requestedMs || round.every(failure => failure.retry === "elsewhere")) throw summarize(round);
+        // However short the time for retries, a cut wait gets one probe.
+        const isLate = remainingMs <= requestedMs && wasProbe === isProbe;
+        if (isLate || round.every(failure => failure.retry === "elsewhere")) throw summarize(round);
         await this.#pause(Math.min(Math.max(requestedMs, backoffMs(count / urls.length)), remainingMs), request);
         round = [];
       }
@@ -137,23 +165,43 @@ export class Transport {
     }
   }
 
-  async #attempt<Value>(url: URL, request: Request, headers: Record<string, string>, accept: Accept<Value>) {
-    const attempt: Attempt = {
+  #shortened(request: Request): Request {
+    if (!request.shorten || !request.waitMs) return request;
+    const waitMs = this.#waitLimit.shorten(request.waitMs);
+    if (request.shorten === "query") return { ...request, waitMs, query: { ...request.query, wait: waitMs } };
+    // `waitMs` stays, because older nodes ignore the header.
+    if (waitMs === request.waitMs) return request;
+    return { ...request, headers: { ...request.headers, prefer: `wait=${waitMs / 1000}` } };
+  }
+
+  #prepare(url: URL, request: Request, headers: Record<string, string>): Attempt {
+    return {
       url,
       method: request.method,
       path: this.#cluster.path(url, request.route) + queryString(request.query),
-      headers: { ...headers, ...this.#cluster.credentials() },
+      headers: { ...headers, ...request.headers, ...this.#cluster.credentials(), [REQUEST_ID]: randomUUID() },
       body: request.body,
       signal: request.signal,
       timeoutMs: RESPONSE_MS + (request.waitMs ?? 0),
     };
+  }
+
+  async #attempt<Value>(
+    attempt: Attempt,
+    accept: (response: IncomingMessage, url: URL) => Promise<Value | Failure>,
+  ): Promise<Value | Failure> {
     try {
       const response = await this.#connections.open(attempt);
+      const id = response.headers[REQUEST_ID];
+      if (id !== undefined && id !== attempt.headers[REQUEST_ID]) {
+        response.destroy();
+        throw new Error("the response belongs to another request");
+      }
       const status = response.statusCode ?? 0;
-      if (status >= 200 && status < 300) return await accept(response, url);
-      return rejection(url, response, await readAll(response));
+      if (status >= 200 && status < 300) return await accept(response, attempt.url);
+      return rejection(attempt, response, await readAll(response));
     } catch (cause) {
-      const error = connectionError(url, cause);
+      const error = connectionError(attempt.url, cause);
       return new Failure(error, error.code === "E-https" ? "elsewhere" : "later", attempt.sent === true);
     }
   }
@@ -161,7 +209,7 @@ export class Transport {
   async #pause(ms: number, { signal }: Request): Promise<void> {
     const signals = signal ? [signal, this.#closing.signal] : [this.#closing.signal];
     // The next attempt throws the reason of the signal.
-    await sleep(ms, undefined, { signal: AbortSignal.any(signals) }).catch(() => {});
+    await pause(Math.max(ms, 0), AbortSignal.any(signals));
   }
 
   #throwIfStopped(request: Request): void {
@@ -170,24 +218,24 @@ export class Transport {
   }
 }
 
-type Accept<Value> = (response: IncomingMessage, url: URL) => Promise<Value | Failure>;
+type Accept<Value> = (response: IncomingMessage, url: URL, isProbe: boolean) => Promise<Value | Failure>;
 
-function rejection(url: URL, response: IncomingMessage, text: string): Failure {
+function rejection({ url, sent }: Attempt, response: IncomingMessage, text: string): Failure {
   const status = response.statusCode ?? 0;
   const error = responseError(url, status, text);
-  // A proxy's 502, 503 or 504 does not say whether it forwarded the request.
-  const fromNode = response.headers["content-type"]?.includes("json") === true && text.includes(`"${error.code}"`);
-  const notApplied = status < 500 ? error.code !== "E-outcome-unknown" : fromNode && NOT_APPLIED.has(error.code);
+  const fromNode = parseProblem(text) !== undefined;
+  // A proxy's timeout or server error does not say whether it forwarded the request.
+  const maybeApplied = fromNode
+    ? error.code === "E-outcome-unknown" || (status >= 500 && !NOT_APPLIED.has(error.code))
+    : sent === true && (status >= 500 || status === 408);
   const retry = TRANSIENT.has(status) ? "later" : error.code === "E-bad-response" ? "elsewhere" : "never";
-  return new Failure(error, retry, !notApplied, Number(response.headers["retry-after"]) * 1000 || 0);
+  return new Failure(error, retry, maybeApplied, fromNode, Number(response.headers["retry-after"]) * 1000 || 0);
 }
 
-/**
- * Tests whether a long poll was cut off by a lost node or an impatient proxy. The cluster was working until then, so
- * the time for retries starts again.
- */
-function wasWaiting({ waitMs = 0 }: Request, { error, maybeApplied }: Failure, elapsedMs: number): boolean {
-  return maybeApplied && (error.status ?? 504) === 504 && elapsedMs > 1000 && elapsedMs < waitMs + 1000 && waitMs > 0;
+/** Tests whether a wait was ended by a proxy or a lost node. Some proxies send their error page with the status 200. */
+function isCut({ fromNode, error: { status = 500 } }: Failure, elapsedMs: number): boolean {
+  if (fromNode || elapsedMs < CUT_MS) return false;
+  return status >= 500 || status === 408 || (status < 300 && elapsedMs > 5 * CUT_MS);
 }
 
 function notTroupe(url: URL, status: number): Failure {

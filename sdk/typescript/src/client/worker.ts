@@ -1,26 +1,33 @@
 // The handle of a worker or of one of its instances.
 
+import { types } from "node:util";
 import { segment } from "../cluster.js";
 import { NotDelivered, OutcomeUnknown, TroupeError, outcomeError } from "../errors.js";
 import { encode } from "../json.js";
-import type { Arguments, ConfigOf, HandlerCalls, MessageOf, ReplyOf, Returned, Sent, WorkerTypes } from "../types.js";
+import type { Arguments, ConfigOf, MessageOf, ReplyOf, Returned, Sent, WorkerTypes } from "../types.js";
 import type { Wire } from "../wire.js";
+import { MessageHandle, WAIT_MS, replyOf, settled } from "./message.js";
 import { Run, instanceRoute } from "./run.js";
 import { keyed, type ReadOptions, type Request, type Transport, type WriteOptions } from "./transport.js";
 
-/** The longest time for which a node holds a request with `wait`. */
-const WAIT_MS = 60_000;
+const EXPECT_REPLY = { "troupe-expect-reply": "true" };
 
 export interface StartOptions<Message = any> extends WriteOptions {
-  /** Starts a new run even if the key has one that has ended. Fails with `E-running` if it has not ended. */
+  /** Starts a new run even if the key has one that has ended. Without `deliver`, fails with `E-running` before that. */
   again?: boolean | undefined;
   /** The run's first message. */
   message?: Message;
+  /** Also delivers `message` if the instance is already running. Throws `NotDelivered` if its run has ended. */
+  deliver?: boolean | undefined;
 }
 
 export interface CallOptions extends WriteOptions {
   /** Throws `NotDelivered` with the code `E-ended` instead of starting a run. */
   existing?: boolean | undefined;
+  /** Delivers the message after this delay. Until then, it can be cancelled. */
+  delayMs?: number | undefined;
+  /** Delivers the message at this time. Until then, it can be cancelled. */
+  at?: Date | undefined;
 }
 
 export interface SendOptions extends CallOptions {
@@ -31,6 +38,17 @@ export interface SendOptions extends CallOptions {
 export type Receipt = Wire["Accepted"];
 export type InstanceDetails = Wire["InstanceView"];
 export type RunOf<Types extends WorkerTypes> = Run<Sent<Types["result"]>, Sent<Types["output"]>>;
+
+/** Functions that call the handlers of a worker. */
+export type HandlerCalls<Handlers> = unknown extends Handlers
+  ? any
+  : { readonly [Name in keyof Handlers]: HandlerCall<Arguments<Handlers[Name]>, Returned<Handlers[Name]>> };
+
+export interface HandlerCall<Args extends unknown[], Reply> {
+  (...args: Args): Promise<Reply>;
+  /** Resolves when the message is durable. The handle can wait for the reply later. */
+  submit(...args: Args): Promise<MessageHandle<Reply>>;
+}
 
 type StartArguments<Config, Options> = undefined extends Config
   ? [config?: Config, options?: Options]
@@ -63,22 +81,34 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
     const get = (_: object, type: string | symbol) => {
       // `await` and `JSON.stringify` look for these methods, and must not send a message.
       if (typeof type === "symbol" || type === "then" || type === "toJSON") return undefined;
-      return (...args: unknown[]) => this.call({ type, args: withoutOmitted(args) });
+      const submit = (...args: unknown[]) => this.submit({ type, args: withoutOmitted(args) });
+      return Object.assign((...args: unknown[]) => this.call({ type, args: withoutOmitted(args) }), { submit });
     };
     return new Proxy({}, { get }) as HandlerCalls<Types["handlers"]>;
   }
 
+  /** Delivers a message to the instance's run, and first starts one if there is none. */
+  start<const Message extends MessageOf<Types>>(
+    config: ConfigOf<Types>,
+    options: StartOptions<Message> & { message: Message; deliver: true },
+  ): Promise<{ readonly message: MessageHandle<ReplyOf<Types, Message>> } & RunOf<Types>>;
   /** Starts a run. If the key already has a run, running or ended, returns that one with `created: false`. */
   start(...args: StartArguments<ConfigOf<Types>, StartOptions<MessageOf<Types>>>): Promise<RunOf<Types>>;
   async start(config?: unknown, options: StartOptions = {}): Promise<RunOf<Types>> {
+    const { message, deliver, again } = options;
+    if (deliver && message === undefined) throw new TroupeError("E-bad-request", "`deliver` needs a `message`");
+    const fields = Object.entries({ key: this.key, config, message }).filter(([, value]) => value !== undefined);
+    const json = fields.map(([name, value]) => `"${name}":${encode(value, `the ${name} of ${this.#address}`)}`);
     const { body } = await this.#transport.json<Receipt>({
       method: "POST",
       route: `/workers/${segment(this.name, "the worker's name")}/instances`,
-      query: { if_exists: options.again ? undefined : "attach" },
-      body: encode({ key: this.key, config, message: options.message }, `the start of ${this.#address}`),
-      ...keyed({ ...this.#defaults, ...options }),
-    });
-    return new Run(this.#transport, body.instance ?? this.#address, body.run ?? undefined, body.created ?? true);
+      query: { if_exists: again ? undefined : "attach", deliver: deliver || undefined },
+      headers: deliver ? EXPECT_REPLY : {},
+      body: `{${json.join()}}`,
+      ...this.#undelayed("start", options),
+    }).catch(rethrowRejected);
+    const handle = deliver && body.first ? new MessageHandle(this.#transport, body.first) : undefined;
+    return new Run(this.#transport, body.instance ?? this.#address, body.run ?? undefined, body.created ?? true, handle);
   }
 
   /** Returns the current or last run, or the one with the id `run`. Starts nothing. */
@@ -92,8 +122,8 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
   async send(message: MessageOf<Types>, options: SendOptions = {}): Promise<Receipt> {
     const request = this.#message(message, options.wait ?? "commit", options);
     const { body } = await this.#transport.json<Receipt>(request).catch(rethrowRejected);
-    const { outcome } = options.wait === "turn" && !body.outcome ? await this.#follow(body, request) : body;
-    if (outcome && ["dropped", "dead-letter", "failed", "undone"].includes(outcome.status)) {
+    const { outcome } = options.wait === "turn" && !body.outcome ? await this.#follow(body, "turn", request) : body;
+    if (outcome && ["dropped", "dead-letter", "withdrawn", "failed", "undone"].includes(outcome.status)) {
       throw outcomeError(body.instance ?? this.#address, outcome);
     }
     return outcome ? { ...body, outcome } : body;
@@ -107,9 +137,17 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
     const request = this.#message(message, "reply", options);
     const { status, body } = await this.#transport.json<unknown>(request).catch(rethrowRejected);
     if (status !== 202) return body as ReplyOf<Types, Message>;
-    const view = await this.#follow(body as Receipt, request);
-    if (view.reply === undefined && view.outcome) throw outcomeError(this.#address, view.outcome);
-    return view.reply as ReplyOf<Types, Message>;
+    return replyOf(await this.#follow(body as Receipt, "reply", request), this.#address) as ReplyOf<Types, Message>;
+  }
+
+  /** Sends a message, and resolves when it is durable. The handle can wait for the reply later. */
+  async submit<const Message extends MessageOf<Types>>(
+    message: Message,
+    options: CallOptions = {},
+  ): Promise<MessageHandle<ReplyOf<Types, Message>>> {
+    const request = { ...this.#message(message, "commit", options), headers: EXPECT_REPLY };
+    const { body } = await this.#transport.json<Receipt>(request).catch(rethrowRejected);
+    return new MessageHandle(this.#transport, body.message);
   }
 
   /** Runs a query: a getter of a class, or a function of the `query` option. */
@@ -154,47 +192,50 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
   }
 
   #stop(route: string, undo: true | undefined, options: WriteOptions): Promise<unknown> {
-    const write = keyed({ ...this.#defaults, ...options });
+    const write = this.#undelayed(undo ? "cancel" : "kill", options);
     return this.#transport.json({ method: "DELETE", route, query: { undo }, ...write });
+  }
+
+  /** Returns the options of a write that cannot be delayed, and must not happen at once instead. */
+  #undelayed(method: string, given: WriteOptions): WriteOptions {
+    const options = { ...this.#defaults, ...given };
+    if (!delayQuery(options)) return keyed(options);
+    throw new TroupeError("E-bad-request", `\`${method}\` cannot be delayed; \`delayMs\` and \`at\` apply to messages`);
   }
 
   #message(message: unknown, wait: "commit" | "turn" | "reply", given: CallOptions): Request {
     const options = { ...this.#defaults, ...given };
-    return {
-      method: "POST",
-      route: `${this.#route}/messages`,
-      query: { wait, start: options.existing ? "never" : undefined },
-      body: encode(message, `the message to ${this.#address}`),
-      waitMs: wait === "commit" ? 0 : WAIT_MS,
-      ...keyed(options),
-    };
+    const delay = delayQuery(options);
+    const query = { wait: "commit", start: options.existing ? "never" : undefined, ...delay };
+    const commit = { query, headers: wait === "reply" ? EXPECT_REPLY : {} };
+    const body = encode(message, `the message to ${this.#address}`);
+    const request = { method: "POST", route: `${this.#route}/messages`, body, ...keyed(options) } as const;
+    if (wait === "commit" || delay) return { ...request, ...commit };
+    return { ...request, query: { ...query, wait }, waitMs: WAIT_MS, shorten: "header", probe: commit };
   }
 
-  /** Continues to wait for a message that the node accepted, after the wait of its request has expired. */
-  async #follow(receipt: Receipt, request: Request): Promise<Wire["MessageView"]> {
-    const route = `/messages/${receipt.message}`;
-    const wait = request.query?.wait;
-    const poll: Request = { method: "GET", route, query: { wait }, waitMs: WAIT_MS, signal: request.signal };
+  /** Continues to wait for a message that the node accepted, after the wait of its request has ended. */
+  async #follow(receipt: Receipt, wait: "turn" | "reply", request: Request): Promise<Wire["MessageView"]> {
     try {
-      for (;;) {
-        const { body } = await this.#transport.json<Wire["MessageView"]>(poll);
-        if (body.status === "unknown") throw new Error(`the message ${receipt.message} is no longer retained`);
-        if (body.reply !== undefined || isSettled(body.outcome, wait)) return body;
-      }
+      return await settled(this.#transport, receipt.message, wait, request.signal);
     } catch (error) {
       throw new OutcomeUnknown(`the message to ${this.#address}`, request.idempotencyKey, error);
     }
   }
 }
 
+function delayQuery({ delayMs, at }: CallOptions): Request["query"] {
+  if (delayMs === undefined && at === undefined) return undefined;
+  if (at === undefined && typeof delayMs === "number" && delayMs >= 0 && Number.isSafeInteger(Math.ceil(delayMs))) {
+    return { delay_ms: Math.ceil(delayMs) };
+  }
+  if (delayMs === undefined && types.isDate(at) && at.getTime() >= 0) return { at_ms: at.getTime() };
+  throw new TroupeError("E-bad-request", "pass either `delayMs`, a finite number of at least 0, or `at`, a valid Date");
+}
+
 function rethrowRejected(error: unknown): never {
   if (!(error instanceof TroupeError) || error.code !== "E-ended" || error.status !== 409) throw error;
   throw new NotDelivered(error.code, error.message, { outcome: "rejected", hint: error.hint, status: error.status });
-}
-
-/** A reply can still come after the message has been kept or processed. */
-function isSettled(outcome: Wire["Outcome"] | null | undefined, wait: unknown): boolean {
-  return outcome ? wait === "turn" || !["waiting", "kept", "suspended"].includes(outcome.status) : false;
 }
 
 /** Removes trailing `undefined` arguments, which would arrive as `null` and so defeat default values. */

@@ -1,5 +1,6 @@
 // Runs the requests of one service. Its state outlives sockets, so handlers continue while the node is unreachable.
 
+import { clearInterval, now, setInterval } from "../clock.js";
 import type { Cluster } from "../cluster.js";
 import { Execution, type Owner } from "./execution.js";
 import type { AckFrame, Frame, RequestFrame } from "./frames.js";
@@ -35,8 +36,8 @@ export class Dispatcher implements Owner, Peer {
   /** Serves until `drain` or `stop` has closed the link. */
   async run(): Promise<void> {
     const timer = setInterval(() => {
-      const now = Date.now();
-      for (const execution of this.#byId.values()) execution.tick(now);
+      const nowMs = now();
+      for (const execution of this.#byId.values()) execution.tick(nowMs);
       this.#closeIfDone();
     }, TICK_MS);
     await this.link.run().finally(() => clearInterval(timer));
@@ -110,7 +111,7 @@ export class Dispatcher implements Owner, Peer {
   #join(earlier: Execution, request: RequestFrame): boolean {
     if (earlier.cancellation) return false;
     if (earlier.phase !== "ended") {
-      earlier.deadlineMs = Date.now() + request.timeout_ms;
+      earlier.expireAfter(request.timeout_ms);
       earlier.heartbeat();
       return true;
     }

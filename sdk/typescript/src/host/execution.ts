@@ -1,20 +1,24 @@
 // One execution of a handler: its context, and the frames that it sends. A quick handler needs no timer, abort
 // controller or buffer, so each of those is created on first use.
 
+import { clearTimeout, now, setTimeout } from "../clock.js";
 import { FinalError, RetryableError, TroupeError, messageOf } from "../errors.js";
 import { encode } from "../json.js";
 import { inSpan, isTracing } from "../tracing.js";
 import type { Deferred } from "../types.js";
 import { ChunkBuffer } from "./chunks.js";
+import { RETURNED, type Context } from "./context.js";
 import type { RequestFrame } from "./frames.js";
 import type { Link, Logger } from "./link.js";
-import type { Context, Service } from "./service.js";
+import type { Service } from "./service.js";
 
 const FIRST_HEARTBEAT_MS = 1000;
 const HEARTBEAT_MS = 10_000;
 const WORKING_FOR_MS = 30_000;
 const PROGRESS_MS = 100;
 const MESSAGE_LENGTH = 2000;
+/** The number of rejected `emit` calls between two ticks that can only come from an endless loop. */
+const RUNAWAY_EMITS = 100_000;
 
 /** The services of the dispatcher that an execution uses. */
 export interface Owner {
@@ -47,10 +51,16 @@ export class Execution {
   seq: number | undefined;
   /** The next execution with the same key, which starts when this handler has returned. */
   successor: Execution | undefined;
-  deadlineMs: number;
+  /** In Unix milliseconds. */
+  deadlineMs = 0;
   cancellation: TroupeError | undefined;
   readonly #owner: Owner;
+  /** These two times are on the monotonic clock. */
+  #expiresAtMs = 0;
   #heartbeatAtMs: number;
+  /** Why a chunk or report could not be sent. It fails the call, whatever the handler does afterwards. */
+  #fault: unknown;
+  #rejectedEmits = 0;
   #controller: AbortController | undefined;
   #chunks: ChunkBuffer | undefined;
   #progress: string | undefined;
@@ -58,12 +68,16 @@ export class Execution {
   #deferral: { forMs: number | undefined } | undefined;
 
   constructor(owner: Owner, request: RequestFrame) {
-    const now = Date.now();
     this.#owner = owner;
     this.request = request;
     this.id = JSON.stringify(request.id);
-    this.deadlineMs = now + request.timeout_ms;
-    this.#heartbeatAtMs = now + FIRST_HEARTBEAT_MS;
+    this.expireAfter(request.timeout_ms);
+    this.#heartbeatAtMs = now() + FIRST_HEARTBEAT_MS;
+  }
+
+  expireAfter(timeoutMs: number): void {
+    this.deadlineMs = Date.now() + timeoutMs;
+    this.#expiresAtMs = now() + timeoutMs;
   }
 
   /** Runs the handler. Never rejects. */
@@ -72,12 +86,13 @@ export class Execution {
     this.phase = "running";
     try {
       const value = await this.#invoke();
+      if (this.#fault) throw this.#fault;
       this.ending = this.#deferral
-        ? { type: "defer", fields: `"for_ms":${wholeMs(this.#deferral.forMs ?? this.deadlineMs - Date.now())}` }
+        ? { type: "defer", fields: `"for_ms":${wholeMs(this.#deferral.forMs ?? this.#expiresAtMs - now())}` }
         : { type: "answer", fields: `"value":${this.#encode(value, "the answer")}` };
       if (this.#chunks && !this.#deferral) this.ending.fields += `,"stream":${this.#chunks.stream}`;
     } catch (error) {
-      if (!this.cancellation) this.ending = { type: "error", fields: this.#errorFields(error) };
+      if (!this.cancellation) this.ending = { type: "error", fields: this.#errorFields(this.#fault ?? error) };
     }
     this.phase = "flushing";
     this.#advance();
@@ -101,10 +116,11 @@ export class Execution {
   }
 
   /** Sends a heartbeat if one is due, and enforces the deadline in case the node's `cancel` was lost. */
-  tick(now: number): void {
+  tick(nowMs: number): void {
+    this.#rejectedEmits = 0;
     if (this.phase === "ended" || this.cancellation) return;
-    if (now >= this.deadlineMs) this.cancel("the deadline of the call has passed");
-    else if (now >= this.#heartbeatAtMs) this.heartbeat();
+    if (nowMs >= this.#expiresAtMs) this.cancel("the deadline of the call has passed");
+    else if (nowMs >= this.#heartbeatAtMs) this.heartbeat();
   }
 
   heartbeat(): void {
@@ -112,33 +128,49 @@ export class Execution {
     const progress = this.#progress === undefined ? "" : `,"progress":${this.#progress}`;
     link.send(`{"type":"working","id":${this.id},"for_ms":${WORKING_FOR_MS}${progress}}`);
     if (link.isConnected) this.#progress = undefined;
-    this.#heartbeatAtMs = Date.now() + HEARTBEAT_MS;
+    this.#heartbeatAtMs = now() + HEARTBEAT_MS;
   }
 
   get signal(): AbortSignal {
     this.#controller ??= new AbortController();
-    if (this.cancellation) this.#controller.abort(this.cancellation);
+    if (this.cancellation || this.#fault) this.#controller.abort(this.cancellation ?? this.#fault);
     return this.#controller.signal;
   }
 
   progress(value: unknown): void {
-    if (this.phase !== "running" || this.cancellation) return;
-    this.#progress = this.#encode(value, "the progress report");
-    if (!this.#progressTimer) this.#sendProgress();
+    if (this.phase !== "running" || this.cancellation || this.#fault) return;
+    try {
+      this.#progress = this.#encode(value, "the progress report");
+      if (!this.#progressTimer) this.#sendProgress();
+    } catch (error) {
+      this.#fail(error);
+    }
   }
 
   emit(chunk: unknown): Promise<void> {
-    if (this.phase !== "running" || this.cancellation) {
-      const reason = this.cancellation ?? new TroupeError("E-late-answer", "the handler has returned");
-      const rejected = Promise.reject(reason);
-      // A callback that outlives its handler must not crash the process.
-      rejected.catch(() => {});
-      return rejected;
+    if (this.phase === "running" && !this.cancellation && !this.#fault) {
+      try {
+        const json = this.#encode(chunk, "the chunk", "[]".length);
+        const space = (this.#chunks ??= new ChunkBuffer()).push(json);
+        this.#advance();
+        return space;
+      } catch (error) {
+        this.#fail(error);
+      }
     }
-    const json = this.#encode(chunk, "the chunk", "[]".length);
-    const space = (this.#chunks ??= new ChunkBuffer()).push(json);
-    this.#advance();
-    return space;
+    const reason = this.cancellation ?? this.#fault ?? new TroupeError("E-late-answer", "the handler has returned");
+    // A loop that ignores the promises would otherwise block the process.
+    if (this.#fault && this.phase === "running" && ++this.#rejectedEmits > RUNAWAY_EMITS) throw reason;
+    const rejected = Promise.reject(reason);
+    // A callback that ignores the promise must not crash the process.
+    rejected.catch(() => {});
+    return rejected;
+  }
+
+  /** Fails the call without throwing, because an exception in a timer or event listener would end the process. */
+  #fail(error: unknown): void {
+    this.#fault = error;
+    this.#controller?.abort(error);
   }
 
   defer(forMs: number | undefined): string {
@@ -182,17 +214,11 @@ export class Execution {
 
   /** Serializes a value. A value that cannot be sent fails the call, because a retry would produce it again. */
   #encode(value: unknown, subject: string, overheadBytes = 0): string {
-    let json: string;
     try {
-      json = encode(value, subject);
+      return encode(value, subject, this.#owner.maxBytes - overheadBytes);
     } catch (cause) {
-      throw new BadValue(messageOf(cause), { status: 422 });
+      throw new BadValue(messageOf(cause), { status: (cause as TroupeError).status ?? 422 });
     }
-    const limit = this.#owner.maxBytes - overheadBytes;
-    // A UTF-16 code unit needs at most three bytes.
-    if (json.length * 3 <= limit || Buffer.byteLength(json) <= limit) return json;
-    const message = `${subject} is too large: ${Buffer.byteLength(json)} bytes, and the limit is ${limit}`;
-    throw new BadValue(message, { status: 413 });
   }
 
   #errorFields(error: unknown): string {
@@ -229,6 +255,10 @@ class HandlerContext implements Context {
     this.key = execution.request.key;
     this.attempt = execution.request.attempt;
     this.#execution = execution;
+  }
+
+  get [RETURNED](): boolean {
+    return this.#execution.phase !== "running";
   }
 
   get deadline(): Date {

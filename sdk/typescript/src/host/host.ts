@@ -1,5 +1,7 @@
 // Starts and stops the services of a process.
 
+import nodeCluster from "node:cluster";
+import { clearTimeout, setTimeout } from "../clock.js";
 import { Cluster, atLeast, type ConnectOptions } from "../cluster.js";
 import { TroupeError } from "../errors.js";
 import { Dispatcher } from "./dispatcher.js";
@@ -90,18 +92,28 @@ export async function startHost(services: Service | readonly Service[], options:
 }
 
 /**
- * Runs services until SIGTERM, SIGINT or `options.signal`, and resolves after a graceful shutdown. A second signal ends
- * the process at once.
+ * Runs services until SIGTERM, SIGINT, `options.signal` or the disconnection of a cluster worker, and resolves after a
+ * graceful shutdown. A second signal ends the process at once.
  */
 export async function serve(services: Service | readonly Service[], options: HostOptions = {}): Promise<void> {
   const host = new Host(services, options);
+  const { worker } = nodeCluster;
+  const close = () => void host.close().catch(() => {});
   const uninstall = () => process.off("SIGTERM", shutDown).off("SIGINT", shutDown);
   const shutDown = () => {
     uninstall();
-    host.close().catch(() => {});
+    // The channel to the primary would keep alive a worker that the signal was meant to end.
+    if (worker) process.channel?.unref();
+    close();
   };
   process.on("SIGTERM", shutDown).on("SIGINT", shutDown);
-  await host.closed.finally(uninstall);
+  worker?.on("disconnect", close);
+  try {
+    await host.closed;
+  } finally {
+    uninstall();
+    worker?.off("disconnect", close);
+  }
 }
 
 function checked(services: Service | readonly Service[]): Service[] {

@@ -1,9 +1,10 @@
 // Keeps a WebSocket open to one of the nodes, and batches the frames that are sent on it.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import WebSocket from "ws";
+import { clearInterval, clearTimeout, now, pause, setImmediate, setInterval, setTimeout } from "../clock.js";
 import { backoffMs, segment, type Cluster } from "../cluster.js";
 import { TroupeError, connectionError, messageOf, responseError } from "../errors.js";
+import { Proxies } from "../proxy.js";
 import { parseFrame, type Frame } from "./frames.js";
 
 const HANDSHAKE_MS = 10_000;
@@ -15,6 +16,9 @@ const DENIED_MS = 5000;
 const BATCH_LENGTH = 128 * 1024;
 const CONGESTED_BYTES = 1024 * 1024;
 const GOING_AWAY = 1001;
+const CLOSED_ABNORMALLY = 1006;
+/** A connection that breaks after a shorter silence was not closed for being idle. */
+const IDLE_MS = 500;
 
 export type Logger = (message: string, error?: unknown) => void;
 
@@ -31,6 +35,8 @@ export class Link {
   readonly #log: Logger;
   readonly #closing = new AbortController();
   #socket: WebSocket | undefined;
+  /** The period of the pings that keep a proxy from closing the socket, once one has done so. */
+  #pingMs: number | undefined;
   #batch = "";
   #welcomed = false;
   #everWelcomed = false;
@@ -83,29 +89,29 @@ export class Link {
   async run(): Promise<void> {
     const { urls, retryForMs } = this.#cluster;
     const { signal } = this.#closing;
-    const deadline = performance.now() + retryForMs;
+    const deadline = now() + retryForMs;
     const reported = new Set<string>();
     let failures: TroupeError[] = [];
     let rounds = 0;
     // A random start spreads the processes of a service over the nodes.
     for (let index = Math.floor(Math.random() * urls.length); !signal.aborted; index++) {
-      const started = performance.now();
+      const started = now();
       const { error, welcomed } = await this.#connect(urls[index % urls.length] as URL);
       if (signal.aborted) break;
       // A connection that ends at once counts as a failure, so that a persistent fault does not cause a busy loop.
-      if (welcomed && performance.now() - started > 1000) {
+      if (welcomed && now() - started > 1000) {
         [failures, rounds] = [[], 0];
         reported.clear();
       } else {
         failures.push(error);
       }
       const exhausted = failures.length === urls.length;
-      const hopeless = exhausted && (failures.every(isPermanent) || performance.now() >= deadline);
+      const hopeless = exhausted && (failures.every(isPermanent) || now() >= deadline);
       if (!this.#everWelcomed && (hopeless || isDenial(error))) throw error;
       if (!reported.has(error.message)) this.#log(`${this.#service}: ${error.message}; reconnecting`);
       reported.add(error.message);
       if (!exhausted) continue;
-      await sleep(failures.every(isDenial) ? DENIED_MS : backoffMs(rounds++), undefined, { signal }).catch(() => {});
+      await pause(failures.every(isDenial) ? DENIED_MS : backoffMs(rounds++), signal);
       failures = [];
     }
   }
@@ -118,6 +124,8 @@ export class Link {
   /** Serves one socket, and resolves to the reason why it closed. */
   async #connect(url: URL): Promise<{ error: TroupeError; welcomed: boolean }> {
     let error: TroupeError;
+    const proxy = this.#cluster.proxies.get(url);
+    const proxies = new Proxies(this.#cluster.secureContext);
     try {
       const route = `/services/${segment(this.#service, "the service's name")}/connect`;
       const options = {
@@ -125,12 +133,15 @@ export class Link {
         secureContext: this.#cluster.secureContext,
         handshakeTimeout: HANDSHAKE_MS,
         perMessageDeflate: false,
+        ...(proxy && ((await proxies.options(url, proxy, true)) as object)),
       };
+      this.#closing.signal.throwIfAborted();
       this.#socket = new WebSocket(url.origin.replace("http", "ws") + this.#cluster.path(url, route), options);
       error = await this.#serve(this.#socket, url);
     } catch (cause) {
       error = cause instanceof TroupeError ? cause : connectionError(url, cause);
     }
+    proxies.close();
     const welcomed = this.#welcomed;
     this.#welcomed = false;
     this.#socket = undefined;
@@ -140,16 +151,31 @@ export class Link {
 
   #serve(socket: WebSocket, url: URL): Promise<TroupeError> {
     let reason: TroupeError | undefined;
+    let end!: (error: TroupeError) => void;
+    const ended = new Promise<TroupeError>(resolve => (end = resolve));
     const abandon = (error: TroupeError) => {
       reason ??= error;
+      // During the handshake, the `close` event depends on `process.nextTick`, which a test may have replaced.
+      if (socket.readyState === WebSocket.CONNECTING) end(reason);
       socket.terminate();
     };
+    const stopHandshake = () => {
+      if (socket.readyState === WebSocket.CONNECTING) abandon(connectionError(url, "the host is closing"));
+    };
     const silence = setTimeout(() => abandon(connectionError(url, `silent for ${SILENCE_MS} ms`)), SILENCE_MS);
+    const ping = () => socket.readyState === WebSocket.OPEN && socket.ping();
+    const pings = this.#pingMs === undefined ? undefined : setInterval(ping, this.#pingMs);
+    let receivedAtMs = now();
+    const received = () => {
+      silence.refresh();
+      receivedAtMs = now();
+    };
+    this.#closing.signal.addEventListener("abort", stopHandshake);
     socket.on("open", () => this.#peer.opened());
-    socket.on("ping", () => silence.refresh());
+    socket.on("ping", received).on("pong", received);
     socket.on("error", cause => (reason ??= connectionError(url, cause)));
     socket.on("message", data => {
-      silence.refresh();
+      received();
       try {
         for (const line of data.toString().split("\n")) if (line && !reason) this.#receive(parseFrame(line));
       } catch (error) {
@@ -161,12 +187,16 @@ export class Link {
       response.setEncoding("utf8").on("data", part => (text = (text + part).slice(0, 65_536)));
       response.on("error", () => {}).on("close", () => abandon(responseError(url, response.statusCode ?? 0, text)));
     });
-    return new Promise(resolve => {
-      socket.on("close", code => {
-        clearTimeout(silence);
-        const what = code === GOING_AWAY ? "is stopping" : `closed the connection (${code})`;
-        resolve(reason ?? new TroupeError("E-unavailable", `${url.origin} ${what}`));
-      });
+    socket.on("close", code => {
+      const idleMs = now() - receivedAtMs;
+      if (this.#welcomed && code === CLOSED_ABNORMALLY && idleMs > IDLE_MS) this.#pingMs = idleMs / 2;
+      const what = code === GOING_AWAY ? "is stopping" : `closed the connection (${code})`;
+      end(reason ?? new TroupeError("E-unavailable", `${url.origin} ${what}`));
+    });
+    return ended.finally(() => {
+      clearTimeout(silence);
+      clearInterval(pings);
+      this.#closing.signal.removeEventListener("abort", stopHandshake);
     });
   }
 

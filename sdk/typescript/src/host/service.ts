@@ -1,27 +1,16 @@
-// Defines services: handlers by name, their context, and the validation of their input.
+// Defines services: handlers by name, and the validation of their input.
 
 import { FinalError, TroupeError } from "../errors.js";
 import type { Deferred, Sent } from "../types.js";
+import { POSITION, binder, takesContext, type ContextPosition } from "./arguments.js";
+import { running, type Context } from "./context.js";
 
-/** The last argument of a handler. */
-export interface Context {
-  /** The idempotency key of the step. A retry has the same key; store it together with the handler's effect. */
-  readonly key: string;
-  /** The attempt, from 1. */
-  readonly attempt: number;
-  /** When the caller stops waiting. */
-  readonly deadline: Date;
-  /** Aborts when the caller no longer waits, or when the grace period of a shutdown has passed. */
-  readonly signal: AbortSignal;
-  /** Reports the latest state to the call's `progress` callback. A report can replace one that is not yet delivered. */
-  progress(value: unknown): void;
-  /** Streams a chunk to the call's `progress` callback, in order and without loss. Waits while the buffer is full. */
-  emit(chunk: unknown): Promise<void>;
+export interface ServiceOptions<Name extends PropertyKey = string> {
   /**
-   * Leaves the call open when the handler returns, and returns the address for `client.answer`. The request is retried
-   * if no answer has come after `forMs`, which defaults to the time until the deadline.
+   * For handlers that are bound, wrapped or minified: the index of the parameter that receives the context, or `false`
+   * if there is none. `false` instead of an object applies to all handlers. By default, the source of each one decides.
    */
-  defer<Reply = any>(options?: { forMs?: number }): Deferred<Reply>;
+  context?: false | { [Handler in Name]?: ContextPosition };
 }
 
 /** A service. `Types` describes it to `Troupe.AddressOf`. */
@@ -40,11 +29,18 @@ type Reply<Value> = Sent<Undeferred<Awaited<Value>>>;
 type Undeferred<Value> = 0 extends 1 & Value ? any : Value extends Deferred<infer Later> ? Later : Value;
 
 /** The arguments that a caller passes: the parameters of the handler without `ctx`. */
-type CallerArguments<Parameters extends unknown[]> = Parameters extends [infer First, ...infer Rest, infer Last]
+type CallerArguments<Parameters extends unknown[]> = Required<Parameters> extends [unknown, ...unknown[], infer Last]
   ? [0 extends 1 & Last ? unknown : Last] extends [Context]
-    ? [Rest, undefined] extends [[], First] ? [input?: First] : [input: First, ...rest: Rest]
+    ? Parameters extends [...infer Before, unknown]
+      ? Omittable<Before>
+      : Parameters extends [...infer Before, unknown?] ? Before : never
     : Parameters
   : Parameters;
+
+/** Makes the last arguments optional if they can be `undefined`. */
+type Omittable<Args extends unknown[]> = Args extends [...infer Before, infer Last]
+  ? undefined extends Last ? [...Omittable<Before>, Last?] : Args
+  : Args;
 
 type Methods<Handlers> = {
   [Name in keyof Handlers]: Handlers[Name] extends (...args: infer Parameters) => infer Value
@@ -57,20 +53,40 @@ export function service<Message, Value>(
   name: string,
   handler: (message: Message, ctx: Context) => Value,
 ): Service<{ message: Message; reply: Reply<Value> }>;
+/** Defines a service whose handlers have no parameter for the context. */
+export function service<Handlers extends Record<string, Function>>(
+  name: string,
+  handlers: Handlers,
+  options: { context: false },
+): Service<{ handlers: Methods<Handlers> }>;
 /**
  * Defines a service with handlers. A message's `type` selects the handler, which receives the items of `args`, or the
- * message itself if it has no `args`, and then the context.
+ * message itself if it has no `args`. It gets the context from `context()`, or from a last parameter named `ctx`.
  */
 export function service<Handlers extends Record<string, Handler>>(
   name: string,
   handlers: Handlers,
+  options?: ServiceOptions<keyof NoInfer<Handlers>>,
 ): Service<{ handlers: Methods<Handlers> }>;
-export function service(name: string, handlers: Service["handle"] | Record<string, Handler>): Service {
+export function service(
+  name: string,
+  handlers: Service["handle"] | Record<string, Handler>,
+  { context = {} }: ServiceOptions = {},
+): Service {
   if (typeof name !== "string" || !/^[^/]+$/.test(name)) {
     throw new TroupeError("E-bad-address", `invalid service name ${JSON.stringify(name)}; expected one like "Payment"`);
   }
-  if (typeof handlers === "function") return { name, handle: handlers };
-  const byType = new Map(Object.entries(handlers ?? {}).filter(([, handler]) => typeof handler === "function"));
+  if (typeof handlers === "function") {
+    const handler = withInput(handlers);
+    return { name, handle: (message, ctx) => running.run(ctx, handler, message, ctx) };
+  }
+  const positions = new Map(Object.entries(context));
+  const byType = new Map(Object.entries(handlers ?? {}).flatMap(([type, run]) => {
+    if (typeof run !== "function") return [];
+    return [[type, { run, bind: binder(name, type, run, context === false ? false : positions.get(type)) }] as const];
+  }));
+  const stray = [...positions.keys()].find(type => !byType.has(type));
+  if (stray) throw new TroupeError("E-setting", `\`context\` lists \`${stray}\`, which is no handler of \`${name}\``);
   if (byType.size === 0) {
     throw new TroupeError("E-setting", `\`${name}\` has no handlers; pass a function, or a plain object of functions`);
   }
@@ -82,12 +98,15 @@ export function service(name: string, handlers: Service["handle"] | Record<strin
       const known = [...byType.keys()].map(key => `\`${key}\``).join(", ");
       throw new FinalError(`\`${name}\` ${problem}; its handlers are ${known}`, { status: 404 });
     }
-    const args: unknown[] = Array.isArray(message.args) ? [...message.args] : [message];
-    // The context keeps its position if the caller omits optional arguments.
-    args[Math.max(args.length, handler.length - 1, 1)] = ctx;
-    return Reflect.apply(handler, handlers, args);
+    const args = handler.bind(Array.isArray(message.args) ? message.args : [message], ctx);
+    return running.run(ctx, Reflect.apply, handler.run, handlers, args);
   };
   return { name, handle };
+}
+
+/** Returns a function that passes the context to the handler only if that takes it. */
+function withInput<Input, Value>(handler: (input: Input, ctx: Context) => Value): typeof handler {
+  return takesContext(handler) ? handler : input => (handler as (input: Input) => Value)(input);
 }
 
 /** The part of the Standard Schema interface that `validate` uses. Zod, Valibot and ArkType implement it. */
@@ -112,10 +131,12 @@ export function validate<Input, Output, Value>(
   schema: Schema<Input, Output>,
   handler: (input: Output, ctx: Context) => Value,
 ): (input: Input, ctx: Context) => Promise<Awaited<Value>> {
-  return async (input, ctx, ...surplus: unknown[]): Promise<Awaited<Value>> => {
+  const run = withInput(handler);
+  const validated = async (input: Input, ctx: Context, ...surplus: unknown[]): Promise<Awaited<Value>> => {
     if (surplus.length > 0) throw new FinalError(`invalid input: expected 1 argument, got ${surplus.length + 1}`);
     const result = await schema["~standard"].validate(input);
-    if (!result.issues) return await handler(result.value, ctx);
+    // A wrapper around this function gets no context to pass on.
+    if (!result.issues) return await run(result.value, ctx ?? running.getStore());
     const issues = result.issues.map(({ message, path = [] }) => ({
       path: path.map(part => String(typeof part === "object" ? part.key : part)).join("."),
       message,
@@ -123,4 +144,5 @@ export function validate<Input, Output, Value>(
     const summary = issues.map(({ path, message }) => (path ? `${path}: ${message}` : message)).join("; ");
     throw new FinalError(`invalid input: ${summary}`, { body: { issues } });
   };
+  return Object.assign(validated, { [POSITION]: 1 });
 }

@@ -5,8 +5,9 @@ import { Client } from "../client/client.js";
 import { Transport } from "../client/transport.js";
 import { Cluster, type ConnectOptions } from "../cluster.js";
 import { TroupeError } from "../errors.js";
+import type { Context } from "../host/context.js";
 import { startHost, type Host } from "../host/host.js";
-import type { Context, Service } from "../host/service.js";
+import type { Service } from "../host/service.js";
 import { encode } from "../json.js";
 import { DevNode } from "./node.js";
 
@@ -125,7 +126,7 @@ export class TestEnvironment<Module = any> implements AsyncDisposable {
 
   /** The empty values override the developer's environment variables. */
   get #connectOptions(): ConnectOptions {
-    return { url: this.url, namespace: "default", token: "", authority: "" };
+    return { url: this.url, namespace: "default", token: "", authority: "", proxy: false };
   }
 
   async #startServices({ services = [], duplicate, concurrency }: TestOptions): Promise<void> {
@@ -156,9 +157,14 @@ export function startTroupe<Module = any>(options: TestOptions = {}): Promise<Te
   return TestEnvironment.start(options);
 }
 
+/** In Jest, `structuredClone` returns objects of another realm, which strict comparisons reject. */
+function copy(message: unknown): any {
+  return JSON.parse(JSON.stringify(message ?? null));
+}
+
 function recording(service: Service, requests: RecordedRequest[]): Service {
   const handle: Service["handle"] = (message, ctx) => {
-    const body = structuredClone(message);
+    const body = copy(message);
     const args = Array.isArray(body?.args) ? body.args : [body];
     requests.push({ type: body?.type, args, body, key: ctx.key, attempt: ctx.attempt });
     return service.handle(message, ctx);
@@ -170,7 +176,7 @@ function duplicating(service: Service): Service {
   const handle: Service["handle"] = async (message, ctx) => {
     const { key, attempt, deadline, signal, progress, emit, defer } = ctx;
     const repeat: Context = { key, attempt: attempt + 1, deadline, signal, progress, emit, defer };
-    await service.handle(structuredClone(message), { ...repeat, attempt, progress() {}, async emit() {} });
+    await service.handle(copy(message), { ...repeat, attempt, progress() {}, async emit() {} });
     return service.handle(message, repeat);
   };
   return { name: service.name, handle };

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { clearTimeout, setTimeout } from "../clock.js";
 import { TroupeError, messageOf } from "../errors.js";
 
 const START_MS = 60_000;

@@ -58,6 +58,50 @@ test("the packed archive works", t => {
   assert.equal(installAndRun(root, run(root, "ls").trim()), "42 undefined\n");
 });
 
+const JEST = `
+const { context, service } = require("@troupe/sdk");
+const { startTroupe } = require("@troupe/sdk/testing");
+
+test("a worker calls mocks under fake timers, also after a crash", async () => {
+  jest.useFakeTimers();
+  const of = jest.fn((n, exact = true) => ({ twice: n * 2, exact, attempt: context().attempt }));
+  const env = await startTroupe({ scripts: ["worker.ts"], services: [service("Twice", { of })] });
+  try {
+    await env.crash();
+    expect(await (await env.client.worker("Main").start()).result()).toStrictEqual({ twice: 42, exact: true, attempt: 1 });
+    expect(of.mock.calls).toStrictEqual([[21]]);
+    expect(env.requests("Twice")[0].args).toStrictEqual([21]);
+    await expect(env.client.worker("Main").start({ a: new Response() })).rejects.toThrow("Response");
+    await env.client.worker("Main").start(structuredClone({ a: [new Date()] }));
+  } finally {
+    await env.close();
+  }
+}, 120000);
+`;
+const TYPED = `
+import { context, service } from "@troupe/sdk";
+import { startTroupe } from "@troupe/sdk/testing";
+
+export const start = () => startTroupe({ services: [service("S", () => context().key)] });
+// @ts-expect-error: there is no such option
+export const wrong = () => startTroupe({ servces: [] });
+`;
+
+test("the packed archive works in CommonJS, in default Jest, and with every module resolution", t => {
+  const root = project(t);
+  run(".", "npm", "pack", "--silent", "--pack-destination", root);
+  const archive = `./${run(root, "ls").trim()}`;
+  for (const [name, text] of Object.entries({ "package.json": "{}", "a.test.js": JEST, "typed.ts": TYPED, "worker.ts": WORKER })) {
+    writeFileSync(join(root, name), text);
+  }
+  run(root, "npm", "install", "--no-audit", "--no-fund", archive, "jest@30", "typescript@5.9.3", "@types/node@20");
+  run(root, "node_modules/.bin/jest");
+  for (const [module, resolution] of [["CommonJS", "node10"], ["Node16", "node16"], ["ES2022", "bundler"]]) {
+    const options = `--noEmit --strict --skipLibCheck --target ES2022 --types node --module ${module} --moduleResolution ${resolution}`;
+    run(root, "node_modules/.bin/tsc", ...options.split(" "), "typed.ts");
+  }
+});
+
 test("a vendored copy of the sources works after one npm install", t => {
   const root = project(t);
   copySources(join(root, "vendor/troupe-sdk"));

@@ -1,6 +1,6 @@
 // A backend that imports the types of its workers beside @types/node. It is only type-checked, and never run.
 
-import { connect, service, validate, type Context, type Json } from "@troupe/sdk";
+import { connect, context, service, validate, type Context, type Json } from "@troupe/sdk";
 import { z } from "zod";
 import type { Payment, Probe } from "../services.js";
 import type * as shop from "../workers/shop.js";
@@ -104,4 +104,44 @@ act(async () => {
   await remote(probe).checked({ n: 1 });
   // @ts-expect-error: a misspelled property of the reply
   console.log((await call(prices, { item: "a" })).cent);
+});
+
+const submitted = await counter.handlers.add.submit(1);
+expect<Same<Awaited<ReturnType<typeof submitted.reply>>, number>>();
+const shipping = { type: "ship", args: [{ tracking: "a" }] } satisfies Parameters<typeof order.call>[0];
+const later = await (await order.submit(shipping, { at: new Date() })).reply();
+expect<Same<typeof later, { accepted: boolean }>>();
+const delivered = await (await order.start({ cents: 1 }, { message: shipping, deliver: true })).message.reply();
+expect<Same<typeof delivered, { accepted: boolean }>>();
+// @ts-expect-error: only `deliver` gives a run a message
+await run.message.reply();
+// @ts-expect-error: an argument has the wrong type
+await counter.handlers.add.submit("1");
+
+export const Files = service("Files", {
+  remove: (id: string, permanently: boolean = false) => [id, permanently] as const,
+  optional: (id: string, permanently?: boolean) => [id, permanently],
+  options: (id: string, { force }: { force?: boolean } = {}) => [id, force],
+  empty: (id: string, options: object = {}) => [id, options],
+  many: (...ids: string[]) => ids.length,
+  none: () => context().key,
+  middle: (a: string, b: number = 1, ctx: Context) => [a, b, ctx.key],
+  optionalContext: (a: string, ctx?: Context) => [a, ctx?.key],
+}, { context: { many: false } });
+// @ts-expect-error: there is no such handler
+service("Files", { remove() {} }, { context: { remoev: false } });
+
+service("Inferred", { remove: (id: string, permanently = false) => [id, permanently satisfies boolean] }, { context: false });
+
+declare const files: Troupe.AddressOf<typeof Files>;
+
+act(async () => {
+  const stub = remote(files);
+  const removed = await stub.remove("a", true);
+  expect<Same<(typeof removed)[1], boolean>>();
+  await Promise.all([stub.remove("a"), stub.optional("a"), stub.optional("a", true), stub.many("a", "b"), stub.none()]);
+  await Promise.all([stub.options("a", { force: true }), stub.empty("a"), stub.empty("a", { b: 1 })]);
+  await Promise.all([stub.middle("a", 2), stub.middle("a", undefined), stub.middle("a"), stub.optionalContext("a")]);
+  // @ts-expect-error: the context is not an argument
+  await stub.optionalContext("a", {} as Context);
 });

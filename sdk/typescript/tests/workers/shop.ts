@@ -56,3 +56,10 @@ export const Caller = act(async (_self, { config }: Troupe.Context<{ type: strin
     return { reports, error: { code: error.code, status: error.status, message: error.message, body: error.body } };
   }
 });
+
+/** Returns the depth of the nested arrays that `Probe` answers with. */
+export const Depth = act(async (_self, { config }: Troupe.Context<number>) => {
+  let depth = 0;
+  for (let value = await remote(Probe).deep(config); Array.isArray(value); value = value[0]) depth++;
+  return depth;
+});
