@@ -84,6 +84,8 @@ pub const BACKUP_FAILED: &str = "E-backup-failed";
 pub const BACKUP_GONE: &str = "E-backup-gone";
 /// The semantics version is not supported by a member, or is older than the active one.
 pub const SEMANTICS: &str = "E-semantics";
+/// The message has been delivered, or never had a delay.
+pub const NOT_DELAYED: &str = "E-not-delayed";
 /// The instance was killed.
 pub const KILLED: &str = "E-killed";
 /// All instances of the worker are paused.

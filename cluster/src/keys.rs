@@ -77,6 +77,7 @@ pub(crate) const WEBHOOK_SECRET: u8 = b'Q';
 pub(crate) const PENDING_MIGRATION: u8 = b'Z';
 pub(crate) const INDEX: u8 = b'3';
 pub(crate) const KEPT_INPUT: u8 = b'!';
+pub(crate) const DELAYED: u8 = b'@';
 pub(crate) const ISOLATION: u8 = b'~';
 
 /// Prefixes within [`ISOLATION`].
@@ -378,6 +379,15 @@ pub(crate) fn webhook_secret() -> Vec<u8> {
 /// The key of the input on which a run was suspended.
 pub(crate) fn kept_input(slot: u64) -> Vec<u8> {
     Key::new(KEPT_INPUT).number(slot).0
+}
+
+/// The prefix of the delayed messages to an address. The last byte separates a bare name from its instances.
+pub(crate) fn delayed_to(address: &Address) -> Vec<u8> {
+    Key::new(DELAYED).address(address).bytes(&[0, 0]).0
+}
+
+pub(crate) fn delayed(address: &Address, number: u64) -> Vec<u8> {
+    Key(delayed_to(address)).number(number).0
 }
 
 pub(crate) fn labels(slot: u64) -> Vec<u8> {

@@ -411,6 +411,17 @@ pub enum MessageFate {
     Unsubscribed,
     /// The message was dropped, because it retried a call that the target had already received.
     Repeated,
+    /// The message is stored until it is due.
+    Delayed {
+        /// The due time, in milliseconds of shard time.
+        due_ms: u64,
+        /// The number in the keys of the message and of its timer.
+        number: u64,
+    },
+    /// The message was cancelled before it was due.
+    Withdrawn,
+    /// The message waits in the run queue or in a lane.
+    Queued,
 }
 
 /// A message that could not be delivered or processed, with the reason.

@@ -10,6 +10,7 @@ mod erase;
 mod getting_started;
 mod jobs;
 mod lists;
+mod message;
 mod node;
 mod past;
 mod quota;
@@ -37,6 +38,7 @@ pub use erase::EraseArguments;
 pub use getting_started::{DemoArguments, NewArguments};
 pub use jobs::{BatchArguments, JobsArguments, MigrateArguments, VersionsArguments};
 pub use lists::{ActivityArguments, ListArguments, ProblemsArguments, ServicesArguments};
+pub use message::MessageArguments;
 pub use node::{DevArguments, DevClock, NodeArguments};
 pub use past::{
     DebugArguments, ForkArguments, QueryArguments, RecordArguments, ReplayArguments,
@@ -123,6 +125,8 @@ pub enum Command {
     Send(SendArguments),
     /// Send a message and print the worker's reply or result
     Call(CallArguments),
+    /// Show the status of a message, wait for its reply, or cancel it if it is delayed
+    Message(MessageArguments),
     /// End an instance, or all instances of a worker, at once, without undoing completed saga steps
     #[command(after_help = KILL_HELP)]
     Kill(TargetArguments),
@@ -455,6 +459,9 @@ pub struct StartArguments {
     /// If the instance has a run, running or ended, use that run instead of failing or starting another
     #[arg(long)]
     pub attach: bool,
+    /// Deliver --message also if the instance is already running; with --attach, fail if its run has ended
+    #[arg(long, requires = "message")]
+    pub deliver: bool,
     #[command(flatten)]
     #[allow(missing_docs)]
     pub delivery: DeliveryArguments,
@@ -477,6 +484,12 @@ pub struct SendArguments {
     /// Deliver the message only if the instance is already running, instead of starting a run
     #[arg(long)]
     pub existing: bool,
+    /// Deliver the message after this duration, such as `10m` or `30d`; `troupe message ID --cancel` cancels it
+    #[arg(long, value_name = "DURATION", value_parser = cancel::duration_ms)]
+    pub delay: Option<u64>,
+    /// Make a class keep its reply for `troupe message ID --reply`
+    #[arg(long)]
+    pub expect_reply: bool,
     #[command(flatten)]
     #[allow(missing_docs)]
     pub delivery: DeliveryArguments,

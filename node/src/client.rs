@@ -1,7 +1,11 @@
 //! The HTTP client of the command line. It uses only the public API, and returns error responses as [`Problem`].
 
-use std::io::{BufRead, BufReader, Read};
+mod events;
+mod waits;
+
+use std::io::Read;
 use std::path::Path;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail, ensure};
@@ -14,17 +18,25 @@ use ureq::http::HeaderValue;
 
 use crate::arguments::ClientArguments;
 use crate::authority::tls_config;
+pub use events::Event;
+pub use waits::is_transient;
 
 /// The response timeout. It exceeds the time that a node holds a request open, so that the node responds first.
 const TIMEOUT: Duration = Duration::from_secs(70);
 /// The timeout for migrations, which take minutes for a million instances.
 const MIGRATION_TIMEOUT: Duration = Duration::from_secs(3600);
 
+const UNPARSABLE: &str = "cannot parse the node's response; it may run a different version";
+
 /// An HTTP client that sends all requests to one node.
 pub struct Client {
     agent: ureq::Agent,
     url: String,
     namespace: String,
+    /// The preference that requests with a body state.
+    preference: &'static str,
+    /// The length of a long poll, which shrinks to fit the timeout of a proxy.
+    wait_ms: AtomicU64,
 }
 
 /// The environment variable with the path of this client's token file.
@@ -64,14 +76,6 @@ fn bearer(path: &Path) -> Result<HeaderValue, String> {
         })
 }
 
-/// A server-sent event.
-pub struct Event {
-    /// The id to pass as `Last-Event-ID` to resume after this event.
-    pub id: String,
-    /// The event's data.
-    pub data: String,
-}
-
 impl Client {
     /// Creates a client with the default timeout.
     #[must_use]
@@ -79,10 +83,13 @@ impl Client {
         Client::with_timeout(arguments, TIMEOUT)
     }
 
-    /// Creates a client whose timeout is long enough for migrations.
+    /// Creates a client whose requests can last as long as a migration, also behind a proxy.
     #[must_use]
     pub fn for_migration(arguments: &ClientArguments) -> Client {
-        Client::with_timeout(arguments, MIGRATION_TIMEOUT)
+        Client {
+            preference: api::KEEP_ALIVE,
+            ..Client::with_timeout(arguments, MIGRATION_TIMEOUT)
+        }
     }
 
     /// Creates a client with the given response timeout.
@@ -106,6 +113,8 @@ impl Client {
             agent: config.into(),
             url: arguments.url.trim_end_matches('/').to_owned(),
             namespace: arguments.namespace.clone(),
+            preference: waits::SHORT_WAIT,
+            wait_ms: AtomicU64::new(waits::WAIT_MS_MAX),
         }
     }
 
@@ -154,7 +163,10 @@ impl Client {
         path: &str,
         idempotency_key: Option<&str>,
     ) -> anyhow::Result<ureq::RequestBuilder<ureq::typestate::WithBody>> {
-        let request = self.agent.post(self.address(path)?);
+        let request = self
+            .agent
+            .post(self.address(path)?)
+            .header("Prefer", self.preference);
         Ok(match idempotency_key {
             Some(key) => request.header("Idempotency-Key", key),
             None => request,
@@ -165,48 +177,6 @@ impl Client {
     pub fn delete<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
         let sent = self.agent.delete(self.address(path)?).call();
         self.read(sent)
-    }
-
-    /// Reads server-sent events until the stream ends or `each` returns `false`.
-    ///
-    /// # Errors
-    /// Fails like [`Client::get`], or if the connection is lost.
-    pub fn follow(
-        &self,
-        path: &str,
-        after: Option<&str>,
-        mut each: impl FnMut(Event) -> anyhow::Result<bool>,
-    ) -> anyhow::Result<()> {
-        let mut request = self
-            .agent
-            .get(self.address(path)?)
-            .header("Accept", "text/event-stream");
-        if let Some(after) = after {
-            request = request.header("Last-Event-ID", after);
-        }
-        let mut response = request.call().map_err(|error| self.unreachable(&error))?;
-        if !response.status().is_success() {
-            return Err(problem(&mut response));
-        }
-        let reader = BufReader::new(response.body_mut().as_reader());
-        let (mut id, mut data) = (String::new(), String::new());
-        for line in reader.lines() {
-            let line = line.context("the event stream was interrupted")?;
-            if let Some(value) = line.strip_prefix("id:") {
-                value.trim().clone_into(&mut id);
-            } else if let Some(value) = line.strip_prefix("data:") {
-                data.push_str(value.trim_start());
-            } else if line.is_empty() && !data.is_empty() {
-                let event = Event {
-                    id: id.clone(),
-                    data: std::mem::take(&mut data),
-                };
-                if !each(event)? {
-                    return Ok(());
-                }
-            }
-        }
-        Ok(())
     }
 
     /// Sends a `POST` request to `path` under `/v1` and streams the response body.
@@ -241,14 +211,16 @@ impl Client {
         sent: Result<ureq::http::Response<ureq::Body>, ureq::Error>,
     ) -> anyhow::Result<T> {
         let mut response = sent.map_err(|error| self.unreachable(&error))?;
+        if response.body().mime_type() == Some(events::MEDIA_TYPE) {
+            return events::kept_alive(&mut response);
+        }
         if response.status().is_success() {
             let body = response
                 .body_mut()
                 .with_config()
                 .limit(64 << 20)
                 .read_json();
-            return body
-                .context("cannot parse the node's response; it may run a different version");
+            return body.context(UNPARSABLE);
         }
         Err(problem(&mut response))
     }
@@ -302,6 +274,9 @@ fn problem(response: &mut ureq::http::Response<ureq::Body>) -> anyhow::Error {
     let status = response.status();
     match response.body_mut().read_json::<Problem>() {
         Ok(problem) => anyhow::Error::new(problem),
+        Err(_) if status.is_server_error() => {
+            anyhow!("the node, or a proxy before it, returned {status}")
+        }
         Err(_) => anyhow!("the node returned {status}"),
     }
 }
@@ -342,6 +317,15 @@ pub fn instance(text: &str) -> (&str, Option<&str>) {
     match text.split_once('/') {
         Some((name, key)) => (name, Some(key)),
         None => (text, None),
+    }
+}
+
+/// Returns the API path for messages to `NAME` or `NAME/KEY`.
+#[must_use]
+pub fn messages_path(text: &str) -> String {
+    match instance(text) {
+        (name, None) => format!("/workers/{}/messages", segment(name)),
+        (_, Some(_)) => format!("{}/messages", instance_path(text)),
     }
 }
 

@@ -104,6 +104,8 @@ impl Committed for Command {
             Command::Start(request) | Command::StartOnce(request) => {
                 commit(&request.gateway.stamp, times, sink);
             }
+            Command::StartOrSend(request) => commit(&request.start.gateway.stamp, times, sink),
+            Command::SendLater(request) => commit(&request.send.gateway.stamp, times, sink),
             Command::Kill(request) => commit(&request.gateway.stamp, times, sink),
             Command::Pause(request) => commit(&request.gateway.stamp, times, sink),
             Command::Schedule(request) => commit(&request.gateway.stamp, times, sink),
@@ -211,6 +213,7 @@ fn outcome(fate: &MessageFate) -> (&'static str, Option<String>) {
         MessageFate::Subscribed => ("subscribed", None),
         MessageFate::Unsubscribed => ("unsubscribed", None),
         MessageFate::Repeated => ("repeated", None),
+        MessageFate::Withdrawn => ("withdrawn", None),
         _ => ("taken", None),
     }
 }

@@ -4,6 +4,7 @@
 //! numbers.
 
 mod control;
+mod messages;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -16,6 +17,7 @@ use crate::message::{Body, ProgramId};
 
 pub use super::outcome::{ChannelPosition, EraseStep, HandshakeAck, PruneFrom};
 pub use control::{Control, ControlChange, QuotaChange, Sweep, WorkerAction};
+pub use messages::{CancelMessageRequest, Due, SendLaterRequest, SendMode, StartOrSendRequest};
 
 /// A command for a shard.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -112,6 +114,12 @@ pub enum Command {
     /// Remove an instance's handler errors and unresolved side effects from the problem groups. Requires semantics
     /// version 5.
     Dismiss(DismissRequest),
+    /// Store a client's message, and deliver it later. Requires semantics version 5.
+    SendLater(SendLaterRequest),
+    /// Cancel the message of a [`Command::SendLater`]. Requires semantics version 5.
+    CancelMessage(CancelMessageRequest),
+    /// Deliver a message to a running instance, or start a run with it. Requires semantics version 5.
+    StartOrSend(StartOrSendRequest),
 }
 
 /// A request to resume a run.

@@ -67,7 +67,7 @@ pub struct Erased {
     pub steps: u64,
     /// The number of output values.
     pub outputs: u64,
-    /// The number of dead letters, which includes the messages that were in the mailbox.
+    /// The number of dead letters, which includes the messages that were in the mailbox or delayed.
     pub dead_letters: u64,
     /// The next step in this shard, unless it is done.
     pub next: Option<EraseStep>,
@@ -139,6 +139,16 @@ pub enum Progress {
         number: u64,
         /// The error code.
         code: String,
+    },
+    /// The message is stored until it is due.
+    Delayed {
+        /// The due time, in milliseconds of shard time.
+        due_ms: u64,
+    },
+    /// The start found a running instance, and sent its message to it.
+    Attached {
+        /// The run.
+        run: RunId,
     },
 }
 

@@ -51,6 +51,9 @@ pub fn kind(reader: &dyn StateRead, message: &MessageRecord) -> Result<String, Q
         MessageFate::Unsubscribed => (None, "unsubscribe"),
         MessageFate::Repeated => (None, "call"),
         MessageFate::Waiting
+        | MessageFate::Delayed { .. }
+        | MessageFate::Withdrawn
+        | MessageFate::Queued
         | MessageFate::Routed { .. }
         | MessageFate::Service { .. }
         | MessageFate::Acknowledged { .. } => (None, "message"),

@@ -11,8 +11,8 @@ use crate::entries::command::Command;
 use crate::entries::entry::{Entry, EntryStamp};
 use crate::entries::outcome::{Outcome, Rejection};
 use crate::keys;
-use crate::shard::commands;
 use crate::shard::commands::start::IfEnded;
+use crate::shard::commands::{self, send};
 use crate::shard::{Outbox, Records, Shard, ShardError, Workers};
 
 impl Shard {
@@ -90,16 +90,15 @@ impl Shard {
     fn execute_command(&mut self, command: &Command) -> Result<Outcome, ShardError> {
         match command {
             Command::Deliver(deliver) => commands::deliver::apply(self, deliver),
-            Command::Send(request) => commands::send::apply(self, request, Intent::Tell),
-            Command::SendExisting(request) => {
-                commands::send::apply(self, request, Intent::Existing)
-            }
-            Command::Ask(request) => commands::send::apply(self, request, Intent::ASK_OF_CLIENT),
-            Command::AskExisting(request) => {
-                commands::send::apply(self, request, Intent::AskExisting)
-            }
+            Command::Send(request) => send::apply(self, request, Intent::Tell),
+            Command::SendExisting(request) => send::apply(self, request, Intent::Existing),
+            Command::Ask(request) => send::apply(self, request, Intent::ASK_OF_CLIENT),
+            Command::AskExisting(request) => send::apply(self, request, Intent::AskExisting),
             Command::Start(request) => commands::start::apply(self, request, IfEnded::Start),
             Command::StartOnce(request) => commands::start::apply(self, request, IfEnded::Reject),
+            Command::StartOrSend(request) => commands::start::or_send(self, request),
+            Command::SendLater(request) => send::later(self, request),
+            Command::CancelMessage(request) => send::cancel(self, request),
             Command::HostReport(report) => {
                 commands::service_report::apply_of_host(&mut self.workers, report)
             }
@@ -133,7 +132,7 @@ impl Shard {
             Command::HandshakeAck(handshake_ack) => {
                 commands::handshake::handshake_ack(&mut self.workers, handshake_ack)
             }
-            Command::BusMessage(request) => commands::send::from_bus(self, request),
+            Command::BusMessage(request) => send::from_bus(self, request),
             Command::Call(request) => commands::call::apply(self, request),
             Command::Cut(number) => commands::cut::apply(self, *number),
             Command::Pause(request) => commands::pause::apply(self, request),

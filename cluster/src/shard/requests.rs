@@ -6,12 +6,13 @@
 mod gateways;
 pub(crate) mod idempotency;
 
-use transport::{Address, MessageId};
+use transport::{Address, MessageId, Stamp};
 
 use crate::codes;
 use crate::entries::command::GatewayHeader;
 use crate::entries::outcome::{Outcome, Progress, Receipt, Rejection};
-use crate::record::{Failure, InstanceStatus};
+use crate::keys;
+use crate::record::{Failure, InstanceStatus, MessageFate};
 use crate::shard::{Outbox, Records, Shard, ShardError, TrackedRequest, Workers};
 use gateways::Lookup;
 
@@ -222,6 +223,22 @@ impl Records {
         if let Some(tracked) = &mut self.tracked {
             tracked.instance = Some(instance.clone());
         }
+    }
+
+    /// Gives a message of the current request a record, unless its delivery has already left one.
+    pub(crate) fn note_if_queued(&mut self, stamp: &Stamp, to: &Address) -> Result<(), ShardError> {
+        let Some(tracked) = self.tracked.as_ref().filter(|it| it.rejection.is_none()) else {
+            return Ok(());
+        };
+        let is_delivered = tracked.message == stamp.id && tracked.progress != Progress::Queued;
+        if !is_delivered
+            && vm::semantics::records_queued_messages(self.semantics)
+            && self.store.get(&keys::message(stamp.id))?.is_none()
+        {
+            let to = tracked.instance.as_ref().unwrap_or(to).clone();
+            self.note(stamp, None, &to, MessageFate::Queued);
+        }
+        Ok(())
     }
 
     /// Records that the current request was forwarded to another shard.

@@ -2,6 +2,7 @@
 
 pub(super) mod admission;
 mod causes;
+mod delayed;
 pub(super) mod deliver;
 pub(super) mod due_timers;
 pub(super) mod effects;

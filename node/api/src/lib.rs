@@ -79,3 +79,9 @@ pub use versions::{VersionDetails, VersionPage, VersionView, WorkerKind};
 
 /// The request header with which the sender of a message announces that it will fetch the reply in a later request.
 pub const EXPECT_REPLY: &str = "Troupe-Expect-Reply";
+
+/// The response header with the id of the oldest retained event, if earlier output of the requested run is gone.
+pub const OUTPUT_GAP: &str = "Troupe-Output-Gap";
+
+/// The preference, in the header `Prefer`, for a slow response to arrive as the last event of a stream.
+pub const KEEP_ALIVE: &str = "troupe-keep-alive";

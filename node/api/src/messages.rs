@@ -24,13 +24,17 @@ pub struct Accepted {
     /// Whether the idempotency key was already used, so that the request was not applied again.
     #[serde(default)]
     pub duplicate: bool,
-    /// With `if_exists=attach`: whether this request, or an earlier one with its idempotency key, started the run. If
-    /// not, `message` and `trace` identify the start of the existing run, or are empty if that is no longer retained.
+    /// With `if_exists=attach` or `deliver`: whether this request, or an earlier one with its idempotency key, started the
+    /// run. If not, and without `deliver`, `message` and `trace` identify the start of the existing run, or are empty if
+    /// that is no longer retained.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub created: Option<bool>,
     /// The outcome, if the client waited for it or it is already known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Outcome>,
+    /// The time at which a delayed message is delivered, in Unix milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub due_ms: Option<u64>,
     /// The work left behind by a kill or cancellation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left: Option<TerminationView>,
@@ -62,7 +66,7 @@ pub struct TerminationView {
 pub struct Outcome {
     /// The status: `waiting` (processed, and the run continues), `completed`, `failed`, `killed`, `cancelled`, `ended`
     /// (a later run has started), `dropped`, `kept` (left in the mailbox), `late` (its call had ended), `dead-letter`,
-    /// `acknowledged` (by a service), `subscribed`, `unsubscribed` or `repeated`.
+    /// `acknowledged` (by a service), `subscribed`, `unsubscribed`, `repeated` or `withdrawn` (a cancelled delayed message).
     pub status: String,
     /// The value passed to `complete`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -80,8 +84,11 @@ pub struct Outcome {
 pub struct MessageView {
     /// The message's id.
     pub id: String,
-    /// The status: `accepted` (not processed yet), `applied`, `dead-letter` or `unknown`.
+    /// The status: `accepted` (not processed yet), `delayed`, `withdrawn`, `applied`, `dead-letter` or `unknown`.
     pub status: String,
+    /// The time at which a delayed message is delivered, in Unix milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub due_ms: Option<u64>,
     /// The instance and step that processed the message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applied: Option<StoryMessage>,
@@ -124,7 +131,7 @@ pub struct StoryMessage {
     pub node: Option<String>,
     /// The outcome: `taken` (processed), `dropped`, `late`, `completed`, `failed`, `undone` (rolled back), `killed`,
     /// `cancelled`, `waiting`, `routed`, `emitted` (to an outbox), `waiting for a service`, `taken by a service`,
-    /// `dead-letter`, `not found` (the target of a kill), `subscribed`, `unsubscribed` or `repeated`.
+    /// `dead-letter`, `not found` (the target of a kill), `subscribed`, `unsubscribed`, `repeated`, `delayed` or `withdrawn`.
     pub outcome: String,
 }
 

@@ -78,7 +78,7 @@ pub struct Erasure {
     pub steps: u64,
     /// The number of output values.
     pub outputs: u64,
-    /// The number of dead letters and queued messages.
+    /// The number of dead letters, and of queued and delayed messages.
     pub dead_letters: u64,
 }
 

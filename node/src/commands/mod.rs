@@ -53,6 +53,7 @@ fn dispatch(command: &Command) -> anyhow::Result<ExitCode> {
         Command::Start(arguments) => instances::start::run(arguments)?,
         Command::Send(arguments) => instances::send::run(arguments)?,
         Command::Call(arguments) => instances::call::run(arguments)?,
+        Command::Message(arguments) => instances::message::run(arguments)?,
         Command::Kill(target) if target.all => all_instances::kill(&target.instance)?,
         Command::Kill(target) => instances::kill::run(&target.instance)?,
         Command::Cancel(arguments) if arguments.all => all_instances::cancel(arguments)?,

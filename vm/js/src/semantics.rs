@@ -163,5 +163,11 @@ predicates! {
         has_timeout_options,
         /// The migration of async code is checked against each run's history, and the log holds the verdicts.
         checks_migrations,
+        /// A client can send a message with a delay, and cancel it until it is due.
+        delays_messages,
+        /// A start can deliver its message to a run that already exists.
+        starts_or_sends,
+        /// A client's message has a record while it waits for its worker's turn, so that the client can look it up.
+        records_queued_messages,
     }
 }

@@ -1,6 +1,7 @@
 //! The commands and outcomes of a group of shards, as its proposer handles them.
 
 use bytes::Bytes;
+use cluster::command::StartOrSendRequest;
 use cluster::command::Work;
 use cluster::{Command, Entry, EntryStamp, Outcome};
 
@@ -64,8 +65,11 @@ impl Protocol for ShardProtocol {
                 | Command::Ask(send)
                 | Command::AskExisting(send)
                 | Command::BusMessage(send) => send.body.bytes().len(),
+                Command::SendLater(later) => later.send.body.bytes().len(),
                 Command::HostReport(report) => report.event.bytes(),
-                Command::Start(start) | Command::StartOnce(start) => {
+                Command::Start(start)
+                | Command::StartOnce(start)
+                | Command::StartOrSend(StartOrSendRequest { start, .. }) => {
                     body(&start.config) + body(&start.message)
                 }
                 Command::Install(install) => install.program.len(),
@@ -93,6 +97,8 @@ impl Protocol for ShardProtocol {
                 | Command::AskExisting(_)
                 | Command::Start(_)
                 | Command::StartOnce(_)
+                | Command::StartOrSend(_)
+                | Command::SendLater(_)
                 | Command::Read(_)
                 | Command::RetryDeadLetter(_)
         )

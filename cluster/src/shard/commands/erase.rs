@@ -13,7 +13,7 @@ use crate::query;
 use crate::record::{Failure, InstanceStatus};
 use crate::shard::{Records, ShardError, Workers};
 
-/// The maximum number of dead letters that one command examines.
+/// The maximum number of dead letters or delayed messages that one command examines.
 const LETTERS_PER_COMMAND: usize = 256;
 
 pub(crate) fn apply(workers: &mut Workers, erase: &Erase) -> Result<Outcome, ShardError> {
@@ -22,7 +22,9 @@ pub(crate) fn apply(workers: &mut Workers, erase: &Erase) -> Result<Outcome, Sha
         return erase_dead_letters(&mut workers.outbox.records, target, from).map(Outcome::Erased);
     }
     let Some((handle, instance)) = workers.take(target)? else {
-        return Ok(Outcome::Erased(Erased::default()));
+        return Ok(Outcome::Erased(
+            erase_delayed(workers, erase)?.unwrap_or_default(),
+        ));
     };
     let step = EraseStep::Instance(instance.record.slot);
     let is_running = instance.record.status == InstanceStatus::Running;
@@ -38,6 +40,9 @@ pub(crate) fn apply(workers: &mut Workers, erase: &Erase) -> Result<Outcome, Sha
         let message =
             format!("{target} is running; cancel it first, or force the erasure, which kills it");
         return Ok(Outcome::Rejected(Rejection::new(codes::RUNNING, message)));
+    }
+    if let Some(erased) = erase_delayed(workers, erase)? {
+        return Ok(Outcome::Erased(erased));
     }
     let mut erased = Erased {
         found: true,
@@ -61,6 +66,16 @@ pub(crate) fn apply(workers: &mut Workers, erase: &Erase) -> Result<Outcome, Sha
         workers.run_queue()?;
     }
     Ok(Outcome::Erased(erased))
+}
+
+/// Removes a page of the instance's delayed messages, if it has any. The same step then follows again.
+fn erase_delayed(workers: &mut Workers, erase: &Erase) -> Result<Option<Erased>, ShardError> {
+    let count = workers.withdraw_delayed_to(&erase.target, LETTERS_PER_COMMAND)?;
+    Ok((count > 0).then(|| Erased {
+        dead_letters: count as u64,
+        next: Some(erase.step),
+        ..Erased::default()
+    }))
 }
 
 /// Turns the queued messages into dead letters, which fails their callers. A later step removes these letters.

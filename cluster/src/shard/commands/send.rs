@@ -1,4 +1,4 @@
-//! `Send`, `Ask`, their variants for an existing run, and `BusMessage`: a message from a gateway.
+//! `Send`, `Ask`, their variants for an existing run, `SendLater` and `BusMessage`: a message from a gateway.
 //!
 //! The message is applied once, however often the gateway or the client repeats it. It is rejected while the shard is
 //! overloaded.
@@ -7,9 +7,11 @@ use transport::Address;
 use vm::Intent;
 
 use crate::codes;
-use crate::entries::command::SendRequest;
+use crate::entries::command::{CancelMessageRequest, Due, SendLaterRequest, SendRequest};
 use crate::entries::outcome::{Outcome, Rejection};
-use crate::message::Message;
+use crate::message::{Body, Message};
+use crate::query;
+use crate::record::MessageFate;
 use crate::shard::{GENERATED_KEY_PREFIX, Shard, ShardError, Workers};
 
 pub(crate) fn apply(
@@ -25,6 +27,46 @@ pub(crate) fn from_bus(shard: &mut Shard, request: &SendRequest) -> Result<Outco
     accept(shard, request, false, Intent::Tell)
 }
 
+pub(crate) fn later(shard: &mut Shard, request: &SendLaterRequest) -> Result<Outcome, ShardError> {
+    let send = &request.send;
+    shard.request(&send.gateway, &send.to, |workers| {
+        if let Some(rejection) = rejection(workers, &send.to, &send.body, true)? {
+            return Ok(Some(rejection));
+        }
+        let now_ms = workers.outbox.records.now_ms;
+        let due_ms = match request.due {
+            Due::After(delay_ms) => now_ms.saturating_add(delay_ms),
+            Due::At(at_ms) => at_ms.max(now_ms),
+        };
+        let message = message(workers, send, request.mode.intent());
+        workers.delay(&message, due_ms);
+        Ok(None)
+    })
+}
+
+/// `CancelMessage`. A message that is already cancelled is not an error.
+pub(crate) fn cancel(
+    shard: &mut Shard,
+    request: &CancelMessageRequest,
+) -> Result<Outcome, ShardError> {
+    shard.request(&request.gateway, &request.to, |workers| {
+        let record = query::message(&*workers.outbox.records.store, request.message)?;
+        match record.map(|record| record.fate) {
+            Some(MessageFate::Delayed { number, .. }) => {
+                workers.withdraw_delayed(&request.to, number)?;
+                Ok(None)
+            }
+            Some(MessageFate::Withdrawn) => Ok(None),
+            _ => {
+                let id = request.message;
+                let message =
+                    format!("message {id} has been delivered, or was sent without a delay");
+                Ok(Some(Rejection::new(codes::NOT_DELAYED, message)))
+            }
+        }
+    })
+}
+
 fn accept(
     shard: &mut Shard,
     request: &SendRequest,
@@ -33,50 +75,65 @@ fn accept(
 ) -> Result<Outcome, ShardError> {
     shard.request(&request.gateway, &request.to, |workers| {
         workers.outbox.records.set_can_reject(can_reject);
-        let outbox = &workers.outbox;
-        let busy = outbox.busy().or_else(|| outbox.worker_busy(&request.to));
-        // A publisher on the bus cannot receive a rejection, so its message is queued until the quota allows it.
-        let over_quota = || outbox.over_quota(&request.to).filter(|_| can_reject);
-        if let Some(rejection) = busy.or_else(over_quota) {
+        if let Some(rejection) = rejection(workers, &request.to, &request.body, can_reject)? {
             return Ok(Some(rejection));
         }
-        if let Some(rejection) = workers.mailbox_busy(&request.to)? {
-            return Ok(Some(rejection));
-        }
-        if let Some(rejection) = check_generated_key(workers, &request.to)? {
-            return Ok(Some(rejection));
-        }
-        if let Some(rejection) = reactive(workers, &request.to)? {
-            return Ok(Some(rejection));
-        }
-        if request.body.bytes().len() as u64 > workers.outbox.records.limits.turn.message_bytes {
-            return Ok(Some(Rejection::new(
-                codes::TOO_LARGE,
-                format!(
-                    "the message has {} bytes, at most {} are allowed (limit `message_bytes`)",
-                    request.body.bytes().len(),
-                    workers.outbox.records.limits.turn.message_bytes
-                ),
-            )));
-        }
-        let stamp = workers
-            .outbox
-            .stamp_after_stop(&request.to, &request.gateway.stamp);
-        let cause = workers
-            .outbox
-            .records
-            .client_cause(&request.gateway, &request.to);
-        workers.accept(Message {
-            stamp,
-            from: request.from.clone(),
-            to: request.to.clone(),
-            program: None,
-            hops: 0,
-            body: request.body.clone().with_cause(cause),
-            intent,
-        })?;
+        let message = message(workers, request, intent);
+        workers.accept(message)?;
+        let records = &mut workers.outbox.records;
+        records.note_if_queued(&request.gateway.stamp, &request.to)?;
         Ok(None)
     })
+}
+
+fn message(workers: &mut Workers, request: &SendRequest, intent: Intent) -> Message {
+    let (outbox, gateway) = (&mut workers.outbox, &request.gateway);
+    let stamp = outbox.stamp_after_stop(&request.to, &gateway.stamp);
+    let cause = outbox.records.client_cause(gateway, &request.to);
+    Message {
+        stamp,
+        from: request.from.clone(),
+        to: request.to.clone(),
+        program: None,
+        hops: 0,
+        body: request.body.clone().with_cause(cause),
+        intent,
+    }
+}
+
+/// Returns why the shard does not accept a client's message.
+pub(super) fn rejection(
+    workers: &mut Workers,
+    to: &Address,
+    body: &Body,
+    can_reject: bool,
+) -> Result<Option<Rejection>, ShardError> {
+    let outbox = &workers.outbox;
+    let busy = outbox.busy().or_else(|| outbox.worker_busy(to));
+    // A publisher on the bus cannot receive a rejection, so its message is queued until the quota allows it.
+    let over_quota = || outbox.over_quota(to).filter(|_| can_reject);
+    if let Some(rejection) = busy.or_else(over_quota) {
+        return Ok(Some(rejection));
+    }
+    if let Some(rejection) = workers.mailbox_busy(to)? {
+        return Ok(Some(rejection));
+    }
+    if let Some(rejection) = check_generated_key(workers, to)? {
+        return Ok(Some(rejection));
+    }
+    if let Some(rejection) = reactive(workers, to)? {
+        return Ok(Some(rejection));
+    }
+    let (bytes, max) = (
+        body.bytes().len(),
+        workers.outbox.records.limits.turn.message_bytes,
+    );
+    Ok((bytes as u64 > max).then(|| {
+        let message = format!(
+            "the message has {bytes} bytes, at most {max} are allowed (limit `message_bytes`)"
+        );
+        Rejection::new(codes::TOO_LARGE, message)
+    }))
 }
 
 /// Rejects a message to a reactive function, if this shard knows the name.

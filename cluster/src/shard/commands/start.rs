@@ -1,17 +1,21 @@
-//! `Start`, `StartOnce`: a client starts a run, with a given or generated key.
+//! `Start`, `StartOnce`, `StartOrSend`: a client starts a run, with a given or generated key.
 //!
-//! The request is rejected if the instance is already running (`E-running`) or the key is reserved for the runtime.
+//! The first two are rejected if the instance is already running (`E-running`). No start may choose a key that is
+//! reserved for the runtime.
 
-use transport::{Address, MessageId};
+use transport::{Address, MessageId, Stamp};
+use vm::Intent;
 
+use super::send;
 use crate::address::DEFAULT_KEY;
 use crate::codes;
-use crate::entries::command::StartRequest;
-use crate::entries::outcome::{Outcome, Rejection};
+use crate::entries::command::{StartOrSendRequest, StartRequest};
+use crate::entries::outcome::{Outcome, Progress, Rejection};
 use crate::limits::BODY_BYTES_MAX;
 use crate::message::{Message, Parcel, ProgramId, Spawn};
+use crate::record::{InstanceStatus, MessageFate};
 use crate::shard::{
-    GENERATED_KEY_PREFIX, Job, Shard, ShardError, StartedBy, Workers, generated_key,
+    GENERATED_KEY_PREFIX, Job, Records, Shard, ShardError, StartedBy, Workers, generated_key,
 };
 
 /// The behaviour of a start if the instance's latest run has ended.
@@ -37,24 +41,96 @@ pub(crate) fn apply(
                 format!("{} already has a run", request.to),
             )));
         }
-        let (outbox, to) = (&workers.outbox, &request.to);
-        let busy = outbox.busy().or_else(|| outbox.worker_busy(to));
-        let held = || outbox.worker_paused(to).or_else(|| outbox.over_quota(to));
-        if let Some(rejection) = busy.or_else(held) {
-            return Ok(Some(rejection));
+        try_start(workers, request, Intent::Tell)
+    })
+}
+
+pub(crate) fn or_send(
+    shard: &mut Shard,
+    request: &StartOrSendRequest,
+) -> Result<Outcome, ShardError> {
+    let (start, intent) = (&request.start, request.mode.intent());
+    shard.request(&start.gateway, &start.to, |workers| {
+        let mut latest = None;
+        if start.to.key().is_some()
+            && let Some((handle, instance)) = workers.take(&start.to)?
+        {
+            latest = Some((instance.record.status, instance.record.run));
+            workers.cache.put(handle, instance);
         }
-        let bodies = [&request.config, &request.message];
-        let largest = bodies.into_iter().flatten().map(|body| body.bytes().len());
-        if let Some(bytes) = largest.max().filter(|bytes| *bytes > BODY_BYTES_MAX) {
-            return Ok(Some(Rejection::new(
-                codes::TOO_LARGE,
-                outbox.records.wording().start_too_large(bytes),
-            )));
+        match (latest, &start.message) {
+            (Some((InstanceStatus::Running, run)), Some(body)) => {
+                if let Some(rejection) = send::rejection(workers, &start.to, body, true)? {
+                    return Ok(Some(rejection));
+                }
+                let stamp = workers
+                    .outbox
+                    .stamp_after_stop(&start.to, &start.gateway.stamp);
+                let records = &mut workers.outbox.records;
+                records.note(&stamp, None, &start.to, MessageFate::Started { step: None });
+                records.set_progress(stamp.id, || Progress::Attached { run });
+                if let Some(message) = first_message(records, start, &stamp, &start.to, intent) {
+                    let stamp = message.stamp.clone();
+                    workers.accept(message)?;
+                    workers.outbox.records.note_if_queued(&stamp, &start.to)?;
+                }
+                Ok(None)
+            }
+            (Some(_), _) if request.mode.is_for_existing_run => {
+                let message = format!(
+                    "the run of {} has ended; the message was not delivered",
+                    start.to
+                );
+                Ok(Some(Rejection::new(codes::ENDED, message)))
+            }
+            _ => try_start(workers, start, intent),
         }
-        match prepare(workers, request)? {
-            Ok((instance, program)) => start(workers, request, &instance, program),
-            Err(rejection) => Ok(Some(rejection)),
-        }
+    })
+}
+
+/// Starts a run unless the request is rejected. `intent` is that of its first message.
+fn try_start(
+    workers: &mut Workers,
+    request: &StartRequest,
+    intent: Intent,
+) -> Result<Option<Rejection>, ShardError> {
+    let (outbox, to) = (&workers.outbox, &request.to);
+    let busy = outbox.busy().or_else(|| outbox.worker_busy(to));
+    let held = || outbox.worker_paused(to).or_else(|| outbox.over_quota(to));
+    if let Some(rejection) = busy.or_else(held) {
+        return Ok(Some(rejection));
+    }
+    let bodies = [&request.config, &request.message];
+    let largest = bodies.into_iter().flatten().map(|body| body.bytes().len());
+    if let Some(bytes) = largest.max().filter(|bytes| *bytes > BODY_BYTES_MAX) {
+        return Ok(Some(Rejection::new(
+            codes::TOO_LARGE,
+            outbox.records.wording().start_too_large(bytes),
+        )));
+    }
+    match prepare(workers, request)? {
+        Ok((instance, program)) => start(workers, request, &instance, program, intent),
+        Err(rejection) => Ok(Some(rejection)),
+    }
+}
+
+/// Returns the message of a start, whose id derives from that of the start.
+fn first_message(
+    records: &mut Records,
+    request: &StartRequest,
+    stamp: &Stamp,
+    instance: &Address,
+    intent: Intent,
+) -> Option<Message> {
+    let cause = records.client_cause(&request.gateway, &request.to);
+    request.message.clone().map(|body| Message {
+        stamp: stamp.caused(MessageId::first_of(stamp.id), records.tick()),
+        from: None,
+        to: instance.clone(),
+        program: None,
+        hops: 0,
+        body: body.with_cause(cause),
+        intent,
     })
 }
 
@@ -120,6 +196,7 @@ fn start(
     request: &StartRequest,
     instance: &Address,
     program: ProgramId,
+    intent: Intent,
 ) -> Result<Option<Rejection>, ShardError> {
     let stamp = workers
         .outbox
@@ -131,14 +208,16 @@ fn start(
         .outbox
         .records
         .client_cause(&request.gateway, &request.to);
-    let message = request.message.clone().map(|body| Message {
-        stamp: stamp.caused(MessageId::first_of(stamp.id), workers.outbox.records.tick()),
-        from: None,
-        to: instance.clone(),
+    let message = first_message(
+        &mut workers.outbox.records,
+        request,
+        &stamp,
+        instance,
+        intent,
+    );
+    let message = message.map(|message| Message {
         program: Some(program),
-        hops: 0,
-        body: body.with_cause(cause),
-        intent: vm::Intent::Tell,
+        ..message
     });
     let spawn = Spawn {
         stamp,
@@ -162,9 +241,13 @@ fn start(
     if let Err(failure) = workers.start_run(spawn, StartedBy::Start)? {
         return Ok(Some(Rejection::new(&failure.code, failure.message)));
     }
+    let first = message.as_ref().map(|message| message.stamp.clone());
     if let Some(message) = message {
         workers.outbox.push(Job::Parcel(Parcel::Message(message)));
     }
     workers.run_queue()?;
+    if let Some(stamp) = first {
+        workers.outbox.records.note_if_queued(&stamp, instance)?;
+    }
     Ok(None)
 }

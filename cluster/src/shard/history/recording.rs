@@ -177,7 +177,10 @@ impl Records {
         }
         let is_pending = matches!(
             fate,
-            MessageFate::Waiting | MessageFate::Routed { .. } | MessageFate::Service { .. }
+            MessageFate::Waiting
+                | MessageFate::Queued
+                | MessageFate::Routed { .. }
+                | MessageFate::Service { .. }
         );
         if !is_pending {
             self.settled(stamp, to, &fate);

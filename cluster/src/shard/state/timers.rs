@@ -31,14 +31,16 @@ pub(crate) enum TimerKind {
     Overdue = 8,
     /// The end of a rate limit's window.
     Limiter = 9,
+    /// The end of a client message's delay.
+    Message = 10,
     /// A wake-up for queued jobs that are blocked until some time, such as by a quota of turns per second.
     Lanes = 16,
 }
 
 pub(crate) struct DueTimer {
     pub kind: TimerKind,
-    /// The worker's timer number, the run's end time for `Retire`, the run number for `Overdue`, or the key group for
-    /// `Limiter`.
+    /// The worker's timer number, the run's end time for `Retire`, the run number for `Overdue`, the key group for
+    /// `Limiter`, or the number of a delayed `Message`.
     pub timer: u64,
     pub due_ms: u64,
     /// The instance, service or scheduled name.
@@ -139,6 +141,7 @@ pub(in crate::shard) fn read(key: &[u8], owner: Address) -> Option<DueTimer> {
         7 => TimerKind::Unread,
         8 => TimerKind::Overdue,
         9 => TimerKind::Limiter,
+        10 => TimerKind::Message,
         16 => TimerKind::Lanes,
         _ => return None,
     };

@@ -52,7 +52,7 @@ impl Outbox {
     }
 
     /// Returns the worker-wide kill or cancel that applies to a message with this stamp, if any.
-    fn stop_covering(&self, target: &Address, stamp: &Stamp) -> Option<&Fence<bool>> {
+    pub(super) fn stop_covering(&self, target: &Address, stamp: &Stamp) -> Option<&Fence<bool>> {
         let stop = self.control(target)?.stop.as_ref();
         stop.filter(|stop| stamp.time <= stop.until)
     }

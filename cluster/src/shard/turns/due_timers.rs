@@ -100,6 +100,7 @@ impl Workers {
                 instance: due.owner,
                 run: due.timer,
             },
+            TimerKind::Message => return self.release_delayed(&due.owner, due.timer),
             // No job is needed: after every entry, the leader is asked to continue any deferred jobs that can run.
             TimerKind::Lanes => return Ok(()),
             TimerKind::Worker => {

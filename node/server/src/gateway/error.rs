@@ -216,6 +216,7 @@ impl GatewayError {
                 codes::RUNNING => (409, "the instance is already running"),
                 codes::SUPERSEDED => (409, "superseded by another deploy"),
                 codes::ENDED => (409, "the instance has ended"),
+                codes::NOT_DELAYED => (409, "the message cannot be cancelled"),
                 codes::NOT_RESUMED => (409, "the run cannot be resumed"),
                 codes::WORKER_PAUSED => (409, "the worker is paused"),
                 codes::QUOTA => (429, "the namespace has reached a quota"),

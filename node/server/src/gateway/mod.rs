@@ -148,6 +148,11 @@ impl Gateway {
         &self.limits
     }
 
+    /// Returns this node's time in Unix milliseconds, which a test clock may have advanced.
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.groups.wall_ms()
+    }
+
     /// Returns the shard of an address.
     ///
     /// # Errors

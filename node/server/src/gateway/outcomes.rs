@@ -28,7 +28,10 @@ impl MessageInfo {
     pub fn rank(&self) -> u8 {
         match self.record.fate {
             MessageFate::Routed { .. } => 0,
-            MessageFate::Service { .. } | MessageFate::Waiting => 1,
+            MessageFate::Service { .. }
+            | MessageFate::Waiting
+            | MessageFate::Queued
+            | MessageFate::Delayed { .. } => 1,
             _ => 2,
         }
     }
@@ -137,6 +140,7 @@ pub(crate) fn outcome_of(fate: &MessageFate) -> Option<Outcome> {
         MessageFate::Subscribed => plain("subscribed"),
         MessageFate::Unsubscribed => plain("unsubscribed"),
         MessageFate::Repeated => plain("repeated"),
+        MessageFate::Withdrawn => plain("withdrawn"),
         MessageFate::Started { .. } => plain("waiting"),
         MessageFate::Acknowledged { .. } => plain("acknowledged"),
         MessageFate::Killed { .. } => plain("killed"),
@@ -152,6 +156,8 @@ pub(crate) fn outcome_of(fate: &MessageFate) -> Option<Outcome> {
         MessageFate::Waiting
         | MessageFate::Routed { .. }
         | MessageFate::Emitted { .. }
+        | MessageFate::Delayed { .. }
+        | MessageFate::Queued
         | MessageFate::Service { .. } => return None,
     })
 }

@@ -66,6 +66,10 @@ pub struct WebhookCall {
 pub struct StartCall {
     /// Whether a run that has ended rejects the start as well, while it is retained.
     pub once: bool,
+    /// Whether the message is also delivered if the instance is already running.
+    pub deliver: bool,
+    /// With `deliver`, whether the client will read the reply to the message.
+    pub expects_reply: bool,
     /// The instance to start, or a worker name if the key is to be derived or generated.
     pub to: Address,
     /// The run's configuration.

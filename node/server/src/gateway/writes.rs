@@ -1,10 +1,12 @@
 //! Write requests: send, start, kill, pause and dead letter handling. Each becomes one command in one shard's log.
 
+mod delayed;
 mod leftovers;
 
 use cluster::codes;
 use cluster::command::{
-    Command, DeadLetterRequest, Idempotency, KillRequest, PauseRequest, SendRequest, StartRequest,
+    Command, DeadLetterRequest, Idempotency, KillRequest, PauseRequest, SendMode, SendRequest,
+    StartOrSendRequest, StartRequest,
 };
 use cluster::message::Body;
 use cluster::outcome::Outcome;
@@ -115,7 +117,9 @@ impl Gateway {
     /// # Errors
     /// As for [`Gateway::send`]; `E-running` if the instance is already running.
     pub async fn start(&self, call: &StartCall) -> Result<Admitted, GatewayError> {
-        if call.once && !self.supports(vm::semantics::attaches_starts) {
+        if call.once && !self.supports(vm::semantics::attaches_starts)
+            || call.deliver && !self.supports(vm::semantics::starts_or_sends)
+        {
             return Err(self.upgrade_in_progress());
         }
         let to = self.instance_to_start(call).await?;
@@ -147,7 +151,11 @@ impl Gateway {
         let message = call.message.clone().map(|message| self.body(message));
         let (config, message) = (config.transpose()?, message.transpose()?);
         let values = [call.config.as_ref(), call.message.as_ref()];
-        let kind: &[u8] = if call.once { b"attach" } else { b"start" };
+        let kind: &[u8] = match (call.deliver, call.once) {
+            (true, _) => b"deliver",
+            (false, true) => b"attach",
+            (false, false) => b"start",
+        };
         let key = idempotency(&call.delivery, order, kind, to, &values);
         let gateway = self.header(call.delivery.trace.as_ref(), key)?;
         let stamp = gateway.stamp.clone();
@@ -158,9 +166,20 @@ impl Gateway {
             config,
             message,
         };
-        let command = match call.once {
-            true => Command::StartOnce(request),
-            false => Command::Start(request),
+        let command = if call.deliver {
+            let mode = SendMode {
+                expects_reply: call.expects_reply
+                    && self.may_be_class(self.require_worker(to).await?, to),
+                is_for_existing_run: call.once,
+            };
+            Command::StartOrSend(StartOrSendRequest {
+                start: request,
+                mode,
+            })
+        } else if call.once {
+            Command::StartOnce(request)
+        } else {
+            Command::Start(request)
         };
         let admitted = self.admit(to, &call.delivery, stamp, command).await?;
         let first = has_message.then(|| MessageId::first_of(admitted.receipt.message));

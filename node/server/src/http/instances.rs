@@ -20,6 +20,7 @@ use axum::http::{HeaderMap, StatusCode};
 use serde::Deserialize;
 use transport::{Address, NodeId, ShardId};
 
+use super::preferences::WaitLimit;
 use super::request::{Parameters, PathParameters, WaitName, delivery};
 use super::{Context, views};
 use crate::gateway::{Consistency, GatewayError, KillCall, ResumePlans};
@@ -182,7 +183,8 @@ pub(super) async fn kill(
     let gateway = context.gateway()?;
     let leftovers = gateway.leftovers(&call.target).await;
     let admitted = gateway.kill(&call).await?;
-    let (status, Json(accepted)) = messages::respond(&context, &call.delivery, admitted).await?;
+    let (status, Json(accepted)) =
+        messages::respond(&context, &call.delivery, WaitLimit::of(&headers), admitted).await?;
     let leftovers = match leftovers {
         Some(leftovers) => {
             let running = gateway.running_children(&leftovers).await;

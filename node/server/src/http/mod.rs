@@ -10,6 +10,7 @@ mod non_finite;
 mod openapi;
 mod origin;
 mod pages;
+mod preferences;
 mod problems;
 mod request;
 mod routes;

@@ -25,7 +25,7 @@ use super::history::{forks, replay, steps, stories};
 use super::instances::{dead_letters, lists, messages, outbox, query, reactive, search, workers};
 use super::openapi::describe::{
     Recording, also, binary, body, component, idempotent, message, optional_body, returns,
-    signature, status, streams, text, traced, upgrades,
+    signature, status, streams, text, traced, upgrades, waits,
 };
 use super::openapi::{self, Operation};
 use super::services::{calls, webhooks};
@@ -71,7 +71,10 @@ fn instance_routes() -> Vec<Route> {
             post "/workers/{name}/instances/{key}/messages" Send => messages::send_to_instance,
                 sendMessageToInstance "Sends a message to an instance." [message];
             get "/messages/{id}" Outcome => stories::message,
-                getMessage "Returns the status and outcome of a message." [returns::<MessageView>];
+                getMessage "Returns the status and outcome of a message." [returns::<MessageView>, waits];
+            delete "/messages/{id}" Outcome => stories::cancel,
+                cancelMessage "Cancels a delayed message, for a client that may send to its receiver."
+                [returns::<MessageView>];
             get "/messages/{id}/trace" Read => stories::trace,
                 getMessageTrace "Lists all messages that the same request caused.";
             get "/workers/{name}/instances/{key}/outbox" Read => outbox::page_or_stream,
@@ -80,7 +83,7 @@ fn instance_routes() -> Vec<Route> {
         "Instances" {
             post "/workers/{name}/instances" Send => instances::start::post,
                 startInstance "Starts a run. Without `if_exists`, fails with 409 if the instance is running."
-                [optional_body::<StartRequest>, idempotent, also::<202>];
+                [optional_body::<StartRequest>, idempotent, waits, also::<202>];
             get "/workers/{name}/instances" Read => lists::list_of_name,
                 listWorkerInstances "Lists the instances of a worker.";
             get "/instances" Read => lists::list,
@@ -100,7 +103,7 @@ fn instance_routes() -> Vec<Route> {
             get "/workers/{name}/instances/{key}/runs" Read => instances::runs::list,
                 listRuns "Lists the runs of an instance, newest first.";
             delete "/workers/{name}/instances/{key}" Operate => instances::kill,
-                killInstance "Kills or cancels an instance." [idempotent, also::<202>];
+                killInstance "Kills or cancels an instance." [idempotent, waits, also::<202>];
             post "/workers/{name}/instances/{key}/pause" Operate => instances::pause,
                 pauseInstance "Pauses an instance; its messages queue." [traced];
             post "/workers/{name}/instances/{key}/resume" Operate => instances::resume,

@@ -3,6 +3,7 @@
 //! A connection that sends no complete request header for a minute is closed. Connections use at most half of the
 //! process's file descriptors.
 
+mod keep_alive;
 mod responses;
 
 use std::net::SocketAddr;
@@ -13,6 +14,7 @@ use std::time::Duration;
 use axum::{Extension, Router};
 use futures::TryFutureExt;
 use futures::future::Either;
+use hyper::header::HeaderName;
 use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -24,6 +26,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
 use super::origin::{self, Hosts};
+use super::preferences::preference;
 use super::tls::{self, Encryption};
 pub use responses::ResponseCounts;
 
@@ -33,6 +36,10 @@ const IDLE: Duration = Duration::from_secs(60);
 const STOP: Duration = Duration::from_secs(2);
 /// The delay after a failed `accept`, for example when file descriptors run out.
 const PAUSE: Duration = Duration::from_secs(1);
+
+/// The request header whose value the response repeats, so that a client can check that both belong together.
+static REQUEST_ID: HeaderName = HeaderName::from_static("troupe-request-id");
+const REQUEST_ID_BYTES_MAX: usize = 128;
 
 /// Counts a connection towards the limit. The handler of an upgrade keeps it while its socket is open.
 #[derive(Clone)]
@@ -171,14 +178,23 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
             request.extensions_mut().insert(permit.clone());
         }
         let responses = Some(responses).filter(|_| ResponseCounts::includes(request.uri().path()));
+        let id = request.headers().get(&REQUEST_ID);
+        let id = id.filter(|id| id.len() <= REQUEST_ID_BYTES_MAX).cloned();
         let response = match origin::rejection(hosts, &request) {
             Some(rejection) => Either::Left(std::future::ready(Ok(rejection))),
-            None => Either::Right(router.call(request)),
+            None if preference(request.headers(), api::KEEP_ALIVE).is_some() => Either::Right(
+                Either::Left(Box::pin(keep_alive::respond(router.call(request)))),
+            ),
+            None => Either::Right(Either::Right(router.call(request))),
         };
-        response.inspect_ok(move |response| {
+        response.map_ok(move |mut response| {
             if let Some(responses) = responses {
                 responses.add(response.status());
             }
+            if let Some(id) = id {
+                response.headers_mut().insert(&REQUEST_ID, id);
+            }
+            response
         })
     });
     let connection = http1::Builder::new()

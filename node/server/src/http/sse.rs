@@ -74,9 +74,12 @@ pub(super) fn respond<S: Source + Sync>(
         announced: None,
         is_closed: false,
     };
-    Sse::new(stream(state))
-        .keep_alive(KeepAlive::default())
-        .into_response()
+    unbuffered(Sse::new(stream(state)).keep_alive(KeepAlive::default()))
+}
+
+/// Makes nginx forward each event at once, instead of when its buffer is full.
+pub(super) fn unbuffered(events: impl IntoResponse) -> Response {
+    ([("x-accel-buffering", "no")], events).into_response()
 }
 
 struct Live<S> {

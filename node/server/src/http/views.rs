@@ -351,7 +351,7 @@ pub fn story_message(known: &MessageInfo, node: Option<String>) -> StoryMessage 
 fn fate(fate: &MessageFate) -> (Option<u64>, &'static str) {
     match fate {
         MessageFate::Applied { step, outcome, .. } => (Some(*step), turn_outcome(outcome).0),
-        MessageFate::Waiting => (None, "waiting"),
+        MessageFate::Waiting | MessageFate::Queued => (None, "waiting"),
         MessageFate::Late => (None, "late"),
         MessageFate::Routed { .. } => (None, "routed"),
         MessageFate::Emitted { .. } => (None, "emitted"),
@@ -364,5 +364,7 @@ fn fate(fate: &MessageFate) -> (Option<u64>, &'static str) {
         MessageFate::Subscribed => (None, "subscribed"),
         MessageFate::Unsubscribed => (None, "unsubscribed"),
         MessageFate::Repeated => (None, "repeated"),
+        MessageFate::Delayed { .. } => (None, "delayed"),
+        MessageFate::Withdrawn => (None, "withdrawn"),
     }
 }

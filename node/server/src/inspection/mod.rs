@@ -8,6 +8,7 @@ mod debug;
 mod details;
 mod forks;
 mod history_point;
+mod output;
 mod past_states;
 mod recordings;
 mod relations;

@@ -127,7 +127,7 @@ impl Inspection {
         })
     }
 
-    async fn last_step_of(
+    pub(super) async fn last_step_of(
         &self,
         view: &InstanceView,
         run: RunId,

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use api::{HistoryEvent, HistoryPage, Problem};
+use api::{HistoryEvent, HistoryPage};
 use serde_json::json;
 
 use crate::arguments::{LogsArguments, Output};
-use crate::client::{Client, instance_path};
+use crate::client::{Client, instance_path, is_transient};
 use crate::{output, timestamps};
 
 const RESUME_AFTER: Duration = Duration::from_millis(500);
@@ -40,8 +40,7 @@ fn follow(client: &Client, path: &str, mut cursor: String, form: Output) -> anyh
             Ok(true)
         });
         if let Err(error) = followed {
-            let refused = error.downcast_ref::<Problem>();
-            if refused.is_some_and(|problem| !problem.is_retryable()) {
+            if !is_transient(&error) {
                 return Err(error);
             }
             eprintln!("{error}; retrying");

@@ -3,66 +3,44 @@
 use std::time::{Duration, Instant};
 
 use anyhow::bail;
-use api::{Accepted, MessageView};
 
-use crate::arguments::CallArguments;
-use crate::client::{Client, instance, segment};
+use crate::arguments::{CallArguments, Wait};
+use crate::client::{Client, instance, messages_path};
 use crate::output;
-
-/// The timeout of one long-poll request. It exceeds the time that a node holds a request open.
-const ONE_WAIT: Duration = Duration::from_secs(70);
 
 pub(in crate::commands) fn run(arguments: &CallArguments) -> anyhow::Result<()> {
     let message = crate::commands::json::message(&arguments.message, &arguments.args)?;
-    let (name, key) = instance(&arguments.target);
-    let route = match key {
-        Some(key) => format!(
-            "/workers/{}/instances/{}/messages",
-            segment(name),
-            segment(key)
-        ),
-        None => format!("/workers/{}/messages", segment(name)),
-    };
     let client = Client::new(&arguments.client);
-    let accepted = client.ask(&route, &message, arguments.idempotency_key.as_deref())?;
-    let Some(timeout_ms) = arguments.timeout else {
-        return print_reply(name, &accepted, |path| client.get(path));
-    };
-    let end = Instant::now() + Duration::from_millis(timeout_ms);
-    print_reply(name, &accepted, |path| {
-        let left = end.saturating_duration_since(Instant::now());
-        let response = Client::with_timeout(&arguments.client, left.min(ONE_WAIT)).get(path);
-        match response {
-            Err(_) if Instant::now() >= end => bail!(
-                "timed out waiting for a reply from {name}; the message was accepted, and `troupe trace {}` shows \
-                 its progress",
-                accepted.message
-            ),
-            response => response,
-        }
-    })
+    let key = arguments.idempotency_key.as_deref();
+    let accepted = client.ask(&messages_path(&arguments.target), &message, key)?;
+    let to = accepted
+        .instance
+        .as_deref()
+        .unwrap_or(instance(&arguments.target).0);
+    print_reply(&client, to, &accepted.message, arguments.timeout)
 }
 
-/// Long-polls with `get` until the worker replies, and prints the reply. Fails if the run ends without one.
+/// Waits for the reply of `to` to a message, and prints it. Fails if the run ends without one.
 pub(super) fn print_reply(
-    name: &str,
-    accepted: &Accepted,
-    get: impl Fn(&str) -> anyhow::Result<MessageView>,
+    client: &Client,
+    to: &str,
+    id: &str,
+    timeout_ms: Option<u64>,
 ) -> anyhow::Result<()> {
-    let path = format!("/messages/{}?wait=reply", segment(&accepted.message));
-    let outcome = loop {
-        let response = get(&path)?;
-        if let Some(reply) = response.reply {
-            return output::json(&reply);
-        }
-        if let Some(outcome) = response.outcome {
-            break outcome;
-        }
-        eprintln!("note: {} has no reply yet; still waiting", accepted.message);
+    let deadline = timeout_ms.and_then(|ms| Instant::now().checked_add(Duration::from_millis(ms)));
+    let view = match super::waiting::await_message(client, id, Wait::Reply, deadline) {
+        Err(_) if deadline.is_some_and(|deadline| deadline <= Instant::now()) => bail!(
+            "timed out waiting for a reply from {}; the message was accepted, and `troupe trace {id}` shows its \
+             progress\nhint: `troupe message {id} --reply` continues to wait",
+            instance(to).0
+        ),
+        view => view?,
     };
-    let to = accepted.instance.as_deref().unwrap_or(name);
-    match (outcome.status.as_str(), &outcome.error) {
-        (_, Some(error)) => bail!("{to}: {}", super::get::failure(error)),
-        (status, None) => bail!("{to} did not reply: {status}"),
+    match view.outcome.filter(|_| view.reply.is_none()) {
+        None => output::json(&view.reply),
+        Some(outcome) => match &outcome.error {
+            Some(error) => bail!("{to}: {}", super::get::failure(error)),
+            None => bail!("{to} did not reply: {}", outcome.status),
+        },
     }
 }

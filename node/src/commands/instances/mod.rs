@@ -8,6 +8,7 @@ pub(super) mod erase;
 pub(super) mod get;
 pub(super) mod kill;
 pub(super) mod list;
+pub(super) mod message;
 pub(super) mod outbox;
 pub(super) mod pause;
 pub(super) mod restart;

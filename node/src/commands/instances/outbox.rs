@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use api::{OutboxMessage, OutboxPage, Problem};
+use api::{OutboxMessage, OutboxPage};
 
 use crate::arguments::{OutboxArguments, Output};
-use crate::client::{Client, instance_path, segment};
+use crate::client::{Client, instance_path, is_transient, segment};
 use crate::{output, timestamps};
 
 const RESUME_AFTER: Duration = Duration::from_millis(500);
@@ -25,6 +25,11 @@ pub(in crate::commands) fn run(arguments: &OutboxArguments) -> anyhow::Result<()
             .map(|id| format!("&after={}", segment(id)))
             .unwrap_or_default();
         let page: OutboxPage = client.get(&format!("{path}?limit=100{after}"))?;
+        if last.is_none()
+            && let Some(oldest) = page.messages.first().filter(|it| !it.id.ends_with("-1"))
+        {
+            eprintln!("note: the output before {} is not retained", oldest.id);
+        }
         let remaining = match arguments.follow {
             true => usize::MAX,
             false => arguments.page.limit - printed,
@@ -69,8 +74,7 @@ fn follow(
             Ok(true)
         });
         if let Err(error) = followed {
-            let refused = error.downcast_ref::<Problem>();
-            if refused.is_some_and(|problem| !problem.is_retryable()) {
+            if !is_transient(&error) {
                 return Err(error);
             }
             eprintln!("{error}; retrying");

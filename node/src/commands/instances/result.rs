@@ -1,10 +1,10 @@
 //! `troupe result`: prints the result of a completed run as JSON.
 
 use anyhow::bail;
-use api::InstanceView;
+use api::{InstanceView, RunResult};
 
 use crate::arguments::{Output, ResultArguments};
-use crate::client::{Client, instance_path};
+use crate::client::{Client, instance_path, with_query};
 use crate::output;
 
 /// Prints the result. Fails if the run is still active, failed, or was killed or cancelled.
@@ -13,9 +13,7 @@ pub(in crate::commands) fn run(arguments: &ResultArguments) -> anyhow::Result<()
     let path = instance_path(&arguments.instance.instance);
     let mut view: InstanceView = client.get(&path)?;
     while arguments.wait && !has_ended(&view) {
-        // Wait for the next step, which may end the run.
-        let after = format!("{path}/history?cursor={}", view.step + 1);
-        client.follow(&after, None, |_| Ok(false))?;
+        await_end(&client, &arguments.instance.instance, None)?;
         view = client.get(&path)?;
     }
     let name = format!("{}/{}", view.name, view.key);
@@ -34,6 +32,23 @@ pub(in crate::commands) fn run(arguments: &ResultArguments) -> anyhow::Result<()
         (None, Output::Table) => eprintln!("{name} completed without a result"),
     }
     Ok(())
+}
+
+/// Waits until a run, by default the current one, has ended.
+pub(super) fn await_end(
+    client: &Client,
+    instance: &str,
+    mut run: Option<String>,
+) -> anyhow::Result<RunResult> {
+    let path = format!("{}/result", instance_path(instance));
+    loop {
+        let query = |wait_ms: u64| [("run", run.clone()), ("wait", Some(wait_ms.to_string()))];
+        let result: RunResult = client.poll(|wait_ms| with_query(&path, query(wait_ms)), None)?;
+        if result.has_ended() {
+            return Ok(result);
+        }
+        run = Some(result.run);
+    }
 }
 
 pub(super) fn has_ended(view: &InstanceView) -> bool {

@@ -4,34 +4,33 @@ use anyhow::bail;
 use api::{Accepted, MessageView};
 
 use crate::arguments::{Output, SendArguments, Wait};
-use crate::client::{Client, instance, segment};
-use crate::output;
+use crate::client::{Client, instance, messages_path, segment, with_query};
+use crate::{output, timestamps};
 
 pub(in crate::commands) fn run(arguments: &SendArguments) -> anyhow::Result<()> {
     let message = crate::commands::json::message(&arguments.message, &arguments.args)?;
-    let (name, key) = instance(&arguments.target);
-    let route = match key {
-        Some(key) => format!(
-            "/workers/{}/instances/{}/messages",
-            segment(name),
-            segment(key)
-        ),
-        None => format!("/workers/{}/messages", segment(name)),
-    };
-    let start = if arguments.existing {
-        "&start=never"
-    } else {
-        ""
-    };
+    let (name, wait) = (instance(&arguments.target).0, arguments.delivery.wait);
+    let waits_at_once = wait != Wait::Reply && arguments.delay.is_none();
+    let path = with_query(
+        &messages_path(&arguments.target),
+        [
+            ("wait", waits_at_once.then(|| wait.as_str().to_owned())),
+            ("start", arguments.existing.then(|| "never".to_owned())),
+            ("delay_ms", arguments.delay.map(|ms| ms.to_string())),
+        ],
+    );
     let key = arguments.delivery.idempotency_key.as_deref();
     let client = Client::new(&arguments.client);
-    if arguments.delivery.wait == Wait::Reply {
-        let accepted = client.ask(&format!("{route}?{start}"), &message, key)?;
-        return super::call::print_reply(name, &accepted, |path| client.get(path));
-    }
-    let path = format!("{route}?wait={}{start}", arguments.delivery.wait.as_str());
     super::waiting::warn(&client, name, &arguments.delivery);
-    let mut accepted: Accepted = client.post(&path, &message, key)?;
+    let mut accepted: Accepted = if wait == Wait::Reply || arguments.expect_reply {
+        client.ask(&path, &message, key)?
+    } else {
+        client.post(&path, &message, key)?
+    };
+    if wait == Wait::Reply {
+        let to = accepted.instance.as_deref().unwrap_or(name);
+        return super::call::print_reply(&client, to, &accepted.message, None);
+    }
     super::waiting::await_outcome(&client, &mut accepted, &arguments.delivery)?;
     print(&accepted, arguments.client.output)?;
     check_outcome(&client, &accepted, Some(&accepted.message))
@@ -46,6 +45,9 @@ fn table(accepted: &Accepted) {
     output::line(&format!("trace     {}", accepted.trace));
     if let Some(instance) = &accepted.instance {
         output::line(&format!("instance  {instance}"));
+    }
+    if let Some(due_ms) = accepted.due_ms {
+        output::line(&format!("due       {}", timestamps::iso(due_ms)));
     }
     let outcome = accepted.outcome.as_ref();
     match outcome.map(|outcome| outcome.status.as_str()) {

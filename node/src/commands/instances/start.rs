@@ -1,10 +1,10 @@
 //! `troupe start`: starts a run, with an optional key, config and first message.
 
 use anyhow::bail;
-use api::{Accepted, DeployedWorkerView, StartRequest};
+use api::{Accepted, DeployedWorkerView, Outcome, StartRequest};
 
 use crate::arguments::{StartArguments, Wait};
-use crate::client::{Client, segment};
+use crate::client::{Client, segment, with_query};
 
 pub(in crate::commands) fn run(arguments: &StartArguments) -> anyhow::Result<()> {
     let config = arguments.config.as_deref();
@@ -23,15 +23,13 @@ pub(in crate::commands) fn run(arguments: &StartArguments) -> anyhow::Result<()>
             "`--wait reply` does not apply to a start; use `troupe call` to send a message and wait for its reply"
         );
     }
-    let wait = arguments.delivery.wait.as_str();
-    let attach = if arguments.attach {
-        "&if_exists=attach"
-    } else {
-        ""
-    };
-    let path = format!(
-        "/workers/{}/instances?wait={wait}{attach}",
-        segment(&arguments.name)
+    let path = with_query(
+        &format!("/workers/{}/instances", segment(&arguments.name)),
+        [
+            ("wait", Some(arguments.delivery.wait.as_str().to_owned())),
+            ("if_exists", arguments.attach.then(|| "attach".to_owned())),
+            ("deliver", arguments.deliver.then(|| "true".to_owned())),
+        ],
     );
     let key = arguments.delivery.idempotency_key.as_deref();
     let client = Client::new(&arguments.client);
@@ -41,11 +39,19 @@ pub(in crate::commands) fn run(arguments: &StartArguments) -> anyhow::Result<()>
         eprintln!("note: the instance already has a run; nothing was started");
     }
     // The message that started an existing run may no longer be retained, so it cannot be polled.
-    while accepted.created == Some(false)
-        && accepted.outcome.is_none()
-        && arguments.delivery.wait != Wait::Commit
-    {
-        accepted = client.post(&path, &request, key)?;
+    if let (Some(false), None, Wait::Outcome, Some(instance)) = (
+        accepted.created,
+        &accepted.outcome,
+        arguments.delivery.wait,
+        &accepted.instance,
+    ) {
+        let run = super::result::await_end(&client, instance, accepted.run.clone())?;
+        accepted.outcome = Some(Outcome {
+            status: run.status,
+            result: run.result,
+            error: run.error,
+            dead_letter: None,
+        });
     }
     super::waiting::await_outcome(&client, &mut accepted, &arguments.delivery)?;
     if arguments.key.is_none() && arguments.message.is_none() {

@@ -1,9 +1,17 @@
 //! Implements `--wait` for `send` and `start`, including waits longer than a node allows for one request.
 
+use std::time::{Duration, Instant};
+
+use anyhow::ensure;
 use api::{Accepted, DeployedWorkerView, MessageView};
 
 use crate::arguments::{DeliveryArguments, Wait};
 use crate::client::{Client, segment};
+
+const NOTE_EVERY: Duration = Duration::from_secs(60);
+/// How long, and how often, a message that no shard knows is looked up.
+const UNKNOWN_FOR: Duration = Duration::from_secs(600);
+const UNKNOWN_DELAY: Duration = Duration::from_millis(250);
 
 /// Warns that `--wait outcome` may never return for a daemon. If the lookup fails, the main request reports the error.
 pub(in crate::commands) fn warn(client: &Client, name: &str, delivery: &DeliveryArguments) {
@@ -28,16 +36,42 @@ pub(super) fn await_outcome(
     if delivery.wait == Wait::Commit || accepted.outcome.is_some() {
         return Ok(());
     }
-    let first = accepted
-        .first
-        .as_ref()
-        .filter(|_| delivery.wait == Wait::Turn);
-    let id = first.unwrap_or(&accepted.message);
-    eprintln!("note: {id} was accepted but has not been processed yet; still waiting");
-    let wait = delivery.wait.as_str();
-    let path = format!("/messages/{}?wait={wait}", segment(id));
-    while accepted.outcome.is_none() {
-        accepted.outcome = client.get::<MessageView>(&path)?.outcome;
+    let mut outcome = await_message(client, &accepted.message, delivery.wait, None)?.outcome;
+    let continues = outcome.as_ref().is_some_and(|it| it.status == "waiting");
+    if let (Wait::Turn, true, Some(first)) = (delivery.wait, continues, &accepted.first) {
+        outcome = await_message(client, first, Wait::Turn, None)?.outcome;
     }
+    accepted.outcome = outcome;
     Ok(())
+}
+
+/// Polls until a message has a reply or an outcome.
+pub(super) fn await_message(
+    client: &Client,
+    id: &str,
+    wait: Wait,
+    deadline: Option<Instant>,
+) -> anyhow::Result<MessageView> {
+    let path = format!("/messages/{}?wait={}", segment(id), wait.as_str());
+    let (mut noted, mut known) = (Instant::now(), Instant::now());
+    loop {
+        let view: MessageView = client.poll(|_| path.clone(), deadline)?;
+        if view.reply.is_some() || view.outcome.is_some() {
+            return Ok(view);
+        }
+        if view.status == "unknown" {
+            // A start has no record until its first turn.
+            ensure!(
+                known.elapsed() < UNKNOWN_FOR,
+                "message {id} is unknown or no longer retained"
+            );
+            std::thread::sleep(UNKNOWN_DELAY);
+        } else {
+            known = Instant::now();
+        }
+        if noted.elapsed() >= NOTE_EVERY {
+            eprintln!("note: {id} was accepted; still waiting");
+            noted = Instant::now();
+        }
+    }
 }

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use api::{JsonText, Problem, ReactiveView};
+use api::{JsonText, ReactiveView};
 use serde::Deserialize;
 
 use crate::arguments::{Output, WatchArguments};
-use crate::client::{Client, segment};
+use crate::client::{Client, is_transient, segment};
 use crate::{output, timestamps};
 
 const RESUME_AFTER: Duration = Duration::from_millis(500);
@@ -44,8 +44,7 @@ pub(in crate::commands) fn run(arguments: &WatchArguments) -> anyhow::Result<()>
             Ok(true)
         });
         if let Err(error) = followed {
-            let refused = error.downcast_ref::<Problem>();
-            if refused.is_some_and(|problem| !problem.is_retryable()) || !connected {
+            if !is_transient(&error) || !connected {
                 return Err(error);
             }
             eprintln!("{error}; retrying");

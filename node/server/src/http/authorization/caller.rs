@@ -113,16 +113,30 @@ impl Caller {
     /// # Errors
     /// If the client may neither send to the receiver nor read it. The error does not reveal the receiver.
     pub(in crate::http) fn require_outcome(&self, receiver: &Address) -> Result<(), Box<Problem>> {
+        self.require(Permission::Outcome, "\"send\" or \"read\"", receiver)
+    }
+
+    /// Like [`Caller::require_outcome`], for the permission to send.
+    pub(in crate::http) fn require_send(&self, receiver: &Address) -> Result<(), Box<Problem>> {
+        self.require(Permission::Send, "\"send\"", receiver)
+    }
+
+    fn require(
+        &self,
+        need: Permission,
+        name: &str,
+        receiver: &Address,
+    ) -> Result<(), Box<Problem>> {
         let Some(known) = &self.0 else {
             return Ok(());
         };
-        if self.may(Permission::Outcome, receiver) {
+        if self.may(need, receiver) {
             known.owner.get_or_init(|| receiver.name().to_owned());
             return Ok(());
         }
         let (who, subject) = (known.client.name.as_str(), known.client.subject.as_deref());
         tracing::warn!(target: "audit", who, subject, %receiver, code = "E-not-allowed", "audit: refused");
-        let detail = format!("{who} needs \"send\" or \"read\" for the receiver of this message");
+        let detail = format!("{who} needs {name} for the receiver of this message");
         Err(Box::new(not_allowed(detail)))
     }
 

@@ -1,8 +1,9 @@
-//! `GET /v1/messages/{id}` and `…/trace`: the status of a message, and all messages caused by the same request.
+//! `/v1/messages/{id}` and `…/trace`: the status or cancellation of a message, and all messages caused by the same request.
 
 use api::{MessageView, Outcome, StoryMessage, StoryView};
 use axum::Json;
 use axum::extract::State;
+use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Response};
 use cluster::record::MessageFate;
 use transport::MessageId;
@@ -10,6 +11,7 @@ use transport::MessageId;
 use crate::gateway::{GatewayError, MessageInfo, Replied, outcomes};
 use crate::http::authorization::Caller;
 use crate::http::instances::leader_name;
+use crate::http::preferences::WaitLimit;
 use crate::http::request::{Parameters, PathParameters, WaitName, WaitParameter};
 use crate::http::{Context, problems, views};
 use crate::inspection::Story;
@@ -20,6 +22,7 @@ pub(in crate::http) async fn message(
     path: PathParameters,
     caller: Caller,
     Parameters(wait): Parameters<WaitParameter>,
+    headers: HeaderMap,
 ) -> Result<Response, GatewayError> {
     let id = message_id(&path)?;
     let known = context.inspection()?.message(id).await?;
@@ -30,22 +33,49 @@ pub(in crate::http) async fn message(
     {
         return Ok(problems::response(&problem));
     }
-    Ok(outcome(&context, id, known, &wait).await?.into_response())
+    let view = outcome(&context, id, known, wait.wait, WaitLimit::of(&headers));
+    Ok(view.await?.into_response())
+}
+
+/// `DELETE /v1/messages/{id}`: cancels a delayed message.
+pub(in crate::http) async fn cancel(
+    State(context): State<Context>,
+    path: PathParameters,
+    caller: Caller,
+) -> Result<Response, GatewayError> {
+    let id = message_id(&path)?;
+    let known = context.inspection()?.message(id).await?;
+    let known = known
+        .filter(|known| is_in(&path, known))
+        .ok_or_else(|| unknown(id))?;
+    if let Err(problem) = caller.require_send(&known.record.to) {
+        return Ok(problems::response(&problem));
+    }
+    context.gateway()?.cancel_message(&known.record).await?;
+    let outcome = outcomes::outcome_of(&MessageFate::Withdrawn);
+    Ok(Json(without_reply(id, outcome)).into_response())
+}
+
+fn unknown(id: MessageId) -> GatewayError {
+    GatewayError::NotFound(format!(
+        "message {id} is unknown or its history is no longer retained"
+    ))
 }
 
 async fn outcome(
     context: &Context,
     id: MessageId,
     known: Option<MessageInfo>,
-    wait: &WaitParameter,
+    wait: WaitName,
+    limit: WaitLimit,
 ) -> Result<Json<MessageView>, GatewayError> {
     let gateway = context.gateway()?;
     let mut reply = None;
-    if wait.wait == WaitName::Reply
+    if wait == WaitName::Reply
         && let Some(known) = &known
     {
         let to = known.record.to.clone();
-        match gateway.reply_to(id, to, None).await? {
+        match limit.apply(gateway.reply_to(id, to, None)).await? {
             Some(Replied::Value(body)) => reply = Some(outcomes::value(&body)?),
             Some(Replied::Threw(error)) => {
                 let outcome = Outcome {
@@ -54,17 +84,17 @@ async fn outcome(
                     error: Some(error),
                     dead_letter: None,
                 };
-                return Ok(Json(without_reply(id, outcome)));
+                return Ok(Json(without_reply(id, Some(outcome))));
             }
             // The outcome explains why there is no reply.
-            Some(Replied::Never(outcome)) => return Ok(Json(without_reply(id, outcome))),
+            Some(Replied::Never(outcome)) => return Ok(Json(without_reply(id, Some(outcome)))),
             None => {}
         }
     }
     let (known, outcome) = match known {
         // The reply was already awaited above.
-        Some(known) if wait.wait == WaitName::Reply => (Some(known), None),
-        Some(known) => match gateway.wait_for(wait.wait.into(), &known).await? {
+        Some(known) if wait == WaitName::Reply => (Some(known), None),
+        Some(known) => match limit.apply(gateway.wait_for(wait.into(), &known)).await? {
             Some(outcome) => (
                 context.inspection()?.message(id).await?.or(Some(known)),
                 Some(outcome),
@@ -73,18 +103,28 @@ async fn outcome(
         },
         None => (None, None),
     };
+    let mut due = None;
     let status = match known.as_ref().map(|known| &known.record.fate) {
         None => "unknown",
         Some(MessageFate::DeadLetter { .. }) => "dead-letter",
-        Some(MessageFate::Waiting | MessageFate::Routed { .. } | MessageFate::Service { .. }) => {
-            "accepted"
+        Some(
+            MessageFate::Waiting
+            | MessageFate::Queued
+            | MessageFate::Routed { .. }
+            | MessageFate::Service { .. },
+        ) => "accepted",
+        Some(MessageFate::Delayed { due_ms, .. }) if reply.is_none() => {
+            due = Some(*due_ms);
+            "delayed"
         }
+        Some(MessageFate::Withdrawn) => "withdrawn",
         Some(_) => "applied",
     };
     let applied = known.as_ref().map(|known| story_message(context, known));
     Ok(Json(MessageView {
         id: id.to_string(),
         status: status.to_owned(),
+        due_ms: due,
         applied,
         outcome,
         reply,
@@ -92,12 +132,15 @@ async fn outcome(
 }
 
 /// Returns the view of a message that will never get a reply.
-fn without_reply(id: MessageId, outcome: Outcome) -> MessageView {
+fn without_reply(id: MessageId, outcome: Option<Outcome>) -> MessageView {
+    let status = outcome.as_ref().map(|outcome| outcome.status.as_str());
+    let status = status.filter(|status| *status == "withdrawn");
     MessageView {
         id: id.to_string(),
-        status: "applied".to_owned(),
+        status: status.unwrap_or("applied").to_owned(),
+        due_ms: None,
         applied: None,
-        outcome: Some(outcome),
+        outcome,
         reply: None,
     }
 }
@@ -122,11 +165,7 @@ pub(in crate::http) async fn trace(
     let id = message_id(&path)?;
     let story = context.inspection()?.story(id).await?;
     let is_here = |story: &Story| story.messages.iter().any(|known| is_in(&path, known));
-    let story = story.filter(is_here).ok_or_else(|| {
-        GatewayError::NotFound(format!(
-            "message {id} is unknown or its history is no longer retained"
-        ))
-    })?;
+    let story = story.filter(is_here).ok_or_else(|| unknown(id))?;
     let mut messages: Vec<StoryMessage> = Vec::new();
     let mut ranks: Vec<u8> = Vec::new();
     for known in story.messages.iter().filter(|known| is_in(&path, known)) {

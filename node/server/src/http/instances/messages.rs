@@ -5,15 +5,17 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
+use cluster::command::Due;
 use cluster::outcome::Progress;
 use cluster::record::MessageFate;
 use serde::Deserialize;
 
 use crate::gateway::{Admitted, Delivery, GatewayError, SendCall, Wait};
 use crate::http::Context;
+use crate::http::preferences::WaitLimit;
 use crate::http::request::{Body, Parameters, PathParameters, WaitName, delivery};
 
-/// `?wait=&start=`
+/// `?wait=&start=&delay_ms=&at_ms=`
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct SendParameters {
@@ -25,7 +27,40 @@ pub(in crate::http) struct SendParameters {
     #[serde(default)]
     #[param(inline)]
     start: StartName,
+    /// Delivers the message after this many milliseconds. Until then, it can be cancelled.
+    delay_ms: Option<u64>,
+    /// Like `delay_ms`, with a time in Unix milliseconds.
+    at_ms: Option<u64>,
 }
+
+impl SendParameters {
+    /// Returns when a delayed message is due.
+    fn due(&self, now_ms: impl FnOnce() -> u64) -> Result<Option<Due>, GatewayError> {
+        let invalid = |reason: &str| Err(GatewayError::BadRequest(reason.to_owned()));
+        let (due, delay_ms) = match (self.delay_ms, self.at_ms) {
+            (None, None) => return Ok(None),
+            (Some(_), Some(_)) => return invalid("pass either `delay_ms` or `at_ms`"),
+            (Some(delay_ms), None) => (Due::After(delay_ms), delay_ms),
+            (None, Some(..AT_MS_MIN)) => {
+                return invalid("`at_ms` is before 1974; expected milliseconds, not seconds");
+            }
+            (None, Some(at_ms)) => (Due::At(at_ms), at_ms.saturating_sub(now_ms())),
+        };
+        if delay_ms > DELAY_MS_MAX {
+            return invalid("the delay exceeds 100 years; expected milliseconds");
+        }
+        if self.wait != WaitName::Commit {
+            return invalid(
+                "a delayed message needs `wait=commit`; wait for it with `GET /v1/messages/{id}`",
+            );
+        }
+        Ok(Some(due))
+    }
+}
+
+/// Bounds that catch a time in the wrong unit, which would deliver a message at once or never.
+const AT_MS_MIN: u64 = 126_230_400_000;
+const DELAY_MS_MAX: u64 = 100 * 365 * 24 * 3_600_000;
 
 /// Whether a message may start a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, utoipa::ToSchema)]
@@ -85,10 +120,13 @@ async fn send(
         existing: parameters.start == StartName::Never,
         delivery: delivery(headers, parameters.wait)?,
     };
-    let mut admitted = gateway.send(&call).await?;
-    let mut delivery = call.delivery;
+    let mut admitted = match parameters.due(|| gateway.now_ms())? {
+        Some(due) => Box::pin(gateway.send_later(&call, due)).await?,
+        None => gateway.send(&call).await?,
+    };
+    let (mut delivery, limit) = (call.delivery, WaitLimit::of(headers));
     if delivery.wait == Wait::Reply {
-        let replied = gateway.wait_for_reply(&mut admitted).await;
+        let replied = limit.apply(gateway.wait_for_reply(&mut admitted)).await;
         if let Some(replied) = replied.unwrap_or_else(abandon) {
             let id = admitted.receipt.message.to_string();
             let value = replied.value(&admitted)?;
@@ -97,7 +135,7 @@ async fn send(
         // The wait timed out or failed; report the message as accepted.
         delivery.wait = Wait::Commit;
     }
-    let response = respond(context, &delivery, admitted).await?;
+    let response = respond(context, &delivery, limit, admitted).await?;
     Ok(response.into_response())
 }
 
@@ -109,7 +147,7 @@ fn abandon<T>(error: GatewayError) -> Option<T> {
 }
 
 /// Returns whether the client has announced that it will fetch the reply in a later request.
-fn expects_reply(headers: &HeaderMap) -> Result<bool, GatewayError> {
+pub(super) fn expects_reply(headers: &HeaderMap) -> Result<bool, GatewayError> {
     match headers.get(api::EXPECT_REPLY).map(|value| value.as_bytes()) {
         None | Some(b"false") => Ok(false),
         Some(b"true") => Ok(true),
@@ -124,10 +162,13 @@ fn expects_reply(headers: &HeaderMap) -> Result<bool, GatewayError> {
 pub(in crate::http) async fn respond(
     context: &Context,
     delivery: &Delivery,
+    limit: WaitLimit,
     mut admitted: Admitted,
 ) -> AcceptedResult {
     let gateway = context.gateway()?;
-    let waited = gateway.wait(delivery.wait, &mut admitted).await;
+    let waited = limit
+        .apply(gateway.wait(delivery.wait, &mut admitted))
+        .await;
     let mut outcome = waited.unwrap_or_else(abandon);
     let receipt = &admitted.receipt;
     let mut trace = admitted.stamp.trace.trace_id;
@@ -142,9 +183,12 @@ pub(in crate::http) async fn respond(
         let found = gateway.outcome_of(&known.record.fate, known.shard).await;
         outcome = outcome.or(found.unwrap_or_else(abandon));
     }
-    let mut run = None;
+    let (mut run, mut due) = (None, None);
     match &receipt.progress {
-        Progress::Applied { run: found, .. } => run = Some(found.to_string()),
+        Progress::Applied { run: found, .. } | Progress::Attached { run: found } => {
+            run = Some(found.to_string());
+        }
+        Progress::Delayed { due_ms } => due = Some(*due_ms),
         Progress::DeadLetter { number, code } if outcome.is_none() => {
             let (number, code) = (*number, code.clone());
             let fate = MessageFate::DeadLetter { number, code };
@@ -164,6 +208,7 @@ pub(in crate::http) async fn respond(
         duplicate: admitted.is_duplicate(),
         created: None,
         outcome,
+        due_ms: due,
         left: None,
     };
     let status = match accepted.outcome {

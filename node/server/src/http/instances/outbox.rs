@@ -1,7 +1,7 @@
 //! `GET …/{key}/outbox`: an instance's output for clients, as a page or (`Accept: text/event-stream`) a live stream.
 //!
 //! Ids are `INCARNATION-NUMBER`, and a stream resumes after `Last-Event-ID`. A request for pruned messages gets `410`
-//! with the oldest retained id.
+//! with the oldest retained id. If the start of a requested run's output is pruned, a header reports that.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use transport::{Address, Incarnation, ShardId};
 
 use super::instance_address;
 use crate::gateway::queries::Output;
-use crate::gateway::{Consistency, GatewayError};
+use crate::gateway::{Consistency, GatewayError, Listener};
 use crate::http::pages::{self, Items, Order, Until};
 use crate::http::request::{PAGE_MAX, Parameters, PathParameters, page_default, run_id};
 use crate::http::{Context, sse, views};
@@ -81,21 +81,13 @@ pub(in crate::http) async fn page_or_stream(
     }
     let page = page?;
     sse::check_retained(from, page.first, incarnation)?;
+    // The numbers of an instance start again after its retention has ended, so waiting for this one would skip events.
+    if from > page.next && parameters.order == Order::Oldest {
+        let first = format!("{}-{}", incarnation.0, page.first);
+        return Err(GatewayError::Gone { first });
+    }
     if sse::is_requested(&headers) {
-        let (context, address) = (reader.context.clone(), reader.address.clone());
-        let run = reader.run.as_deref().map(run_id).transpose()?;
-        if run.is_some() {
-            // Reject an unknown run while the response can still be an error.
-            context
-                .inspection()?
-                .run_result(&address, run, Duration::ZERO)
-                .await?;
-        }
-        let ends = match run.is_some() || parameters.until.is_some() {
-            true => sse::Ends::Close(address, run),
-            false => sse::Ends::Announce(address),
-        };
-        return Ok(sse::respond(context, reader, listener, from, ends));
+        return stream(reader, listener, from, &page, parameters.until).await;
     }
     let range = match parameters.order {
         Order::Oldest => from.max(page.first)..page.next,
@@ -113,6 +105,36 @@ pub(in crate::http) async fn page_or_stream(
         .map(|(number, record)| views::output(*number, record, incarnation));
     let messages = messages.collect::<Result<_, _>>()?;
     Ok(Json(OutboxPage { messages, next }).into_response())
+}
+
+/// Responds with the events from number `from` on. `page` starts there too.
+async fn stream(
+    reader: Reader,
+    listener: Listener,
+    from: u64,
+    page: &OutputPage,
+    until: Option<Until>,
+) -> Result<Response, GatewayError> {
+    let (context, address) = (reader.context.clone(), reader.address.clone());
+    let run = reader.run.as_deref().map(run_id).transpose()?;
+    let inspection = context.inspection()?;
+    if run.is_some() {
+        // Reject an unknown run while the response can still be an error.
+        inspection.run_result(&address, run, Duration::ZERO).await?;
+    }
+    let (mut gap, mut ends) = (None, sse::Ends::Announce(address.clone()));
+    if run.is_some() || until.is_some() {
+        if from == 0 && inspection.has_pruned_output(&address, run, page).await? {
+            gap = Some([(
+                api::OUTPUT_GAP,
+                format!("{}-{}", reader.incarnation.0, page.first),
+            )]);
+        }
+        ends = sse::Ends::Close(address, run);
+    }
+    // Starting at a number makes the stream notice events that are pruned before its first read.
+    let from = from.max(page.first);
+    Ok((gap, sse::respond(context, reader, listener, from, ends)).into_response())
 }
 
 /// Reads the outbox of one instance.

@@ -7,14 +7,16 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use cluster::codes;
+use cluster::outcome::Progress;
 use serde::Deserialize;
 
 use super::messages;
-use crate::gateway::{GatewayError, StartCall, WAIT_MAX, Wait};
+use crate::gateway::{GatewayError, StartCall, Wait};
 use crate::http::Context;
+use crate::http::preferences::WaitLimit;
 use crate::http::request::{Body, Parameters, PathParameters, WaitName, delivery, message};
 
-/// `?wait=&if_exists=`
+/// `?wait=&if_exists=&deliver=`
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct StartParameters {
@@ -25,6 +27,9 @@ pub(in crate::http) struct StartParameters {
     /// With `attach`, returns the instance's retained run, whether it is running or has ended, instead of starting one.
     #[param(inline)]
     if_exists: Option<IfExists>,
+    /// Delivers `message` also if the instance is already running. With `if_exists=attach`, fails with 409 if its run has ended.
+    #[serde(default)]
+    deliver: bool,
 }
 
 /// The behaviour of a start if the instance exists.
@@ -59,17 +64,26 @@ pub(in crate::http) async fn post(
         message: data(request.message.as_ref())?,
         delivery: delivery(&headers, parameters.wait)?,
         once: parameters.if_exists.is_some(),
+        deliver: parameters.deliver,
+        expects_reply: parameters.deliver && messages::expects_reply(&headers)?,
     };
+    if call.deliver && call.message.is_none() {
+        return Err(GatewayError::BadRequest(
+            "`deliver` needs a `message`".to_owned(),
+        ));
+    }
+    let (limit, may_attach) = (WaitLimit::of(&headers), call.once || call.deliver);
     let admitted = match gateway.start(&call).await {
-        Err(error) if call.once && error.code() == codes::RUNNING => {
-            return Box::pin(attach(&context, &call)).await;
+        Err(error) if call.once && !call.deliver && error.code() == codes::RUNNING => {
+            return Box::pin(attach(&context, &call, limit)).await;
         }
         started => started?,
     };
-    let named = Some(admitted.to.clone()).filter(|to| call.once && to.key().is_some());
+    let named = Some(admitted.to.clone()).filter(|to| may_attach && to.key().is_some());
+    let is_created = !matches!(admitted.receipt.progress, Progress::Attached { .. });
     let (status, Json(mut accepted)) =
-        messages::respond(&context, &call.delivery, admitted).await?;
-    accepted.created = call.once.then_some(true);
+        messages::respond(&context, &call.delivery, limit, admitted).await?;
+    accepted.created = may_attach.then_some(is_created);
     if let (None, Some(instance)) = (&accepted.run, named) {
         // The first turn is still queued. The start is committed, so a failed read must not fail the request.
         let view = context.inspection()?.latest_run(&instance).await;
@@ -79,7 +93,7 @@ pub(in crate::http) async fn post(
 }
 
 /// Responds with the run that the instance already has.
-async fn attach(context: &Context, call: &StartCall) -> AcceptedResult {
+async fn attach(context: &Context, call: &StartCall, limit: WaitLimit) -> AcceptedResult {
     let (instance, inspection) = (
         context.gateway()?.instance_to_start(call).await?,
         context.inspection()?,
@@ -100,7 +114,7 @@ async fn attach(context: &Context, call: &StartCall) -> AcceptedResult {
         let wait = if call.delivery.wait == Wait::Turn {
             Duration::ZERO
         } else {
-            WAIT_MAX
+            limit.0
         };
         let run = inspection
             .run_result(&instance, Some(view.run), wait)
@@ -138,6 +152,7 @@ async fn attach(context: &Context, call: &StartCall) -> AcceptedResult {
         duplicate: false,
         created: Some(false),
         outcome,
+        due_ms: None,
         left: None,
     };
     Ok((status, Json(accepted)))

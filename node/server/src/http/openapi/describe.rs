@@ -193,6 +193,13 @@ pub(in crate::http) fn idempotent(description: &mut Description<'_>) {
     traced(description);
 }
 
+pub(in crate::http) fn waits(description: &mut Description<'_>) {
+    description.header(
+        "Prefer",
+        "`wait=SECONDS` ends a wait before its 60 seconds.",
+    );
+}
+
 /// Documents a route that sends a message. With `wait=reply`, a 200 response is the worker's reply, not a receipt.
 pub(in crate::http) fn message(description: &mut Description<'_>) {
     body::<JsonText>(description);
@@ -201,6 +208,7 @@ pub(in crate::http) fn message(description: &mut Description<'_>) {
         "`true` makes a class worker store its reply for `GET /messages/{id}?wait=reply`. Implied by `wait=reply`.",
     );
     idempotent(description);
+    waits(description);
     returns::<Accepted>(description);
     also::<202>(description);
     let either = [
