@@ -10,7 +10,11 @@ from typing import Any
 from testbed import HOST, Cluster, Server, Testbed, plain_request, run, tool, until
 
 WORKERS = Path(__file__).resolve().parent / "programs/workers.js"
-PERMISSIONS = {"client": ["send default", "read default"], "service": ["serve default/Work"]}
+PERMISSIONS = {
+    "client": ["send default", "read default"],
+    "service": ["serve default/Work"],
+    "application": ["send default", "read default", "serve default/Bank"],
+}
 
 
 class Jaeger:

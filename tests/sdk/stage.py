@@ -7,8 +7,11 @@ uses that to inject a fault at a known point of a run, whatever the speed of the
 from __future__ import annotations
 
 import contextlib
+import itertools
 import json
+import os
 import signal
+import threading
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -39,14 +42,24 @@ def memory(server: Server) -> int:
     return next(int(line.split()[1]) * 1024 for line in lines if line.startswith("RssAnon:"))
 
 
+def children(parent: int) -> list[int]:
+    pids = []
+    for status in (Path("/proc", name, "status") for name in os.listdir("/proc") if name.isdigit()):
+        with contextlib.suppress(OSError):
+            if f"\nPPid:\t{parent}\n".encode() in status.read_bytes():
+                pids.append(int(status.parent.name))
+    return pids
+
+
 class Program(Server):
-    """A client or a service. Its events accumulate over restarts."""
+    """A client, a service or a server. Its events accumulate over restarts."""
 
     def __init__(self, directory: Path, command: list[str | Path], env: Mapping[str, str], held: bool) -> None:
         self.hold_file = directory.with_suffix(".hold")
         self.may_exit = False
         self._events: list[Event] = []
         self._offset = 0
+        self._reading = threading.Lock()
         if held:
             self.hold()
         super().__init__(directory, "program", command, env={**env, "HOLD_FILE": str(self.hold_file)})
@@ -57,7 +70,12 @@ class Program(Server):
 
     def kill(self) -> None:
         self.may_exit = True
+        # The workers of an application server would outlive their parent.
+        workers = children(self.pid) if self.is_running() else []
         super().kill()
+        for pid in workers:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
 
     def terminate(self) -> None:
         self.may_exit = True
@@ -77,11 +95,11 @@ class Program(Server):
         return "\n".join(line for line in self.log.read_text().splitlines() if not line.startswith('{"event"'))
 
     def events(self, name: str) -> list[Event]:
-        with self.log.open("rb") as log:
+        with self._reading, self.log.open("rb") as log:
             log.seek(self._offset)
             *lines, partial = log.read().split(b"\n")
             self._offset = log.tell() - len(partial)
-        self._events += [json.loads(line) for line in lines if line.startswith(b'{"event"')]
+            self._events += [json.loads(line) for line in lines if line.startswith(b'{"event"')]
         return [event for event in self._events if event["event"] == name]
 
 
@@ -91,12 +109,17 @@ class Stage:
     def __init__(self, testbed: Testbed, deployment: Deployment, language: Language, key: str) -> None:
         self.testbed, self.deployment, self.language, self.key = testbed, deployment, language, key
         self.programs: list[Program] = []
+        self._numbers = itertools.count()
 
-    def start(self, role: str, command: list[str | Path], env: Mapping[str, str], held: bool = False) -> Program:
-        directory = self.testbed.directory / f"{self.key}-{role}-{len(self.programs)}"
+    def start(
+        self, role: str, command: list[str | Path], env: Mapping[str, str], held: bool = False, may_exit: bool = False
+    ) -> Program:
+        directory = self.testbed.directory / f"{self.key}-{role}-{next(self._numbers)}"
         variables = {**self.deployment.variables, "TROUPE_TOKEN_FILE": str(self.deployment.token_file(role)), **env}
-        self.programs.append(Program(directory, command, variables, held))
-        return self.programs[-1]
+        program = Program(directory, command, variables, held)
+        program.may_exit = may_exit
+        self.programs.append(program)
+        return program
 
     def service(self, held: bool = False, **env: str) -> Program:
         return self.start("service", self.language.command("service"), env, held)
@@ -109,8 +132,8 @@ class Stage:
         deadline = time.monotonic() + seconds
         while time.monotonic() < deadline:
             for program in self.programs:
-                status = program.poll()
-                check(program.may_exit or not status, f"{program.name} exited with {status}; expected {what}")
+                status = None if program.may_exit else program.poll()
+                check(not status, f"{program.name} exited with {status}; expected {what}")
             with contextlib.suppress(*NETWORK_ERRORS):
                 if value := condition():
                     return value
@@ -128,5 +151,5 @@ class Stage:
         return done
 
     def close(self) -> None:
-        for program in self.programs:
+        for program in reversed(self.programs):
             program.kill()

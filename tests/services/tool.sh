@@ -7,6 +7,7 @@
 #   tests/services/tool.sh cargo-nextest        the same
 #   tests/services/tool.sh TOOL --compile       for Rust tools: as a last resort with `cargo install`, which takes minutes
 #   tests/services/tool.sh helm|kube-apiserver|etcd|weed|age    from conda-forge or the PATH, like shellcheck
+#   tests/services/tool.sh nginx|valkey-server                  the same
 
 . "$(dirname "$0")/lib.sh"
 
@@ -24,6 +25,8 @@ case $tool in
   etcd) version=3.4.16 ;;
   weed) package=seaweedfs version=4.18 ;;
   age) version=1.3.1 ;;
+  nginx) version=1.30.0 ;;
+  valkey-server) version=9.1.0 ;;
   *) read_options "${tool:---help}" && exit 2 ;;
 esac
 service=$tool
