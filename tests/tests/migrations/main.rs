@@ -78,9 +78,9 @@ fn is_right(world: &World, order: &Order, reference: &Reference, trusts_flags: b
     }
 }
 
-fn run(cases: u64, trusts_flags: bool) -> BTreeMap<String, u64> {
+fn run(first_seed: u64, cases: u64, trusts_flags: bool) -> BTreeMap<String, u64> {
     let (reference, mut counts) = (Reference::new(), BTreeMap::<String, u64>::new());
-    for seed in setting("TROUPE_TEST_SEED").unwrap_or(0).. {
+    for seed in first_seed.. {
         let world = World::run(seed);
         for order in &world.orders {
             let mut labels = vec!["runs".to_owned()];
@@ -122,7 +122,12 @@ fn run(cases: u64, trusts_flags: bool) -> BTreeMap<String, u64> {
 
 #[test]
 fn no_run_moves_wrongly_and_refactorings_need_no_flags() {
-    let counts = run(setting("TROUPE_TEST_CASES").unwrap_or(400), true);
+    let first_seed = setting("TROUPE_TEST_SEED").unwrap_or(0);
+    let counts = run(
+        first_seed,
+        setting("TROUPE_TEST_CASES").unwrap_or(400),
+        true,
+    );
     let count = |label: &str| counts.get(label).copied().unwrap_or(0);
     assert_eq!(count("wrong"), 0);
     let with_flags = count("refactoring: Refused") + count("refactoring: Accepted");
@@ -134,5 +139,11 @@ fn no_run_moves_wrongly_and_refactorings_need_no_flags() {
 
 #[test]
 fn the_oracle_finds_the_wrong_moves_that_flags_allow() {
-    assert!(run(100, false).contains_key("wrong"));
+    assert!(run(0, 100, false).contains_key("wrong"));
+}
+
+/// After its first migration, a replay of this run on its own program pairs its open call with an earlier wait.
+#[test]
+fn a_wrong_replay_of_the_current_program_excuses_no_difference() {
+    assert!(!run(3473, 1, true).contains_key("wrong"));
 }

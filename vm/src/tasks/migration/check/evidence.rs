@@ -233,6 +233,10 @@ impl Evidence<'_> {
             .tasks
             .as_deref()
             .filter(|_| current.divergence.is_none());
+        // A replay that ends at another wait has paired the wrong requests, so nobody has accepted its differences.
+        if tasks.is_some_and(|tasks| old.unit.waits_of(tasks) != old.unit.waits_of(old.tasks)) {
+            return;
+        }
         let values = tasks.map(|tasks| {
             Comparison {
                 old,
