@@ -1,7 +1,7 @@
 // The service `Model`: one streamed request to a chat completions API. Troupe retries it after any exception other
 // than `FinalError`.
 
-import { FinalError, RetryableError, service, type Context } from "@troupe/sdk";
+import { FinalError, RetryableError, context, service } from "@troupe/sdk";
 import { EventSourceParserStream } from "eventsource-parser/stream";
 import { z } from "zod";
 
@@ -38,7 +38,7 @@ export function settings(): z.infer<typeof Settings> {
 }
 
 export const Model = service("Model", {
-  async complete({ messages, tools }: { messages: Message[]; tools: object[] }, ctx): Promise<Reply> {
+  async complete({ messages, tools }: { messages: Message[]; tools: object[] }): Promise<Reply> {
     const { MODEL_URL, MODEL_NAME, MODEL_API_KEY } = settings();
     const functions = tools.map(definition => ({ type: "function", function: definition }));
     const response = await fetch(`${MODEL_URL.replace(/\/$/, "")}/chat/completions`, {
@@ -48,10 +48,10 @@ export const Model = service("Model", {
         ...(MODEL_API_KEY && { authorization: `Bearer ${MODEL_API_KEY}` }),
       },
       body: JSON.stringify({ model: MODEL_NAME, messages, tools: functions, stream: true }),
-      signal: AbortSignal.any([ctx.signal, AbortSignal.timeout(ATTEMPT_MS)]),
+      signal: AbortSignal.any([context().signal, AbortSignal.timeout(ATTEMPT_MS)]),
     });
     if (!response.ok || !response.body) throw await statusError(response);
-    return readReply(response.body, ctx);
+    return readReply(response.body);
   },
 });
 
@@ -63,7 +63,7 @@ async function statusError(response: Response): Promise<Error> {
 }
 
 /** Emits the text as it arrives, and assembles the tool calls from their parts. */
-async function readReply(body: ReadableStream, ctx: Context): Promise<Reply> {
+async function readReply(body: ReadableStream): Promise<Reply> {
   const calls = new Map<number, ToolCall>();
   let content = "";
   for await (const { data } of body.pipeThrough(new TextDecoderStream()).pipeThrough(new EventSourceParserStream())) {
@@ -71,7 +71,7 @@ async function readReply(body: ReadableStream, ctx: Context): Promise<Reply> {
     const { delta, finish_reason: reason } = Chunk.parse(JSON.parse(data)).choices[0] ?? {};
     if (delta?.content) {
       content += delta.content;
-      await ctx.emit(delta.content);
+      await context().emit(delta.content);
     }
     for (const part of delta?.tool_calls ?? []) {
       const call = calls.get(part.index) ?? { id: "", type: "function", function: { name: "", arguments: "" } };

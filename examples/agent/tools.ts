@@ -1,6 +1,6 @@
 // The service `Tools`: what the model can do. The maps stand in for a shop's database.
 
-import { FinalError, service } from "@troupe/sdk";
+import { FinalError, context, service } from "@troupe/sdk";
 import { z } from "zod";
 
 const orders = new Map([["1001", { item: "lamp", cents: 2500 }]]);
@@ -34,11 +34,11 @@ export const Tools = service("Tools", {
     needsApproval,
   })),
 
-  run(request: { name: string; arguments: string }, ctx) {
+  run(request: { name: string; arguments: string }) {
     const tool = TOOLS.find(tool => tool.name === request.name);
     if (!tool) throw new FinalError(`there is no tool ${request.name}`);
     try {
-      return tool.run(JSON.parse(request.arguments), ctx.key);
+      return tool.run(JSON.parse(request.arguments), context().key);
     } catch (error) {
       if (error instanceof z.ZodError) throw new FinalError(z.prettifyError(error));
       if (error instanceof SyntaxError) throw new FinalError(`the arguments are not JSON: ${error.message}`);

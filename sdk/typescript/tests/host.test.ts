@@ -7,7 +7,7 @@ import { test, type TestContext } from "node:test";
 import { context, trace } from "@opentelemetry/api";
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
 import { FinalError, RetryableError, connect, service, startHost } from "@troupe/sdk";
-import type { Context, HostOptions, Service } from "@troupe/sdk";
+import type { HostOptions, Service } from "@troupe/sdk";
 import { MockNode, deadUrl, eventually, gate, json, mockHttp, problem, request } from "./support.js";
 
 async function start(t: TestContext, handle: Service["handle"], options: HostOptions = {}) {
