@@ -1,16 +1,18 @@
 """Functions and mock servers that several test modules use."""
 
 import asyncio
+import gc
 import http.server
 import inspect
 import json
+import os
+import signal
 import socket
 import threading
 import time
+import traceback
 import uuid
 from pathlib import Path
-
-import troupe
 
 HERE = Path(__file__).parent
 WORKERS = HERE / "workers.js"
@@ -31,6 +33,26 @@ def wait_until(condition):
 
 async def eventually(condition):
     return await asyncio.to_thread(wait_until, condition)
+
+
+def in_child(function):
+    """Returns the JSON value that a function returns in a forked child."""
+    reader, writer = os.pipe()
+    if (pid := os.fork()) == 0:
+        try:
+            signal.alarm(PATIENCE)
+            value = function()
+            gc.collect(1)
+            os.write(writer, json.dumps(value).encode())
+        except BaseException:
+            traceback.print_exc()
+        finally:
+            os._exit(0)
+    os.close(writer)
+    with open(reader) as pipe:
+        text = pipe.read()
+    os.waitpid(pid, 0)
+    return json.loads(text)
 
 
 def start_call(client, service, handler, *args, **config):
@@ -66,7 +88,7 @@ class Blocking:
             return self._wrap(self._loop.run_until_complete(value))
         if inspect.isasyncgen(value):
             return self._iterate(value)
-        is_handle = isinstance(value, troupe.AsyncWorker | troupe.AsyncRun) or type(value).__module__ == "troupe._stubs"
+        is_handle = type(value).__module__ in ("troupe._async_client", "troupe._stubs")
         return Blocking(value, self._loop) if callable(value) or is_handle else value
 
     def _iterate(self, items):
@@ -93,7 +115,10 @@ def problem(status, code, **headers):
 
 
 class MockNode(http.server.ThreadingHTTPServer):
-    """Answers requests from a script of `(status, body, headers?)`, `DROP` and `HANG`. The last entry repeats."""
+    """Answers requests from a script of `(status, body, headers?)`, `DROP` and `HANG`. The last entry repeats.
+
+    An entry can also be a function that takes the request and returns one of these.
+    """
 
     def __init__(self, *script):
         super().__init__(("127.0.0.1", 0), _Scripted)
@@ -117,6 +142,7 @@ class _Scripted(http.server.BaseHTTPRequestHandler):
         self.server.requests.append(self)
         script = self.server.script
         entry = script.pop(0) if len(script) > 1 else script[0]
+        entry = entry(self) if callable(entry) else entry
         if entry is HANG:
             self.server.closing.wait()
         elif entry is not DROP:

@@ -75,6 +75,50 @@ def test_a_reply_of_another_type_is_kept_in_the_error(client):
     assert caught.value.value == {"owner": 5, "cents": 0}
 
 
+def test_a_number_that_a_worker_returned_can_be_sent_back(client):
+    numbers = client.worker("Echo", unique()).start([1e18, 2.0**60, 1.2345e20, 1e21]).result()
+    assert client.worker("Echo", unique()).start(numbers).result() == numbers
+
+
+def test_a_reply_can_be_awaited_later_by_another_client(env, client):
+    account = client.worker("Account", unique())
+    message = account.handlers.reach.submit(5)
+    with pytest.raises(troupe.WaitTimeout):
+        message.reply(timeout=0)
+    account.handlers.deposit(7)
+    assert (env.client.message(message.id).reply(), message.reply(result_type=float)) == (7, 7.0)
+    assert (message.status(), message.cancel()) == ("applied", False)
+    with pytest.raises(troupe.WorkerFailed, match="no funds"):
+        account.handlers.reject.submit().reply()
+
+
+def test_a_delayed_message_is_delivered_unless_it_is_cancelled(env, client):
+    account = client.worker("Account", unique())
+    receipt = account.send({"type": "deposit", "args": [100]}, delay=timedelta(seconds=50))
+    late = account.handlers.deposit.submit(10, at=env.now() + timedelta(hours=1))
+    assert (late.status(), "due_ms" in receipt) == ("delayed", True)
+    assert [client.message(receipt["message"]).cancel(), late.cancel(), late.cancel()] == [True] * 3
+    with pytest.raises(troupe.NotDelivered) as caught:
+        late.reply()
+    assert caught.value.outcome == late.status() == "withdrawn"
+    soon = account.handlers.deposit.submit(1, delay=0.05)
+    assert (soon.reply(), soon.cancel()) == (1, False)
+
+
+def test_a_start_delivers_its_message_to_a_new_or_running_run(client):
+    account, deposit = client.worker("Account", unique()), {"type": "deposit", "args": [5]}
+    first, second = (account.start(message=deposit, deliver=True) for _ in range(2))
+    assert (first.created, second.created, first.id) == (True, False, second.id)
+    assert (first.message.reply(), second.message.reply()) == (5, 10)
+    account.kill()
+    with pytest.raises(troupe.WorkerFailed):
+        first.result()
+    with pytest.raises(troupe.NotDelivered):
+        account.start(message=deposit, deliver=True)
+    third = account.start(message=deposit, deliver=True, again=True)
+    assert third.created and third.id != first.id and third.message.reply() == 5
+
+
 def test_failures_carry_their_value(client):
     with pytest.raises(troupe.WorkerFailed, match="out of stock") as caught:
         client.worker("Failing", unique()).start({"item": "pear"}).result()
@@ -187,6 +231,7 @@ def test_settings_come_from_the_environment(connect, env, dead_url, monkeypatch)
         connect().worker("Echo", "1").start()
 
 
+@pytest.mark.long
 async def test_many_waits_do_not_starve_a_write(env):
     async with troupe.AsyncClient(env.url) as client:
         account = client.worker("Account", unique())

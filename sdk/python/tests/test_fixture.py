@@ -115,6 +115,7 @@ def test_problems_at_startup_name_their_cause(tmp_path):
         Environment(binary=tmp_path / "missing")
 
 
+@pytest.mark.long
 def test_the_node_ends_when_the_test_process_is_killed(tmp_path, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     program = "import troupe.testing as t; env = t.Environment(); print(env.url, flush=True); input()"
@@ -125,6 +126,7 @@ def test_the_node_ends_when_the_test_process_is_killed(tmp_path, monkeypatch):
     wait_until(lambda: not is_listening(url))
 
 
+@pytest.mark.long
 def test_a_failed_test_shows_the_log_and_leaves_nothing(pytester, monkeypatch):
     temporary = pytester.mkdir("temporary")
     monkeypatch.setenv("TMPDIR", str(temporary))

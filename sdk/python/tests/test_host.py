@@ -1,10 +1,13 @@
 """Services against a real node."""
 
 import asyncio
+import builtins
 import contextvars
 import functools
+import sys
 import threading
 import time
+from typing import Annotated
 
 import pytest
 from pydantic import BaseModel
@@ -51,6 +54,50 @@ def test_arguments_are_validated_by_their_annotations(service, call):
     ]:
         error = call(handler, *args)["error"]
         assert error["status"] == status and cause in error["message"]
+
+
+def test_the_context_never_takes_the_place_of_an_argument(service, call):
+    def partly(prefix, id, permanently=False, *, pool: "Unimported" = None, ctx: "Context" = None):  # noqa: F821
+        return [prefix, id, permanently, pool, ctx is troupe.context()]
+
+    class Optionally:
+        async def __call__(self, flag: "bool" = False, context: "Annotated[troupe.Context | None, 1]" = None):
+            return [flag, context is troupe.context()]
+
+    service.handler(functools.partial(partly, "p", pool="db"))
+    service.handler(Optionally(), name="optionally")
+    service.handler(lambda *ctx: ctx, name="rest")
+    assert call("partly", "a")["value"] == ["p", "a", False, "db", True]
+    assert call("optionally")["value"] == [False, True]
+    assert call("rest", 1, 2)["value"] == [1, 2]
+
+
+def test_the_accessor_works_only_while_its_handler_runs(service, call):
+    kept = []
+
+    @service.handler
+    async def work():
+        kept.append(contextvars.copy_context())
+        return await asyncio.to_thread(lambda: troupe.context().attempt)
+
+    assert call("work")["value"] == 1
+    with troupe.testing.FakeContext(attempt=3):
+        assert asyncio.run(work()) == 3
+    for variables in (kept[0], contextvars.copy_context()):
+        with pytest.raises(RuntimeError, match="outside a running handler"):
+            variables.run(troupe.context)
+
+
+def test_an_exit_or_a_hidden_generator_fails_only_the_call(service, call):
+    @service.handler
+    async def leave(name):
+        raise getattr(builtins, name)
+
+    service.handler(lambda: sys.exit(3), name="threaded")
+    service.handler(lambda: (number for number in range(3)), name="generator")
+    exits = [("leave", name, name) for name in ("SystemExit", "KeyboardInterrupt", "GeneratorExit")]
+    for *request, cause in [*exits, ("threaded", "SystemExit"), ("generator", "is an iterator")]:
+        assert cause in call(*request, options={"retry": {"attempts": 1}})["error"]["message"]
 
 
 def test_the_default_handler_gets_whole_messages(service, call):

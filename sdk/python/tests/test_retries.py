@@ -2,13 +2,16 @@
 
 import json
 import pickle
+import time
+from datetime import datetime
 
 import pytest
-from support import ACCEPTED, DROP, HANG, problem
+from support import ACCEPTED, DROP, HANG, PATIENCE, problem
 
 import troupe
 
 UNKNOWN = problem(503, "E-outcome-unknown")
+REQUEST_ID = "Troupe-Request-Id"
 STREAM = {"Content_Type": "text/event-stream"}
 RUN = (202, {"instance": "W/k", "run": "r1", "status": "waiting"})
 
@@ -62,6 +65,8 @@ LATER = {"Retry_After": "3600"}
         ([UNKNOWN, problem(429, "E-busy", **LATER)], troupe.OutcomeUnknown, "E-outcome-unknown"),
         ([problem(409, "E-outcome-unknown")], troupe.OutcomeUnknown, "E-outcome-unknown"),
         ([(504, b"a proxy's page", LATER)], troupe.OutcomeUnknown, "E-outcome-unknown"),
+        ([(408, b"a proxy's page", LATER)], troupe.OutcomeUnknown, "E-outcome-unknown"),
+        ([(524, b"a proxy's page", LATER)], troupe.OutcomeUnknown, "E-outcome-unknown"),
         ([(500, b"a proxy's page")], troupe.OutcomeUnknown, "E-outcome-unknown"),
     ],
 )
@@ -118,6 +123,70 @@ def test_output_reports_gaps_and_malformed_events(connect, mock):
         list(run.output())
 
 
+END = b'event: end\ndata: {"status":"completed"}\n\n'
+
+
+def test_output_never_skips_events_silently(connect, mock):
+    tail = (200, event(7) + END, {**STREAM, "Troupe_Output_Gap": "0-7"})
+    run = connect(mock(RUN, tail).url).worker("W", "k").attach()
+    for operation in (run.sse, lambda: list(run.output())):
+        with pytest.raises(troupe.TroupeError, match="E-gone.*0-7.*skip_missing"):
+            operation()
+    assert [item.value for item in run.output(skip_missing=True)] == [7]
+    run = connect(mock(RUN, (200, event(0) + event(2), STREAM), (200, event(2), STREAM)).url).worker("W", "k").attach()
+    with pytest.raises(troupe.TroupeError, match="E-gone.*between the events 0-0 and 0-2"):
+        list(run.output())
+
+
+def test_output_survives_a_page_in_the_middle_of_an_event(connect, mock):
+    node = mock(RUN, (200, event(0) + event(1)[:20] + b"<html>\n\n", STREAM), (200, event(1) + END, STREAM))
+    assert [item.value for item in connect(node.url).worker("W", "k").attach().output()] == [0, 1]
+
+
+def test_a_foreign_or_truncated_response_is_not_used(connect, mock):
+    def own(body):
+        return lambda request: (200, body, {"Troupe_Message": "m1", REQUEST_ID: request.headers[REQUEST_ID]})
+
+    node = mock((200, "foreign", {"Troupe_Message": "m0", REQUEST_ID: "other"}), own(b'"mi'), own("mine"))
+    assert connect([node.url, node.url + "/b", node.url + "/c"]).worker("W", "k").call(1) == "mine"
+    assert len({request.headers[REQUEST_ID] for request in node.requests}) == 3
+    assert len({request.headers["Idempotency-Key"] for request in node.requests}) == 1
+
+
+def cut(response):
+    """A proxy's reaction to a request that has been open for a while."""
+    return lambda request: time.sleep(0.25) or response
+
+
+def test_a_call_continues_with_shorter_waits_after_a_cut(connect, mock):
+    turn = {"outcome": {"status": "waiting"}}
+    node = mock(cut((504, b"<html>")), (202, ACCEPTED[1] | turn), (200, {"status": "applied", "reply": 5}))
+    assert connect(node.url, timeout=0.01).worker("W", "k").call(1) == 5
+    first, probe, poll = node.requests
+    assert probe.path.endswith("wait=commit") and probe.headers["Troupe-Expect-Reply"] == "true"
+    assert probe.headers["Idempotency-Key"] == first.headers["Idempotency-Key"]
+    assert first.headers["Prefer"] is None and 0 < float(poll.headers["Prefer"].removeprefix("wait=")) < 30
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("how", [DROP, (408, b""), (502, b""), (524, b""), (200, b"<html>"), UNKNOWN])
+def test_waits_outlast_cuts_even_if_the_node_ignores_prefer(connect, mock, how):
+    pending = (200, {"status": "applied", "outcome": {"status": "waiting"}})
+    node = mock(*[cut(how), pending] * 2, (200, {"status": "applied", "reply": 5}))
+    assert connect(node.url, timeout=0.01).message("m1").reply() == 5
+    node = mock(RUN, *[cut(how), RUN] * 2, (200, {"status": "completed", "result": 6}))
+    assert connect(node.url, timeout=0.1).worker("W", "k").attach(timeout=PATIENCE).result() == 6
+
+
+@pytest.mark.long
+def test_a_dead_cluster_behind_a_proxy_ends_a_wait(connect, mock):
+    run = connect(mock(RUN, cut((504, b"<html>"))).url, timeout=0.5).worker("W", "k").attach(timeout=PATIENCE)
+    with pytest.raises(troupe.Unavailable):
+        run.result()
+    with pytest.raises(troupe.OutcomeUnknown):
+        run.worker.call(1)
+
+
 @pytest.mark.parametrize("url", ["127.0.0.1:7070", "nats://x", "http://", "http://x:port", "http://a:pw@x", "", []])
 def test_an_invalid_url_is_rejected(url):
     with pytest.raises(troupe.TroupeError, match="invalid node URL") as caught:
@@ -134,6 +203,11 @@ def test_invalid_arguments_send_nothing(connect, mock):
         (lambda: client.worker("W").describe(), "needs an instance"),
         (lambda: client.worker("W").send(1, idempotency_key="a\nb"), "idempotency_key"),
         (lambda: client.worker("W").call({"a": float("nan")}), "NaN"),
+        (lambda: client.worker("W", "k").query("q", "x" * 2**17), "do not fit into a URL"),
+        (lambda: client.worker("W").send(1, delay=-1), "invalid duration"),
+        (lambda: client.worker("W").send(1, delay=1, wait="turn"), "only one of"),
+        (lambda: client.worker("W").submit(1, at=datetime(2030, 1, 1)), "time zone"),
+        (lambda: client.worker("W").start(deliver=True), "needs a `message`"),
         (lambda: client.answer("17"), "not an address"),
     ]:
         with pytest.raises(troupe.InvalidValue, match=cause):

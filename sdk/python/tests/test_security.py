@@ -6,7 +6,7 @@ import types
 
 import pytest
 import trustme
-from support import WORKERS, start_call, unique
+from support import WORKERS, in_child, start_call, unique
 
 import troupe
 from troupe.testing._node import Node
@@ -48,6 +48,19 @@ def test_the_token_file_is_read_for_each_request(secured, connect, tmp_path, mon
             echo.start()
     token_file.write_text(secured.admin + "\r\n", encoding="utf-16")
     assert echo.start(1).result() == 1
+
+
+@pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
+def test_a_child_leaves_the_tls_connections_of_its_parent_intact(secured, caplog):
+    with troupe.Client(secured.url, token=secured.admin, authority=secured.authority) as client:
+        run = client.worker("Ticker", unique()).start(1)
+        output = run.output()
+        next(output)
+        assert in_child(lambda: [run.status(), output.close(), client.close()]) == ["waiting", None, None]
+        with caplog.at_level("INFO", "httpx"):
+            run.worker.send({"type": "stop"})
+            assert [event.value for event in output] == ["last"]
+        assert "/outbox" not in caplog.text, "the stream did not have to reconnect"
 
 
 def test_tls_mistakes_are_not_retried(secured, env, connect):

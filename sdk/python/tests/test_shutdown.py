@@ -38,7 +38,7 @@ def working(env, service, grace=PATIENCE):
             process.kill()
 
 
-@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
+@pytest.mark.parametrize("number", [signal.SIGTERM, pytest.param(signal.SIGINT, marks=pytest.mark.long)])
 def test_a_signal_lets_running_handlers_finish(env, service, number):
     with working(env, service) as (process, run, _):
         process.send_signal(number)
@@ -48,6 +48,7 @@ def test_a_signal_lets_running_handlers_finish(env, service, number):
         assert run.result(timeout=PATIENCE)["value"] == "finished"
 
 
+@pytest.mark.long
 def test_a_second_signal_ends_the_grace_period(env, service):
     with working(env, service, grace=3600) as (process, _, _):
         process.send_signal(signal.SIGINT)
@@ -56,6 +57,7 @@ def test_a_second_signal_ends_the_grace_period(env, service):
         assert process.wait(PATIENCE) == 0
 
 
+@pytest.mark.long
 def test_a_stuck_handler_is_abandoned_and_retried_elsewhere(env, service):
     with working(env, service, grace=0.1) as (process, run, key):
         process.terminate()

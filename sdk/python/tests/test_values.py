@@ -37,7 +37,10 @@ class Login(BaseModel, frozen=True):
 
 class Team(BaseModel):
     logins: set[Login] = set()
-    numbers: Iterable[int] = ()
+
+
+class Lazy(BaseModel):
+    numbers: Iterable[int]
 
 
 class Revealed(BaseModel):
@@ -71,6 +74,8 @@ def test_keys_large_numbers_and_revealed_secrets_are_sent():
     expected = ["2026-03-04", str(UUID(int=1)), "red", str(2**70), "null", "true", "1.5", "2.0"]
     assert list(json.loads(encode(keys, "value"))) == expected
     assert json.loads(encode(Revealed(token="t"), "value")) == {"token": "t", "note": "**********"}
+    subclasses = [type("Sub", (kind,), {})(value) for kind, value in [(str, "s"), (int, 1), (float, 0.5)]]
+    assert encode(subclasses, "value") == b'["s",1,0.5]'
     assert encode([10**18, -1152921504606847000], "value") == b"[1000000000000000000,-1152921504606847000]"
 
 
@@ -101,7 +106,7 @@ def test_keys_large_numbers_and_revealed_secrets_are_sent():
         (Line(unitPrice={1: [SecretBytes(b"s")]}), "value['unitPrice'][1][0] is a secret"),
         (Line(unitPrice=Secret[int](5)), "value['unitPrice'] is a secret"),
         (Team(logins={Login(password="s")}), "value['logins'][0]['password'] is a secret"),
-        (Team(numbers=itertools.count()), "value['numbers'] is an iterator"),
+        (Lazy(numbers=itertools.count()), "value['numbers'] is an iterator"),
         ({"a": {1: 1, "1": 2}}, "value['a']['1'] collides"),
         (Line(unitPrice={Colour.RED: 1, "red": 2}), "value['unitPrice']['red'] collides"),
         (Line(unitPrice=[b"\xff"]), "value['unitPrice'][0] is binary data"),

@@ -23,6 +23,9 @@ def synchronous(client: troupe.Client) -> None:
     assert_type(run.result(result_type=Receipt).total, int)
     assert_type(order.query("all", result_type=list[Receipt]), list[Receipt])
     assert_type(order.call({}, result_type=TypeAdapter[int | None](int | None)), int | None)
+    assert_type(order.handlers.pay.submit(5, delay=60).reply(result_type=Receipt), Receipt)
+    assert_type(order.start(message=1, deliver=True).message.cancel(), bool)
+    assert_type(troupe.context().key, str)
     assert_type(order.stub(Till).pay(5), Receipt)
     print(run.result(result_type=Receipt).totl)  # error
     print(order.call({}, result_type=Receipt).totl)  # error

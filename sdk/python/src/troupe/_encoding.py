@@ -219,9 +219,9 @@ def _check_fields(value: Any, dumped: Any) -> bool:
     if isinstance(value, BaseModel):
         return _check_fields(_fields(value), dumped)
     if hasattr(type(value), "get_secret_value"):
-        if dumped is not None and value.get_secret_value() not in ("", b"", dumped):
-            if dumped == str(value) or _MASK in repr(dumped):
-                raise _Refusal(_SECRET)
+        is_intact = dumped is None or value.get_secret_value() in ("", b"", dumped)
+        if not is_intact and (dumped == str(value) or _MASK in repr(dumped)):
+            raise _Refusal(_SECRET)
         return True
     if not isinstance(value, (dict, *_SEQUENCES)):
         _refuse_iterator(value)

@@ -154,10 +154,16 @@ class Execution(Context):
             else:
                 ending = self._success(await (started or handler.invoke(self._message, self)))
         except BaseException as error:
-            if isinstance(error, GeneratorExit | KeyboardInterrupt) and self._owner.forks == _forks.count:
+            if self._owner.forks == _forks.count and self._is_from_outside(error):
                 raise
             ending = self._failure(error)
         self._returned(ending)
+
+    def _is_from_outside(self, error: BaseException) -> bool:
+        """Returns whether the error may be Ctrl-C or the collection of the task, instead of the handler's own."""
+        if isinstance(error, GeneratorExit):
+            return asyncio.current_task(self._owner.loop) is not self.task
+        return isinstance(error, KeyboardInterrupt) and _forks.can_be_interrupted()
 
     def _run_sync(self, handler: Handler) -> Callable[[], None]:
         try:

@@ -52,6 +52,11 @@ def on_stop_signal(listener: Callable[[], object]) -> Iterator[None]:
                     signal.signal(each, handler)
 
 
+def can_be_interrupted() -> bool:
+    """Returns whether SIGINT can raise an exception in this thread."""
+    return threading.current_thread() is threading.main_thread() and not _listeners
+
+
 def _notify(*_: object) -> None:
     for listener in _listeners:
         listener()

@@ -29,6 +29,7 @@ from troupe._steps import Emit, Operation, Response, Sleep
 from troupe._values import Duration, adapter_for, convert, milliseconds
 
 _REPLY_SECONDS_MIN = 0.25
+_COMMENT_SECONDS = 5.0
 
 
 class Filter(TypedDict, total=False):
@@ -325,14 +326,17 @@ class Operations:
 
     def relay(self, run: Address, after: str | None, skip_missing: bool) -> Operation[None]:
         """Emits a comment once the stream is open, and then its events."""
-        is_open = False
+        opened_at: float | None = None
 
-        def present(name: str, data: Any) -> bytes:
+        def present(name: str, data: Any) -> bytes | None:
             if name == "message":
                 return format_event(data["message"], field=f"id: {data['id']}")
             if name == "open":
-                nonlocal is_open
-                is_open = True
+                nonlocal opened_at
+                # A reader that reconnects for each item, on a new event loop, must not get only comments.
+                if opened_at is not None and time.monotonic() - opened_at < _COMMENT_SECONDS:
+                    return None
+                opened_at = time.monotonic()
             if name == "end":
                 # The reader is typically a browser, to which the result and the stack trace should not leak.
                 return format_event({"status": data["status"]}, field="event: end")
@@ -341,7 +345,7 @@ class Operations:
         try:
             yield from self._stream(run, OutputReader(present, after, skip_missing, None))
         except TroupeError as error:
-            if not is_open or isinstance(error, Unavailable):
+            if opened_at is None or isinstance(error, Unavailable):
                 raise
             # The response has begun, so only an event can tell the reader why it ends.
             yield Emit(format_event({"code": error.code, "message": error.message}, field="event: error"))
