@@ -27,12 +27,13 @@ payment = troupe.Service("Payment")
 
 
 @payment.handler
-async def charge(request: ChargeRequest, ctx: troupe.Context) -> Charge:
+async def charge(request: ChargeRequest) -> Charge:
     if request.cents > CARD_LIMIT_CENTS:
         # Any other exception would be retried.
         raise troupe.FinalError("the card was declined", status=402)
     # A request can arrive twice, for example after a crash, but always with the same key.
-    return charges.setdefault(ctx.key, Charge(str(uuid.uuid4()), request.order, request.cents))
+    key = troupe.context().key
+    return charges.setdefault(key, Charge(str(uuid.uuid4()), request.order, request.cents))
 
 
 @payment.handler
