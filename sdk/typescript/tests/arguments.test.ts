@@ -74,13 +74,18 @@ test("null selects a default value, because that is how a worker's undefined arr
   assert.deepEqual(call("run: (a, b = true, ctx) => [a, b, ctx.key]", [null, null, null]), [null, true, "K"]);
 });
 
+test("a bound function is analysed like the function that it calls", () => {
+  assert.equal(call("run: ((order, ctx) => ctx.key).bind(null)", [1]), "K");
+  assert.equal(call("run: ((id, permanently) => permanently === undefined).bind(null)", [1]), true);
+});
+
 test("a handler that cannot be analysed is not run on a guess, and an option settles it", t => {
   const warned = warnings(t);
-  for (const source of ["run: charge.bind(null)", "run: (e,t)=>charge(e,t)", "run: (...args) => args.at(-1).key"]) {
+  for (const source of ["run: new Proxy(charge, {})", "run: (e,t)=>charge(e,t)", "run: (...args) => args.at(-1).key"]) {
     assert.throws(() => call(source, [1]), { name: "TroupeError", message: /cannot tell whether `S.run`.*context: \{ run: INDEX/ });
     assert.equal(call(source, [1], { context: { run: 1 } }), "K");
   }
-  assert.equal(call("run: charge.bind(null)", [1], { context: false }), undefined);
+  assert.equal(call("run: new Proxy(charge, {})", [1], { context: false }), undefined);
   assert.equal(warned().length, 2);
   assert.equal(call("run: (...args) => charge(...args)", [1]), undefined);
   assert.equal(call("run: (order, call) => charge(order, call)", [1]), undefined);

@@ -3,6 +3,7 @@
 
 import { parseExpressionAt, type AnyNode, type Function as FunctionNode, type ObjectPattern, type Pattern } from "acorn";
 import { ancestor } from "acorn-walk";
+import { sourceOf } from "./source.js";
 
 export interface Signature {
   /**
@@ -18,7 +19,7 @@ export interface Signature {
   index: number;
   /** The positions of the parameters with a default value. */
   defaults: readonly number[];
-  /** Whether the real parameters are out of sight, as in a bound function or a wrapper. */
+  /** Whether the real parameters are out of sight, as in a wrapper. */
   isOpaque: boolean;
   /** Whether the handler reads members of the parameter, which therefore must be an object. */
   readsMembers?: boolean;
@@ -35,7 +36,7 @@ const CONTEXT = /^_*(context|ctxt|cx|\w+Ctx|(troupe|service|handler|call)Context
 const MEANINGLESS = /^_*(?!(id|to|at|by|on|ms|ip)$)([\w$]{1,2}|(arg|args|param|ref)_?\d+)$/;
 
 export function signatureOf(handler: Function): Signature {
-  const source = Function.prototype.toString.call(handler);
+  const source = sourceOf(handler);
   const node = parseFunction(source);
   // With a length of 1, any further parameter has a default value, and is therefore data.
   if (!node) return { ...opaque(handler, []), isOpaque: handler.length !== 1 };
@@ -63,7 +64,7 @@ function opaque({ length }: Function, defaults: number[]): Signature {
   return { role: length > 1 ? "unknown" : "data", index: length - 1, defaults, isOpaque: true };
 }
 
-/** Returns `undefined` for native code, which includes bound functions and proxies. */
+/** Returns `undefined` for native code, which includes proxies. */
 function parseFunction(source: string): FunctionNode | undefined {
   // The source is taken out of its module and class.
   const options = {
