@@ -147,17 +147,6 @@ impl Client {
         self.read(self.post_request(path, idempotency_key)?.send_json(body))
     }
 
-    /// Like [`Client::post`], for a message whose reply the caller will fetch.
-    pub fn ask(
-        &self,
-        path: &str,
-        message: &api::JsonText,
-        idempotency_key: Option<&str>,
-    ) -> anyhow::Result<api::Accepted> {
-        let request = self.post_request(path, idempotency_key)?;
-        self.read(request.header(api::EXPECT_REPLY, "true").send_json(message))
-    }
-
     fn post_request(
         &self,
         path: &str,
@@ -274,9 +263,7 @@ fn problem(response: &mut ureq::http::Response<ureq::Body>) -> anyhow::Error {
     let status = response.status();
     match response.body_mut().read_json::<Problem>() {
         Ok(problem) => anyhow::Error::new(problem),
-        Err(_) if status.is_server_error() => {
-            anyhow!("the node, or a proxy before it, returned {status}")
-        }
+        Err(_) if status.is_server_error() => waits::ProxyError(status).into(),
         Err(_) => anyhow!("the node returned {status}"),
     }
 }

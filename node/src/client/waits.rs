@@ -1,9 +1,11 @@
-//! Long polls that outlast the timeout of a proxy and the restart of a node.
+//! Messages and long polls that outlast the timeout of a proxy and the restart of a node.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use api::Problem;
+use anyhow::{anyhow, ensure};
+use api::{Accepted, Problem};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::Client;
@@ -24,7 +26,52 @@ pub fn is_transient(error: &anyhow::Error) -> bool {
     error.downcast_ref().is_none_or(Problem::is_retryable)
 }
 
+/// An error status without a problem description, which therefore does not come from a node.
+#[derive(Debug)]
+pub(super) struct ProxyError(pub(super) ureq::http::StatusCode);
+
+impl std::fmt::Display for ProxyError {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(out, "a proxy in front of the node returned {}", self.0)
+    }
+}
+
+impl std::error::Error for ProxyError {}
+
 impl Client {
+    /// Sends a message or a start, and repeats it with the same idempotency key while a proxy fails to reach a node.
+    ///
+    /// # Errors
+    /// Fails like [`Client::post`].
+    pub fn submit(
+        &self,
+        path: &str,
+        body: &impl Serialize,
+        key: Option<&str>,
+        expects_reply: bool,
+    ) -> anyhow::Result<Accepted> {
+        let random = || getrandom::u64().map_err(|error| anyhow!("cannot generate a key: {error}"));
+        let key = match key {
+            Some(key) => key.to_owned(),
+            None => format!("{:016x}{:016x}", random()?, random()?),
+        };
+        let started = Instant::now();
+        loop {
+            let request = self.post_request(path, Some(&key))?;
+            let request = request.header(api::EXPECT_REPLY, expects_reply.to_string());
+            match self.read(request.send_json(body)) {
+                Err(error) if error.is::<ProxyError>() => {
+                    ensure!(
+                        started.elapsed() < RETRY_FOR,
+                        "{error}; the request may have been applied\nhint: repeat it with `--idempotency-key {key}`"
+                    );
+                    std::thread::sleep(RETRY_DELAY);
+                }
+                result => return result,
+            }
+        }
+    }
+
     /// Sends a long poll, and repeats it until a node responds. `path` gets the length of the wait in milliseconds.
     ///
     /// # Errors
@@ -54,9 +101,11 @@ impl Client {
             {
                 return Err(error);
             }
-            let half_ms = started.elapsed().as_millis() as u64 / 2;
-            if half_ms >= WAIT_MS_MIN {
-                self.wait_ms.fetch_min(half_ms, Ordering::Relaxed);
+            // A proxy may have tried several nodes, each for the length of its timeout.
+            let open_ms = started.elapsed().min(wait).as_millis() as u64;
+            if open_ms > WAIT_MS_MIN {
+                self.wait_ms
+                    .store(WAIT_MS_MIN.max(open_ms / 4), Ordering::Relaxed);
             }
             std::thread::sleep(RETRY_DELAY);
         }

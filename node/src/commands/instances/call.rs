@@ -12,7 +12,7 @@ pub(in crate::commands) fn run(arguments: &CallArguments) -> anyhow::Result<()> 
     let message = crate::commands::json::message(&arguments.message, &arguments.args)?;
     let client = Client::new(&arguments.client);
     let key = arguments.idempotency_key.as_deref();
-    let accepted = client.ask(&messages_path(&arguments.target), &message, key)?;
+    let accepted = client.submit(&messages_path(&arguments.target), &message, key, true)?;
     let to = accepted
         .instance
         .as_deref()

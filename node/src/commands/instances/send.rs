@@ -22,11 +22,8 @@ pub(in crate::commands) fn run(arguments: &SendArguments) -> anyhow::Result<()> 
     let key = arguments.delivery.idempotency_key.as_deref();
     let client = Client::new(&arguments.client);
     super::waiting::warn(&client, name, &arguments.delivery);
-    let mut accepted: Accepted = if wait == Wait::Reply || arguments.expect_reply {
-        client.ask(&path, &message, key)?
-    } else {
-        client.post(&path, &message, key)?
-    };
+    let expects_reply = wait == Wait::Reply || arguments.expect_reply;
+    let mut accepted = client.submit(&path, &message, key, expects_reply)?;
     if wait == Wait::Reply {
         let to = accepted.instance.as_deref().unwrap_or(name);
         return super::call::print_reply(&client, to, &accepted.message, None);

@@ -1,7 +1,7 @@
 //! `troupe start`: starts a run, with an optional key, config and first message.
 
 use anyhow::bail;
-use api::{Accepted, DeployedWorkerView, Outcome, StartRequest};
+use api::{DeployedWorkerView, Outcome, StartRequest};
 
 use crate::arguments::{StartArguments, Wait};
 use crate::client::{Client, segment, with_query};
@@ -34,7 +34,7 @@ pub(in crate::commands) fn run(arguments: &StartArguments) -> anyhow::Result<()>
     let key = arguments.delivery.idempotency_key.as_deref();
     let client = Client::new(&arguments.client);
     super::waiting::warn(&client, &arguments.name, &arguments.delivery);
-    let mut accepted: Accepted = client.post(&path, &request, key)?;
+    let mut accepted = client.submit(&path, &request, key, false)?;
     if accepted.created == Some(false) {
         eprintln!("note: the instance already has a run; nothing was started");
     }
