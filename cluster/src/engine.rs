@@ -26,6 +26,11 @@ use crate::record::{Failure, HandlerError, KeptState, LabelsRecord, TurnInput};
 pub trait Engine: Send + Sync {
     /// Decodes and verifies a program.
     fn load(&self, bytes: &[u8]) -> Result<Arc<dyn Program>, String>;
+
+    /// Returns a program that the engine still has from an earlier load.
+    fn loaded(&self, _id: crate::message::ProgramId) -> Option<Arc<dyn Program>> {
+        None
+    }
 }
 
 /// A loaded program.

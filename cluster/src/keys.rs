@@ -78,6 +78,7 @@ pub(crate) const PENDING_MIGRATION: u8 = b'Z';
 pub(crate) const INDEX: u8 = b'3';
 pub(crate) const KEPT_INPUT: u8 = b'!';
 pub(crate) const DELAYED: u8 = b'@';
+pub(crate) const SHARED_PROGRAMS: u8 = b'&';
 pub(crate) const ISOLATION: u8 = b'~';
 
 /// Prefixes within [`ISOLATION`].

@@ -54,7 +54,8 @@ pub use past_settings::{deploys, limits_since, served_at, served_before};
 pub(crate) use pending_work::earliest_timer_ms;
 pub use pending_work::{PendingWork, pending_work, state_version};
 pub use programs::{
-    active_program, decoded_program, installed_program, open_states, run, shown_result,
+    active_program, decoded_program, installed_program, open_states, recent_programs, run,
+    scan_program_users, shared_program_version, shown_result,
 };
 pub use receipts::request_of_step;
 pub use schedules::{schedule_is_paused, scheduled_run};

@@ -69,6 +69,11 @@ pub trait StateRead {
     /// Returns the value of `key`.
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError>;
 
+    /// Like [`StateRead::get`], for a key that the shards of a group share. It is stored with the group's first shard.
+    fn get_shared(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.get(key)
+    }
+
     /// Returns the first `limit` pairs of the range, ascending.
     fn scan(
         &self,

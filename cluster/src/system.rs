@@ -56,6 +56,7 @@ impl System {
         for command in &entry.commands {
             let outcome = match self.apply_command(command) {
                 Ok(()) => {
+                    self.update_program_store(command)?;
                     self.state.version += 1;
                     SystemOutcome::Done {
                         version: self.state.version,
@@ -67,6 +68,18 @@ impl System {
         }
         state::save_meta(&self.state, &mut *self.store)?;
         Ok(outcomes)
+    }
+
+    /// Completes an accepted command. Unlike the rest, this reads the store, and so can fail.
+    fn update_program_store(&mut self, command: &SystemCommand) -> Result<(), SystemError> {
+        let store = &mut *self.store;
+        match command {
+            SystemCommand::InstallProgram { program } => {
+                programs::write(&self.state, store, program)
+            }
+            SystemCommand::RemovePrograms(ids) => Ok(crate::program_store::remove(store, ids, 0)?),
+            _ => Ok(()),
+        }
     }
 
     fn apply_command(&mut self, command: &SystemCommand) -> Result<(), Rejection> {
@@ -130,6 +143,7 @@ impl System {
             SystemCommand::SetOrigins(namespace, origins) => {
                 programs::set_origins(&mut self.state, store, namespace, origins)
             }
+            SystemCommand::RemovePrograms(ids) => programs::remove(&mut self.state, store, ids),
             SystemCommand::StartJob(job) => jobs::start(&mut self.state, store, job),
             SystemCommand::UpdateJob(update) => jobs::update(&mut self.state, store, update),
             SystemCommand::CancelJob(id) => {

@@ -120,6 +120,10 @@ pub enum Command {
     CancelMessage(CancelMessageRequest),
     /// Deliver a message to a running instance, or start a run with it. Requires semantics version 5.
     StartOrSend(StartOrSendRequest),
+    /// Like [`Command::Install`], once for all shards of the group. Requires semantics version 5.
+    InstallShared(InstallShared),
+    /// Remove unused programs from the group. Requires semantics version 5.
+    RemovePrograms(RemovePrograms),
 }
 
 /// A request to resume a run.
@@ -450,6 +454,24 @@ pub struct Handshake {
 pub struct Install {
     /// The encoded program. Its hash is its id.
     pub program: Bytes,
+}
+
+/// A program to store for all shards of a group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InstallShared {
+    /// The encoded program.
+    pub program: Bytes,
+    /// The version of the system state that has installed it.
+    pub version: u64,
+}
+
+/// Programs that nothing refers to.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RemovePrograms {
+    /// The programs.
+    pub programs: Vec<ProgramId>,
+    /// The version of the system state that has removed them. A program that was installed again later stays.
+    pub version: u64,
 }
 
 /// The workers to deploy and undeploy in one namespace.

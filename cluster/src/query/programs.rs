@@ -1,21 +1,75 @@
 //! Reads the programs installed in a shard, and decodes runs with them.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use bytes::Bytes;
 use transport::Namespace;
 
 use super::instances::InstanceView;
 use crate::engine::script;
 use crate::keys::{self, QueryError, decode};
+use crate::limits::PAGE_ROWS_MAX;
 use crate::message::ProgramId;
+use crate::program_store;
 use crate::record::NameRecord;
-use crate::store::StateRead;
+use crate::store::{StateRead, successor};
 
 /// Returns an encoded program.
 pub fn installed_program(
     reader: &dyn StateRead,
     program: ProgramId,
 ) -> Result<Option<Bytes>, QueryError> {
-    Ok(reader.get(&keys::program(program))?)
+    program_store::read(reader, program)
+}
+
+/// Returns the version of the system state with which the shard's group has stored a program, if it has.
+pub fn shared_program_version(
+    reader: &dyn StateRead,
+    program: ProgramId,
+) -> Result<Option<u64>, QueryError> {
+    program_store::version(reader, program)
+}
+
+/// Returns the last `count` different programs of every name that was ever deployed.
+pub fn recent_programs(
+    reader: &dyn StateRead,
+    count: usize,
+) -> Result<BTreeSet<ProgramId>, QueryError> {
+    let mut recent = BTreeMap::<Bytes, BTreeSet<ProgramId>>::new();
+    let mut until = Bytes::from_static(&[keys::SERVING_SINCE + 1]);
+    loop {
+        let page = reader.scan_back(&[keys::SERVING_SINCE], Some(&until), PAGE_ROWS_MAX)?;
+        if page.is_empty() {
+            return Ok(recent.into_values().flatten().collect());
+        }
+        for (key, bytes) in page {
+            let name = key.slice(..key.len().saturating_sub(size_of::<u64>()));
+            let programs = recent.entry(name).or_default();
+            if programs.len() < count {
+                programs.extend(decode::<Option<ProgramId>>(&key, &bytes)?);
+            }
+            until = key;
+        }
+    }
+}
+
+/// Passes a page of the records that can refer to a program to `visit`, and returns where the next page starts. A
+/// record that refers to a program contains the bytes of its id.
+pub fn scan_program_users(
+    reader: &dyn StateRead,
+    from: &[u8],
+    mut visit: impl FnMut(&[u8]),
+) -> Result<Option<Vec<u8>>, QueryError> {
+    let page = super::page(reader, from, None, PAGE_ROWS_MAX)?;
+    for (key, value) in &page {
+        match key.first() {
+            Some(&family @ (keys::PROGRAM | keys::SHARED_PROGRAMS | keys::SERVING_SINCE)) => {
+                return Ok(Some(vec![family + 1]));
+            }
+            _ => visit(value),
+        }
+    }
+    Ok(page.last().map(|(key, _)| successor(key)))
 }
 
 /// Returns a decoded program and its encoded size. Decoding is slow, so callers should cache the result.
@@ -24,7 +78,7 @@ pub fn decoded_program(
     program: ProgramId,
 ) -> Result<Option<(vm::Program, usize)>, QueryError> {
     let key = keys::program(program);
-    let Some(bytes) = reader.get(&key)? else {
+    let Some(bytes) = installed_program(reader, program)? else {
         return Ok(None);
     };
     match script::decode(&bytes) {

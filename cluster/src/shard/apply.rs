@@ -149,10 +149,8 @@ impl Shard {
             Command::Slice(slice) => commands::slice::apply(&mut self.workers, slice),
             Command::Control(control) => commands::control::apply(&mut self.workers, control),
             Command::Quota(change) => commands::quota::apply(&mut self.workers, change),
-            Command::Select(_) | Command::Split(_) => Ok(Outcome::Rejected(Rejection::new(
-                codes::MALFORMED,
-                "the command is for a group, not for a shard",
-            ))),
+            Command::Select(_) | Command::Split(_) => Ok(for_group()),
+            Command::InstallShared(_) | Command::RemovePrograms(_) => Ok(for_group()),
         }
     }
 
@@ -189,6 +187,13 @@ impl Shard {
         );
         Rejection::new(codes::DISAGREEMENT, reason)
     }
+}
+
+fn for_group() -> Outcome {
+    Outcome::Rejected(Rejection::new(
+        codes::MALFORMED,
+        "the command is for a group, not for a shard",
+    ))
 }
 
 impl Workers {

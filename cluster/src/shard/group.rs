@@ -5,6 +5,7 @@
 //! shrinks, through `Command::Split`.
 
 mod delivery;
+mod programs;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -118,7 +119,11 @@ impl ShardGroup {
     ) -> Result<ShardGroup, ShardError> {
         let shards = identity.shard.0..end;
         let open = |shard| {
-            let own = Box::new(store.at(layout.prefix(shard)));
+            let own = Box::new(
+                store
+                    .at(layout.prefix(shard))
+                    .sharing(layout.prefix(identity.shard)),
+            );
             let identity = ShardIdentity { shard, ..identity };
             let mut shard = Shard::open_with(identity, own, Arc::clone(engine))?;
             shard.workers.outbox.neighbours.shards = shards.clone();
@@ -185,6 +190,8 @@ impl ShardGroup {
             ))),
             (Command::Select(_), _) => Ok(Outcome::Done),
             (Command::Split(split), _) => self.split(*split),
+            (Command::InstallShared(install), _) => self.install(install),
+            (Command::RemovePrograms(removal), _) => self.remove_programs(removal),
             (Command::Checkpoint, _) if has_neighbours => {
                 self.execute_in_all(command)?;
                 let members = self.members.iter_mut();
@@ -258,6 +265,7 @@ impl ShardGroup {
             // The new group's leader derives the actions from the state.
             member.write()?;
         }
+        self.share_programs_with(split.at)?;
         for (first, end) in [(self.first, split.at.0), (split.at, end)] {
             let key = self.layout.prefix(first).key(&keys::GROUP_END);
             self.store.put(&key, keys::encode_record(&end));

@@ -82,6 +82,7 @@ impl KeyPrefix {
         Prefixed {
             whole,
             prefix: self,
+            shared: self,
         }
     }
 }
@@ -90,11 +91,24 @@ impl KeyPrefix {
 pub struct Prefixed<R> {
     whole: R,
     prefix: KeyPrefix,
+    shared: KeyPrefix,
+}
+
+impl<R> Prefixed<R> {
+    /// Sets the prefix of the group's first shard, for [`StateRead::get_shared`].
+    #[must_use]
+    pub fn sharing(self, shared: KeyPrefix) -> Prefixed<R> {
+        Prefixed { shared, ..self }
+    }
 }
 
 impl<R: Deref<Target: StateRead>> StateRead for Prefixed<R> {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.prefix.with(key, |key| self.whole.get(key))
+    }
+
+    fn get_shared(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.shared.with(key, |key| self.whole.get(key))
     }
 
     fn scan(
@@ -124,7 +138,9 @@ impl StateReader for Prefixed<Arc<dyn StateReader>> {
     }
 
     fn view(&self) -> Result<Box<dyn StoreView>, StoreError> {
-        Ok(Box::new(self.prefix.within(self.whole.view()?)))
+        Ok(Box::new(
+            self.prefix.within(self.whole.view()?).sharing(self.shared),
+        ))
     }
 }
 
@@ -152,6 +168,7 @@ pub struct SharedStore {
     /// Only the group's apply thread uses the handles, so the lock is never contended.
     whole: Arc<Mutex<Box<dyn StateStore>>>,
     prefix: KeyPrefix,
+    shared: KeyPrefix,
 }
 
 impl SharedStore {
@@ -161,6 +178,7 @@ impl SharedStore {
         SharedStore {
             whole: Arc::new(Mutex::new(store)),
             prefix: KeyPrefix::NONE,
+            shared: KeyPrefix::NONE,
         }
     }
 
@@ -170,7 +188,14 @@ impl SharedStore {
         SharedStore {
             whole: Arc::clone(&self.whole),
             prefix,
+            shared: prefix,
         }
+    }
+
+    /// Sets the prefix of the group's first shard, for [`StateRead::get_shared`].
+    #[must_use]
+    pub fn sharing(self, shared: KeyPrefix) -> SharedStore {
+        SharedStore { shared, ..self }
     }
 
     fn whole(&self) -> MutexGuard<'_, Box<dyn StateStore>> {
@@ -181,6 +206,10 @@ impl SharedStore {
 impl StateRead for SharedStore {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.prefix.within(&**self.whole()).get(key)
+    }
+
+    fn get_shared(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.shared.within(&**self.whole()).get(key)
     }
 
     fn scan(
@@ -253,7 +282,7 @@ impl StateStore for SharedStore {
         let reader = self.whole().reader();
         match self.prefix {
             KeyPrefix::NONE => reader,
-            prefix => Arc::new(prefix.within(reader)),
+            prefix => Arc::new(prefix.within(reader).sharing(self.shared)),
         }
     }
 

@@ -181,6 +181,8 @@ pub enum SystemCommand {
     RecordSplit(NewGroup),
     /// Set or clear the origins of workers, by name. Requires semantics version 5.
     SetOrigins(Namespace, Vec<(String, Option<WorkerOrigin>)>),
+    /// Remove programs that no shard refers to. Rejected if one serves a name. Requires semantics version 5.
+    RemovePrograms(Vec<ProgramId>),
 }
 
 /// A group as a split left it.

@@ -12,8 +12,8 @@ use crate::codes;
 use crate::entries::outcome::Rejection;
 use crate::keys;
 use crate::message::ProgramId;
-use crate::program;
 use crate::store::{StateRead, StateStore};
+use crate::{program, program_store};
 
 pub(super) fn install(
     state: &mut SystemState,
@@ -26,18 +26,62 @@ pub(super) fn install(
         workers,
         subscriptions,
     } = program::inspect(bytes, state.semantics)?;
-    if state.programs.contains_key(&id) {
-        return Ok(());
+    state.programs.entry(id).or_insert_with(|| {
+        let info = ProgramInfo {
+            bytes: bytes.len() as u64,
+            workers,
+            subscriptions,
+            installed_ms: state.time_ms,
+        };
+        store.put(&keys::system_program(id), keys::encode_record(&(id, &info)));
+        info
+    });
+    Ok(())
+}
+
+/// Stores the content of a program that [`install`] has accepted.
+pub(super) fn write(
+    state: &SystemState,
+    store: &mut dyn StateStore,
+    bytes: &Bytes,
+) -> Result<(), SystemError> {
+    let id = ProgramId(*blake3::hash(bytes).as_bytes());
+    if vm::semantics::shares_programs(state.semantics) {
+        program_store::write(store, id, bytes, 0)?;
+        store.delete(&keys::program(id));
+    } else {
+        store.put(&keys::program(id), bytes.clone());
     }
-    let info = ProgramInfo {
-        bytes: bytes.len() as u64,
-        workers,
-        subscriptions,
-        installed_ms: state.time_ms,
-    };
-    store.put(&keys::system_program(id), keys::encode_record(&(id, &info)));
-    store.put(&keys::program(id), bytes.clone());
-    state.programs.insert(id, info);
+    Ok(())
+}
+
+/// Forgets programs, unless one of them has been deployed again.
+pub(super) fn remove(
+    state: &mut SystemState,
+    store: &mut dyn StateStore,
+    ids: &[ProgramId],
+) -> Result<(), Rejection> {
+    if state
+        .names
+        .values()
+        .any(|active| ids.contains(&active.program))
+    {
+        return Err(Rejection::new(
+            codes::SUPERSEDED,
+            "one of the programs has been deployed again",
+        ));
+    }
+    for id in ids {
+        state.programs.remove(id);
+        store.delete(&keys::system_program(*id));
+        store.delete(&keys::program(*id));
+    }
+    for ((namespace, name, id), _) in state
+        .deployers
+        .extract_if(.., |(.., id), _| ids.contains(id))
+    {
+        store.delete(&keys::system_deployer(&namespace, &name, id));
+    }
     Ok(())
 }
 
@@ -125,5 +169,5 @@ pub(super) fn set_origins(
 }
 
 pub(super) fn read(store: &dyn StateRead, id: ProgramId) -> Result<Option<Bytes>, SystemError> {
-    Ok(store.get(&keys::program(id))?)
+    Ok(program_store::read(store, id)?)
 }

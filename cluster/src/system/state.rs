@@ -22,6 +22,9 @@ pub enum SystemError {
     /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// A stored program cannot be read.
+    #[error(transparent)]
+    Program(#[from] keys::QueryError),
     /// A record that this version cannot read.
     #[error(
         "E-system-corrupt: cannot decode the system group's record at key {key:02x?}: {reason}"

@@ -31,6 +31,7 @@ use crate::administration::{balance_quotas, maintain_member};
 use crate::backups::{ScheduledBackups, run_backups};
 use crate::config::{Config, EMBEDDED};
 use crate::data_directory::{lock, subdirectory};
+use crate::deployment::collect_programs;
 use crate::gateway::{Gateway, GatewayLimits, serve_bus, serve_queries};
 use crate::http::{Components, Context, Encryption, Hosts, RequestLatencies, Server, SharedState};
 use crate::jobs::run_jobs;
@@ -55,8 +56,9 @@ pub struct Node {
     pub url: String,
     groups: Groups,
     server: Server,
-    /// The background tasks: the bus gateway, subscriptions, quota balancing, jobs, the member record and backups.
-    tasks: [JoinHandle<()>; 6],
+    /// The background tasks: the bus gateway, subscriptions, quota balancing, jobs, the collection of programs, the
+    /// member record and backups.
+    tasks: [JoinHandle<()>; 7],
     sink: Option<Arc<OtlpSink>>,
     leaving: watch::Sender<bool>,
     // Held for the node's lifetime, because two nodes in one data directory would corrupt the log.
@@ -126,6 +128,7 @@ impl Node {
                 subscriptions,
                 balance_quotas(&components.administration),
                 run_jobs(&components.jobs),
+                collect_programs(&components.deployment),
                 maintain_member(&components.administration, config),
                 run_backups(backups, &gateway),
             ],

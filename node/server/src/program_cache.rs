@@ -3,19 +3,25 @@
 //! A program with npm packages takes long to verify and occupies megabytes, and every shard installs it at the same
 //! time. Small programs are not shared, so their shards do not contend for one pool of turn memory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use cluster::engine::script::ScriptEngine;
 use cluster::engine::{Engine, Program};
+use cluster::message::ProgramId;
 
 /// The encoded size from which a program is shared.
 const SHARED_BYTES_MIN: usize = 64 << 10;
 
-/// The script engine, with a cache of the large programs that some shard still uses.
+/// The number of programs that stay loaded without a user, until the shards have installed them.
+const RECENT_MAX: usize = 4;
+
+/// The script engine, with a cache of the large programs that are new, or that some shard still uses.
 #[derive(Default)]
 pub(crate) struct ProgramCache {
-    programs: Mutex<BTreeMap<[u8; 32], Weak<dyn Program>>>,
+    programs: Mutex<BTreeMap<ProgramId, Weak<dyn Program>>>,
+    /// Its lock is held during a load, so that other shards wait for it instead of repeating it.
+    recent: Mutex<VecDeque<Arc<dyn Program>>>,
 }
 
 impl Engine for ProgramCache {
@@ -23,16 +29,26 @@ impl Engine for ProgramCache {
         if bytes.len() < SHARED_BYTES_MIN {
             return ScriptEngine.load(bytes);
         }
-        let hash = blake3::hash(bytes).into();
-        // The lock is held during the load, so that other shards wait for it instead of repeating it.
-        let mut programs = self.programs.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(program) = programs.get(&hash).and_then(Weak::upgrade) {
+        let id = ProgramId(blake3::hash(bytes).into());
+        if let Some(program) = self.loaded(id) {
+            return Ok(program);
+        }
+        let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(program) = self.loaded(id) {
             return Ok(program);
         }
         let program = ScriptEngine.load(bytes)?;
+        recent.push_front(Arc::clone(&program));
+        recent.truncate(RECENT_MAX);
+        let mut programs = self.programs.lock().unwrap_or_else(PoisonError::into_inner);
         programs.retain(|_, known| known.strong_count() > 0);
-        programs.insert(hash, Arc::downgrade(&program));
+        programs.insert(id, Arc::downgrade(&program));
         Ok(program)
+    }
+
+    fn loaded(&self, id: ProgramId) -> Option<Arc<dyn Program>> {
+        let programs = self.programs.lock().unwrap_or_else(PoisonError::into_inner);
+        programs.get(&id).and_then(Weak::upgrade)
     }
 }
 
@@ -56,6 +72,8 @@ mod tests {
         assert!(Arc::ptr_eq(&first, &second));
         let weak = Arc::downgrade(&first);
         drop((first, second));
+        assert!(weak.upgrade().is_some());
+        cache.recent.lock().unwrap().clear();
         assert!(weak.upgrade().is_none());
         assert!(cache.load(&bytes).unwrap().worker("Big").is_some());
     }

@@ -7,6 +7,7 @@ mod jobs;
 mod later;
 mod overview;
 mod partial_results;
+mod programs;
 mod projects;
 mod proxies;
 mod read_your_writes;

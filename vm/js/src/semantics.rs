@@ -169,5 +169,7 @@ predicates! {
         starts_or_sends,
         /// A client's message has a record while it waits for its worker's turn, so that the client can look it up.
         records_queued_messages,
+        /// A group stores each program once, in chunks that programs share, and unused programs can be removed.
+        shares_programs,
     }
 }

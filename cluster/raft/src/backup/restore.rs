@@ -254,6 +254,7 @@ impl Restorer<'_> {
         }
         let mut all = self.open((0..count, Incarnation(1)), state.layout(), &store)?;
         all.each_mut().for_each(|shard| shard.adopt(self.cluster));
+        all.merge_programs()?;
         self.complete(&mut all, system)?;
         let position = self.position(unit.max(store.committed()) + 1)?;
         for first in state.groups.keys() {

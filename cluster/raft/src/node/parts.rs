@@ -98,6 +98,7 @@ impl Parts {
             other_problems: OnceLock::new(),
         });
         let system = SystemGroup {
+            engine: Arc::clone(&ports.engine),
             groups: Arc::clone(&opener),
             replicas: Arc::clone(&router.open),
             stores: Arc::clone(&ports.stores),

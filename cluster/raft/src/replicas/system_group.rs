@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use cluster::SystemState;
+use cluster::engine::Engine;
 use cluster::store::StoreProvider;
 use tokio::sync::watch;
 
@@ -28,6 +29,7 @@ pub(crate) struct SystemGroup {
     pub(crate) incarnations: Arc<Incarnations>,
     pub(crate) time: Arc<NodeTime>,
     pub(crate) states: watch::Sender<Arc<SystemState>>,
+    pub(crate) engine: Arc<dyn Engine>,
     pub(crate) validate_state: bool,
 }
 
@@ -52,12 +54,12 @@ impl SystemGroup {
         let home = lane.clone();
         let time = ShardTime::new(Arc::clone(&self.time));
         let stamps = Arc::clone(&time);
-        let validate_state = self.validate_state;
+        let (validate_state, engine) = (self.validate_state, Arc::clone(&self.engine));
         let opened = lane
             .run(move || -> Result<Arc<Host>, MachineError> {
                 let mut machine =
                     SystemMachine::open(stores.open(SYSTEM)?, states, version_min, stamps)?;
-                machine.validate_state = validate_state;
+                (machine.validate_state, machine.engine) = (validate_state, Some(engine));
                 Host::new(Box::new(machine), home, None)
             })
             .await;

@@ -76,7 +76,11 @@ impl Extent {
         shard: ShardId,
     ) -> Arc<dyn StateReader> {
         Arc::new(ShardReader {
-            reader: self.layout.prefix(shard).within(Arc::clone(whole)),
+            reader: self
+                .layout
+                .prefix(shard)
+                .within(Arc::clone(whole))
+                .sharing(self.layout.prefix(self.first)),
             extent: Arc::clone(self),
             shard,
         })
@@ -105,6 +109,10 @@ impl<R> ShardReader<R> {
 impl<R: StateRead> StateRead for ShardReader<R> {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.checked(self.reader.get(key))
+    }
+
+    fn get_shared(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.checked(self.reader.get_shared(key))
     }
 
     fn scan(

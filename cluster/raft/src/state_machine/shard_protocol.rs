@@ -73,6 +73,8 @@ impl Protocol for ShardProtocol {
                     body(&start.config) + body(&start.message)
                 }
                 Command::Install(install) => install.program.len(),
+                Command::InstallShared(install) => install.program.len(),
+                Command::RemovePrograms(removal) => size_of_val(&*removal.programs),
                 Command::Activate(activate) => activate.names.len() * 64,
                 Command::EffectDone(done) => match &done.result {
                     cluster::command::EffectResult::Answer(body) => body.bytes().len(),

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cluster::engine::Engine;
 use cluster::store::{Pair, StateStore, StoreError};
 use cluster::{EntryStamp, System, SystemCommand, SystemEntry, SystemOutcome, SystemState};
 use tokio::sync::watch;
@@ -21,6 +22,8 @@ pub struct SystemMachine {
     time: Arc<ShardTime>,
     /// Whether to check the invariants after every entry.
     pub(crate) validate_state: bool,
+    /// The engine of the node's shards. It loads each new program here, so that their apply threads need not.
+    pub(crate) engine: Option<Arc<dyn Engine>>,
 }
 
 impl SystemMachine {
@@ -40,6 +43,7 @@ impl SystemMachine {
             version_min,
             time,
             validate_state: false,
+            engine: None,
         };
         machine.publish();
         Ok(machine)
@@ -63,6 +67,13 @@ impl Machine for SystemMachine {
     fn apply(&mut self, _position: &Applied, data: &[u8]) -> Result<Vec<u8>, MachineError> {
         let entry = SystemEntry::decode(data).map_err(MachineError::broken)?;
         let outcomes = self.system().apply(&entry).map_err(MachineError::broken)?;
+        for command in &entry.commands {
+            if let (SystemCommand::InstallProgram { program }, Some(engine)) =
+                (command, &self.engine)
+            {
+                drop(engine.load(program));
+            }
+        }
         if self.validate_state {
             let result = self.system().state().validate();
             result.expect("an entry preserves the invariants");

@@ -17,6 +17,7 @@ pub(crate) fn apply(workers: &mut Workers, activate: &Activate) -> Result<Outcom
     if let Some(rejection) = check(workers, activate)? {
         return Ok(Outcome::Rejected(rejection));
     }
+    workers.outbox.programs.evict_replaced();
     let names = activate.names.iter();
     let assigned = names.map(|(name, program)| (name, Some(*program)));
     let removed = activate.removed.iter().map(|name| (name, None));

@@ -2,13 +2,19 @@
 
 use crate::entries::command::Install;
 use crate::entries::outcome::Outcome;
+use crate::keys;
 use crate::shard::{Outbox, ShardError, Workers};
 
 pub(crate) fn apply(workers: &mut Workers, install: &Install) -> Result<Outcome, ShardError> {
     let Outbox {
         programs, records, ..
     } = &mut workers.outbox;
-    let installed = programs.install(&mut *records.store, &install.program, records.semantics);
+    let installed = programs.verify(&install.program, records.semantics);
+    if let Ok(id) = installed {
+        records
+            .store
+            .put(&keys::program(id), install.program.clone());
+    }
     workers.run_queue()?;
     Ok(installed.map_or_else(Outcome::Rejected, |_| Outcome::Done))
 }

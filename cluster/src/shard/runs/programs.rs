@@ -1,6 +1,6 @@
 //! The programs installed in a shard, and the names that they serve.
 //!
-//! An installed program stays in the store, and is cached in memory while it is in use. Names change only through
+//! An installed program is in the store, and is cached in memory while it is in use. Names change only through
 //! activations, in order.
 
 mod migrations;
@@ -15,6 +15,7 @@ use crate::entries::outcome::Rejection;
 use crate::keys::{self, decode};
 use crate::message::ProgramId;
 use crate::program::{check_semantics, invalid};
+use crate::program_store;
 use crate::record::{NameRecord, Tick};
 use crate::shard::ShardError;
 use crate::store::{StateRead, StateStore};
@@ -59,18 +60,12 @@ impl Programs {
         Ok(programs)
     }
 
-    /// Verifies and stores a program.
-    pub(crate) fn install(
-        &mut self,
-        store: &mut dyn StateStore,
-        bytes: &bytes::Bytes,
-        semantics: u32,
-    ) -> Result<ProgramId, Rejection> {
+    /// Verifies a program that the caller then stores.
+    pub(crate) fn verify(&mut self, bytes: &[u8], semantics: u32) -> Result<ProgramId, Rejection> {
         let program = self.engine.load(bytes).map_err(|reason| invalid(&reason))?;
         check_semantics(program.is_standard(), program.edition(), semantics)?;
         let id = ProgramId(*blake3::hash(bytes).as_bytes());
         self.cache(id, program);
-        store.put(&keys::program(id), bytes.clone());
         Ok(id)
     }
 
@@ -83,8 +78,16 @@ impl Programs {
             loaded.used = true;
             return Ok(Some(Arc::clone(&loaded.program)));
         }
+        if let Some(program) = self
+            .engine
+            .loaded(id)
+            .filter(|_| matches!(program_store::version(store, id), Ok(Some(_))))
+        {
+            self.cache(id, Arc::clone(&program));
+            return Ok(Some(program));
+        }
         let key = keys::program(id);
-        let Some(bytes) = store.get(&key)? else {
+        let Some(bytes) = program_store::read(store, id)? else {
             return Ok(None);
         };
         let program = self
@@ -102,6 +105,23 @@ impl Programs {
         }
         let used = true;
         self.loaded.insert(id, Loaded { program, used });
+    }
+
+    /// Evicts the replaced programs that no turn has used since the last call.
+    pub(crate) fn evict_replaced(&mut self) {
+        let mut loaded = std::mem::take(&mut self.loaded);
+        loaded.retain(|id, loaded| std::mem::take(&mut loaded.used) || self.is_active(*id));
+        self.loaded = loaded;
+    }
+
+    pub(crate) fn forget(&mut self, id: ProgramId) {
+        self.loaded.remove(&id);
+    }
+
+    /// Returns whether a program serves any name.
+    pub(crate) fn is_active(&self, id: ProgramId) -> bool {
+        let mut records = self.names.values().flat_map(BTreeMap::values);
+        records.any(|record| record.program == Some(id))
     }
 
     #[cfg(test)]

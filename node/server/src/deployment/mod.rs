@@ -1,9 +1,11 @@
-//! Deploys scripts: compiles them, installs the programs in every shard, then activates their worker names.
+//! Deploys scripts: compiles them, installs the programs in every group, then activates their worker names.
 //!
 //! Installing before activating guarantees that a program is present wherever a message refers to it. Every step is
 //! idempotent, so deploying again completes an interrupted deploy.
 
+mod collection;
 mod conversions;
+mod install;
 mod migrate;
 mod projects;
 mod replaced;
@@ -15,9 +17,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::BuiltIn;
-use cluster::command::{Activate, Command, Install};
+use cluster::command::{Activate, Command};
 use cluster::message::ProgramId;
-use cluster::outcome::{Outcome, Rejection};
+use cluster::outcome::Rejection;
 use cluster::system::{ActivateNames, SystemCommand, SystemOutcome};
 use futures::future::try_join_all;
 use transport::{Address, Namespace};
@@ -26,6 +28,7 @@ use vm::Program;
 use crate::administration::Administration;
 use crate::gateway::{Gateway, GatewayError};
 use crate::telemetry::{operation, traced};
+pub use collection::collect_programs;
 pub use conversions::accepted_risks;
 pub use migrate::{Migration, MigrationOptions};
 pub use projects::is_same_file;
@@ -121,7 +124,10 @@ impl Deployment {
             upgraded?;
             let obsolete = self.review(namespace, scripts, &programs).await?;
             let pruned = self.pruned(namespace, scripts, &programs);
-            try_join_all(programs.iter().map(|each| self.install(&each.program))).await?;
+            try_join_all(programs.iter().map(|each| {
+                self.install(each.program.encode().into(), each.program.is_standard())
+            }))
+            .await?;
             let workers = names.len();
             self.activate(namespace, names.clone(), pruned.clone())
                 .await?;
@@ -215,22 +221,6 @@ impl Deployment {
             .collect()
     }
 
-    async fn install(&self, program: &Program) -> Result<(), GatewayError> {
-        let bytes = Bytes::from(program.encode());
-        self.record(SystemCommand::InstallProgram {
-            program: bytes.clone(),
-        })
-        .await?;
-        if program.is_standard() {
-            // A shard's leader logs the version in the background, which this deploy may overtake.
-            let version = self.gateway.system().semantics;
-            self.propose_everywhere(&Command::SetSemantics(version))
-                .await?;
-        }
-        self.propose_everywhere(&Command::Install(Install { program: bytes }))
-            .await
-    }
-
     async fn record(&self, command: SystemCommand) -> Result<u64, GatewayError> {
         match self.gateway.propose_system(command).await? {
             SystemOutcome::Done { version } => Ok(version),
@@ -239,17 +229,10 @@ impl Deployment {
     }
 
     async fn propose_everywhere(&self, command: &Command) -> Result<(), GatewayError> {
-        let proposed = self
-            .gateway
-            .shards()
-            .into_iter()
-            .map(|shard| self.gateway.propose(shard, command.clone()));
-        for outcome in try_join_all(proposed).await? {
-            if let Outcome::Rejected(refusal) = outcome {
-                return Err(GatewayError::Refused(refusal));
-            }
-        }
-        Ok(())
+        let shards = self.gateway.shards().into_iter();
+        try_join_all(shards.map(|shard| self.propose(shard, command)))
+            .await
+            .map(drop)
     }
 }
 

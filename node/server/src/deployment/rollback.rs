@@ -33,6 +33,7 @@ impl Deployment {
             .gateway
             .query_shard(home, query, Consistency::Linearisable)
             .await?;
+        let before = before.filter(|id| self.gateway.system().programs.contains_key(id));
         let before = before.ok_or_else(|| {
             let detail = format!(
                 "no previous program of {name} is known; deploy the desired script instead"

@@ -15,8 +15,9 @@ use super::replaced::COUNT_WITHIN;
 use crate::gateway::queries::Deploys;
 use crate::gateway::{Consistency, GatewayError};
 
-/// The number of listed versions without running instances. Each must be decoded for its file name.
-const VERSIONS_MAX: usize = 50;
+/// The number of listed versions without running instances. Each must be decoded for its file name. Older
+/// versions are removed once nothing refers to them.
+pub(super) const VERSIONS_MAX: usize = 50;
 
 impl Deployment {
     /// Records the client that has just deployed these workers. A failure is logged, because the deploy has succeeded.
@@ -51,7 +52,8 @@ impl Deployment {
         let (mut versions, mut seen) = (Vec::new(), BTreeSet::new());
         for (id, deployed_ms) in self.deploys(name).await?.into_iter().chain(installed) {
             let running = counted.by_program.get(&id).copied().unwrap_or(0);
-            if !seen.insert(id) || (versions.len() >= VERSIONS_MAX && running == 0) {
+            let is_removed = !versions.is_empty() && !system.programs.contains_key(&id);
+            if !seen.insert(id) || is_removed || (versions.len() >= VERSIONS_MAX && running == 0) {
                 continue;
             }
             let version = (name.namespace().clone(), name.name().to_owned(), id);

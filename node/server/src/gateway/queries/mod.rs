@@ -9,6 +9,7 @@ mod isolation;
 mod listing;
 pub(crate) mod migration_check;
 pub(crate) mod migration_preview;
+mod programs;
 mod records;
 pub(crate) mod select;
 pub mod wire;
@@ -38,6 +39,7 @@ use migration_check::MigrationTarget;
 pub use details::{Deploys, LatestRun, Links, Mailbox, RequestBodies, SendTimes};
 pub use flow::{Missed, WaitsFor};
 pub use migration_check::CheckMigration;
+pub use programs::{ProgramsInUse, RecentPrograms, SharedProgram};
 pub use records::{DetailedHistory, ProblemMembers};
 
 /// A read-only query on a shard's state.

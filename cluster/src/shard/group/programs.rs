@@ -1,0 +1,90 @@
+//! `InstallShared` and `RemovePrograms`: the programs that the shards of a group share, in its first shard's keys.
+
+use transport::ShardId;
+
+use super::ShardGroup;
+use crate::entries::command::{InstallShared, RemovePrograms};
+use crate::entries::outcome::Outcome;
+use crate::message::ProgramId;
+use crate::shard::ShardError;
+use crate::store::{SharedStore, StateRead, StateStore};
+use crate::{keys, program_store};
+
+impl ShardGroup {
+    fn store_of(&self, shard: ShardId) -> SharedStore {
+        self.store.at(self.layout.prefix(shard))
+    }
+
+    pub(super) fn install(&mut self, install: &InstallShared) -> Result<Outcome, ShardError> {
+        let outbox = &mut self.members[0].shard.workers.outbox;
+        let id = match outbox
+            .programs
+            .verify(&install.program, outbox.records.semantics)
+        {
+            Ok(id) => id,
+            Err(rejection) => return Ok(Outcome::Rejected(rejection)),
+        };
+        program_store::write(
+            &mut self.store_of(self.first),
+            id,
+            &install.program,
+            install.version,
+        )?;
+        self.remove_copies(id)?;
+        Ok(Outcome::Done)
+    }
+
+    pub(super) fn remove_programs(
+        &mut self,
+        removal: &RemovePrograms,
+    ) -> Result<Outcome, ShardError> {
+        let mut programs = removal.programs.clone();
+        programs.retain(|id| {
+            self.each()
+                .all(|shard| !shard.workers.outbox.programs.is_active(*id))
+        });
+        program_store::remove(&mut self.store_of(self.first), &programs, removal.version)?;
+        for id in programs {
+            self.remove_copies(id)?;
+            // A cached program would hide its absence on some replicas.
+            self.each_mut()
+                .for_each(|shard| shard.workers.outbox.programs.forget(id));
+        }
+        Ok(Outcome::Done)
+    }
+
+    /// Removes the copies that `Install` has stored in each shard.
+    fn remove_copies(&mut self, id: ProgramId) -> Result<(), ShardError> {
+        let key = keys::program(id);
+        for shard in self.shards() {
+            let mut store = self.store_of(ShardId(shard));
+            if store.get(&key)?.is_some() {
+                store.delete(&key);
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives the programs to the group that a split creates.
+    pub(super) fn share_programs_with(&mut self, first: ShardId) -> Result<(), ShardError> {
+        Ok(program_store::copy(
+            &mut self.store_of(self.first),
+            &mut self.store_of(first),
+        )?)
+    }
+
+    /// Takes over the programs of the groups that a restore has merged into this one.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the store fails.
+    pub fn merge_programs(&mut self) -> Result<(), ShardError> {
+        for shard in self.shards().skip(1) {
+            program_store::transfer(
+                &mut self.store_of(ShardId(shard)),
+                &mut self.store_of(self.first),
+            )?;
+        }
+        Ok(())
+    }
+}

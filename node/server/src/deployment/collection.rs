@@ -1,0 +1,159 @@
+//! Removes the programs that no instance, retained history, message or rollback needs.
+//!
+//! The leader of the system group searches all records for the ids of old programs, outside the apply threads. A search
+//! for bytes cannot overlook a kind of reference, and counts no references on the path of a message.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::command::{Command, RemovePrograms};
+use cluster::message::ProgramId;
+use cluster::system::SystemCommand;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep};
+use transport::ShardId;
+
+use super::Deployment;
+use super::versions::VERSIONS_MAX;
+use crate::gateway::queries::{self, ProgramsInUse, RecentPrograms, SharedProgram};
+use crate::gateway::{Consistency, GatewayError};
+
+const POLL_EVERY: Duration = Duration::from_secs(2);
+/// The time after which a pass is repeated without a deploy, because runs have ended and history has expired.
+const REPEAT_AFTER: Duration = Duration::from_secs(6 * 3600);
+/// The pause after a pass, as a multiple of its duration.
+const PAUSE_FACTOR: u32 = 10;
+/// The time for which a program that serves no name yet belongs to a deploy in progress.
+const DEPLOY_MS_MAX: u64 = 3_600_000;
+/// The number of programs that one pass searches for.
+const CANDIDATES_MAX: usize = 4096;
+
+/// Starts the task that collects programs while this node leads the system group.
+pub fn collect_programs(deployment: &Arc<Deployment>) -> JoinHandle<()> {
+    let deployment = Arc::clone(deployment);
+    tokio::spawn(async move {
+        let gateway = &deployment.gateway;
+        let (mut done, mut shared) = (None, BTreeSet::new());
+        loop {
+            sleep(POLL_EVERY).await;
+            let system = gateway.system();
+            let deploy = system.names.values().map(|name| name.version).max();
+            let is_done = done.is_some_and(|(last, at): (_, Instant)| {
+                last == deploy && at.elapsed() < REPEAT_AFTER
+            });
+            if is_done
+                || !gateway.groups().leads_system()
+                || !vm::semantics::shares_programs(system.semantics)
+            {
+                continue;
+            }
+            let started = Instant::now();
+            let pass = async {
+                deployment.collect().await?;
+                deployment.share_copies(&mut shared).await
+            };
+            match pass.await {
+                Ok(()) => done = Some((deploy, started)),
+                Err(error) => tracing::debug!(%error, "cannot collect programs; retrying"),
+            }
+            sleep(started.elapsed() * PAUSE_FACTOR).await;
+        }
+    })
+}
+
+impl Deployment {
+    async fn collect(&self) -> Result<(), GatewayError> {
+        let mut programs = self.candidates().await?;
+        // The shards are read at different times, so a reference that moves between two of them can escape one search.
+        for _ in 0..2 {
+            for shard in self.gateway.shards() {
+                self.retain_unused(shard, &mut programs).await?;
+            }
+        }
+        if programs.is_empty() {
+            return Ok(());
+        }
+        let candidates = self.candidates().await?;
+        programs.retain(|id| candidates.contains(id));
+        let version = self
+            .record(SystemCommand::RemovePrograms(programs.clone()))
+            .await?;
+        tracing::info!(programs = programs.len(), "removing unused programs");
+        let command = Command::RemovePrograms(RemovePrograms { programs, version });
+        for first in self.gateway.system().groups.keys() {
+            self.propose(*first, &command).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the programs that are not among the versions of any worker.
+    async fn candidates(&self) -> Result<Vec<ProgramId>, GatewayError> {
+        let (system, now_ms) = (self.gateway.system(), self.gateway.now_ms());
+        if system.programs.len() <= VERSIONS_MAX {
+            return Ok(Vec::new());
+        }
+        let recent = |count| {
+            self.gateway
+                .query_shard(ShardId(0), RecentPrograms(count), Consistency::Linearisable)
+        };
+        let (deployed, mut kept) = (recent(usize::MAX).await?, recent(VERSIONS_MAX).await?);
+        kept.extend(system.names.values().map(|name| name.program));
+        let candidates = system.programs.iter().filter(|(id, program)| {
+            let is_old = program.installed_ms.saturating_add(DEPLOY_MS_MAX) < now_ms;
+            !kept.contains(id) && (is_old || deployed.contains(id))
+        });
+        Ok(candidates.map(|(id, _)| *id).take(CANDIDATES_MAX).collect())
+    }
+
+    async fn retain_unused(
+        &self,
+        shard: ShardId,
+        programs: &mut Vec<ProgramId>,
+    ) -> Result<(), GatewayError> {
+        let mut next = Some(Vec::new());
+        while let Some(from) = next.filter(|_| !programs.is_empty()) {
+            let (query, started) = (
+                ProgramsInUse {
+                    programs: programs.clone(),
+                    from,
+                },
+                Instant::now(),
+            );
+            let used;
+            (used, next) = self
+                .gateway
+                .query_shard(shard, query, Consistency::Linearisable)
+                .await?;
+            programs.retain(|id| !used.contains(id));
+            // Leave the disk and the processor to clients for half of the time.
+            sleep(started.elapsed()).await;
+        }
+        Ok(())
+    }
+
+    /// Replaces the copies that each shard has of an earlier release's programs. `shared` has those known to have none.
+    async fn share_copies(&self, shared: &mut BTreeSet<ProgramId>) -> Result<(), GatewayError> {
+        let (gateway, system) = (&self.gateway, self.gateway.system());
+        shared.retain(|id| system.programs.contains_key(id));
+        for id in system.programs.keys() {
+            if shared.contains(id) {
+                continue;
+            }
+            for first in system.groups.keys() {
+                let version =
+                    gateway.query_shard(*first, SharedProgram(*id), Consistency::Linearisable);
+                if version.await?.is_some() {
+                    continue;
+                }
+                let copy =
+                    gateway.query_shard(*first, queries::Program(*id), Consistency::Linearisable);
+                if let Some(program) = copy.await? {
+                    self.install(program, true).await?;
+                }
+            }
+            shared.insert(*id);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,69 @@
+//! Stores a program in the system group and in every group of shards.
+
+use bytes::Bytes;
+use cluster::command::{Command, Install, InstallShared};
+use cluster::message::ProgramId;
+use cluster::outcome::Outcome;
+use cluster::system::SystemCommand;
+use futures::future::try_join_all;
+use transport::ShardId;
+
+use super::Deployment;
+use crate::gateway::queries::SharedProgram;
+use crate::gateway::{Consistency, GatewayError};
+
+impl Deployment {
+    pub(super) async fn install(
+        &self,
+        program: Bytes,
+        is_standard: bool,
+    ) -> Result<(), GatewayError> {
+        let version = self
+            .record(SystemCommand::InstallProgram {
+                program: program.clone(),
+            })
+            .await?;
+        let system = self.gateway.system();
+        let is_shared = vm::semantics::shares_programs(system.semantics);
+        if is_standard || is_shared {
+            // A shard's leader logs the version in the background, which this deploy may overtake.
+            self.propose_everywhere(&Command::SetSemantics(system.semantics))
+                .await?;
+        }
+        if !is_shared {
+            return self
+                .propose_everywhere(&Command::Install(Install { program }))
+                .await;
+        }
+        let id = ProgramId(blake3::hash(&program).into());
+        let command = Command::InstallShared(InstallShared { program, version });
+        try_join_all(
+            system
+                .groups
+                .keys()
+                .map(|first| self.propose(*first, &command)),
+        )
+        .await?;
+        // The shard map may not have a recent split yet.
+        for shard in self.gateway.shards() {
+            let stored =
+                self.gateway
+                    .query_shard(shard, SharedProgram(id), Consistency::Linearisable);
+            if stored.await? < Some(version) {
+                self.propose(shard, &command).await?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn propose(
+        &self,
+        shard: ShardId,
+        command: &Command,
+    ) -> Result<(), GatewayError> {
+        match self.gateway.propose(shard, command.clone()).await? {
+            Outcome::Rejected(refusal) => Err(GatewayError::Refused(refusal)),
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! Tests that a group stores each program once, and that only unused programs are removed.
+
+use std::fmt::Write;
+
+use serde_json::{Value, json};
+use tests::cluster::{Cluster, Options, troupe};
+use tests::random::Random;
+use tests::wait::{TIMEOUT, until};
+
+fn run(cluster: &Cluster, line: &str) -> Value {
+    let url = cluster.any().url();
+    let options = ["--url", &url, "--output", "json"];
+    troupe(&line.split(' ').chain(options).collect::<Vec<_>>())
+        .expect_code(0)
+        .json()
+}
+
+/// Deploys a version of a worker whose children run in all shards, and returns its hash.
+fn deploy(cluster: &Cluster, version: usize, padding: &str) -> String {
+    let source = format!(
+        "const Part = act(async () => {version});
+         export const Job = act(async () => {{
+           await receive();
+           return Promise.all([1, 2, 3, 4, 5, 6].map(() => spawn(Part, null, { result: true })));
+         }}); // {padding}"
+    );
+    let deployed = cluster.deploy(&[("job.js", &source)]);
+    deployed["programs"][0]["hash"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn versions_share_their_storage_and_survive_a_split_and_a_restore() {
+    let mut cluster = Cluster::single(&Options::default());
+    let (mut random, mut padding) = (Random::new(1), String::new());
+    while padding.len() < 400_000 {
+        write!(padding, "{:x}", random.bits()).unwrap();
+    }
+    for version in 0..4 {
+        deploy(&cluster, version, &padding);
+        run(&cluster, &format!("start Job --key {version}"));
+    }
+    run(&cluster, "cluster split 0");
+    assert_eq!(run(&cluster, "call Job/0 1"), json!(vec![0; 6]));
+    let directory = tempfile::tempdir().unwrap();
+    let backup = directory.path().join("all.backup");
+    run(&cluster, &format!("backup --to {}", backup.display()));
+    // The system group and both groups have a copy.
+    assert!(backup.metadata().unwrap().len() < 5 * padding.len() as u64);
+
+    cluster.nodes[0].kill();
+    cluster.nodes[0].lose_data();
+    let data = cluster.nodes[0].data();
+    troupe(&[
+        "restore",
+        backup.to_str().unwrap(),
+        "--data",
+        data.to_str().unwrap(),
+        "--groups",
+        "3",
+    ])
+    .expect_code(0);
+    cluster.nodes[0].restart();
+    for version in 1..4 {
+        assert_eq!(
+            run(&cluster, &format!("call Job/{version} 1")),
+            json!(vec![version; 6])
+        );
+    }
+}
+
+#[test]
+fn an_old_program_is_removed_unless_a_run_or_its_history_needs_it() {
+    let mut cluster = Cluster::single(&Options::default());
+    let running = deploy(&cluster, 0, "");
+    run(&cluster, "start Job --key running");
+    let ended = deploy(&cluster, 1, "");
+    run(&cluster, "start Job --key ended");
+    run(&cluster, "kill Job/ended");
+    let unused = deploy(&cluster, 2, "");
+    let recent: Vec<String> = (3..53)
+        .map(|version| deploy(&cluster, version, ""))
+        .collect();
+    run(&cluster, "start Job --key ended");
+    let exists = |cluster: &Cluster, hash: &str| {
+        cluster
+            .any()
+            .http()
+            .get(&format!("/v1/programs/Job/versions/{hash}"))
+            .status
+            == 200
+    };
+    until("the removal", TIMEOUT, || {
+        (!exists(&cluster, &unused)).then_some(())
+    });
+    cluster.nodes[0].kill();
+    cluster.nodes[0].restart();
+    assert!(
+        [&running, &ended, &recent[0]]
+            .iter()
+            .all(|hash| exists(&cluster, hash))
+    );
+    assert_eq!(run(&cluster, "call Job/running 1"), json!(vec![0; 6]));
+    run(&cluster, "verify Job --complete");
+    assert_eq!(
+        run(&cluster, "versions Job")["versions"]
+            .as_array()
+            .unwrap()
+            .len(),
+        50
+    );
+
+    assert_eq!(deploy(&cluster, 2, ""), unused);
+    run(&cluster, "start Job --key again");
+    assert_eq!(run(&cluster, "call Job/again 1"), json!(vec![2; 6]));
+}
