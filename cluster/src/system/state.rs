@@ -75,7 +75,7 @@ pub struct Member {
     pub http: String,
     /// Whether it accepts replicas and leadership.
     pub state: MemberState,
-    /// The semantics versions that its binary supports.
+    /// The semantics versions that its binary supports, or [`Semantics::held_at`] while it holds an upgrade.
     pub semantics: Semantics,
 }
 
@@ -99,6 +99,16 @@ impl Default for Semantics {
 }
 
 impl Semantics {
+    /// Returns the range that a member records to hold an upgrade: only the active version, although its binary supports
+    /// a later one. Earlier releases can read this, and do not raise the version above it.
+    #[must_use]
+    pub const fn held_at(version: u32) -> Semantics {
+        Semantics {
+            oldest: version,
+            latest: version,
+        }
+    }
+
     /// Returns whether the range contains the version.
     #[must_use]
     pub fn contains(self, version: u32) -> bool {
@@ -228,6 +238,31 @@ impl SystemState {
             shard_count: self.shard_count,
             groups: self.founding_groups,
         }
+    }
+
+    /// Returns whether a member holds the active semantics version until an operator finalizes the upgrade.
+    #[must_use]
+    pub fn is_holding(&self, member: &Member) -> bool {
+        // The first release has this range because it supports nothing else.
+        self.semantics > vm::semantics::OLDEST
+            && member.semantics == Semantics::held_at(self.semantics)
+    }
+
+    /// Returns the versions that a member's binary supports. Upgrades skip no release, so a member that holds one runs
+    /// this release.
+    #[must_use]
+    pub fn supported_by(&self, member: &Member) -> Semantics {
+        if self.is_holding(member) {
+            Semantics::default()
+        } else {
+            member.semantics
+        }
+    }
+
+    /// Returns whether any member holds the upgrade.
+    #[must_use]
+    pub fn is_upgrade_held(&self) -> bool {
+        self.members.values().any(|member| self.is_holding(member))
     }
 
     /// Returns the first shard of the group that has `shard`.

@@ -30,6 +30,9 @@ pub struct ClusterView {
     /// The active semantics version. It pins how scripts behave, so that nodes of different releases agree.
     #[serde(default)]
     pub semantics: u32,
+    /// Whether a later semantics version waits for an operator to finalize the upgrade. Default: false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub upgrade_held: bool,
     /// The target number of replicas per shard. Shards have fewer if there are not enough nodes.
     #[serde(default)]
     pub replicas: u32,
@@ -221,7 +224,7 @@ pub struct PlacementView {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SemanticsRequest {
-    /// The semantics version to activate. Every member must support it.
+    /// The semantics version to activate. Every member must support it. This also finalizes a held upgrade.
     pub to: u32,
 }
 

@@ -100,6 +100,10 @@ pub struct NodeArguments {
     /// Take the place of a silent member with the same name: move its replicas at once, then remove it
     #[arg(long, env = "TROUPE_REPLACE_MEMBER")]
     pub replace_member: bool,
+    /// After an upgrade, keep the behaviour and the stored formats of the previous release until `troupe cluster
+    /// finalize`, so that the cluster can return to that release
+    #[arg(long, env = "TROUPE_HOLD_UPGRADE")]
+    pub hold_upgrade: bool,
     /// NATS server that connects nodes and services, as nats://HOST:PORT, or `embedded` for a single node without NATS
     #[arg(long, env = "TROUPE_BUS", value_name = "URL")]
     pub bus: Option<String>,

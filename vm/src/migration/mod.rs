@@ -189,7 +189,8 @@ impl Plan {
             .as_mut()
             .filter(|_| !js::semantics::checks_migrations(semantics))
         {
-            let reason = "async workers cannot migrate until the upgrade of all nodes has finished";
+            let reason = "async workers cannot migrate until all nodes are upgraded; if the upgrade is held, run \
+                          `troupe cluster finalize`";
             **tasks = tasks::TaskPlan::refusing(Blocker::Failed(reason.to_owned()));
         }
         if js::semantics::guards_migrations(semantics) {

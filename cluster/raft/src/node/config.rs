@@ -23,6 +23,8 @@ pub struct Config {
     pub discovery: Discovery,
     /// Whether to recover the system group with this node as its only member, after it lost its quorum.
     pub recover_system: bool,
+    /// Whether a later semantics version stays inactive until an operator finalizes the upgrade.
+    pub hold_upgrade: bool,
     /// The parameters of a cluster that this node forms.
     pub founding: Founding,
     /// Receives the startup progress.
@@ -65,6 +67,7 @@ impl Config {
             info,
             discovery,
             recover_system: false,
+            hold_upgrade: false,
             founding,
             startup: Startup::default(),
             latencies: Latencies::default(),

@@ -190,6 +190,40 @@ async fn the_semantics_version_rises_once_all_nodes_are_upgraded() {
     agree(&[&nodes[0], &nodes[1], &back]).await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_held_upgrade_outlasts_the_setting_and_admits_the_earlier_release() {
+    let network = MemoryNetwork::default();
+    let machines = machines(&network, 3);
+    let starts = (0..3).map(|at| machines[at].start(with_semantics(at as u64 + 1, 1, 4)));
+    let started = futures::future::join_all(starts).await;
+    let mut nodes: Vec<Groups> = started.into_iter().map(Result::unwrap).collect();
+    // Only one start has the setting. Its node then returns to the earlier release, and is upgraded again.
+    let restarts = [
+        (0, 5, false),
+        (1, 5, true),
+        (2, 5, false),
+        (1, 4, false),
+        (1, 5, false),
+        (0, 5, false),
+    ];
+    for (step, (at, latest, hold_upgrade)) in restarts.into_iter().enumerate() {
+        assert!(nodes[at].wait_ready(TIMEOUT).await);
+        nodes[at].shutdown().await;
+        let mut config = with_semantics(at as u64 + 1, 1, latest);
+        config.hold_upgrade = hold_upgrade;
+        nodes[at] = machines[at].start(config).await.unwrap();
+        write(&nodes[at], 0, step as u64).await;
+        eventually("every upgraded member holds the upgrade", || async {
+            let state = nodes[at].system_state();
+            let holding = state.members.values().filter(|one| state.is_holding(one));
+            holding.count() == [0, 2, 3, 2, 3, 3][step]
+        })
+        .await;
+    }
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert_eq!(nodes[0].system_state().semantics, 4);
+}
+
 /// Broadcasts heartbeats with an unknown protocol version.
 fn broadcast_unknown_version(network: &MemoryNetwork) -> tokio::task::JoinHandle<()> {
     let bus = network.bus(NodeId(99));

@@ -98,11 +98,16 @@ impl Administration {
         result
     }
 
-    /// Raises the cluster's semantics version.
+    /// Raises the cluster's semantics version, which finalizes a held upgrade.
     ///
     /// # Errors
-    /// If a member does not support it (`E-semantics`), or the system group has no leader in time.
+    /// If a member does not support it, or is silent during a hold (`E-semantics`), or the system group has no leader in
+    /// time.
     pub async fn raise_semantics(&self, to: u32) -> Result<(), GatewayError> {
+        let system = self.gateway.system();
+        if system.is_upgrade_held() && to > system.semantics {
+            return self.gateway.finalize_upgrade(to).await;
+        }
         self.change(SystemCommand::RaiseSemantics { to }).await
     }
 

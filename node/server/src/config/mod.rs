@@ -37,6 +37,10 @@ pub struct Config {
     pub zone: Option<String>,
     /// Whether the node takes the place of a silent member with the same name, which is then removed.
     pub replace_member: bool,
+    /// Whether a new semantics version stays inactive until `troupe cluster finalize`. It is printed only if it is set,
+    /// because the previous release rejects a file that has it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub hold_upgrade: bool,
     /// `nats://HOST:PORT`, or `embedded` for a single node.
     pub bus: String,
     /// The listen address for direct connections between nodes. If unset, all traffic uses the bus.
@@ -142,6 +146,7 @@ impl Default for Config {
             name: host_name(),
             zone: None,
             replace_member: false,
+            hold_upgrade: false,
             bus: EMBEDDED.to_owned(),
             direct: None,
             direct_advertise: None,

@@ -206,6 +206,16 @@ impl Deployment {
             return Ok(None);
         }
         check_pairs(&olds, name.name(), &options.pairs)?;
+        // No async run can migrate yet, so all would be restarted, and would repeat their side effects.
+        if options.restart
+            && new
+                .worker(name.name())
+                .is_some_and(vm::WorkerDefinition::is_async)
+            && !self.gateway.supports(vm::semantics::checks_migrations)
+        {
+            let subject = format!("the migration of the async worker `{}`", name.name());
+            return Err(self.gateway.needs_upgrade(&subject));
+        }
         let semantics = self.gateway.system().semantics;
         let paths = olds.into_iter().map(|(program, old)| {
             let plan = plan(&old, new, name.name(), options)?.for_semantics(semantics);

@@ -17,7 +17,7 @@ use bytes::Bytes;
 use cluster::BuiltIn;
 use cluster::command::{Activate, Command, Install};
 use cluster::message::ProgramId;
-use cluster::outcome::{Outcome, Rejection};
+use cluster::outcome::Outcome;
 use cluster::system::{ActivateNames, SystemCommand, SystemOutcome};
 use futures::future::try_join_all;
 use transport::{Address, Namespace};
@@ -138,28 +138,26 @@ impl Deployment {
         .await
     }
 
-    /// Checks that every node can run the editions of the programs.
+    /// Checks that every node can run the editions and the options of the programs.
     ///
     /// # Errors
-    /// `E-semantics` during the upgrade from a release without editions.
+    /// `E-semantics` during the upgrade from a release without them.
     pub fn check_editions(&self, programs: &[Deployed]) -> Result<(), GatewayError> {
-        let semantics = self.gateway.system().semantics;
-        let newer = programs
-            .iter()
-            .find(|each| each.program.edition() != vm::Edition::First);
-        let Some(newer) = newer.filter(|_| !vm::semantics::runs_editions(semantics)) else {
-            return Ok(());
-        };
-        let message = format!(
-            "`{}` has edition {}, which needs semantics version 5, but version {semantics} is active; finish the \
-             upgrade of all nodes and deploy again",
-            newer.file,
-            newer.program.edition().number()
-        );
-        Err(GatewayError::Refused(Rejection::new(
-            cluster::codes::SEMANTICS,
-            message,
-        )))
+        let gateway = &self.gateway;
+        for Deployed { file, program, .. } in programs {
+            let edition = program.edition();
+            if edition != vm::Edition::First && !gateway.supports(vm::semantics::runs_editions) {
+                let subject = format!("`{file}` has edition {}, which", edition.number());
+                return Err(gateway.needs_upgrade(&subject));
+            }
+            if program.workers().any(|one| one.timeout_options().is_some())
+                && !gateway.supports(vm::semantics::has_timeout_options)
+            {
+                let subject = format!("`{file}` uses `onIdle` or `onChildTimeout`, which");
+                return Err(gateway.needs_upgrade(&subject));
+            }
+        }
+        Ok(())
     }
 
     /// Deactivates a worker name. Running instances keep their program. Messages to the name are queued like requests

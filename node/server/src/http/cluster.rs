@@ -182,13 +182,17 @@ pub(super) async fn view(gateway: &Gateway) -> Result<ClusterView, GatewayError>
 }
 
 fn view_of(system: &SystemState, status: &Status) -> ClusterView {
+    let supported = |member: &cluster::system::Member| {
+        let range = system.supported_by(member);
+        [range.oldest, range.latest]
+    };
     let nodes = status.nodes.iter().map(|node| NodeView {
         id: node.member.id.0,
         name: node.member.name.clone(),
         http: node.member.http.clone(),
         zone: system.zones.0.get(&node.member.id).cloned(),
         state: state(node).to_owned(),
-        semantics: [node.member.semantics.oldest, node.member.semantics.latest],
+        semantics: supported(&node.member),
         clock_ahead_ms: node.clock_ahead_ms,
         wrong_clock: node.has_wrong_clock,
         leads: node.leads,
@@ -206,6 +210,7 @@ fn view_of(system: &SystemState, status: &Status) -> ClusterView {
         removed: status.is_removed,
         off_bus: status.is_off_bus,
         semantics: system.semantics,
+        upgrade_held: system.is_upgrade_held(),
         replicas: system.settings.replicas,
         nodes: nodes.collect(),
         backup: None,

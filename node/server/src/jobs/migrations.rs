@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use api::{MigrateRequest, MigrationView, StartMigration};
+use api::{Accept, MigrateRequest, MigrationView, StartMigration};
 use cluster::system::{Job, JobStatus};
 use serde::{Deserialize, Serialize};
 use transport::{Address, Namespace};
@@ -44,12 +44,22 @@ impl Jobs {
         let name = self
             .gateway
             .address(namespace.as_str(), &start.worker, None)?;
-        let options = MigrateRequest {
+        let mut options = MigrateRequest {
             dry_run: start.dry_run,
             accept: start.accept,
             place: start.place,
             restart: start.restart,
         };
+        if !self.gateway.supports(vm::semantics::checks_migrations) {
+            // These waive checks that are not made yet, and the previous release could not read a job that has them.
+            let later = [
+                Accept::Requests,
+                Accept::Values,
+                Accept::History,
+                Accept::Recompute,
+            ];
+            options.accept.retain(|check| !later.contains(check));
+        }
         MigrationOptions::parse(&options)?;
         let current = self.gateway.require_worker(&name).await?.to_string();
         let program = self

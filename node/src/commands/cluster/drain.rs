@@ -135,6 +135,7 @@ mod tests {
             removed: false,
             off_bus: false,
             semantics: 1,
+            upgrade_held: false,
             replicas: 3,
             nodes,
             groups: Vec::new(),

@@ -27,6 +27,7 @@ pub(super) fn run(command: &ClusterCommand) -> anyhow::Result<()> {
         ClusterCommand::Drain(arguments) => drain::run(arguments),
         ClusterCommand::Undrain(arguments) => drain::undrain(arguments),
         ClusterCommand::Semantics(arguments) => semantics::run(arguments),
+        ClusterCommand::Finalize { client } => semantics::finalize(client),
         ClusterCommand::Remove(arguments) => remove::run(arguments),
         ClusterCommand::Recover(arguments) => recover::run(arguments),
     }

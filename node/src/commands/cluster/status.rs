@@ -3,6 +3,7 @@
 use api::{BackupStatus, ClusterView, LaggingReplicaView, NodeView, ShardView};
 
 use super::names;
+use super::semantics::Hold;
 use crate::arguments::{ClientArguments, Output};
 use crate::client::Client;
 use crate::{output, timestamps};
@@ -64,6 +65,9 @@ pub(super) fn run(client: &ClientArguments) -> anyhow::Result<()> {
     group_table(&view);
     shard_table(&view);
     view.backup.iter().for_each(backups);
+    if let Some(hold) = Hold::of(&view) {
+        output::line(&format!("\n{}; {}", hold.state, hold.next_step));
+    }
     problems(&view);
     Ok(())
 }

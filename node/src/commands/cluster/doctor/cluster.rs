@@ -11,6 +11,7 @@ use super::secrets::certificate_expiry;
 use crate::arguments::{ClientArguments, Output};
 use crate::authority::Authority;
 use crate::client::Client;
+use crate::commands::cluster::semantics::Hold;
 
 /// Returns the URL of the node that runs with these settings.
 pub(super) fn url(config: &Config) -> String {
@@ -122,6 +123,7 @@ fn of(view: &ClusterView) -> Vec<Check> {
             checks
                 .into_iter()
                 .chain(lagging(view))
+                .chain(held_upgrade(view))
                 .chain(reported)
                 .collect()
         }
@@ -165,6 +167,11 @@ fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
         true => Check::doubtful(what, found, hint),
         false => Check::bad(what, found, hint),
     }
+}
+
+/// Reports a held upgrade, which withholds the corrections of the new release.
+fn held_upgrade(view: &ClusterView) -> Option<Check> {
+    Hold::of(view).map(|hold| Check::doubtful("upgrade", hold.state, hold.next_step))
 }
 
 /// Reports replicas that lag far behind their leaders.
@@ -396,6 +403,15 @@ mod tests {
             "node-2: the disk is full",
         ];
         assert_eq!(faults(&view), expected);
+    }
+
+    #[test]
+    fn a_held_upgrade_names_the_nodes_of_the_earlier_release() {
+        let mut view = cluster_view(&json!({ "semantics": 4 }));
+        assert!(!hints(&view).contains("finalize"));
+        view.upgrade_held = true;
+        (view.nodes[0].semantics, view.nodes[1].semantics) = ([1, 5], [1, 4]);
+        assert!(hints(&view).contains("upgrade node-2, then run `troupe cluster finalize`"));
     }
 
     #[test]

@@ -107,6 +107,7 @@ pub(in crate::commands) fn settings(arguments: &NodeArguments) -> anyhow::Result
         direct_authority
     );
     config.replace_member |= arguments.replace_member;
+    config.hold_upgrade |= arguments.hold_upgrade;
     config.open |= arguments.open;
     config.recover_system = arguments.recover_system;
     config.normalized()
