@@ -15,6 +15,7 @@ WRONG_VALUES = [
     ({}, "image.repository is required"),
     (IMAGE, "secrets.existingSecret is required"),
     ({**SECURED, "image": {"repository": "troupe:1.0"}}, "/image/repository"),
+    ({**SECURED, "image": {"repository": "troupe", "tag": 20270115120000123}}, "put it in quotes"),
     ({**SECURED, "replicaCount": 5}, "replicaCount"),
     ({**SECURED, "replicas": 0}, "/replicas"),
     ({**SECURED, "replicas": 2}, "replicas is 2"),
@@ -38,6 +39,7 @@ WRONG_VALUES = [
     ({**SECURED, "settings": {"shards": 0}}, "/settings/shards"),
     ({**SECURED, "settings": {"bus": "nats://a"}}, "see the value nats.url"),
     ({**SECURED, "settings": {"backup_to": "s3://a"}}, "see the value backup.to"),
+    ({**SECURED, "settings": {"hold_upgrade": True}}, "see the value holdUpgrade"),
     ({**SECURED, "shutdownDelaySeconds": 60}, "terminationGracePeriodSeconds must exceed"),
 ]
 
@@ -58,6 +60,14 @@ def variables(values):
     return {name: json.loads(value) if value.startswith('"') else value for name, value in pairs}
 
 
+def emptied(values, schema, depth):
+    """Returns the values with an empty entry for each one at this depth of the schema that they lack."""
+    if depth == 0:
+        return {**dict.fromkeys(schema), **values}
+    sections = {name: one["properties"] for name, one in schema.items() if "properties" in one}
+    return {**values, **{name: emptied(values.get(name, {}), one, depth - 1) for name, one in sections.items()}}
+
+
 class Rendering(unittest.TestCase):
     def test_every_variant_passes_the_linter(self):
         for name, values in VARIANTS.items():
@@ -76,6 +86,36 @@ class Rendering(unittest.TestCase):
             with self.subTest(values):
                 self.assertNotEqual(done.returncode, 0)
                 self.assertIn(expected, done.stderr)
+
+    def test_an_empty_value_has_its_default_or_is_turned_off(self):
+        schema = json.loads((CHART / "values.schema.json").read_text())["properties"]
+        # A subchart's condition and the globals are not values of this chart.
+        del schema["enabled"], schema["global"]
+        optional = {"resources": {}, "podSecurityContext": {}, "securityContext": {}, "minReadySeconds": 5}
+        optional |= {"shutdownDelaySeconds": 5, "direct": "auto"}
+        expected = render(SECURED)
+        self.assertEqual(render(emptied({**SECURED, **optional}, schema, 0)), expected)
+        for variant in ("secured", "everything"):
+            for depth in range(3):
+                rendered = render(emptied(VARIANTS[variant], schema, depth))
+                self.assertNotRegex(rendered, r"<nil>|<no value>|%!|: null\n", (variant, depth))
+        bare = render({**SECURED, **dict.fromkeys(optional)})
+        for text in ("runAsUser", "readOnlyRootFilesystem", "memory: 2Gi", "preStop"):
+            self.assertIn(text, expected)
+            self.assertNotIn(text, bare)
+
+    def test_numbers_and_strings_of_digits_keep_their_form(self):
+        image = {"repository": "troupe", "tag": 20270115}
+        values = {**SECURED, "image": image, "serviceAccount": {"name": "7"}, "terminationGracePeriodSeconds": 10**8}
+        rendered = render(values)
+        for line in ['image: "troupe:20270115"', 'serviceAccountName: "7"', "GracePeriodSeconds: 100000000"]:
+            self.assertIn(line, rendered)
+
+    def test_an_upgrade_is_held_by_a_variable_that_the_previous_release_ignores(self):
+        held = variables(SECURED)
+        self.assertEqual(held["TROUPE_HOLD_UPGRADE"], "true")
+        self.assertNotIn("hold", held["SETTINGS"])
+        self.assertNotIn("TROUPE_HOLD_UPGRADE", variables({**SECURED, "holdUpgrade": False}))
 
     def test_direct_connections_are_unencrypted_only_on_request(self):
         for values, expected in [

@@ -1,14 +1,17 @@
-# docs/kubernetes.md in the Troupe repository describes installation and operation.
+# docs/kubernetes.md in the Troupe repository describes installation and operation, and what an empty value means.
 
 image:
   # Required. Build the image from deploy/Dockerfile and push it to your registry.
   repository: ""
-  # Default: the chart's appVersion.
+  # Default: the chart's appVersion. Put it in quotes if it looks like a number.
   tag: ""
   # Takes precedence over the tag, as in sha256:….
   digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
+# Whether a new release of Troupe can be rolled back until you run `troupe cluster finalize`. Until then, its new
+# features are unavailable. With false, an upgrade becomes permanent when the last pod has started.
+holdUpgrade: true
 
 # The number of nodes: 3 or more, or 1 for development. Lowering it drains and removes the surplus nodes, and deletes
 # their volume claims.

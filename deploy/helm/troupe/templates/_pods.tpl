@@ -18,7 +18,9 @@ securityContext:
 {{- if $image.digest -}}
 image: "{{ $image.repository }}@{{ $image.digest }}"
 {{- else -}}
-image: "{{ $image.repository }}:{{ $image.tag | default .Chart.AppVersion }}"
+{{- /* A number in a values file is a float, which would be printed with an exponent. */ -}}
+{{- $tag := ternary $image.tag (toString (int64 $image.tag)) (kindIs "string" $image.tag) -}}
+image: "{{ $image.repository }}:{{ $tag | default .Chart.AppVersion }}"
 {{- end }}
 imagePullPolicy: {{ $image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
@@ -31,7 +33,7 @@ securityContext:
 lifecycle:
   preStop:
     sleep:
-      seconds: {{ . }}
+      seconds: {{ int . }}
 {{- end -}}
 {{- end -}}
 
@@ -73,7 +75,7 @@ affinity:
       {{- toYaml (list (dict "weight" 100 "podAffinityTerm" $host)) | nindent 6 }}
     {{- end }}
 topologySpreadConstraints:
-  - topologyKey: {{ $values.zone.label }}
+  - topologyKey: {{ quote $values.zone.label }}
     maxSkew: 1
     whenUnsatisfiable: {{ ternary "DoNotSchedule" "ScheduleAnyway" (eq $values.spread.zones "required") }}
     labelSelector:
@@ -107,10 +109,12 @@ topologySpreadConstraints:
 {{ $name }} = {{ toRawJson $value }}
 {{- end }}
 {{- end }}
-{{- if hasKey .Values.settings "limits" }}
+{{- if kindIs "map" .Values.settings.limits }}
 [limits]
 {{- range $name, $value := .Values.settings.limits }}
+{{- if not (kindIs "invalid" $value) }}
 {{ $name }} = {{ toRawJson $value }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end -}}
@@ -139,6 +143,11 @@ topologySpreadConstraints:
   value: {{ ternary "1" "3" (eq (int .Values.replicas) 1) | quote }}
 - name: TROUPE_REPLACE_MEMBER
   value: "true"
+{{- /* The previous release ignores this variable, whereas it would reject the setting in its file. */}}
+{{- if .Values.holdUpgrade }}
+- name: TROUPE_HOLD_UPGRADE
+  value: "true"
+{{- end }}
 {{- if not .Values.open }}
 - name: TROUPE_SECRETS
   value: /secrets

@@ -1,3 +1,4 @@
+{{- include "troupe.defaults" . -}}
 {{- if and .Values.tls.enabled .Values.tls.issuerRef }}
 {{- $name := include "troupe.name" . }}
 {{- $domain := include "troupe.domain" . }}
@@ -20,7 +21,7 @@ kind: Certificate
 metadata:
   {{- include "troupe.metadata" (list . "node" "") | nindent 2 }}
 spec:
-  secretName: {{ include "troupe.tlsSecret" . }}
+  secretName: {{ include "troupe.tlsSecret" . | quote }}
   issuerRef: {{ toJson .Values.tls.issuerRef }}
   privateKey:
     algorithm: ECDSA

@@ -1,3 +1,4 @@
+{{- include "troupe.defaults" . -}}
 {{- with .Values.ingress }}
 {{- if .enabled }}
 apiVersion: networking.k8s.io/v1

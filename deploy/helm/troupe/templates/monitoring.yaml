@@ -1,3 +1,4 @@
+{{- include "troupe.defaults" . -}}
 {{- with .Values.monitoring.serviceMonitor }}
 {{- if .enabled }}
 apiVersion: monitoring.coreos.com/v1

@@ -1,3 +1,4 @@
+{{- include "troupe.defaults" . -}}
 {{- if not .Values.nats.url }}
 {{- $name := printf "%s-nats" (include "troupe.name" .) }}
 {{- $tls := include "troupe.internalTls" . }}
@@ -49,7 +50,7 @@ spec:
   replicas: {{ .Values.nats.replicas }}
   serviceName: {{ $name }}-routes
   podManagementPolicy: Parallel
-  minReadySeconds: {{ .Values.minReadySeconds }}
+  minReadySeconds: {{ int .Values.minReadySeconds }}
   selector:
     matchLabels:
       {{- include "troupe.selector" (list . "nats") | nindent 6 }}
@@ -61,7 +62,7 @@ spec:
         checksum/config: {{ sha256sum $config }}
         kubectl.kubernetes.io/default-container: nats
     spec:
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
       {{- include "troupe.pod" . | nindent 6 }}
       {{- include "troupe.spread" (list . "nats") | nindent 6 }}
       {{- if $secured }}

@@ -1,8 +1,9 @@
+{{- include "troupe.defaults" . -}}
 {{- if .Values.serviceAccount.create }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ include "troupe.serviceAccount" . }}
+  name: {{ include "troupe.serviceAccount" . | quote }}
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "troupe.labels" (list . "node") | nindent 4 }}
@@ -37,6 +38,6 @@ roleRef:
   name: {{ quote $role }}
 subjects:
   - kind: ServiceAccount
-    name: {{ include "troupe.serviceAccount" . }}
+    name: {{ include "troupe.serviceAccount" . | quote }}
     namespace: {{ .Release.Namespace | quote }}
 {{- end }}

@@ -1,3 +1,4 @@
+{{- include "troupe.defaults" . -}}
 {{- $name := include "troupe.name" . -}}
 {{- $policy := "before-hook-creation,hook-succeeded" -}}
 {{- /* RBAC has no patterns for names, so list the claims of all ordinals that values.schema.json allows. */ -}}

@@ -1,3 +1,4 @@
+{{- include "troupe.defaults" . -}}
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,3 +1,4 @@
+{{- include "troupe.defaults" . -}}
 {{- $name := include "troupe.name" . -}}
 {{- $scheme := include "troupe.scheme" . -}}
 {{- $identity := and .Values.restore.from .Values.restore.identity.name -}}
@@ -10,7 +11,7 @@ spec:
   serviceName: {{ $name }}-nodes
   # No node is ready without a quorum, so pods cannot start one after another.
   podManagementPolicy: Parallel
-  minReadySeconds: {{ .Values.minReadySeconds }}
+  minReadySeconds: {{ int .Values.minReadySeconds }}
   selector:
     matchLabels:
       {{- include "troupe.selector" (list . "node") | nindent 6 }}
@@ -21,8 +22,8 @@ spec:
       annotations:
         {{- merge (dict "kubectl.kubernetes.io/default-container" "troupe") .Values.podAnnotations | toYaml | nindent 8 }}
     spec:
-      serviceAccountName: {{ include "troupe.serviceAccount" . }}
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      serviceAccountName: {{ include "troupe.serviceAccount" . | quote }}
+      terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
       {{- include "troupe.pod" . | nindent 6 }}
       {{- include "troupe.spread" (list . "node") | nindent 6 }}
       initContainers:
@@ -39,7 +40,7 @@ spec:
               value: .{{ include "troupe.peerDomain" . }}:7070
             {{- if eq .Values.zone.source "node" }}
             - name: ZONE_LABEL
-              value: {{ .Values.zone.label }}
+              value: {{ quote .Values.zone.label }}
             - name: NODE_NAME
               valueFrom:
                 fieldRef:

@@ -1,7 +1,11 @@
+{{- include "troupe.defaults" . -}}
 {{- /* Rules that span several values. values.schema.json checks each value on its own. */ -}}
 {{- $values := .Values -}}
 {{- if not $values.image.repository }}
 {{- fail "image.repository is required: build deploy/Dockerfile, push the image, and set image.repository to its name" }}
+{{- end }}
+{{- if and (kindIs "float64" $values.image.tag) (ge (float64 $values.image.tag) 1e15) }}
+{{- fail "image.tag is a number that has lost digits: put it in quotes" }}
 {{- end }}
 {{- if not (regexMatch "^[a-z]([-a-z0-9]*[a-z0-9])?$" (include "troupe.name" .)) }}
 {{- fail (printf "`%s` cannot name a Service: set fullnameOverride to a letter followed by letters, digits and dashes" (include "troupe.name" .)) }}
@@ -31,6 +35,9 @@
 {{- if and .enabled (eq (empty .existingSecret) (empty .issuerRef)) }}
 {{- fail "tls.enabled requires exactly one of tls.existingSecret and tls.issuerRef" }}
 {{- end }}
+{{- if and .issuerRef (not .issuerRef.name) }}
+{{- fail "tls.issuerRef requires tls.issuerRef.name" }}
+{{- end }}
 {{- if and (not .enabled) (or .existingSecret .issuerRef .serverName) }}
 {{- fail "tls.existingSecret, tls.issuerRef and tls.serverName have no effect: set tls.enabled=true" }}
 {{- end }}
@@ -55,7 +62,7 @@
 {{- fail "terminationGracePeriodSeconds must exceed shutdownDelaySeconds, or nodes are killed before they hand over" }}
 {{- end }}
 
-{{- $owners := dict "cluster" "cluster" "bus" "nats.url" "http" "bindAddress" "expect" "replicas" "open" "open" "secrets" "secrets.existingSecret" "zone" "zone.source" "data" "persistence" "name" "fullnameOverride" "replace_member" "replicas" }}
+{{- $owners := dict "cluster" "cluster" "bus" "nats.url" "http" "bindAddress" "expect" "replicas" "open" "open" "secrets" "secrets.existingSecret" "zone" "zone.source" "data" "persistence" "name" "fullnameOverride" "replace_member" "replicas" "hold_upgrade" "holdUpgrade" }}
 {{- range $name, $_ := $values.settings }}
 {{- $owner := get $owners $name }}
 {{- if hasPrefix "direct" $name }}{{ $owner = "direct" }}{{ end }}
