@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Builds a debug binary of the last release from this repository's history, and prints its path.
+# Builds a debug binary of a release from this repository's history, and prints its path.
 #
-#   tests/operations/released.sh
+#   tests/operations/released.sh [COMMIT]
 #
 # The first call takes several minutes; the binary is then kept in tests/.cache.
 # Exit code: 0 on success, 3 if the checkout lacks the commit, another if the build fails.
@@ -9,7 +9,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-commit=5399c47e
+commit=${1:-5399c47e}
 binary=$PWD/tests/.cache/bin/troupe-$commit
 
 if [ ! -x "$binary" ]; then

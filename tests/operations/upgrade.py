@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Upgrades three nodes from the last release, one at a time, under a load of transfers between shards.
+"""Upgrades three nodes from 5399c47e, one at a time and without a hold, under a load of transfers between shards.
 
 After each node's upgrade, another node is killed, so that each release follows the other's leaders and reads their log.
 Every transfer must be applied exactly once, also in a backup of the old cluster that is restored as one group. Exit
@@ -20,15 +20,15 @@ SHARDS = 8
 RATE = 40
 
 
-def released_binary() -> Path:
-    result = subprocess.run([Path(__file__).with_name("released.sh")], stdout=subprocess.PIPE, text=True)
+def released_binary(commit: str) -> Path:
+    result = subprocess.run([Path(__file__).with_name("released.sh"), commit], stdout=subprocess.PIPE, text=True)
     if result.returncode != 0:
-        raise (Unavailable if result.returncode == 3 else Failure)("the last release could not be built")
+        raise (Unavailable if result.returncode == 3 else Failure)(f"the release {commit} could not be built")
     return Path(result.stdout.splitlines()[-1])
 
 
 def upgrade(testbed: Testbed, options: argparse.Namespace) -> None:
-    cluster = Cluster(testbed, options.old or released_binary(), {"shards": SHARDS}, {})
+    cluster = Cluster(testbed, options.old or released_binary("5399c47e"), {"shards": SHARDS}, {})
     transfers, semantics = Transfers(cluster, RATE), cluster.status()["semantics"]
     transfers.start()
     with transfers.phase(f"the old release, semantics version {semantics}"):
@@ -62,8 +62,8 @@ def upgrade(testbed: Testbed, options: argparse.Namespace) -> None:
     check_logs(cluster)
 
 
-def read_options() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+def read_options(description: str | None) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--troupe", type=Path, required=True, help="the new binary")
     parser.add_argument("--old", type=Path, help="the old binary (default: the one that released.sh builds)")
     options = parser.parse_args()
@@ -74,5 +74,5 @@ def read_options() -> argparse.Namespace:
 
 
 if __name__ == "__main__":
-    arguments = read_options()
+    arguments = read_options(__doc__)
     main(lambda testbed: upgrade(testbed, arguments))
