@@ -9,6 +9,7 @@ pub mod backups;
 pub mod certificates;
 pub mod composition;
 pub mod config;
+mod content_coding;
 mod data_directory;
 pub mod deployment;
 pub mod gateway;

@@ -24,6 +24,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use transport::TraceContext;
 
 use super::Context;
+use crate::content_coding::{self, CodingError};
 use crate::gateway::{Delivery, GatewayError, Wait};
 
 /// The maximum number of items in a page.
@@ -99,7 +100,12 @@ impl<T: DeserializeOwned + Send> FromRequestParts<Context> for Parameters<T> {
 
 /// A complete request body within the size limit.
 pub(super) struct Body {
+    /// The content, after decompression.
     bytes: Bytes,
+    /// The body as it arrived, if it was compressed.
+    compressed: Option<Bytes>,
+    /// Whether the body must be JSON, because its `Content-Type` declares that.
+    must_be_json: bool,
     /// Whether the body is a URL-encoded form.
     is_form: bool,
     /// The `Content-Type` header, if the body is a multipart form.
@@ -139,6 +145,8 @@ impl Body {
         let charset = content_type.and_then(charset::of).map(str::to_owned);
         let multipart = content_type.filter(|_| declares(request.headers(), "multipart/form-data"));
         let multipart = multipart.map(str::to_owned);
+        let must_be_json = declares_json(request.headers());
+        let codings = codings(request.headers());
         let mut body = request.into_body().into_data_stream();
         let (mut kept, mut read, mut permit) = (BytesMut::new(), 0, None);
         while let Some(part) = next_part(&mut body).await? {
@@ -156,24 +164,82 @@ impl Body {
         if read > max {
             return Err(GatewayError::TooLarge { max });
         }
+        let (mut bytes, mut compressed) = (kept.freeze(), None);
+        if let Some(codings) = codings.filter(|_| !is_plain_text(&bytes)) {
+            // Any compressed body may turn out to be large.
+            let held = match permit.take() {
+                Some(held) => held,
+                None => acquire_permit(context).await?,
+            };
+            let (plain, held) = decompress(codings, bytes.clone(), max, held).await?;
+            permit = (read.max(plain.len()) > LARGE_BYTES).then_some(held);
+            compressed = Some(std::mem::replace(&mut bytes, plain));
+        }
         Ok(Body {
-            is_form: is_declared_form && is_form(&kept),
-            multipart: multipart.filter(|_| !looks_like_json(&kept)),
+            is_form: is_declared_form && is_form(&bytes),
+            multipart: multipart.filter(|_| !looks_like_json(&bytes)),
+            must_be_json: must_be_json && !bytes.is_empty(),
             charset,
-            bytes: kept.freeze(),
+            bytes,
+            compressed,
             _permit: permit,
         })
     }
 }
 
-/// Returns whether the body has this media type. That alone is not proof: `curl -d` declares a form for JSON.
-fn declares(headers: &HeaderMap, wanted: &str) -> bool {
+/// Returns the values of `Content-Encoding`, unless the body is not encoded.
+fn codings(headers: &HeaderMap) -> Option<String> {
+    let values = headers.get_all("content-encoding").iter();
+    let values: Vec<_> = values
+        .map(|value| String::from_utf8_lossy(value.as_bytes()))
+        .filter(|value| !value.is_empty() && !value.eq_ignore_ascii_case("identity"))
+        .collect();
+    (!values.is_empty()).then(|| values.join(","))
+}
+
+/// Returns whether a body is evidently not compressed. Some clients name their charset in `Content-Encoding`, and some
+/// proxies leave the header on a body that they have decompressed.
+fn is_plain_text(bytes: &[u8]) -> bool {
+    let is_control = |byte: &u8| *byte < b' ' && !byte.is_ascii_whitespace();
+    std::str::from_utf8(bytes).is_ok() && !bytes.iter().any(is_control)
+}
+
+/// Decompresses on another thread, which holds the permit even if the client disconnects.
+async fn decompress(
+    codings: String,
+    body: Bytes,
+    max: usize,
+    permit: OwnedSemaphorePermit,
+) -> Result<(Bytes, OwnedSemaphorePermit), GatewayError> {
+    let work = move || (content_coding::decode(&codings, &body, max), permit);
+    match tokio::task::spawn_blocking(work).await {
+        Ok((Ok(plain), permit)) => Ok((plain, permit)),
+        Ok((Err(CodingError::TooLarge), _)) => Err(GatewayError::TooLarge { max }),
+        Ok((Err(error), _)) => Err(GatewayError::BadBody(error.to_string())),
+        Err(error) => Err(GatewayError::Unavailable {
+            detail: format!("decompression was interrupted: {error}"),
+            unknown: false,
+        }),
+    }
+}
+
+fn media_type(headers: &HeaderMap) -> &str {
     let content_type = headers.get("content-type");
     let content_type = content_type
         .and_then(|content_type| content_type.to_str().ok())
         .unwrap_or("");
-    let media_type = content_type.split(';').next().unwrap_or("").trim();
-    media_type.eq_ignore_ascii_case(wanted)
+    content_type.split(';').next().unwrap_or("").trim()
+}
+
+/// Returns whether the body has this media type. That alone is not proof: `curl -d` declares a form for JSON.
+fn declares(headers: &HeaderMap, wanted: &str) -> bool {
+    media_type(headers).eq_ignore_ascii_case(wanted)
+}
+
+/// Returns whether the media type is JSON, or based on it like `application/cloudevents+json`.
+fn declares_json(headers: &HeaderMap) -> bool {
+    let last = media_type(headers).rsplit(['/', '+']).next();
+    last.is_some_and(|last| last.eq_ignore_ascii_case("json"))
 }
 
 /// Returns whether a body looks like form fields rather than JSON, even malformed JSON.
@@ -218,6 +284,16 @@ impl Body {
         &self.bytes
     }
 
+    /// Returns the body as it arrived, if it was compressed.
+    pub(super) fn compressed(&self) -> Option<&[u8]> {
+        self.compressed.as_deref()
+    }
+
+    /// Lets [`Body::parse_foreign`] accept invalid JSON, for a receiver that parses the bytes itself.
+    pub(super) fn allow_invalid_json(&mut self) {
+        self.must_be_json = false;
+    }
+
     /// Returns whether the body is a URL-encoded or multipart form.
     pub(super) fn is_form(&self) -> bool {
         self.is_form || self.multipart.is_some()
@@ -232,7 +308,8 @@ impl Body {
     }
 
     /// Parses a webhook body: as a form, as JSON (like the `Http` service parses responses), or as a string. Returns
-    /// `None` if it is not text.
+    /// `None` if it is not text. Invalid JSON is an error if the body declares JSON: its sender would not repeat an
+    /// accepted delivery, and its receiver would ignore a string.
     pub(super) fn parse_foreign(
         &self,
         context: &Context,
@@ -240,19 +317,32 @@ impl Body {
         if self.is_form() {
             return self.form().map(Some);
         }
-        let text = self.text().ok();
-        text.map(|text| json_or_string(&text, context)).transpose()
+        match self.text() {
+            Ok(text) => self.json_or_string(&text, context).map(Some),
+            Err(error) if self.must_be_json => Err(error),
+            Err(_) => Ok(None),
+        }
     }
 
     /// Like [`Body::parse_foreign`], but falls back to Latin-1, which maps each byte to one character and so loses
     /// nothing.
     pub(super) fn parse_lenient(&self, context: &Context) -> Result<vm::Data, GatewayError> {
-        match self.parse_foreign(context)? {
-            Some(value) => Ok(value),
-            None => {
-                let text: String = self.bytes.iter().map(|byte| char::from(*byte)).collect();
-                json_or_string(&text, context)
+        if self.is_form() {
+            return self.form();
+        }
+        let latin1 = |_| self.bytes.iter().map(|byte| char::from(*byte)).collect();
+        let text: std::borrow::Cow<'_, str> = self.text().unwrap_or_else(latin1);
+        self.json_or_string(&text, context)
+    }
+
+    fn json_or_string(&self, text: &str, context: &Context) -> Result<vm::Data, GatewayError> {
+        let limits = context.gateway()?.limits();
+        match vm::data::parse_foreign_json(text, limits, false) {
+            Err(error) if error.too_large || self.must_be_json => {
+                Err(GatewayError::of_json(&error, limits))
             }
+            Err(_) => Ok(vm::Data::text(text)),
+            Ok(value) => Ok(value),
         }
     }
 
@@ -273,15 +363,6 @@ impl Body {
         let refused = |error: &dyn std::fmt::Display| GatewayError::BadBody(error.to_string());
         let text = vm::data::decode_text(&self.bytes).map_err(|error| refused(&error))?;
         serde_json::from_str(&text).map_err(|error| refused(&error))
-    }
-}
-
-fn json_or_string(text: &str, context: &Context) -> Result<vm::Data, GatewayError> {
-    let limits = context.gateway()?.limits();
-    match vm::data::parse_foreign_json(text, limits, false) {
-        Err(error) if error.too_large => Err(GatewayError::of_json(&error, limits)),
-        Err(_) => Ok(vm::Data::text(text)),
-        Ok(value) => Ok(value),
     }
 }
 

@@ -272,6 +272,13 @@ fn a_token_is_a_password_for_senders_but_not_for_browsers() {
                 Content-Type: text/plain\r\n\r\nhi\r\n--b--\r\n";
     post(&multipart, form).expect(200);
     post(&multipart, &form[..form.len() - 9]).expect_problem(400, "E-bad-body");
+    for media_type in [
+        "application/json",
+        "application/vnd.shop+JSON; charset=utf-8",
+    ] {
+        post(&[("Content-Type", media_type)], r#"{"fee":NaN}"#).expect_problem(400, "E-bad-body");
+    }
+    post(&[("Content-Encoding", "br")], "\u{b}\u{3}").expect_problem(400, "E-bad-body");
     let attributes = [
         ("ce-specversion", "1.0"),
         ("ce-id", "1"),

@@ -39,10 +39,18 @@ pub(in crate::http) async fn post(
     };
     let headers = parts.headers.clone();
     let body = Body::from_request(Request::from_parts(parts, body), &context).await;
-    let body = body.map_err(IntoResponse::into_response)?;
+    let mut body = body.map_err(|error| refuse_delivery(access, name, error))?;
+    if rule.raw {
+        body.allow_invalid_json();
+    }
     if let Some((signatures, keys)) = proof {
         let now_s = unix_nanos() / 1_000_000_000;
-        let verified = signatures.verify(&keys, body.bytes(), now_s, rule.tolerance);
+        let verify = |bytes: &[u8]| signatures.verify(&keys, bytes, now_s, rule.tolerance);
+        // Providers differ in whether they sign a body before or after they compress it.
+        let verified = match body.compressed().map(verify) {
+            Some(Ok(())) => Ok(()),
+            _ => verify(body.bytes()),
+        };
         verified.map_err(|error| refuse(access, name, &error.problem()))?;
     }
     let namespace = rule.worker.namespace().as_str();
@@ -65,11 +73,8 @@ pub(in crate::http) async fn post(
         };
         gateway.deliver_webhook(call).await
     };
-    let admitted = delivered.await.map_err(|error: GatewayError| {
-        // Providers rarely show their users the response.
-        access.log_refused_webhook(name, &error.problem());
-        error.into_response()
-    })?;
+    let admitted = delivered.await;
+    let admitted = admitted.map_err(|error| refuse_delivery(access, name, error))?;
     let receipt = WebhookReceipt {
         message: admitted.receipt.message.to_string(),
         duplicate: admitted.is_duplicate(),
@@ -134,6 +139,12 @@ fn keys(access: &Access, rule: &Webhook) -> Result<Vec<hmac::Key>, Box<Problem>>
 fn refuse(access: &Access, name: &str, problem: &Problem) -> Response {
     access.log_refused_webhook(name, problem);
     problems::response(problem)
+}
+
+/// Also logs the error, because providers rarely show their users the response.
+fn refuse_delivery(access: &Access, name: &str, error: GatewayError) -> Response {
+    access.log_refused_webhook(name, &error.problem());
+    error.into_response()
 }
 
 fn unknown(context: &Context, name: &str) -> Problem {
