@@ -59,7 +59,8 @@ pub use programs::{
 pub use receipts::request_of_step;
 pub use schedules::{schedule_is_paused, scheduled_run};
 pub use services::{
-    OpenRequest, RequestPage, ServiceBacklog, open_requests, requests_waiting, service_backlog,
+    OpenRequest, RequestPage, ServiceBacklog, first_ready_requests, open_requests,
+    requests_waiting, service_backlog,
 };
 pub use settings::{limits, semantics};
 pub use sources::sources;

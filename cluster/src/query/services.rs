@@ -18,14 +18,33 @@ const BODIES_BYTES_MAX: usize = 1 << 20;
 
 /// Returns each service that has open requests in this shard with their count, including requests in flight.
 pub fn requests_waiting(reader: &dyn StateRead) -> Result<Vec<(Address, u64)>, QueryError> {
+    let services = busy_dispatchers(reader)?.into_iter();
+    Ok(services
+        .map(|service| (service.service, service.waiting))
+        .collect())
+}
+
+/// Returns when the first ready request to each service was made, in milliseconds of shard time. Requests that a
+/// service has accepted, and those that are backing off, are not ready.
+pub fn first_ready_requests(reader: &dyn StateRead) -> Result<Vec<(Address, u64)>, QueryError> {
+    let mut all = Vec::new();
+    for dispatcher in busy_dispatchers(reader)? {
+        let from = keys::requests(dispatcher.slot, RequestSection::Ready);
+        let until = keys::requests_end(dispatcher.slot, RequestSection::Ready);
+        if let Some(first) = requests_in(reader, &from, &until, 1)?.requests.first() {
+            all.push((dispatcher.service, first.message.stamp.time.millis()));
+        }
+    }
+    Ok(all)
+}
+
+fn busy_dispatchers(reader: &dyn StateRead) -> Result<Vec<DispatcherRecord>, QueryError> {
     let prefix = [keys::DISPATCHER];
     let page = reader.scan(&prefix, prefix_end(&prefix).as_deref(), PAGE_ROWS_MAX)?;
     let read = page.iter().map(|(key, bytes)| decode(key, bytes));
-    let services: Vec<DispatcherRecord> = read.collect::<Result<_, _>>()?;
-    let waiting = services.into_iter().filter(|service| service.waiting > 0);
-    Ok(waiting
-        .map(|service| (service.service, service.waiting))
-        .collect())
+    let mut services: Vec<DispatcherRecord> = read.collect::<Result<_, _>>()?;
+    services.retain(|service| service.waiting > 0);
+    Ok(services)
 }
 
 /// A summary of the open requests to one service.

@@ -369,6 +369,19 @@ impl Groups {
         self.sums(query::requests_waiting)
     }
 
+    /// Returns the age of the first ready request by service: the maximum over the shards that this node leads.
+    #[must_use]
+    pub fn request_ages_ms(&self) -> BTreeMap<Address, u64> {
+        let (mut all, now_ms) = (BTreeMap::<Address, u64>::new(), self.wall_ms());
+        for reader in readers(&self.router().led()) {
+            for (service, at_ms) in query::first_ready_requests(&*reader).unwrap_or_default() {
+                let age_ms = all.entry(service).or_default();
+                *age_ms = now_ms.saturating_sub(at_ms).max(*age_ms);
+            }
+        }
+        all
+    }
+
     /// Sums `count` over the shards that this node leads. Unreadable shards are skipped.
     fn sums(&self, count: fn(&dyn StateRead) -> Counted) -> BTreeMap<Address, u64> {
         let mut all = BTreeMap::<Address, u64>::new();

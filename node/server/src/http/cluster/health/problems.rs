@@ -1,9 +1,10 @@
-//! Lists this node's problems with subscriptions, secrets, certificates, backups and its state directory. Nodes exchange
-//! these lists, so that `troupe doctor` and `troupe cluster status` can get all of them from any node.
+//! Lists this node's problems with subscriptions, services, secrets, certificates, backups and its state directory.
+//! Nodes exchange these lists, so that `troupe doctor` and `troupe cluster status` can get them from any node.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use cluster::BuiltIn;
 use cluster_raft::status::ProblemSource;
 use cluster_raft::types::Problem;
 use cluster_store::DiskStores;
@@ -15,6 +16,12 @@ use crate::subscriptions::Subscriptions;
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 /// Warn if a certificate expires within this many days. Automatic renewal should have replaced it by then.
 const CERTIFICATE_WARNING_DAYS: u64 = 14;
+/// Warn if a service has not taken a request for this long.
+const SERVICE_WAIT_MS: u64 = 20_000;
+/// The same for a built-in service, whose requests stay queued while they are performed.
+const BUILT_IN_WAIT_MS: u64 = 300_000;
+/// The maximum number of services to report.
+const SERVICES_MAX: usize = 10;
 
 impl SharedState {
     /// Returns the source of this node's problem reports. `state` is its state directory.
@@ -35,6 +42,9 @@ fn source(context: &SharedState, damaged_state: PathBuf) -> ProblemSource {
         let mut problems = components.map_or_else(Vec::new, |all| {
             of_subscriptions(&all.gateway, &subscriptions)
         });
+        if let Some(all) = components {
+            problems.extend(of_services(&all.gateway));
+        }
         if access.as_ref().is_some_and(|access| access.is_refused())
             || encryption.as_ref().is_some_and(|one| one.is_refused())
         {
@@ -73,6 +83,28 @@ fn of_subscriptions(gateway: &Gateway, subscriptions: &Subscriptions) -> Vec<Pro
     workers
         .chain(others)
         .map(|text| Problem::error("subscription", text))
+        .collect()
+}
+
+/// Reports the services whose queue does not advance. A missing service causes no errors, because its requests wait.
+fn of_services(gateway: &Gateway) -> Vec<Problem> {
+    let mut ages = Vec::from_iter(gateway.groups().request_ages_ms());
+    ages.retain(|(service, age_ms)| match BuiltIn::of(service.name()) {
+        Some(_) => *age_ms >= BUILT_IN_WAIT_MS,
+        None => *age_ms >= SERVICE_WAIT_MS,
+    });
+    ages.sort_by_key(|(_, age_ms)| std::cmp::Reverse(*age_ms));
+    let oldest = ages.into_iter().take(SERVICES_MAX);
+    oldest
+        .map(|(service, age_ms)| {
+            let text = format!(
+                "a request has waited {} s for the service {} in the namespace {}",
+                age_ms / 1000,
+                service.name(),
+                service.namespace()
+            );
+            Problem::warning("service", text)
+        })
         .collect()
 }
 

@@ -1,5 +1,6 @@
 //! Per-worker metrics. A node reports only the shards that it leads, so the sum over all nodes is the cluster's total.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use cluster_raft::Groups;
@@ -8,6 +9,7 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
+use transport::{Address, Namespace};
 
 /// The name (without `_total`), help text and value of a per-worker counter.
 type Counter = (&'static str, &'static str, fn(&WorkerActivity) -> u64);
@@ -62,10 +64,56 @@ const COUNTERS: [Counter; 10] = [
 ];
 
 pub(super) fn encode(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::Result {
-    let activity = groups.activity();
+    let instances = groups.instance_counts();
+    encode_counters(out, &activity(groups, instances.keys()))?;
+    let (metric, help) = ("troupe_worker_mailbox_messages", "Messages in mailboxes");
+    let mut family = out.encode_descriptor(metric, help, None, MetricType::Gauge)?;
+    for (worker, count) in groups.backlog() {
+        let labels = [
+            ("namespace", worker.namespace().as_str()),
+            ("worker", worker.name()),
+        ];
+        ConstGauge::new(count).encode(family.encode_family(&labels)?)?;
+    }
+    let (metric, help) = ("troupe_instances", "Instances by status");
+    let mut family = out.encode_descriptor(metric, help, None, MetricType::Gauge)?;
+    for (worker, counts) in instances {
+        let (namespace, name) = (worker.namespace().as_str(), worker.name());
+        for (status, count) in counts.all().filter(|(_, count)| *count > 0) {
+            let labels = [
+                ("namespace", namespace),
+                ("worker", name),
+                ("status", status.as_str()),
+            ];
+            ConstGauge::new(count).encode(family.encode_family(&labels)?)?;
+        }
+    }
+    encode_services(out, groups)?;
+    encode_unresolved(out, groups)
+}
+
+/// The counters by namespace and worker.
+type Activity = BTreeMap<(Namespace, String), WorkerActivity>;
+
+/// Returns the counters, with zeros for the workers that are deployed or have instances but have not run on this node.
+/// Prometheus cannot see the first increase of a new series.
+fn activity<'a>(groups: &Groups, with_instances: impl Iterator<Item = &'a Address>) -> Activity {
+    let system = std::sync::Arc::clone(&groups.system().borrow());
+    let others = with_instances.map(|name| (name.namespace().clone(), name.name().to_owned()));
+    let known = system.names.keys().cloned().chain(others);
+    let mut all: Activity = known
+        .map(|name| (name, WorkerActivity::default()))
+        .collect();
+    for (namespace, name, counts) in groups.activity() {
+        all.insert((namespace, name), counts);
+    }
+    all
+}
+
+fn encode_counters(out: &mut DescriptorEncoder<'_>, activity: &Activity) -> fmt::Result {
     for (metric, help, value) in COUNTERS {
         let mut family = out.encode_descriptor(metric, help, None, MetricType::Counter)?;
-        for (namespace, name, counts) in &activity {
+        for ((namespace, name), counts) in activity {
             let labels = [("namespace", namespace.as_str()), ("worker", name)];
             ConstCounter::new(value(counts)).encode(family.encode_family(&labels)?)?;
         }
@@ -73,7 +121,7 @@ pub(super) fn encode(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::R
     let help = "Ended runs by status";
     let mut family =
         out.encode_descriptor("troupe_worker_runs", help, None, MetricType::Counter)?;
-    for (namespace, name, counts) in &activity {
+    for ((namespace, name), counts) in activity {
         for (status, count) in [
             ("completed", counts.completed),
             ("failed", counts.failed),
@@ -88,39 +136,36 @@ pub(super) fn encode(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::R
             ConstCounter::new(count).encode(family.encode_family(&labels)?)?;
         }
     }
-    let (metric, help) = ("troupe_worker_mailbox_messages", "Messages in mailboxes");
-    let mut family = out.encode_descriptor(metric, help, None, MetricType::Gauge)?;
-    for (worker, count) in groups.backlog() {
-        let labels = [
-            ("namespace", worker.namespace().as_str()),
-            ("worker", worker.name()),
-        ];
-        ConstGauge::new(count).encode(family.encode_family(&labels)?)?;
+    Ok(())
+}
+
+fn encode_services(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::Result {
+    let mut ages = groups.request_ages_ms();
+    for age in ages.values_mut() {
+        *age /= 1000;
     }
-    let metric = "troupe_service_waiting_requests";
-    let help = "Service requests waiting to be sent or replied to";
-    let mut family = out.encode_descriptor(metric, help, None, MetricType::Gauge)?;
-    for (service, count) in groups.requests_waiting() {
-        let labels = [
-            ("namespace", service.namespace().as_str()),
-            ("service", service.name()),
-        ];
-        ConstGauge::new(count).encode(family.encode_family(&labels)?)?;
-    }
-    let (metric, help) = ("troupe_instances", "Instances by status");
-    let mut family = out.encode_descriptor(metric, help, None, MetricType::Gauge)?;
-    for (worker, counts) in groups.instance_counts() {
-        let (namespace, name) = (worker.namespace().as_str(), worker.name());
-        for (status, count) in counts.all().filter(|(_, count)| *count > 0) {
+    for (metric, help, values) in [
+        (
+            "troupe_service_waiting_requests",
+            "Service requests waiting to be sent or replied to",
+            groups.requests_waiting(),
+        ),
+        (
+            "troupe_service_queue_age_seconds",
+            "Age of the first queued request that the service has neither accepted nor answered",
+            ages,
+        ),
+    ] {
+        let mut family = out.encode_descriptor(metric, help, None, MetricType::Gauge)?;
+        for (service, value) in values {
             let labels = [
-                ("namespace", namespace),
-                ("worker", name),
-                ("status", status.as_str()),
+                ("namespace", service.namespace().as_str()),
+                ("service", service.name()),
             ];
-            ConstGauge::new(count).encode(family.encode_family(&labels)?)?;
+            ConstGauge::new(value).encode(family.encode_family(&labels)?)?;
         }
     }
-    encode_unresolved(out, groups)
+    Ok(())
 }
 
 fn encode_unresolved(out: &mut DescriptorEncoder<'_>, groups: &Groups) -> fmt::Result {
