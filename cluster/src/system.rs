@@ -19,7 +19,7 @@ mod tests;
 pub use command::{
     ActivateNames, DeployedBy, Initialise, NewGroup, SystemCommand, SystemEntry, SystemOutcome,
 };
-pub use job::{Job, JobStatus, JobUpdate, NewJob};
+pub use job::{Job, JobRedaction, JobStatus, JobUpdate, NewJob};
 pub use restored::Restored;
 pub use state::{
     ActiveName, Member, MemberState, ProgramInfo, Semantics, ShardAssignment, SystemError,
@@ -132,6 +132,7 @@ impl System {
             }
             SystemCommand::StartJob(job) => jobs::start(&mut self.state, store, job),
             SystemCommand::UpdateJob(update) => jobs::update(&mut self.state, store, update),
+            SystemCommand::RedactJob(job) => jobs::redact(&mut self.state, store, job),
             SystemCommand::CancelJob(id) => {
                 jobs::cancel(&mut self.state, store, *id);
                 Ok(())

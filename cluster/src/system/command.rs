@@ -8,7 +8,7 @@ use transport::{
     ClusterId, DecodeError, EncodeError, Incarnation, MessageId, Namespace, NodeId, ShardId,
 };
 
-use super::job::{JobUpdate, NewJob};
+use super::job::{JobRedaction, JobUpdate, NewJob};
 use super::state::{Member, MemberState, SystemSettings, WorkerOrigin};
 use crate::entries::entry::EntryStamp;
 use crate::entries::outcome::Rejection;
@@ -181,6 +181,8 @@ pub enum SystemCommand {
     RecordSplit(NewGroup),
     /// Set or clear the origins of workers, by name. Requires semantics version 5.
     SetOrigins(Namespace, Vec<(String, Option<WorkerOrigin>)>),
+    /// Remove the data of an erased instance from a job. Requires semantics version 5.
+    RedactJob(JobRedaction),
 }
 
 /// A group as a split left it.

@@ -64,6 +64,19 @@ pub struct JobUpdate {
     pub selection: Option<Bytes>,
 }
 
+/// A replacement of a job's request and checkpoint, from which the data of an erased instance has been removed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JobRedaction {
+    /// The job, which may have ended.
+    pub id: MessageId,
+    /// The revision that the redaction replaces.
+    pub revision: u64,
+    /// The new request.
+    pub request: Bytes,
+    /// The new checkpoint.
+    pub progress: Bytes,
+}
+
 impl Job {
     pub(super) fn bytes(&self) -> usize {
         let selection = self.definition.selection.as_ref().map_or(0, Bytes::len);

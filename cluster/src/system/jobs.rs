@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use transport::MessageId;
 
-use super::job::{Job, JobStatus, JobUpdate, NewJob};
+use super::job::{Job, JobRedaction, JobStatus, JobUpdate, NewJob};
 use super::state::{SystemState, require_cluster};
 use crate::codes;
 use crate::entries::outcome::Rejection;
@@ -69,6 +69,26 @@ pub(super) fn update(
     if update.selection.is_some() {
         job.definition.selection.clone_from(&update.selection);
     }
+    put(state, store, job);
+    Ok(())
+}
+
+/// Replaces the request and the checkpoint of a job, unless the job has been removed.
+pub(super) fn redact(
+    state: &mut SystemState,
+    store: &mut dyn StateStore,
+    redaction: &JobRedaction,
+) -> Result<(), Rejection> {
+    let Some(mut job) = state.jobs.get(&redaction.id).cloned() else {
+        return Ok(());
+    };
+    if job.revision != redaction.revision {
+        let reason = format!("job {} was updated in the meantime", redaction.id);
+        return Err(Rejection::new(codes::BUSY, reason));
+    }
+    job.revision += 1;
+    job.definition.request = redaction.request.clone();
+    job.progress = redaction.progress.clone();
     put(state, store, job);
     Ok(())
 }
@@ -164,6 +184,30 @@ mod tests {
         assert_eq!(
             (stored.status, &*stored.progress),
             (JobStatus::Cancelled, &b"last"[..])
+        );
+    }
+
+    #[test]
+    fn a_redaction_fences_out_earlier_checkpoints_and_applies_to_an_ended_job() {
+        let (mut state, mut store) = setup();
+        let redaction = |revision| JobRedaction {
+            id: job(1).id,
+            revision,
+            request: Bytes::new(),
+            progress: Bytes::from_static(b"clean"),
+        };
+        start(&mut state, &mut *store, &job(1)).unwrap();
+        redact(&mut state, &mut *store, &redaction(0)).unwrap();
+        update(&mut state, &mut *store, &checkpoint(0, b"secret")).unwrap_err();
+        let mut last = checkpoint(1, b"secret");
+        last.status = JobStatus::Completed;
+        update(&mut state, &mut *store, &last).unwrap();
+        redact(&mut state, &mut *store, &redaction(1)).unwrap_err();
+        redact(&mut state, &mut *store, &redaction(2)).unwrap();
+        let stored = &state.jobs[&job(1).id];
+        assert_eq!(
+            (stored.status, &*stored.progress),
+            (JobStatus::Completed, &b"clean"[..])
         );
     }
 

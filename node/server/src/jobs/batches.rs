@@ -37,7 +37,7 @@ const CHECKPOINT_EVERY: Duration = Duration::from_secs(1);
 #[derive(Serialize, Deserialize)]
 pub(super) struct Request {
     action: BatchAction,
-    filter: Option<InstanceFilter>,
+    pub(super) filter: Option<InstanceFilter>,
     dry_run: bool,
 }
 
@@ -322,7 +322,7 @@ fn listed(namespace: &Namespace, instances: &[String]) -> Result<Bytes, GatewayE
     Ok(encode(&instances))
 }
 
-fn plain(address: &Address) -> String {
+pub(super) fn plain(address: &Address) -> String {
     format!("{}/{}", address.name(), address.key().unwrap_or("default"))
 }
 

@@ -1,5 +1,7 @@
 //! The progress of a job, and its checkpoints in the system group.
 
+use std::time::Duration;
+
 use api::{BatchFailure, MigratedView};
 use bytes::Bytes;
 use cluster::system::{Job, JobStatus, JobUpdate, SystemCommand, SystemOutcome, SystemState};
@@ -7,6 +9,11 @@ use serde::{Deserialize, Serialize};
 use transport::MessageId;
 
 use crate::gateway::{Gateway, GatewayError};
+
+/// The text that replaces the data of an erased instance.
+pub(super) const ERASED: &str = "[erased]";
+/// How long a node waits to see the update that made its checkpoint stale.
+const UPDATE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The stored progress of a job. It is JSON, so that later versions can add fields.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -23,11 +30,42 @@ pub(super) struct Progress {
     pub(super) repeated_calls: std::collections::BTreeMap<String, u64>,
     pub(super) migrated: Vec<MigratedView>,
     pub(super) error: Option<String>,
+    /// The instances that were erased since the last checkpoint, one for each revision. The node that runs the job may
+    /// still hold their data.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) erased: Vec<String>,
 }
 
 impl Progress {
     pub(super) fn of(job: &Job) -> Progress {
         serde_json::from_slice(&job.progress).unwrap_or_default()
+    }
+
+    /// Removes everything that derives from the state, history or errors of an instance, given as `NAME/KEY`.
+    pub(super) fn redact(&mut self, instance: &str) {
+        for failure in &mut self.failures {
+            if failure.instance == instance {
+                ERASED.clone_into(&mut failure.message);
+            }
+        }
+        let Some((name, key)) = instance.split_once('/') else {
+            return;
+        };
+        let workers = self.migrated.iter_mut().filter(|one| one.name == name);
+        for group in workers.flat_map(|one| one.waits.iter_mut().chain(&mut one.warnings)) {
+            let Some(position) = group.examples.iter().position(|example| example == key) else {
+                continue;
+            };
+            // The states and differences are those of the first example.
+            if position == 0 {
+                group.states = None;
+                group.differences.clear();
+            }
+            // The reason may be the message of an error that a script threw.
+            if let Some(why) = &mut group.why {
+                ERASED.clone_into(why);
+            }
+        }
     }
 }
 
@@ -36,16 +74,23 @@ pub(super) struct Checkpoints<'a> {
     gateway: &'a Gateway,
     id: MessageId,
     revision: u64,
+    /// The instances that were erased while this node ran the job. No checkpoint may contain their data.
+    erased: Vec<String>,
+    /// The length of `Progress::erased` in the stored job at `revision`.
+    erased_stored: usize,
     pub(super) progress: Progress,
 }
 
 impl<'a> Checkpoints<'a> {
     pub(super) fn new(gateway: &'a Gateway, job: &Job) -> Checkpoints<'a> {
+        let mut progress = Progress::of(job);
         Checkpoints {
             gateway,
             id: job.definition.id,
             revision: job.revision,
-            progress: Progress::of(job),
+            erased: Vec::new(),
+            erased_stored: std::mem::take(&mut progress.erased).len(),
+            progress,
         }
     }
 
@@ -56,27 +101,53 @@ impl<'a> Checkpoints<'a> {
         status: JobStatus,
         selection: Option<Bytes>,
     ) -> Result<(), GatewayError> {
-        let update = JobUpdate {
-            id: self.id,
-            revision: self.revision,
-            status,
-            progress: encode(&self.progress),
-            selection,
-        };
-        match self
-            .gateway
-            .propose_system(SystemCommand::UpdateJob(update))
-            .await?
-        {
-            SystemOutcome::Done { .. } => {
-                self.revision += 1;
-                Ok(())
+        loop {
+            for instance in &self.erased {
+                self.progress.redact(instance);
             }
-            SystemOutcome::Rejected(rejection) => Err(GatewayError::Unavailable {
-                detail: rejection.message,
-                unknown: false,
-            }),
+            let command = SystemCommand::UpdateJob(JobUpdate {
+                id: self.id,
+                revision: self.revision,
+                status,
+                progress: encode(&self.progress),
+                selection: selection.clone(),
+            });
+            let SystemOutcome::Rejected(rejection) = self.gateway.propose_system(command).await?
+            else {
+                self.revision += 1;
+                self.erased_stored = 0;
+                return Ok(());
+            };
+            if !self.adopt_erasures().await {
+                return Err(GatewayError::Unavailable {
+                    detail: rejection.message,
+                    unknown: false,
+                });
+            }
         }
+    }
+
+    /// Advances to the stored revision if only erasures have changed the job, and returns whether it did.
+    async fn adopt_erasures(&mut self) -> bool {
+        let (id, revision) = (self.id, self.revision);
+        let mut states = self.gateway.groups().system();
+        let is_newer = |job: &Job| job.revision > revision;
+        let updated = states.wait_for(|state| state.jobs.get(&id).is_some_and(is_newer));
+        let job = match tokio::time::timeout(UPDATE_TIMEOUT, updated).await {
+            Ok(Ok(state)) => state.jobs.get(&id).cloned(),
+            _ => None,
+        };
+        let Some(job) = job else {
+            return false;
+        };
+        let erased = Progress::of(&job).erased;
+        let added = erased.get(self.erased_stored..).unwrap_or_default();
+        if added.len() as u64 != job.revision - revision {
+            return false;
+        }
+        self.erased.extend_from_slice(added);
+        (self.revision, self.erased_stored) = (job.revision, erased.len());
+        true
     }
 }
 

@@ -5,6 +5,7 @@
 
 mod batches;
 mod checkpoint;
+mod erasure;
 mod migrations;
 
 use std::collections::BTreeMap;

@@ -57,3 +57,29 @@ fn an_erased_instance_is_in_no_later_backup() {
             .then_some(())
     });
 }
+
+#[test]
+fn an_erased_instance_is_in_no_report_of_a_job() {
+    let script = |more: &str| {
+        format!(
+            "export const Customer = act(class {{ note = ''; {more} keep(note) {{ this.note = note; }} }});"
+        )
+    };
+    let cluster = Cluster::single(&Options::default());
+    let (http, url) = (cluster.nodes[0].http(), cluster.nodes[0].url());
+    let run = |arguments: &[&str]| troupe(&[arguments, &["--url", &url]].concat());
+    let reports = || http.get("/v1/migrations").expect(200).text;
+    cluster.deploy(&[("customer.js", script("").as_str())]);
+    run(&["call", "Customer/7", "keep", "confidential"]).expect_code(0);
+    cluster.deploy(&[("customer.js", script("tier = 1;").as_str())]);
+    run(&["migrate", "Customer", "--dry-run"]).expect_code(0);
+    run(&["call", "Customer/8", "keep", "other"]).expect_code(0);
+    run(&["erase", "Customer/8", "--force"]).expect_code(0);
+    assert!(reports().contains("confidential"));
+    run(&["erase", "Customer/7", "--force"]).expect_code(0);
+    assert!(!reports().contains("confidential"));
+    run(&["erase", "Customer/7"]).expect_code(1);
+    let file = cluster.nodes[0].data().with_extension("backup");
+    run(&["backup", "--to", file.to_str().unwrap()]).expect_code(0);
+    assert!(!String::from_utf8_lossy(&std::fs::read(file).unwrap()).contains("confidential"));
+}

@@ -25,10 +25,18 @@ pub(in crate::http) async fn erase(
     Parameters(parameters): Parameters<EraseParameters>,
 ) -> Result<Json<Erasure>, GatewayError> {
     let target = instance_address(&context, &path).await?;
-    Ok(Json(
-        context
-            .administration()?
-            .erase(&target, parameters.force)
-            .await?,
-    ))
+    let (administration, jobs) = (context.administration()?, context.jobs()?);
+    match administration.erase(&target, parameters.force).await {
+        Ok(erasure) => jobs.erase(&target).await.map(|_| Json(erasure)),
+        // A report outlives an instance that has expired, or whose erasure was interrupted.
+        Err(unknown) if unknown.problem().status == 404 => {
+            let erasure = Erasure {
+                instance: target.to_string(),
+                ..Erasure::default()
+            };
+            let found = jobs.erase(&target).await?;
+            found.then_some(Json(erasure)).ok_or(unknown)
+        }
+        Err(error) => Err(error),
+    }
 }

@@ -1,0 +1,108 @@
+//! Removes the data of an erased instance from jobs: the states and errors in reports, and the labels in filters.
+//!
+//! A job that still runs may have read the instance before it was erased. Its record therefore gets the instance's
+//! address and a new revision, so that its next checkpoint fails and is repeated without the data.
+
+use cluster::codes;
+use cluster::system::{Job, JobRedaction, JobStatus, SystemCommand};
+use transport::Address;
+
+use super::batches::plain;
+use super::checkpoint::{ERASED, Progress, encode};
+use super::{Jobs, Request};
+use crate::gateway::GatewayError;
+
+/// How long after its cancellation a job may still report the work that was in flight.
+const LAST_REPORT_MS: u64 = 600_000;
+/// The number of attempts to redact a job whose checkpoints keep intervening.
+const ATTEMPTS_MAX: usize = 20;
+
+impl Jobs {
+    /// Removes the data of an instance that has been erased from its shard. Returns whether a job had stored any.
+    ///
+    /// # Errors
+    /// If the system group has no leader in time, or a job has such data while an upgrade is in progress.
+    pub async fn erase(&self, target: &Address) -> Result<bool, GatewayError> {
+        if !self.gateway.supports(vm::semantics::runs_jobs) {
+            return Ok(false);
+        }
+        self.catch_up().await?;
+        let (instance, mut found) = (plain(target), false);
+        for job in self.list(target.namespace()) {
+            found |= self.erase_from(job, &instance).await?;
+        }
+        Ok(found)
+    }
+
+    /// Waits until this node knows all jobs and checkpoints, by committing a command that has no effect.
+    async fn catch_up(&self) -> Result<(), GatewayError> {
+        let unused = self.gateway.header(None, None)?.stamp.id;
+        self.propose(SystemCommand::CancelJob(unused)).await
+    }
+
+    async fn erase_from(&self, mut job: Job, instance: &str) -> Result<bool, GatewayError> {
+        let is_supported = self.gateway.supports(vm::semantics::redacts_jobs);
+        for _ in 0..ATTEMPTS_MAX {
+            let (mut progress, request) = (Progress::of(&job), redact_request(&job, instance));
+            let before = encode(&progress);
+            progress.redact(instance);
+            let found = request.is_some() || encode(&progress) != before;
+            let is_active = may_report(&job, self.gateway.system().time_ms);
+            match (found, is_supported) {
+                (true, false) => return Err(self.gateway.upgrade_in_progress()),
+                (false, _) if !(is_active && is_supported) => return Ok(false),
+                _ if is_active => progress.erased.push(instance.to_owned()),
+                _ => {}
+            }
+            let command = SystemCommand::RedactJob(JobRedaction {
+                id: job.definition.id,
+                revision: job.revision,
+                request: request.unwrap_or_else(|| job.definition.request.clone()),
+                progress: encode(&progress),
+            });
+            match self.propose(command).await {
+                Err(GatewayError::Refused(refusal)) if refusal.code == codes::BUSY => {}
+                result => return result.map(|()| found),
+            }
+            self.catch_up().await?;
+            match self.gateway.system().jobs.get(&job.definition.id) {
+                Some(newer) => job = newer.clone(),
+                None => return Ok(false),
+            }
+        }
+        Err(GatewayError::Unavailable {
+            detail: format!(
+                "job {} keeps changing; erase the instance again",
+                job.definition.id
+            ),
+            unknown: true,
+        })
+    }
+}
+
+/// Returns whether a job may store further checkpoints.
+fn may_report(job: &Job, now_ms: u64) -> bool {
+    let is_recent = |ended_ms: u64| now_ms < ended_ms + LAST_REPORT_MS;
+    match job.status {
+        JobStatus::Running => true,
+        JobStatus::Cancelled => job.ended_ms.is_some_and(is_recent),
+        JobStatus::Completed | JobStatus::Failed => false,
+    }
+}
+
+/// If a batch has selected the instance by its labels, returns the request without their values.
+fn redact_request(job: &Job, instance: &str) -> Option<bytes::Bytes> {
+    let Request::Batch(mut batch) = Request::of(job)? else {
+        return None;
+    };
+    let labels = batch.filter.as_mut()?.labels.as_mut()?;
+    let names = labels.split('&').filter_map(|pair| pair.split('=').next());
+    let pairs: Vec<String> = names.map(|name| format!("{name}={ERASED}")).collect();
+    let redacted = pairs.join("&");
+    let selected: Vec<String> = serde_json::from_slice(job.definition.selection.as_ref()?).ok()?;
+    if *labels == redacted || !selected.iter().any(|one| one == instance) {
+        return None;
+    }
+    *labels = redacted;
+    Some(encode(&Request::Batch(batch)))
+}
