@@ -1,5 +1,7 @@
 //! The responses of `GET /v1/whoami`, `/v1/sign-in`, `/v1/namespaces` and `/v1/info`.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -45,7 +47,7 @@ pub struct SignInView {
     pub providers: Vec<SignInProvider>,
 }
 
-/// An OpenID Connect provider, and the public client that the console uses there.
+/// An OpenID Connect provider, and the client that the console uses there.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct SignInProvider {
     /// The issuer's name in `access.toml`.
@@ -62,10 +64,14 @@ pub struct SignInProvider {
     pub token: SignInToken,
     /// The audience to request for an access token.
     pub audience: String,
+    /// Further parameters of the authorization request.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub parameters: BTreeMap<String, String>,
     /// The URL at which a user signs in. Absent if there is an `error`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub authorization_endpoint: Option<String>,
-    /// The URL at which a code is exchanged for tokens. Absent if there is an `error`.
+    /// The URL at which a code is exchanged for tokens: a path on this node if the client has a secret. Absent if
+    /// there is an `error`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token_endpoint: Option<String>,
     /// The URL at which a user signs out, if the provider has one.

@@ -28,6 +28,7 @@ pub use bus::BusUser;
 pub use grants::{AccessRequest, Permission};
 pub use hosts::{AddressScope, AllowList, BadHost};
 pub use in_flight::InFlight;
+pub use jwt::{ExchangeError, TokenResponse};
 pub use namespaces::NamespacePolicy;
 pub use rules::{Client, Rules};
 
@@ -127,6 +128,30 @@ impl Access {
         let described = issuers.map(|issuer| self.providers.describe(self.directory(), issuer));
         let described = futures::future::join_all(described).await;
         described.into_iter().flatten().collect()
+    }
+
+    /// Forwards a token request of the console to the named issuer, with the client secret.
+    ///
+    /// # Errors
+    /// If the issuer has no client with a secret, the request is invalid, or the issuer cannot be reached.
+    pub async fn exchange_tokens(
+        &self,
+        name: &str,
+        request: &[u8],
+    ) -> Result<TokenResponse, ExchangeError> {
+        let rules = self.rules();
+        let issuer = rules.issuers.iter().find(|issuer| issuer.name == name);
+        let issuer = issuer.ok_or(ExchangeError::UnknownProvider)?;
+        let response = jwt::exchange(&self.providers, self.directory(), issuer, request).await;
+        let refusal = match &response {
+            Ok(response) => response.fields.get("error").map(ToString::to_string),
+            Err(error) => Some(error.to_string()),
+        };
+        if let Some(reason) = refusal {
+            let reason = format!("[issuer.{name}] {reason}");
+            self.refused_tokens.record("sign-in", &reason);
+        }
+        response
     }
 
     fn directory(&self) -> &Path {

@@ -7,14 +7,16 @@ use std::io::Read;
 
 use api::{InfoView, NamespacePage, Problem, SignInProvider, SignInView};
 use axum::extract::State;
-use axum::http::{HeaderMap, HeaderValue, Uri, header};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use axum::{Json, Router};
 use transport::NodeId;
 
 use super::authorization::Caller;
+use super::request::{Body, PathParameters};
 use super::{Context, problems};
+use crate::access::ExchangeError;
 use crate::gateway::GatewayError;
 
 /// The text in `index.html` that each response replaces with a new nonce.
@@ -142,6 +144,33 @@ fn failure(error: &dyn std::fmt::Display) -> Response {
 pub(super) async fn sign_in(State(context): State<Context>) -> Json<SignInView> {
     let providers = providers(&context).await;
     Json(SignInView { providers })
+}
+
+/// `POST /v1/sign-in/{provider}/token`
+pub(super) async fn token(
+    State(context): State<Context>,
+    path: PathParameters,
+    body: Body,
+) -> Result<Response, GatewayError> {
+    let name = path.get("provider");
+    let response = match &context.access {
+        Some(access) => access.exchange_tokens(name, body.bytes()).await,
+        None => Err(ExchangeError::UnknownProvider),
+    };
+    let response = response.map_err(|error| match error {
+        ExchangeError::UnknownProvider => GatewayError::NotFound(error.to_string()),
+        ExchangeError::Invalid(detail) => GatewayError::BadRequest(detail),
+        ExchangeError::Unavailable(detail) => GatewayError::Unavailable {
+            detail,
+            unknown: false,
+        },
+    })?;
+    let status = match response.is_granted {
+        true => StatusCode::OK,
+        false => StatusCode::BAD_REQUEST,
+    };
+    let headers = [(header::CACHE_CONTROL, "no-store")];
+    Ok((status, headers, Json(response.fields)).into_response())
 }
 
 /// `GET /v1/info`

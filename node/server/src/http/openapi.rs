@@ -121,6 +121,7 @@ fn path_parameter(name: &str) -> Value {
         "query" => ("string", Some("A name in the worker's `query` option.")),
         "answer" => ("string", Some("The last segment of the webhook address.")),
         "webhook" => ("string", Some("The name of a webhook in `access.toml`.")),
+        "provider" => ("string", Some("The name of an issuer in `access.toml`.")),
         "when" => (
             "string",
             Some("A step (`41` or `-3`), `@` and a time in milliseconds, or a message id."),

@@ -316,6 +316,9 @@ fn cluster_routes() -> Vec<Route> {
                 whoAmI "Returns the client's name and permissions.";
             get "/v1/sign-in" Nothing => console::sign_in,
                 getSignIn "Lists the identity providers at which the console can sign users in.";
+            post "/v1/sign-in/{provider}/token" Nothing => console::token,
+                exchangeTokens "Forwards the console's OAuth token request, a form, with the client secret."
+                [returns::<serde_json::Value>];
             get "/v1/info" Authenticated => console::info,
                 getInfo "Returns the node's name and version, and the URL of the trace viewer.";
             get "/v1/namespaces" Authenticated => console::namespaces,

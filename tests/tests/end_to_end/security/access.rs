@@ -88,6 +88,8 @@ fn every_route_rejects_unauthorized_clients() {
                 "/v1/answers/{answer}" => (404, 404),
                 // Each webhook has its own authentication, and this one does not exist.
                 "/v1/webhooks/{webhook}" => (404, 404),
+                // Users call this route to obtain a token, and this provider does not exist.
+                "/v1/sign-in/{provider}/token" => (404, 404),
                 _ => (401, 403),
             };
             if (anonymous.0, foreign.0) != expected {

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use api::SignInProvider;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::issuer::{Discovered, Issuer, IssuerClient, is_safe};
 
@@ -37,11 +38,18 @@ impl Providers {
         issuer: &Issuer,
     ) -> Option<SignInProvider> {
         let console = issuer.console.clone()?;
-        let remote = Arc::clone(lock(&self.0).entry(issuer.url.clone()).or_default());
-        let (found, error) = match remote.get(directory, &issuer.url).await {
+        let found = match console.read_secret(directory) {
+            Ok(_) => self.discovered(directory, issuer).await,
+            Err(error) => Err(error),
+        };
+        let (mut found, error) = match found {
             Ok(found) => (found, None),
             Err(error) => (Discovered::default(), Some(error)),
         };
+        if console.secret.is_some() && error.is_none() {
+            let name = utf8_percent_encode(&issuer.name, NON_ALPHANUMERIC);
+            found.token_endpoint = Some(format!("/v1/sign-in/{name}/token"));
+        }
         Some(SignInProvider {
             name: issuer.name.clone(),
             label: console.label.unwrap_or_else(|| issuer.name.clone()),
@@ -50,11 +58,22 @@ impl Providers {
             scope: console.scope.unwrap_or_else(|| DEFAULT_SCOPE.to_owned()),
             token: console.token,
             audience: issuer.audiences().into_iter().next().unwrap_or_default(),
+            parameters: console.parameters,
             authorization_endpoint: found.authorization_endpoint,
             token_endpoint: found.token_endpoint,
             end_session_endpoint: found.end_session_endpoint.filter(|url| is_safe(url)),
             error,
         })
+    }
+
+    /// Returns the discovery document of an issuer.
+    pub(super) async fn discovered(
+        &self,
+        directory: &Path,
+        issuer: &Issuer,
+    ) -> Result<Discovered, String> {
+        let remote = Arc::clone(lock(&self.0).entry(issuer.url.clone()).or_default());
+        remote.get(directory, &issuer.url).await
     }
 }
 

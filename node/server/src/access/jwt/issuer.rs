@@ -1,5 +1,6 @@
 //! The `[issuer.NAME]` tables of `access.toml`, and requests to an issuer.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
@@ -7,6 +8,7 @@ use anyhow::{Context, ensure};
 use serde::Deserialize;
 use ureq::http::Response;
 
+use crate::access::namespaces::check_secret_name;
 use crate::access::one_or_more::OneOrMore;
 use crate::access::text_file;
 use crate::https_client::https_agent;
@@ -35,10 +37,43 @@ pub struct Issuer {
 #[serde(deny_unknown_fields)]
 pub(super) struct ConsoleClient {
     pub(super) client_id: String,
+    /// The file in the secrets directory that holds the client secret, unless the client is public.
+    pub(super) secret: Option<String>,
     pub(super) scope: Option<String>,
+    /// Further parameters of the authorization request.
+    #[serde(default)]
+    pub(super) parameters: BTreeMap<String, String>,
     #[serde(default)]
     pub(super) token: api::SignInToken,
     pub(super) label: Option<String>,
+}
+
+impl ConsoleClient {
+    /// Reads the client secret, if the client has one. The error omits the file's name, because an operator may have
+    /// written the secret in its place.
+    pub(super) fn read_secret(&self, directory: &Path) -> Result<Option<String>, String> {
+        let Some(file) = &self.secret else {
+            return Ok(None);
+        };
+        match text_file::read(&directory.join(file)) {
+            Ok(text) if !text.trim().is_empty() => Ok(Some(text.trim().to_owned())),
+            _ => Err("the file that `console.secret` names is empty or missing from this node's secrets directory".to_owned()),
+        }
+    }
+
+    fn check(&self) -> anyhow::Result<()> {
+        ensure!(
+            self.secret
+                .iter()
+                .all(|file| check_secret_name(file).is_ok()),
+            "`console.secret` must be the name of a file, with only letters, digits, `-` and `_`"
+        );
+        ensure!(
+            !self.parameters.contains_key("client_secret"),
+            "`console.parameters` are public; save the client secret in a file, and name that in `console.secret`"
+        );
+        Ok(())
+    }
 }
 
 impl Issuer {
@@ -54,6 +89,7 @@ impl Issuer {
             "`{}`: `console` requires an https URL",
             self.url
         );
+        self.console.iter().try_for_each(ConsoleClient::check)?;
         let audiences = self.audiences();
         ensure!(
             !audiences.is_empty() && audiences.iter().all(|audience| !audience.is_empty()),
@@ -94,6 +130,7 @@ pub(super) struct Discovered {
     pub(super) authorization_endpoint: Option<String>,
     pub(super) token_endpoint: Option<String>,
     pub(super) end_session_endpoint: Option<String>,
+    pub(super) token_endpoint_auth_methods_supported: Option<Vec<String>>,
 }
 
 impl IssuerClient {
@@ -107,6 +144,24 @@ impl IssuerClient {
         ensure!(is_safe(url), "`{url}` does not use HTTPS");
         let request = self.0.get(url).config().proxy(proxy::for_url(url));
         request.build().call().with_context(|| url.to_owned())
+    }
+
+    /// Posts a form, and returns the response whatever its status. A redirect is not followed, because the request has
+    /// credentials.
+    pub(super) fn post(
+        &self,
+        url: &str,
+        authorization: Option<&str>,
+        form: Vec<(String, String)>,
+    ) -> anyhow::Result<Response<ureq::Body>> {
+        ensure!(is_safe(url), "`{url}` does not use HTTPS");
+        let config = self.0.post(url).config().proxy(proxy::for_url(url));
+        let config = config.http_status_as_error(false).max_redirects(0);
+        let mut request = config.build().header("accept", "application/json");
+        if let Some(authorization) = authorization {
+            request = request.header("authorization", authorization);
+        }
+        request.send_form(form).with_context(|| url.to_owned())
     }
 
     pub(super) fn discover(&self, issuer_url: &str) -> anyhow::Result<Discovered> {

@@ -4,6 +4,7 @@
 //! claims are checked by each entry's [`Requirement`].
 
 mod discovery;
+mod exchange;
 mod issuer;
 mod keys;
 mod requirement;
@@ -16,6 +17,8 @@ use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{DecodingKey, Validation, dangerous, decode, decode_header};
 
 pub(super) use discovery::Providers;
+pub(super) use exchange::exchange;
+pub use exchange::{ExchangeError, TokenResponse};
 pub(super) use issuer::Issuer;
 pub(super) use requirement::{Claims, Requirement, quoted};
 
