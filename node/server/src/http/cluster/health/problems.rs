@@ -2,7 +2,8 @@
 //! Nodes exchange these lists, so that `troupe doctor` and `troupe cluster status` can get them from any node.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use cluster::BuiltIn;
 use cluster_raft::status::ProblemSource;
@@ -21,7 +22,8 @@ const SERVICE_WAIT_MS: u64 = 20_000;
 /// The same for a built-in service, whose requests stay queued while they are performed.
 const BUILT_IN_WAIT_MS: u64 = 300_000;
 /// The maximum number of services to report.
-const SERVICES_MAX: usize = 10;
+const SERVICES_MAX: usize = 5;
+const READ_SERVICES_EVERY: Duration = Duration::from_secs(3);
 
 impl SharedState {
     /// Returns the source of this node's problem reports. `state` is its state directory.
@@ -36,15 +38,13 @@ fn source(context: &SharedState, damaged_state: PathBuf) -> ProblemSource {
     let subscriptions = Arc::clone(&context.subscriptions);
     let (access, encryption) = (context.access.clone(), context.encryption.clone());
     let backups = context.backups.clone();
+    let services = Arc::new(ServiceProblems::default());
     Box::new(move || {
         let components = components.upgrade();
         let components = components.as_ref().and_then(|components| components.get());
         let mut problems = components.map_or_else(Vec::new, |all| {
             of_subscriptions(&all.gateway, &subscriptions)
         });
-        if let Some(all) = components {
-            problems.extend(of_services(&all.gateway));
-        }
         if access.as_ref().is_some_and(|access| access.is_refused())
             || encryption.as_ref().is_some_and(|one| one.is_refused())
         {
@@ -63,6 +63,9 @@ fn source(context: &SharedState, damaged_state: PathBuf) -> ProblemSource {
         problems.extend(seconds_left.and_then(of_certificate));
         let failure = backups.as_ref().and_then(|backups| backups.error());
         problems.extend(failure.map(|text| Problem::warning("backup", text)));
+        if let Some(all) = components {
+            problems.extend(services.latest(&all.gateway));
+        }
         problems
     })
 }
@@ -84,6 +87,40 @@ fn of_subscriptions(gateway: &Gateway, subscriptions: &Subscriptions) -> Vec<Pro
         .chain(others)
         .map(|text| Problem::error("subscription", text))
         .collect()
+}
+
+/// The latest result of [`of_services`]. Every heartbeat lists the problems, and must not wait for the disk.
+#[derive(Default)]
+struct ServiceProblems(Mutex<LatestRead>);
+
+#[derive(Default)]
+struct LatestRead {
+    problems: Vec<Problem>,
+    ended: Option<Instant>,
+    is_running: bool,
+}
+
+impl ServiceProblems {
+    /// Returns the known problems, and starts the next read if it is due.
+    fn latest(self: &Arc<Self>, gateway: &Arc<Gateway>) -> Vec<Problem> {
+        let mut read = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_due = read
+            .ended
+            .is_none_or(|at| at.elapsed() >= READ_SERVICES_EVERY);
+        if is_due && !read.is_running {
+            read.is_running = true;
+            let (cache, gateway) = (Arc::clone(self), Arc::clone(gateway));
+            drop(tokio::task::spawn_blocking(move || {
+                let finished = LatestRead {
+                    problems: of_services(&gateway),
+                    ended: Some(Instant::now()),
+                    is_running: false,
+                };
+                *cache.0.lock().unwrap_or_else(PoisonError::into_inner) = finished;
+            }));
+        }
+        read.problems.clone()
+    }
 }
 
 /// Reports the services whose queue does not advance. A missing service causes no errors, because its requests wait.
