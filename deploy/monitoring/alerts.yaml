@@ -294,6 +294,19 @@ groups:
             {{ $labels.troupe_cluster }} fail per second.
           runbook_url: docs/troubleshooting.md#troupeservicecallsfailing
 
+      # Requests to a service without a process wait instead of failing, so no error counter shows them.
+      - alert: TroupeServiceStalled
+        expr: max by (troupe_cluster, namespace, service) (troupe_service_queue_age_seconds) > 300
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A Troupe service is not taking its requests.
+          description: >-
+            A request to {{ $labels.namespace }}/{{ $labels.service }} in {{ $labels.troupe_cluster }} has waited for
+            {{ $value | humanizeDuration }}.
+          runbook_url: docs/troubleshooting.md#troupeservicestalled
+
       - alert: TroupeRunsSuspended
         expr: sum by (troupe_cluster, namespace, worker) (troupe_instances{status="suspended"}) > 0
         for: 1m
@@ -318,8 +331,18 @@ groups:
             did not run.
           runbook_url: docs/troubleshooting.md#troupeunresolvedeffects
 
+      # `increase` misses what was counted before the first scrape of a series, and between a restart and the next
+      # scrape. The counter's whole value is recent if the node has restarted, or if some scrapes lacked the series.
       - alert: TroupeDeadLetters
-        expr: sum by (troupe_cluster, namespace, worker) (increase(troupe_worker_dead_letters_total[15m])) > 0
+        expr: |
+          sum by (troupe_cluster, namespace, worker) (
+            increase(troupe_worker_dead_letters_total[15m]) > 0
+              or troupe_worker_dead_letters_total > 0
+                and on (troupe_cluster, instance) resets(process_cpu_seconds_total{troupe_cluster!=""}[15m]) > 0
+              or troupe_worker_dead_letters_total > 0
+                and count_over_time(troupe_worker_dead_letters_total[15m]) < on (troupe_cluster, instance) group_left ()
+                  max by (troupe_cluster, instance) (sum_over_time(up{troupe_cluster!=""}[15m]))
+          )
         for: 1m
         labels:
           severity: info

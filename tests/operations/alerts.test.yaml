@@ -482,6 +482,57 @@ tests:
         eval_time: 20m
         exp_samples: []
 
+  # The series of `a` starts at 1. The node of `b` restarts and has a dead letter between two scrapes. In `c`, an old
+  # count outlasts two failed scrapes.
+  - name: TroupeDeadLetters
+    interval: 1m
+    input_series:
+      - series: 'troupe_worker_dead_letters_total{troupe_cluster="a", instance="1", namespace="n", worker="W"}'
+        values: _ _ _ 1x25
+      - series: 'up{troupe_cluster="a", instance="1"}'
+        values: 1x28
+      - series: 'troupe_worker_dead_letters_total{troupe_cluster="b", instance="1", namespace="n", worker="W"}'
+        values: 1x28
+      - series: 'up{troupe_cluster="b", instance="1"}'
+        values: 1x28
+      - series: 'process_cpu_seconds_total{troupe_cluster="b", instance="1"}'
+        values: 90 91 92 1+1x25
+      - series: 'troupe_worker_dead_letters_total{troupe_cluster="c", instance="1", namespace="n", worker="W"}'
+        values: 4 4 stale _ 4x24
+      - series: 'up{troupe_cluster="c", instance="1"}'
+        values: 1 1 0 0 1x24
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeDeadLetters", alertstate="firing"})
+        eval_time: 2m
+        exp_samples: []
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeDeadLetters", alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{troupe_cluster="a", namespace="n", worker="W", severity="info"}', value: 1 }
+          - { labels: '{troupe_cluster="b", namespace="n", worker="W", severity="info"}', value: 1 }
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeDeadLetters", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: []
+
+  - name: TroupeServiceStalled
+    interval: 1m
+    input_series:
+      - series: 'troupe_service_queue_age_seconds{troupe_cluster="a", instance="1", namespace="n", service="S"}'
+        values: 0+60x14 stale
+      - series: 'troupe_service_queue_age_seconds{troupe_cluster="b", instance="1", namespace="n", service="S"}'
+        values: 20x20
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeServiceStalled", alertstate="firing"})
+        eval_time: 10m
+        exp_samples: []
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeServiceStalled", alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{troupe_cluster="a", namespace="n", service="S", severity="warning"}', value: 1 }
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TroupeServiceStalled", alertstate="firing"})
+        eval_time: 16m
+        exp_samples: []
+
   - name: TroupeRunsSuspended
     interval: 1m
     input_series:

@@ -58,6 +58,7 @@ def shorten(rules: str) -> str:
         seconds = int(match[2]) * {"m": 60, "h": 3600}[match[3]]
         return f"{match[1]}{max(seconds // 90, 10 if match[1] == '[' else 4)}s"
 
+    rules = rules.replace("(troupe_service_queue_age_seconds) > 300", "(troupe_service_queue_age_seconds) > 10")
     return re.sub(r"(for: |\[)(\d+)([mh])\b", shortened, rules)
 
 
@@ -161,6 +162,12 @@ class Drill:
         self.bucket.server.start()
         self.await_quiet("restarting it")
 
+    def stall_service(self) -> None:
+        self.cluster.command("send", "Quote/unanswered", "{}")
+        self.await_firing("calling a service without a process", TroupeServiceStalled=None)
+        self.cluster.command("kill", "Quote/unanswered")
+        self.await_quiet("killing the caller")
+
     def check_rules(self) -> None:
         """Every rule evaluates, and the nodes export every metric that the rules use."""
         for group in self.prometheus.get("rules")["groups"]:
@@ -217,6 +224,7 @@ def run_drill(testbed: Testbed, troupe: Path) -> None:
         drill.kill_node()
         drill.fill_disk()
         drill.stop_backups()
+        drill.stall_service()
         workload.stop()
         workload.verify()
         drill.check_rules()
@@ -224,9 +232,8 @@ def run_drill(testbed: Testbed, troupe: Path) -> None:
 
 
 def create_backlog(cluster: Cluster) -> None:
-    """Leaves a message in a mailbox and a request for a service, because their metrics exist only meanwhile."""
+    """Leaves a message in a mailbox, because its metric exists only meanwhile."""
     message = json.dumps({"type": "add", "amount": 1})
     cluster.command("send", "Counter/paused", message)
     cluster.command("pause", "Counter/paused")
     cluster.command("send", "Counter/paused", message)
-    cluster.command("send", "Quote/unanswered", "{}")
