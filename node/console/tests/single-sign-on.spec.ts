@@ -3,7 +3,7 @@
 import type { Page } from "@playwright/test";
 import { INSECURE_HOST, TOKEN_KEY } from "./support/browser.ts";
 import { test as base, checkScreen, expect, type Schemas } from "./support/index.ts";
-import { CLIENT_ID, IdentityProvider, type ProviderOptions } from "./support/provider.ts";
+import { CLIENT_ID, CLIENT_SECRET, IdentityProvider, type ProviderOptions } from "./support/provider.ts";
 
 type Options = ProviderOptions & { name?: string; token?: "access" | "id"; outage?: RegExp };
 
@@ -19,10 +19,12 @@ const test = base.extend<{ addProvider: (options?: Options) => Promise<IdentityP
       provider.outage = outage;
       providers.push(provider);
       const id = name.toLowerCase();
+      cluster.writeSecret("client", `${CLIENT_SECRET}\n`);
+      const more = options.authentication ? ', secret = "client", parameters = { access_type = "offline" }' : "";
       cluster.access += `
 [issuer.${id}]
 url = "${provider.url}"
-console = { client_id = "${CLIENT_ID}", scope = "openid profile", token = "${token}", label = "${name}" }
+console = { client_id = "${CLIENT_ID}", scope = "openid profile", token = "${token}", label = "${name}"${more} }
 
 [who.${id}-on-call]
 jwt = { issuer = "${id}", groups = "on-call" }
@@ -142,6 +144,51 @@ test("an ID token is renewed, and never appears in a URL", async ({ page, addPro
   await expect(button(page, "Sign in with Acme")).toBeVisible();
   expect(urls.join()).not.toMatch(/eyJ[\w-]+\.eyJ/);
 });
+
+for (const authentication of ["client_secret_basic", "client_secret_post"] as const) {
+  test(`the node adds a client secret, which the browser never sees: ${authentication}`, async ({
+    page,
+    addProvider,
+    cluster,
+  }) => {
+    const provider = await addProvider({ token: "id", format: "opaque", refresh: true, authentication });
+    const urls = recordUrls(page);
+    const responses: string[] = [];
+    await page.route("**/v1/sign-in{,/**}", async (route) => {
+      const response = await route.fetch();
+      responses.push(await response.text());
+      await route.fulfill({ response });
+    });
+    cluster.writeSecret("client", "wrong");
+    await signInAt(page, ADDRESS);
+    await expect(alert(page, "invalid_client")).toBeVisible();
+
+    cluster.writeSecret("client", CLIENT_SECRET);
+    provider.outage = /^\/token/;
+    await button(page, "Sign in with Acme").click();
+    await expect(alert(page, `${provider.url}/token`)).toBeVisible();
+
+    provider.outage = undefined;
+    await button(page, "Sign in with Acme").click();
+    await expect(account(page)).toContainText("acme-on-call");
+    expect(queryOf(urls, "/auth")).toMatchObject({ access_type: "offline", code_challenge_method: "S256" });
+    const first = await storedToken(page);
+    await reloadAfter(page, () => page.clock.setSystemTime(Date.now() + 560_000));
+    await expect.poll(() => storedToken(page)).not.toBe(first);
+    expect(provider.renewals).toBe(1);
+
+    expect(urls.filter(({ pathname }) => pathname === "/token")).toEqual([]);
+    expect(responses.join()).toContain(first);
+    const stored = await page.evaluate(() => JSON.stringify(sessionStorage));
+    expect([...responses, ...urls, stored].join()).not.toContain("s3cret");
+
+    cluster.writeSecret("client", "");
+    await signOut(page);
+    await page.reload();
+    await expect(alert(page, "is empty or missing")).toBeVisible();
+    await page.unrouteAll({ behavior: "ignoreErrors" });
+  });
+}
 
 test("a stream outlives its tokens, until the provider refuses to renew", async ({
   page,

@@ -1,4 +1,5 @@
-// The OpenID Connect authorization code flow with PKCE, for a public client. This module loads on demand.
+// The OpenID Connect authorization code flow with PKCE. If the client has a secret, the token endpoint is a path on
+// the node, which adds the secret. This module loads on demand.
 import * as oauth from "oauth4webapi";
 import { readClaims } from "../lib/jwt";
 import { CALLBACK } from "../lib/paths";
@@ -44,29 +45,29 @@ function withParameters(endpoint: string, parameters: Record<string, string | fa
 }
 
 function partiesOf({ issuer, token_endpoint, client_id }: Provider): [oauth.AuthorizationServer, oauth.Client] {
+  const endpoint = token_endpoint ? new URL(token_endpoint, location.origin).href : undefined;
   return [
-    { issuer, token_endpoint: token_endpoint ?? undefined, id_token_signing_alg_values_supported: ALGORITHMS },
+    { issuer, token_endpoint: endpoint, id_token_signing_alg_values_supported: ALGORITHMS },
     { client_id, [oauth.clockTolerance]: CLOCK_TOLERANCE_SECONDS },
   ];
 }
 
-function requestOptions({ label, issuer }: Provider): oauth.TokenEndpointRequestOptions {
-  const unreachable = (detail: string): ApiError =>
-    localError(
-      0,
-      `Cannot reach ${label}`,
-      detail,
-      `Try again. If the provider is running, check that it allows cross-origin requests from \`${location.origin}\`.`,
-    );
+function requestOptions({ label, issuer, token_endpoint }: Provider): oauth.TokenEndpointRequestOptions {
+  const isOnNode = token_endpoint?.startsWith("/") ?? false;
+  const hint = isOnNode
+    ? "Try again. If that fails, tell an administrator."
+    : `Try again. If the provider is running, check that it allows cross-origin requests from \`${location.origin}\`.`;
+  const unreachable = (detail: string): ApiError => localError(0, `Cannot reach ${label}`, detail, hint);
   return {
-    // Nodes accept an issuer without TLS only on a loopback address.
-    [oauth.allowInsecureRequests]: issuer.startsWith("http:"),
+    // Nodes accept an issuer without TLS only on a loopback address, and browsers require the same of this page.
+    [oauth.allowInsecureRequests]: isOnNode || issuer.startsWith("http:"),
     async [oauth.customFetch](url, init) {
       const response = await fetch(url, { ...init, signal: AbortSignal.timeout(TIMEOUT_MS) }).catch(() => {
         throw unreachable(`\`${url}\` did not respond.`);
       });
       if (response.status < 500 && response.status !== 429) return response;
-      throw unreachable(`\`${url}\` responded with status ${response.status}.`);
+      const problem = isOnNode ? ((await response.json().catch(() => null)) as { detail?: string } | null) : null;
+      throw unreachable(problem?.detail ?? `\`${url}\` responded with status ${response.status}.`);
     },
   };
 }
@@ -83,7 +84,7 @@ function explain({ label }: Provider, error: unknown): ApiError {
   const isClock = error instanceof oauth.OperationProcessingError && error.code === oauth.JWT_TIMESTAMP_CHECK;
   const hint = isClock
     ? "Check this computer's clock."
-    : "Ask an administrator to check `console` in `access.toml`, and that the client needs no secret.";
+    : "Ask an administrator to check `console` in `access.toml`, including `secret` if the client has one.";
   return localError(400, `Invalid response from ${label}`, error instanceof Error ? error.message : `${error}`, hint);
 }
 
@@ -123,6 +124,12 @@ function credentialsOf(previous: ProviderSession, response: oauth.TokenEndpointR
   return { token, session };
 }
 
+/** Not every provider supports `login`, so a configured prompt that lets the user change the account is kept. */
+function promptOf({ parameters }: Provider, reauthenticate: boolean): string | undefined {
+  const prompt = parameters?.prompt;
+  return reauthenticate && !prompt?.includes("select_account") ? "login" : prompt;
+}
+
 /** Sends the browser to the provider. With `reauthenticate`, the provider asks who the user is even if it knows. */
 export async function redirectToProvider(provider: Provider, reauthenticate: boolean): Promise<void> {
   const attempt: Attempt = {
@@ -133,17 +140,18 @@ export async function redirectToProvider(provider: Provider, reauthenticate: boo
     returnTo: location.pathname + location.search + location.hash,
   };
   const url = withParameters(provider.authorization_endpoint ?? "", {
+    // Some providers, such as Auth0, issue a JWT only for a named audience. The others ignore the parameter.
+    audience: provider.token === "access" && provider.audience,
+    ...provider.parameters,
     response_type: "code",
     client_id: provider.client_id,
     redirect_uri: redirectUri(),
     scope: provider.scope,
-    // Some providers, such as Auth0, issue a JWT only for a named audience. The others ignore the parameter.
-    audience: provider.token === "access" && provider.audience,
     state: attempt.state,
     nonce: attempt.nonce,
     code_challenge: await oauth.calculatePKCECodeChallenge(attempt.verifier),
     code_challenge_method: "S256",
-    prompt: reauthenticate && "login",
+    prompt: promptOf(provider, reauthenticate),
   });
   sessionStorage.setItem(ATTEMPT_KEY, JSON.stringify(attempt));
   location.assign(url);

@@ -58,6 +58,11 @@ export class Cluster {
     renameSync(`${file}.new`, file);
   }
 
+  /** Writes a file in the secrets directory. */
+  writeSecret(name: string, text: string): void {
+    writeFileSync(path.join(this.#secrets, name), text, { mode: 0o600 });
+  }
+
   node(name: string): ClusterNode {
     const node = this.nodes.find((candidate) => candidate.name === name);
     if (!node) throw new Error(`the cluster has no node named ${name}`);

@@ -7,6 +7,7 @@ import type { AddressInfo } from "node:net";
 import { type Configuration, Provider } from "oidc-provider";
 
 export const CLIENT_ID = "troupe-console";
+export const CLIENT_SECRET = "s3cret+with/odd:characters";
 const RESOURCE = "urn:troupe";
 /** Nodes accept a token for this long after its expiry. */
 const LEEWAY_SECONDS = 60;
@@ -24,6 +25,8 @@ export interface ProviderOptions {
   /** Claims that replace those of the access token. */
   claims?: Record<string, string>;
   format?: "jwt" | "opaque";
+  /** Makes the client confidential, with this as the provider's only way to send `CLIENT_SECRET`. */
+  authentication?: "client_secret_basic" | "client_secret_post";
 }
 
 // The library's own pages load a font from another host.
@@ -32,21 +35,23 @@ const LOGIN_PAGE = html(`<form><label>Account <input name="account"></label>
   <button name="answer" value="allow">Allow</button> <button name="answer" value="deny">Deny</button></form>`);
 
 function configuration(origin: string, options: ProviderOptions): Configuration {
-  const { tokenSeconds = 600, refresh = false, signOut = false, claims, format = "jwt" } = options;
+  const { tokenSeconds = 600, refresh = false, signOut = false, claims, format = "jwt", authentication } = options;
   const key = generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey.export({ format: "jwk" });
   const callback = `${origin}/console/callback`;
   return {
     clients: [
       {
         client_id: CLIENT_ID,
-        token_endpoint_auth_method: "none",
+        client_secret: authentication && CLIENT_SECRET,
+        token_endpoint_auth_method: authentication ?? "none",
         grant_types: ["authorization_code", "refresh_token"],
         redirect_uris: [callback],
         post_logout_redirect_uris: [callback],
         id_token_signed_response_alg: "ES256",
       },
     ],
-    clientBasedCORS: (_, from) => from === origin,
+    clientAuthMethods: [authentication ?? "none"],
+    clientBasedCORS: (_, from) => !authentication && from === origin,
     jwks: { keys: [{ ...key, kid: randomUUID() }] },
     cookies: { keys: [randomUUID()] },
     claims: { openid: ["sub"], profile: ["groups"] },
