@@ -1,7 +1,7 @@
 //! Tests a full disk: the node rejects new work, accepted data stays readable, and work resumes once there is space.
 
 use serde_json::json;
-use tests::cluster::{Cluster, Options};
+use tests::cluster::{Cluster, Options, troupe};
 use tests::wait::{TIMEOUT, until};
 
 use crate::scripts::COUNTER;
@@ -63,6 +63,36 @@ fn a_full_disk_refuses_work_and_loses_nothing() {
     node.post(path, &add).expect(200);
     let after = node.get("/v1/workers/Counter/instances/a").expect(200).body;
     assert_eq!(after["state"][0]["sum"], 6);
+}
+
+#[test]
+fn an_operator_can_act_on_a_full_disk() {
+    let mut cluster = Cluster::single(&Options::default());
+    cluster.deploy(&[COUNTER]);
+    let node = cluster.any().http();
+    let path = "/v1/workers/Counter/messages?wait=turn";
+    let add = json!({ "type": "add", "name": "a", "amount": 3 });
+    node.post(path, &add).expect(200);
+
+    let directory = tempfile::tempdir().unwrap();
+    cluster.nodes[0].stop();
+    cluster.nodes[0].start_with(&["--config", &full(&directory)]);
+    until("the node to lead with a full disk", TIMEOUT, || {
+        let body = node.try_get("/readyz").ok()?.body;
+        (body["led"] == body["shards"] && body["reason"].as_str()?.contains("E-disk-full"))
+            .then_some(())
+    });
+    node.get("/readyz?scope=node").expect(200);
+    let (url, backup) = (cluster.nodes[0].url(), directory.path().join("backup"));
+    for command in [
+        &["backup", "--to", backup.to_str().unwrap()][..],
+        &["quota", "set", "--instances", "10"],
+        &["kill", "--all", "Counter"],
+        &["erase", "Counter/a", "--force"],
+    ] {
+        troupe(&[command, &["--url", url.as_str()][..]].concat()).expect_code(0);
+    }
+    node.get("/v1/workers/Counter/instances/a").expect(404);
 }
 
 #[test]

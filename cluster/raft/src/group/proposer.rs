@@ -22,7 +22,7 @@ use crate::clock::ShardTime;
 use crate::errors::{ProposeError, group_name, propose_error};
 use crate::latencies::{Latencies, seconds};
 use crate::limits::ProposerLimits;
-use crate::log::{Log, LogError};
+use crate::log::Log;
 use crate::payloads::Claim;
 use crate::ports::{Clock, Entropy};
 use crate::spans::CommitObserver;
@@ -285,7 +285,28 @@ fn take_batch<P: Protocol>(
     batch
 }
 
+/// Rejects the proposals for which the disk has no space, and returns the others.
+fn reject_if_full<P: Protocol>(log: &Log, batch: Vec<Proposal<P>>) -> Vec<Proposal<P>> {
+    let Some(reason) = log.shortage() else {
+        return batch;
+    };
+    let has_reserve = log.has_maintenance_space();
+    let (kept, rejected): (Vec<_>, Vec<_>) = batch
+        .into_iter()
+        .partition(|proposal| has_reserve && proposal.commands.iter().all(P::is_maintenance));
+    for proposal in rejected {
+        let reason = reason.clone();
+        // Sending fails if the caller stopped waiting.
+        let _ = proposal.reply.send(Err(ProposeError::Full { reason }));
+    }
+    kept
+}
+
 async fn append<P: Protocol>(parts: &ProposerParts<P::Command>, batch: Vec<Proposal<P>>) {
+    let batch = reject_if_full::<P>(&parts.log, batch);
+    if batch.is_empty() {
+        return;
+    }
     let mut commands = Vec::new();
     let mut replies = Vec::with_capacity(batch.len());
     let mut external = None;
@@ -316,11 +337,6 @@ async fn write<P: Protocol>(
     external: Option<Claim>,
 ) -> ProposalResult<P> {
     let group = parts.group.id();
-    if let Err(error @ LogError::DiskFull { .. }) = parts.log.check_accepting() {
-        return Err(ProposeError::Full {
-            reason: error.to_string(),
-        });
-    }
     let observed = parts.observer.is_enabled().then(|| commands.clone());
     let count = commands.len();
     let start = parts.clock.unix_nanos();

@@ -252,6 +252,19 @@ impl Log {
             .is_ok_and(|free| free >= wanted)
     }
 
+    /// Returns whether maintenance may still use the reserved disk space. It leaves room for one more segment, and for
+    /// votes and flushes.
+    #[must_use]
+    pub fn has_maintenance_space(&self) -> bool {
+        let limits = &self.shared.config.limits;
+        let segment_bytes = u64::from(limits.segment_bytes);
+        let wanted = segment_bytes + segment_bytes.min(limits.free_bytes_reserve / 4);
+        self.shared
+            .disk
+            .free_bytes()
+            .is_ok_and(|free| free >= wanted)
+    }
+
     /// Checks whether appends are accepted. Call it before proposing, because rejecting an append that raft has
     /// accepted stops the group.
     ///

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cluster::command::StartOrSendRequest;
-use cluster::command::Work;
+use cluster::command::{ScheduleAction, Work};
 use cluster::{Command, Entry, EntryStamp, Outcome};
 
 use super::machine::{Background, Cost, Protocol};
@@ -86,6 +86,39 @@ impl Protocol for ShardProtocol {
                 Command::Call(call) => call.action.bytes(),
                 _ => 0,
             }
+    }
+
+    fn is_maintenance(command: &Command) -> bool {
+        match command {
+            Command::Slice(slice) => matches!(slice.work, Work::Prune(_) | Work::Sweep(_)),
+            Command::Schedule(request) => request.action == ScheduleAction::Pause,
+            // Stopping work and removing data.
+            Command::Kill(_)
+            | Command::Cancel(_)
+            | Command::CancelMessage(_)
+            | Command::Pause(_)
+            | Command::Control(_)
+            | Command::Quota(_)
+            | Command::Activate(_)
+            | Command::Erase(_)
+            | Command::Prune(_)
+            | Command::DiscardDeadLetter(_)
+            | Command::Dismiss(_)
+            | Command::ChannelAcked(_)
+            // Backups, recovery and the upkeep of the group.
+            | Command::Cut(_)
+            | Command::BeginIncarnation(_)
+            | Command::Handshake(_)
+            | Command::HandshakeAck(_)
+            | Command::Split(_)
+            | Command::Checkpoint
+            | Command::Agreed(_)
+            | Command::Configure(_)
+            | Command::SetSemantics(_)
+            | Command::Share(_)
+            | Command::Select(_) => true,
+            _ => false,
+        }
     }
 
     fn is_from_client(command: &Command) -> bool {

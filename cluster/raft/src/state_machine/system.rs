@@ -143,6 +143,10 @@ impl Protocol for SystemProtocol {
             }
     }
 
+    fn is_maintenance(command: &SystemCommand) -> bool {
+        !matches!(command, SystemCommand::InstallProgram { .. })
+    }
+
     fn is_from_client(_command: &SystemCommand) -> bool {
         false
     }
