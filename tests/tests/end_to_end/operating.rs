@@ -312,6 +312,7 @@ fn a_node_that_loses_its_quorum_reports_it() {
         (answer.body["led"] == 0 && names_both).then_some(answer)
     });
     assert_eq!(readiness.status, 503);
+    left.http().get("/readyz?scope=node").expect(200);
     let metrics = left.http().get("/metrics").text;
     for line in [
         "troupe_shards_led 0",

@@ -110,10 +110,19 @@ impl Overview {
                     .is_none_or(|local| local.group.receiving().is_some())
                 || self.own_lag(*shard).is_none_or(|lag| lag > BEHIND_UNITS)
         };
-        let behind = self.own_shards(&state).find(is_behind)?;
+        // A group without a quorum has no leader to catch up with, and only an operator can change that.
+        let behind = self
+            .own_shards(&state)
+            .find(|shard| is_behind(shard) && !self.has_lost_quorum(*shard))?;
         Some(format!(
             "this node's replica of shard {behind} is catching up"
         ))
+    }
+
+    fn has_lost_quorum(&self, shard: ShardId) -> bool {
+        let replicas = self.replicas(shard);
+        let silent = replicas.iter().filter(|replica| replica.is_silent).count();
+        self.router.leader_of(shard).is_none() && 2 * silent >= replicas.len().max(1)
     }
 
     fn own_shards<'a>(&self, state: &'a SystemState) -> impl Iterator<Item = ShardId> + use<'a> {

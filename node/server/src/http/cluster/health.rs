@@ -3,6 +3,9 @@
 //! A node is ready if it has joined a cluster, reaches a majority of the nodes, has free disk space, is not shutting
 //! down or removed, and every shard has a leader. Failing subscriptions are listed but do not affect readiness.
 //!
+//! With `?scope=node`, full disks and leaderless shards are ignored. They can affect all nodes at once, and a load
+//! balancer would then also cut off the remaining shards and the operator.
+//!
 //! With `?redundant=true`, the node must also have added its share of redundancy once since it started, so that a
 //! rolling restart or replacement does not stop the next node too early.
 
@@ -28,12 +31,25 @@ pub(in crate::http) async fn live() -> &'static str {
     "ok\n"
 }
 
-/// `?redundant=true`. Probes may add other parameters, which are ignored.
+/// The conditions that a readiness probe checks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, utoipa::ToSchema)]
+#[serde(rename_all = "lowercase")]
+enum Scope {
+    #[default]
+    Cluster,
+    Node,
+}
+
+/// `?redundant=true&scope=node`. Probes may add other parameters, which are ignored.
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
 pub(in crate::http) struct ReadyParameters {
     /// Also wait until this node's replicas have caught up and those of the node that it replaces have moved.
     #[serde(default)]
     redundant: bool,
+    /// With `node`, full disks and shards without a leader do not make the node unready (default `cluster`).
+    #[serde(default)]
+    #[param(inline)]
+    scope: Scope,
 }
 
 /// `GET /readyz`
@@ -41,7 +57,7 @@ pub(in crate::http) async fn ready(
     State(context): State<Context>,
     Parameters(parameters): Parameters<ReadyParameters>,
 ) -> (StatusCode, Json<Readiness>) {
-    let mut body = readiness(&context);
+    let mut body = readiness_in(&context, parameters.scope);
     // The result is latched: otherwise the loss of one node could make all the others unready.
     if let Ok(gateway) = context.gateway()
         && body.ready
@@ -62,6 +78,10 @@ pub(in crate::http) async fn ready(
 }
 
 pub(super) fn readiness(context: &Context) -> Readiness {
+    readiness_in(context, Scope::Cluster)
+}
+
+fn readiness_in(context: &Context, scope: Scope) -> Readiness {
     let leaving = *context.leaving.borrow();
     let (mut shards, mut led, mut serves, mut obstacle) = (0, 0, false, None);
     let mut failing = Vec::new();
@@ -70,13 +90,16 @@ pub(super) fn readiness(context: &Context) -> Readiness {
         let leaderless = leaderless(gateway);
         shards = gateway.shards().len();
         led = shards - leaderless.len();
-        serves = gateway.groups().is_ready();
+        serves = scope == Scope::Node || gateway.groups().is_ready();
         let removed = gateway.groups().is_removed();
         obstacle = removed
             .then(|| REMOVED.to_owned())
-            .or_else(|| cut_off(gateway))
-            .or_else(|| gateway.groups().shortage())
-            .or_else(|| without_quorum(gateway, &leaderless));
+            .or_else(|| cut_off(gateway));
+        if scope == Scope::Cluster {
+            obstacle = obstacle
+                .or_else(|| gateway.groups().shortage())
+                .or_else(|| without_quorum(gateway, &leaderless));
+        }
         failing = of_subscriptions(context);
     }
     let reason = match (leaving, serves, obstacle) {
