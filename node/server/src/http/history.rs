@@ -14,7 +14,6 @@ use api::HistoryPage;
 use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
-use axum::response::sse::Event;
 use axum::response::{IntoResponse, Response};
 use cluster::record::HistoryRecord;
 use cluster_raft::state_machine::events::Topic;
@@ -173,8 +172,12 @@ impl Items for Reader {
 }
 
 impl sse::Source for Reader {
-    async fn events(&self, from: u64) -> Result<Vec<(u64, Option<Event>)>, GatewayError> {
-        let steps = self.read(from, sse::EVENTS_MAX).await?;
+    async fn events(
+        &self,
+        from: u64,
+        limit: usize,
+    ) -> Result<Vec<(u64, Option<sse::Event>)>, GatewayError> {
+        let steps = self.read(from, limit).await?;
         let call_times = self
             .context
             .inspection()?
@@ -187,10 +190,7 @@ impl sse::Source for Reader {
                 &call_times,
             )
             .ok()?;
-            Event::default()
-                .id(format!("{}-{step}", self.incarnation.0))
-                .json_data(&shown)
-                .ok()
+            sse::Event::json(&format!("{}-{step}", self.incarnation.0), &shown)
         };
         Ok(steps
             .iter()

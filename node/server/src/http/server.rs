@@ -1,34 +1,40 @@
 //! Accepts and serves HTTP connections until shutdown.
 //!
-//! A connection that sends no complete request header for a minute is closed. Connections use at most half of the
-//! process's file descriptors.
+//! A connection that sends no complete request header for a minute is closed. `slots` limits the number of
+//! connections.
 
 mod keep_alive;
 mod responses;
+mod slots;
+mod socket;
+mod unread;
 
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::{Extension, Router};
 use futures::TryFutureExt;
 use futures::future::Either;
-use hyper::header::HeaderName;
+use hyper::body::Body as _;
+use hyper::header::{CONNECTION, HeaderName, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
-use rustix::process::{Resource, getrlimit};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 
 use super::origin::{self, Hosts};
 use super::preferences::preference;
 use super::tls::{self, Encryption};
 pub use responses::ResponseCounts;
+use slots::{Slot, Slots};
+use socket::Socket;
 
 /// The timeout for receiving a complete request header.
 const IDLE: Duration = Duration::from_secs(60);
@@ -44,7 +50,7 @@ const REQUEST_ID_BYTES_MAX: usize = 128;
 /// Counts a connection towards the limit. The handler of an upgrade keeps it while its socket is open.
 #[derive(Clone)]
 pub(super) struct ConnectionPermit {
-    _permit: Arc<Option<OwnedSemaphorePermit>>,
+    _slot: Arc<Slot>,
 }
 
 /// A running HTTP server.
@@ -60,7 +66,8 @@ impl Server {
     pub(super) fn serve(listener: TcpListener, service: Service) -> std::io::Result<Server> {
         let address = listener.local_addr()?;
         let (stop, stopped) = watch::channel(false);
-        let task = tokio::spawn(accept(listener, service, stopped));
+        let slots = Slots::new(slots::raise_descriptor_limit());
+        let task = tokio::spawn(accept(listener, service, slots, stopped));
         Ok(Server {
             address,
             stop,
@@ -95,22 +102,40 @@ pub(super) struct Service {
     pub responses: Arc<ResponseCounts>,
 }
 
-async fn accept(listener: TcpListener, service: Service, mut stopped: watch::Receiver<bool>) {
-    let permits = Arc::new(Semaphore::new(connections_max()));
+async fn accept(
+    listener: TcpListener,
+    service: Service,
+    slots: Arc<Slots>,
+    mut stopped: watch::Receiver<bool>,
+) {
     let mut connections = JoinSet::new();
     loop {
         let next = async {
-            let permit = Arc::clone(&permits).acquire_owned().await;
-            (permit, listener.accept().await)
+            let slot = slots.next().await;
+            (slot, listener.accept().await)
         };
-        let (permit, accepted) = tokio::select! {
+        let (slot, accepted) = tokio::select! {
             next = next => next,
             () = stop_signal(&mut stopped) => break,
         };
         while connections.try_join_next().is_some() {}
         match accepted {
             Ok((stream, _)) => {
-                connections.spawn(serve(stream, permit.ok(), service.clone(), stopped.clone()));
+                slot.make_regular();
+                let slot = Arc::new(slot);
+                let served = Box::pin(serve(
+                    stream,
+                    Arc::clone(&slot),
+                    service.clone(),
+                    stopped.clone(),
+                ));
+                connections.spawn(async move {
+                    tokio::select! {
+                        biased;
+                        () = served => {}
+                        () = slot.evicted() => {}
+                    }
+                });
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection; retrying");
@@ -127,39 +152,28 @@ async fn stop_signal(stopped: &mut watch::Receiver<bool>) {
     let _ = stopped.wait_for(|stopped| *stopped).await;
 }
 
-/// Returns half of the file descriptor limit. The log, stores and peer connections need the rest.
-fn connections_max() -> usize {
-    let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-    usize::try_from(files / 2)
-        .unwrap_or(usize::MAX)
-        .clamp(1, Semaphore::MAX_PERMITS)
-}
-
 async fn serve(
     stream: TcpStream,
-    permit: Option<OwnedSemaphorePermit>,
+    slot: Arc<Slot>,
     mut service: Service,
     stopped: watch::Receiver<bool>,
 ) {
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%error, "cannot set TCP_NODELAY");
     }
-    let permit = ConnectionPermit {
-        _permit: Arc::new(permit),
-    };
     let encryption = service.encryption.take();
     let acceptor = encryption
         .as_ref()
         .and_then(|encryption| encryption.acceptor());
     let Some((encryption, acceptor)) = encryption.zip(acceptor) else {
-        return serve_requests(stream, service, permit, stopped).await;
+        return serve_requests(stream, service, slot, stopped).await;
     };
     match tls::encrypt(&acceptor, stream).await {
         Ok(stream) => {
             if let Some(certified) = tls::client_certificate(encryption, &stream) {
                 service.router = service.router.layer(Extension(certified));
             }
-            serve_requests(stream, service, permit, stopped).await;
+            serve_requests(stream, service, slot, stopped).await;
         }
         Err(error) => tracing::debug!(%error, "TLS handshake failed"),
     }
@@ -168,26 +182,43 @@ async fn serve(
 async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     stream: S,
     service: Service,
-    permit: ConnectionPermit,
+    slot: Arc<Slot>,
     mut stopped: watch::Receiver<bool>,
 ) {
     let (hosts, responses) = (&service.hosts, &*service.responses);
+    let (socket, own) = (Socket::new(stream, Arc::clone(&slot)), &*slot);
     let router = TowerToHyperService::new(service.router);
     let counted = service_fn(|mut request: hyper::Request<hyper::body::Incoming>| {
         if request.headers().contains_key(hyper::header::UPGRADE) {
-            request.extensions_mut().insert(permit.clone());
+            request.extensions_mut().insert(ConnectionPermit {
+                _slot: Arc::clone(&slot),
+            });
         }
-        let responses = Some(responses).filter(|_| ResponseCounts::includes(request.uri().path()));
+        own.has_body
+            .store(!request.body().is_end_stream(), Ordering::Relaxed);
+        let is_read = request.method() == hyper::Method::GET;
+        let responses = Some(responses).filter(|_| !ResponseCounts::is_probe(request.uri().path()));
         let id = request.headers().get(&REQUEST_ID);
         let id = id.filter(|id| id.len() <= REQUEST_ID_BYTES_MAX).cloned();
-        let response = match origin::rejection(hosts, &request) {
+        let rejection = if own.admit(&request) {
+            origin::rejection(hosts, &request)
+        } else {
+            Some(unread::busy("this node has too many connections"))
+        };
+        let response = match rejection {
             Some(rejection) => Either::Left(std::future::ready(Ok(rejection))),
             None if preference(request.headers(), api::KEEP_ALIVE).is_some() => Either::Right(
                 Either::Left(Box::pin(keep_alive::respond(router.call(request)))),
             ),
             None => Either::Right(Either::Right(router.call(request))),
         };
-        response.map_ok(move |mut response| {
+        response.map_ok(move |response| {
+            let mut response = unread::charge(response, is_read, own);
+            if !own.is_regular() {
+                response
+                    .headers_mut()
+                    .insert(CONNECTION, HeaderValue::from_static("close"));
+            }
             if let Some(responses) = responses {
                 responses.add(response.status());
             }
@@ -200,17 +231,48 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(IDLE)
-        .serve_connection(TokioIo::new(stream), counted)
+        .serve_connection(TokioIo::new(socket), counted)
         .with_upgrades();
     let mut connection = pin!(connection);
     let served = tokio::select! {
         served = connection.as_mut() => served,
         () = stop_signal(&mut stopped) => {
+            // Idle clients keep their side open, and must not delay the shutdown.
+            own.has_body.store(false, Ordering::Relaxed);
             connection.as_mut().graceful_shutdown();
             connection.await
         }
     };
     if let Err(error) = served {
         tracing::debug!(%error, "connection closed with an error");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_large_response_arrives_although_the_request_body_was_not_read() {
+        const BYTES: usize = 8 << 20;
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let service = Service {
+            router: Router::new().route("/", axum::routing::post(|| async { vec![b'#'; BYTES] })),
+            encryption: None,
+            hosts: Hosts::new(&[], None, listener.local_addr().unwrap()),
+            responses: Arc::default(),
+        };
+        let server = Server::serve(listener, service).unwrap();
+        let mut client = TcpStream::connect(server.address).await.unwrap();
+        let head = b"POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\n\r\n";
+        client.write_all(head).await.unwrap();
+        // The body follows once the handler has finished.
+        client.read_u8().await.unwrap();
+        client.write_all(b"null").await.unwrap();
+        let mut response = Vec::new();
+        client.read_to_end(&mut response).await.unwrap();
+        assert_eq!(memchr::memchr_iter(b'#', &response).count(), BYTES);
     }
 }

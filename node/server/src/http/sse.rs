@@ -3,37 +3,82 @@
 //! Each item is sent exactly once and in order. Failed reads are retried, since the leader may be changing. A stream
 //! ends when the client disconnects or falls behind retention, when the node shuts down or, on request, when a run has
 //! ended.
+//!
+//! Events are charged to the [`budget`]. A stream that has to wait for it holds no events meanwhile, and reads them again.
+
+pub(super) mod budget;
 
 use std::convert::Infallible;
 use std::time::Duration;
 
 use api::RunResult;
+use axum::body::Body;
 use axum::http::{HeaderMap, header};
-use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
 use cluster_raft::state_machine::events::Topic;
-use futures::Stream;
+use futures::{Stream, StreamExt};
+use serde::Serialize;
 use tokio::time::Instant;
 use transport::{Address, Incarnation, RunId, ShardId};
 
 use super::Context;
 use crate::gateway::{GatewayError, Listener, Wakeup};
+use budget::{BUDGET, Charge};
+
+pub(super) const MEDIA_TYPE: &str = "text/event-stream";
 
 /// The deadline of one wait for events. The stream waits again afterwards.
 const LISTEN_MAX: Duration = Duration::from_secs(3600);
 
-/// The number of events read per batch. Small, because a slow client keeps its batch in memory.
-pub(super) const EVENTS_MAX: usize = 32;
+/// The longest silence, after which a comment keeps the connection open.
+const KEEP_ALIVE: Duration = Duration::from_secs(15);
+
+/// The size at which a batch of events ends. Small, because a slow client keeps its batch in memory.
+const BATCH_BYTES: usize = 1 << 20;
+
+/// The size up to which a batch is sent even if the budget is used up, so that large events cannot block small ones.
+const SMALL_BYTES_MAX: usize = 16 << 10;
+
+/// An encoded event.
+pub(super) struct Event(Bytes);
+
+impl Event {
+    /// Encodes an event with an id and JSON data.
+    pub(super) fn json(id: &str, data: &impl Serialize) -> Option<Event> {
+        Event::with_field("id", id, data)
+    }
+
+    fn with_field(name: &str, value: &str, data: &impl Serialize) -> Option<Event> {
+        let mut text = format!("{name}: {value}\ndata: ").into_bytes();
+        let start = text.len();
+        serde_json::to_writer(&mut text, data).ok()?;
+        // Embedded JSON text may have line breaks between its tokens, which would end the field.
+        if memchr::memchr2(b'\n', b'\r', &text[start..]).is_some() {
+            let breaks = text[start..]
+                .iter_mut()
+                .filter(|byte| matches!(**byte, b'\n' | b'\r'));
+            breaks.for_each(|byte| *byte = b' ');
+        }
+        text.extend_from_slice(b"\n\n");
+        text.shrink_to_fit();
+        Some(Event(text.into()))
+    }
+}
 
 /// A source of numbered events.
 pub(super) trait Source: Send + 'static {
     /// Whether a stream continues past events that were pruned before the client read them.
     const ALLOWS_GAPS: bool = false;
 
-    /// Returns the next batch of events, in order, starting at number `from`. Items that a filter rejects are `None`.
+    /// The maximum number of events in a batch.
+    const EVENTS_MAX: usize = 32;
+
+    /// Returns up to `limit` events, in order, starting at number `from`. Items that a filter rejects are `None`.
     fn events(
         &self,
         from: u64,
+        limit: usize,
     ) -> impl Future<Output = Result<Vec<(u64, Option<Event>)>, GatewayError>> + Send;
 }
 
@@ -67,6 +112,8 @@ pub(super) fn respond<S: Source + Sync>(
         source,
         listener,
         from,
+        limit: 1,
+        reserved: None,
         ready: Vec::new().into_iter(),
         ends,
         end_listener,
@@ -74,7 +121,16 @@ pub(super) fn respond<S: Source + Sync>(
         announced: None,
         is_closed: false,
     };
-    unbuffered(Sse::new(stream(state)).keep_alive(KeepAlive::default()))
+    let events = futures::stream::unfold(Box::pin(stream(state)), |mut events| async move {
+        let next = tokio::time::timeout(KEEP_ALIVE, events.next()).await;
+        let text = next.unwrap_or(Some(Bytes::from_static(b":\n\n")))?;
+        Some((Ok::<_, Infallible>(text), events))
+    });
+    let headers = [
+        (header::CONTENT_TYPE, MEDIA_TYPE),
+        (header::CACHE_CONTROL, "no-cache"),
+    ];
+    unbuffered((headers, Body::from_stream(events)))
 }
 
 /// Makes nginx forward each event at once, instead of when its buffer is full.
@@ -87,7 +143,11 @@ struct Live<S> {
     source: S,
     listener: Listener,
     from: u64,
-    ready: std::vec::IntoIter<(u64, Option<Event>)>,
+    /// The number of events to read next, which follows from the size of the last ones.
+    limit: usize,
+    /// The charge for the next event, if the stream had to wait for it.
+    reserved: Option<Charge>,
+    ready: std::vec::IntoIter<(u64, Option<Bytes>)>,
     ends: Ends,
     end_listener: Option<Listener>,
     /// Whether the run's status must be read. A new item alone is no reason to.
@@ -97,7 +157,20 @@ struct Live<S> {
     is_closed: bool,
 }
 
-fn stream<S: Source + Sync>(live: Live<S>) -> impl Stream<Item = Result<Event, Infallible>> {
+/// What a stream does after a read.
+enum Step {
+    /// Send the events in `Live::ready`.
+    Send,
+    /// Send the event for the end of a run.
+    End(Bytes),
+    /// Wait for this many bytes of the budget.
+    Reserve(usize),
+    /// Wait for new events.
+    Wait,
+    Close,
+}
+
+fn stream<S: Source + Sync>(live: Live<S>) -> impl Stream<Item = Bytes> {
     futures::stream::unfold(live, |mut live| async move {
         loop {
             while let Some((number, event)) = live.ready.next() {
@@ -107,26 +180,80 @@ fn stream<S: Source + Sync>(live: Live<S>) -> impl Stream<Item = Result<Event, I
                 }
                 live.from = number + 1;
                 if let Some(event) = event {
-                    return Some((Ok(event), live));
+                    return Some((event, live));
                 }
             }
             if live.is_closed || *live.context.leaving.borrow() {
                 return None;
             }
-            // Check the status first, so that the read includes the run's last items.
-            let end = Box::pin(live.ended_run()).await;
-            match (live.source.events(live.from).await, end) {
-                (Ok(events), _) if !events.is_empty() => live.ready = events.into_iter(),
-                (Ok(_), Ok(Some(end))) => return Some((Ok(live.end_event(end)), live)),
-                // Retrying cannot help. The client learns the reason when it resumes.
-                (_, Err(error)) if matches!(error.problem().status, 404 | 410) => return None,
-                _ => live.await_events().await,
+            let step = live.read().await;
+            live.reserved = None;
+            match step {
+                Step::Send => {}
+                Step::End(event) => return Some((event, live)),
+                Step::Reserve(bytes) => {
+                    live.limit = 1;
+                    live.reserved = Some(BUDGET.charge(bytes).await);
+                }
+                Step::Wait => live.await_events().await,
+                Step::Close => return None,
             }
         }
     })
 }
 
-impl<S> Live<S> {
+impl<S: Source + Sync> Live<S> {
+    async fn read(&mut self) -> Step {
+        // Check the status first, so that the read includes the run's last items.
+        let end = Box::pin(self.ended_run()).await;
+        let events = self.source.events(self.from, self.limit).await;
+        match (events, end) {
+            (Ok(events), _) if !events.is_empty() => self.keep(events),
+            (Ok(_), Ok(Some(end))) => self.end_event(end),
+            // Retrying cannot help. The client learns the reason when it resumes.
+            (_, Err(error)) if matches!(error.problem().status, 404 | 410) => Step::Close,
+            _ => Step::Wait,
+        }
+    }
+
+    /// Keeps as many of the first events as the batch size and the budget allow.
+    fn keep(&mut self, events: Vec<(u64, Option<Event>)>) -> Step {
+        let sizes = events
+            .iter()
+            .filter_map(|(_, event)| Some(event.as_ref()?.0.len()));
+        self.limit = (BATCH_BYTES / sizes.max().unwrap_or(1)).clamp(1, S::EVENTS_MAX);
+        let (mut kept, mut bytes) = (Vec::new(), 0);
+        for (number, event) in events {
+            let Some(Event(text)) = event else {
+                kept.push((number, None));
+                continue;
+            };
+            bytes += text.len();
+            match self.charge(text, bytes) {
+                Some(text) => kept.push((number, Some(text))),
+                None if kept.is_empty() => return Step::Reserve(bytes),
+                None => break,
+            }
+            if bytes >= BATCH_BYTES {
+                break;
+            }
+        }
+        self.ready = kept.into_iter();
+        Step::Send
+    }
+
+    /// Charges an event that brings its batch to `batch_bytes`. Returns `None` if it has to wait.
+    fn charge(&mut self, text: Bytes, batch_bytes: usize) -> Option<Bytes> {
+        match self
+            .reserved
+            .take()
+            .or_else(|| BUDGET.try_charge(text.len()))
+        {
+            Some(charge) => Some(charge.attach(text)),
+            None => (batch_bytes <= SMALL_BYTES_MAX).then_some(text),
+        }
+    }
+
     /// Returns the run whose end must be sent next, if any.
     async fn ended_run(&mut self) -> Result<Option<RunResult>, GatewayError> {
         let (address, run) = match &self.ends {
@@ -150,15 +277,22 @@ impl<S> Live<S> {
         Ok(ended)
     }
 
-    fn end_event(&mut self, end: RunResult) -> Event {
-        self.is_closed = matches!(self.ends, Ends::Close(..));
+    fn end_event(&mut self, end: RunResult) -> Step {
+        let closes = matches!(self.ends, Ends::Close(..));
         // Clients of an open-ended stream may parse all data as items, whatever the event's name. They skip blank data,
         // whereas a browser would skip an event with none.
-        let data = serde_json::to_string(&end).ok().filter(|_| self.is_closed);
-        self.announced = Some(end.run);
-        Event::default()
-            .event("end")
-            .data(data.as_deref().unwrap_or(" "))
+        let event = closes
+            .then(|| Event::with_field("event", "end", &end))
+            .flatten();
+        let text = event.map_or(Bytes::from_static(b"event: end\ndata:  \n\n"), |event| {
+            event.0
+        });
+        let bytes = text.len();
+        let Some(text) = self.charge(text, bytes) else {
+            return Step::Reserve(bytes);
+        };
+        (self.is_closed, self.announced) = (closes, Some(end.run));
+        Step::End(text)
     }
 
     /// Waits for an event, the next poll, or shutdown.
@@ -183,7 +317,7 @@ impl<S> Live<S> {
 pub(super) fn is_requested(headers: &HeaderMap) -> bool {
     let accepts = headers.get(header::ACCEPT);
     let accepts = accepts.and_then(|value| value.to_str().ok());
-    accepts.is_some_and(|accepts| accepts.to_ascii_lowercase().contains("text/event-stream"))
+    accepts.is_some_and(|accepts| accepts.to_ascii_lowercase().contains(MEDIA_TYPE))
 }
 
 /// Parses an event id (`INCARNATION-NUMBER`) and returns the following number.

@@ -9,7 +9,6 @@ use api::OutboxPage;
 use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
-use axum::response::sse::Event;
 use axum::response::{IntoResponse, Response};
 use cluster::query::OutputPage;
 use cluster::record::OutputRecord;
@@ -22,6 +21,7 @@ use crate::gateway::queries::Output;
 use crate::gateway::{Consistency, GatewayError, Listener};
 use crate::http::pages::{self, Items, Order, Until};
 use crate::http::request::{PAGE_MAX, Parameters, PathParameters, page_default, run_id};
+use crate::http::sse::Event;
 use crate::http::{Context, sse, views};
 
 /// `?limit=&after=&order=&run=&until=`
@@ -79,7 +79,11 @@ pub(in crate::http) async fn page_or_stream(
             page = reader.read_page(from, 1).await;
         }
     }
-    let page = page?;
+    let mut page = page?;
+    // Only the position is needed, and the value may be large.
+    for item in &mut page.items {
+        item.record.body = cluster::Body::from_bytes(bytes::Bytes::new());
+    }
     sse::check_retained(from, page.first, incarnation)?;
     // The numbers of an instance start again after its retention has ended, so waiting for this one would skip events.
     if from > page.next && parameters.order == Order::Oldest {
@@ -191,7 +195,11 @@ impl Items for Reader {
 }
 
 impl sse::Source for Reader {
-    async fn events(&self, from: u64) -> Result<Vec<(u64, Option<Event>)>, GatewayError> {
+    async fn events(
+        &self,
+        from: u64,
+        limit: usize,
+    ) -> Result<Vec<(u64, Option<Event>)>, GatewayError> {
         let event = |number: u64, record: &OutputRecord| {
             let message = views::output(
                 number,
@@ -199,12 +207,9 @@ impl sse::Source for Reader {
                 self.incarnation,
             )
             .ok()?;
-            Event::default()
-                .id(message.id.clone())
-                .json_data(&message)
-                .ok()
+            Event::json(&message.id, &message)
         };
-        let items = self.read(from, sse::EVENTS_MAX).await?;
+        let items = self.read(from, limit).await?;
         Ok(items
             .iter()
             .map(|(number, record)| (*number, event(*number, record)))

@@ -10,7 +10,6 @@ use api::{ReactiveEvent, ReactiveView};
 use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
-use axum::response::sse::Event;
 use axum::response::{IntoResponse, Response};
 use cluster_raft::state_machine::events::Topic;
 use serde::Deserialize;
@@ -22,6 +21,7 @@ use vm::Data;
 use super::outbox::Reader;
 use crate::gateway::{Delivery, GatewayError, Listener, Wakeup, outcomes};
 use crate::http::request::{Parameters, PathParameters, WaitName, delivery, message};
+use crate::http::sse::Event;
 use crate::http::{Context, sse, views};
 
 /// The default time to wait for the first result.
@@ -32,9 +32,6 @@ const WAIT_MAX_MS: u64 = 60_000;
 
 /// How often a stream asks again to keep the function up to date. Each request lasts for a minute.
 const RENEW_EVERY: Duration = Duration::from_secs(20);
-
-/// The number of results that a stream reads per batch.
-const EVENTS_MAX: usize = 100;
 
 /// `?args=[…]&wait=MS`
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
@@ -205,19 +202,26 @@ struct Results {
 
 impl sse::Source for Results {
     const ALLOWS_GAPS: bool = true;
+    const EVENTS_MAX: usize = 100;
 
-    async fn events(&self, from: u64) -> Result<Vec<(u64, Option<Event>)>, GatewayError> {
-        let page = self.reader.read_page(from, EVENTS_MAX).await?;
-        let events = page.items.iter().filter_map(|item| {
-            let current = outcomes::data(&item.record.body).ok()?;
-            let id = format!("{}-{}", self.reader.incarnation.0, item.number);
-            let event = ReactiveEvent {
-                id: id.clone(),
-                at_ms: item.record.time_ms,
-                result: views::reactive(&self.reader.address, &current),
-            };
-            let sent = Event::default().id(id);
-            Some((item.number, sent.json_data(&event).ok()))
+    async fn events(
+        &self,
+        from: u64,
+        limit: usize,
+    ) -> Result<Vec<(u64, Option<Event>)>, GatewayError> {
+        let page = self.reader.read_page(from, limit).await?;
+        let events = page.items.iter().map(|item| {
+            let event = outcomes::data(&item.record.body)
+                .ok()
+                .map(|current| ReactiveEvent {
+                    id: format!("{}-{}", self.reader.incarnation.0, item.number),
+                    at_ms: item.record.time_ms,
+                    result: views::reactive(&self.reader.address, &current),
+                });
+            (
+                item.number,
+                event.and_then(|event| Event::json(&event.id, &event)),
+            )
         });
         Ok(events.collect())
     }

@@ -17,9 +17,9 @@ impl Default for ResponseCounts {
 }
 
 impl ResponseCounts {
-    /// Returns whether requests for a path are counted. Probes and scrapes would distort the error rate of clients.
-    pub(super) fn includes(path: &str) -> bool {
-        !matches!(path, "/healthz" | "/readyz" | "/metrics")
+    /// Returns whether a path is that of a probe or scrape. Counting those would distort the error rate of clients.
+    pub(super) fn is_probe(path: &str) -> bool {
+        matches!(path, "/healthz" | "/readyz" | "/metrics")
     }
 
     pub(super) fn add(&self, status: StatusCode) {

@@ -163,12 +163,13 @@ fn clock() -> Check {
 
 fn open_files() -> Check {
     const CHECK: &str = "open files";
-    match getrlimit(Resource::Nofile).current {
+    // A node raises its soft limit itself.
+    match getrlimit(Resource::Nofile).maximum {
         Some(limit) if limit < OPEN_FILES => Check::doubtful(
             CHECK,
             format!("at most {limit}"),
             format!(
-                "raise the limit with `ulimit -n {OPEN_FILES}`; connections and data files both count towards it"
+                "raise the hard limit with `ulimit -n {OPEN_FILES}`; connections and data files both count towards it"
             ),
         ),
         Some(limit) => Check::good(CHECK, format!("at most {limit}")),
