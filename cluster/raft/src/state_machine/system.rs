@@ -154,6 +154,10 @@ impl Protocol for SystemProtocol {
             }
     }
 
+    fn is_maintenance(command: &SystemCommand) -> bool {
+        !matches!(command, SystemCommand::InstallProgram { .. })
+    }
+
     fn is_from_client(_command: &SystemCommand) -> bool {
         false
     }
