@@ -25,7 +25,7 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum, ValueHint};
 use server::config::expand_home;
 
-pub use backup::{BackupArguments, RestoreArguments};
+pub use backup::{BackupArguments, EndPauseArguments, RequestsArguments, RestoreArguments};
 pub use calls::{CallsCommand, ResolveCommand};
 pub use cancel::CancelArguments;
 pub use dead_letters::{

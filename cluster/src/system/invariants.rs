@@ -20,6 +20,10 @@ impl SystemState {
             );
             return Ok(());
         }
+        require!(
+            self.pause.is_none() || vm::semantics::pauses_restores(self.semantics),
+            "a cluster with a pause must exclude the releases that would ignore it"
+        );
         // Groups only split, and a group ends where the next begins, so this also shows that every shard has a group.
         for first in self.layout().founding_groups() {
             require!(

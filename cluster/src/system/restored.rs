@@ -6,6 +6,7 @@
 use transport::{ClusterId, Incarnation, NodeId};
 
 use super::members::{delete_member, put_member};
+use super::pause::Pause;
 use super::shards::put_shard;
 use super::state::{Member, ShardAssignment, SystemState, set_founding_groups};
 use super::{jobs, replicas};
@@ -23,6 +24,8 @@ pub struct Restored {
     pub member: Member,
     /// The number of groups, at most one per shard.
     pub groups: u32,
+    /// Whether the cluster starts paused. The backup of a paused cluster always does.
+    pub is_paused: bool,
 }
 
 pub(super) fn apply(state: &mut SystemState, store: &mut dyn StateStore, restored: &Restored) {
@@ -43,6 +46,9 @@ pub(super) fn apply(state: &mut SystemState, store: &mut dyn StateStore, restore
     // A log is never replayed across the restore, so it counts as the founding. Groups need the latest semantics.
     set_founding_groups(state, store, 1);
     state.semantics = state.semantics.max(restored.member.semantics.latest);
+    if restored.is_paused {
+        state.pause = Some(Pause::Active.save(store));
+    }
     let mut incarnation = Incarnation(1);
     for (shard, old) in std::mem::take(&mut state.groups) {
         incarnation = incarnation.max(Incarnation(old.incarnation.0 + 1));

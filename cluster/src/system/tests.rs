@@ -447,3 +447,36 @@ fn validation_detects_a_damaged_shard_map() {
     assert!(violation(|state| first(state).replicas.reverse()).contains("ascending"));
     assert!(violation(|state| first(state).replicas.clear()).contains("preferred leader"));
 }
+
+#[test]
+fn the_pause_of_a_restored_cluster_is_stored_and_ends_once() {
+    let restore = |bench: &mut Bench, is_paused| {
+        let member = Member {
+            semantics: Semantics::default(),
+            ..member(9)
+        };
+        let restored = Restored {
+            cluster: ClusterId([2; 16]),
+            name: "restored".into(),
+            member,
+            groups: 1,
+            is_paused,
+        };
+        bench.system.restore(&restored).unwrap();
+        bench.done(SystemCommand::Configure(SystemSettings::default()));
+    };
+    let mut bench = Bench::new();
+    bench.done(SystemCommand::EndPause { grace_ms: 50 });
+    restore(&mut bench, false);
+    assert_eq!(bench.system.state().pause, None);
+    restore(&mut bench, true);
+    restore(&mut bench, false);
+    let mut bench = bench.reopen();
+    assert!(bench.system.state().is_paused());
+
+    bench.done(SystemCommand::EndPause { grace_ms: 50 });
+    let timers_from_ms = bench.system.state().time_ms + 50;
+    bench.done(SystemCommand::EndPause { grace_ms: 900 });
+    let ended = bench.reopen().system.state().pause;
+    assert_eq!(ended, Some(Pause::Ended { timers_from_ms }));
+}

@@ -23,6 +23,7 @@ const RETRY_MS: (u64, u64) = (1_000, 60_000);
 /// A backup that is dated further ahead was taken under a wrong clock, and must not postpone the next one.
 const FUTURE_MS: u64 = 60_000;
 const MISSED_MAX: usize = 100;
+const FAILED_DELETIONS_MAX: usize = 5;
 
 /// The scheduled backups of a node.
 pub struct ScheduledBackups {
@@ -48,7 +49,8 @@ impl ScheduledBackups {
     /// If an `AWS_*` variable is invalid.
     pub fn new(policy: Policy) -> anyhow::Result<Arc<ScheduledBackups>> {
         Ok(Arc::new(ScheduledBackups {
-            bucket: Bucket::open(policy.to.clone())?,
+            // While an upload is retried, no error is reported and no newer backup starts.
+            bucket: Bucket::with_patience(policy.to.clone(), 10 * retry_delay(&policy))?,
             policy,
             started_ms: SystemClock.unix_ms(),
             state: Mutex::default(),
@@ -107,16 +109,6 @@ impl ScheduledBackups {
         first + times.take_while(|at_ms| *at_ms <= now_ms).count()
     }
 
-    /// Returns a tenth of the time between two backups, within [`RETRY_MS`].
-    fn retry_delay(&self) -> Duration {
-        let mut times = self.policy.schedule.after(SystemClock.unix_ms());
-        let period_ms = times
-            .next()
-            .zip(times.next())
-            .map_or(u64::MAX, |(one, next)| next - one);
-        Duration::from_millis((period_ms / 10).clamp(RETRY_MS.0, RETRY_MS.1))
-    }
-
     async fn run(&self, gateway: &Gateway) {
         let mut attempted_at: Option<Instant> = None;
         loop {
@@ -127,7 +119,7 @@ impl ScheduledBackups {
             }
             let is_pending = self.missed(1) > 0 || self.error().is_some();
             let delay = if is_pending {
-                self.retry_delay()
+                retry_delay(&self.policy)
             } else {
                 LIST_EVERY
             };
@@ -162,14 +154,26 @@ impl ScheduledBackups {
             self.take(gateway).await?;
             backups = self.list(&owner).await?;
         }
-        for expired in backups.iter().rev().skip(self.policy.keep) {
-            self.bucket.delete(&expired.name).await?;
-            tracing::info!(
-                url = self.bucket.url(&expired.name),
-                "expired backup deleted"
-            );
+        backups.truncate(backups.len().saturating_sub(self.policy.keep));
+        self.expire(&backups).await
+    }
+
+    /// Deletes backups, oldest first. One that is locked must not keep the others, but a few failures end the attempt.
+    async fn expire(&self, backups: &[StoredBackup]) -> anyhow::Result<()> {
+        let mut errors = Vec::new();
+        for backup in backups {
+            match self.bucket.delete(&backup.name).await {
+                Ok(()) => tracing::info!(
+                    url = self.bucket.url(&backup.name),
+                    "expired backup deleted"
+                ),
+                Err(error) => errors.push(error),
+            }
+            if errors.len() == FAILED_DELETIONS_MAX {
+                break;
+            }
         }
-        Ok(())
+        errors.into_iter().next().map_or(Ok(()), Err)
     }
 
     /// Returns this cluster's scheduled backups, oldest first, and records the newest.
@@ -210,6 +214,16 @@ impl ScheduledBackups {
         );
         Ok(())
     }
+}
+
+/// Returns a tenth of the time between two backups, within [`RETRY_MS`].
+fn retry_delay(policy: &Policy) -> Duration {
+    let mut times = policy.schedule.after(SystemClock.unix_ms());
+    let period_ms = times
+        .next()
+        .zip(times.next())
+        .map_or(u64::MAX, |(one, next)| next - one);
+    Duration::from_millis((period_ms / 10).clamp(RETRY_MS.0, RETRY_MS.1))
 }
 
 /// Returns the part of a cluster's id that marks its backups.

@@ -57,6 +57,7 @@ pub async fn restore(
     data: &Path,
     cluster: Option<String>,
     groups: Option<u32>,
+    is_paused: bool,
     progress: impl FnMut(u64),
 ) -> anyhow::Result<Restored> {
     if let Some(cluster) = &cluster {
@@ -85,6 +86,7 @@ pub async fn restore(
     let new = NewCluster {
         name: cluster,
         groups,
+        is_paused,
         info: NodeInfo {
             name: Config::default().name,
             http: String::new(),

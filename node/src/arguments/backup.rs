@@ -1,9 +1,10 @@
-//! Arguments of `troupe backup` and `troupe restore`.
+//! Arguments of `troupe backup`, `troupe restore`, and the commands for a cluster that was restored in a pause.
 
 use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
 
+use super::cancel::duration_ms;
 use super::{ClientArguments, Output};
 
 /// `troupe backup`
@@ -42,7 +43,7 @@ cannot share a name: stop the old cluster, or pass --cluster.
 Examples:
   troupe restore --check bank.backup
   troupe restore bank.backup --data ./node-1
-  troupe restore s3://backups/bank --identity key.txt --data ./node-1
+  troupe restore s3://backups/bank --paused --identity key.txt --data ./node-1
   troupe node --data ./node-1 --cluster bank --bus nats://127.0.0.1:4222")]
 pub struct RestoreArguments {
     /// Backup file, `-` for standard input, the s3:// URL of a backup, or s3://BUCKET/PREFIX for the newest one there
@@ -60,6 +61,9 @@ pub struct RestoreArguments {
     /// Succeed without restoring if the data directory already contains a node
     #[arg(long, conflicts_with_all = ["check", "list"])]
     pub if_empty: bool,
+    /// Send no requests and fire no timers until `troupe cluster resume`; `troupe cluster requests` lists what is held
+    #[arg(long, conflicts_with_all = ["check", "list"])]
+    pub paused: bool,
     /// Data directory of the new node; must be empty or not exist
     #[arg(long, env = "TROUPE_DATA", value_name = "DIR", default_value = "troupe-data", value_hint = ValueHint::DirPath, value_parser = super::path())]
     pub data: PathBuf,
@@ -72,4 +76,32 @@ pub struct RestoreArguments {
     /// Output format
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
     pub output: Output,
+}
+
+/// `troupe cluster requests`
+#[derive(Debug, Args)]
+pub struct RequestsArguments {
+    /// Maximum number of requests to list for each service [default: all]
+    #[arg(long, value_name = "N")]
+    pub limit: Option<usize>,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub client: ClientArguments,
+}
+
+/// `troupe cluster resume`
+#[derive(Debug, Args)]
+#[command(after_help = "\
+The cluster cannot be paused again. Review what it will send first.
+
+Examples:
+  troupe cluster requests
+  troupe cluster resume --grace 2m")]
+pub struct EndPauseArguments {
+    /// How long timers remain held, so that services can answer the calls whose timeouts have passed; at most 10m
+    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration_ms)]
+    pub grace: u64,
+    #[command(flatten)]
+    #[allow(missing_docs)]
+    pub client: ClientArguments,
 }

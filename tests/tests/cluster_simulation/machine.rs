@@ -218,6 +218,7 @@ impl Machine {
         let new = NewCluster {
             name: None,
             groups: Some(self.shape.groups),
+            is_paused: false,
             info: NodeInfo::default(),
             log_limits: self.config().log_limits,
         };

@@ -102,6 +102,8 @@ pub struct NewCluster {
     pub name: Option<String>,
     /// The number of groups. Defaults to 1, whatever the backup has.
     pub groups: Option<u32>,
+    /// Whether the cluster starts with its outgoing requests and timers paused.
+    pub is_paused: bool,
     /// The first node.
     pub info: NodeInfo,
     /// The log limits.
@@ -115,6 +117,8 @@ pub struct Restored {
     pub cluster: ClusterId,
     /// The name of the new cluster.
     pub name: String,
+    /// Whether the cluster starts paused, on request or because it was paused when the backup was taken.
+    pub is_paused: bool,
     /// The header and totals of the backup.
     pub from: Summary,
 }
@@ -157,6 +161,7 @@ pub async fn restore<R: Read>(
         cluster,
         node: identity.node,
         info: new.info,
+        is_paused: new.is_paused,
     };
     let groups = new.groups.unwrap_or(1);
     if !(1..=head.shard_count).contains(&groups) {
@@ -167,12 +172,14 @@ pub async fn restore<R: Read>(
     restorer
         .shards(&mut source, (&system, has_prefixes))
         .await?;
+    let is_paused = system.state().is_paused();
     drop((restorer, system));
     threads.close();
     IdentityFile::new(Arc::clone(&ports.identity_disk)).save(&identity)?;
     Ok(Restored {
         cluster,
         name,
+        is_paused,
         from: source.reader.finish(|_| {})?,
     })
 }
@@ -189,6 +196,7 @@ struct Restorer<'a> {
     cluster: ClusterId,
     node: u64,
     info: NodeInfo,
+    is_paused: bool,
 }
 
 impl Restorer<'_> {
@@ -225,6 +233,7 @@ impl Restorer<'_> {
                 semantics: cluster::system::Semantics::default(),
             },
             groups,
+            is_paused: self.is_paused,
         })?;
         let position = self.position(unit)?;
         let store = system.store_mut();

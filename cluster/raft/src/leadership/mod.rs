@@ -10,6 +10,7 @@ pub(crate) mod election;
 pub(crate) mod history;
 mod incarnations;
 mod outbox;
+mod pause;
 mod requests;
 mod services;
 mod settings;
@@ -46,6 +47,7 @@ use crate::state_machine::extent::Extent;
 use crate::state_machine::load::Load;
 use crate::state_machine::shard::DriverEvent;
 use channels::Announced;
+use pause::{HeldActions, Phase};
 use requests::Requests;
 
 /// The dependencies of the driver, which performs a shard's side effects on its leader.
@@ -136,9 +138,23 @@ fn log_unreadable(shard: ShardId, what: &str, error: &QueryError) {
 
 /// Processes a group's driver events until its state machine is dropped. `parts` are those of its first shard.
 pub async fn run(parts: Arc<DriverParts>, mut events: mpsc::UnboundedReceiver<DriverEvent>) {
-    let mut shards = BTreeMap::new();
+    let mut shards = BTreeMap::<ShardId, Leadership>::new();
     let mut tasks = JoinSet::new();
-    while let Some(event) = events.recv().await {
+    let mut states = parts.router.states.clone();
+    let mut phase = Phase::of(&states.borrow_and_update());
+    loop {
+        let event = tokio::select! {
+            biased;
+            Ok(()) = states.changed() => {
+                let next = Phase::of(&states.borrow_and_update());
+                if std::mem::replace(&mut phase, next) != next {
+                    shards.values_mut().for_each(|shard| shard.enter(next));
+                }
+                continue;
+            }
+            event = events.recv() => event,
+        };
+        let Some(event) = event else { return };
         match event {
             DriverEvent::BecameLeader(pending) => {
                 tracing::debug!(shard = %parts.shard, "group driver started");
@@ -147,7 +163,8 @@ pub async fn run(parts: Arc<DriverParts>, mut events: mpsc::UnboundedReceiver<Dr
                 tasks.spawn(continue_queued_work(Arc::clone(&parts), Arc::clone(&more)));
                 tasks.spawn(splitting::run(Arc::clone(&parts)));
                 for (shard, actions) in pending {
-                    let mut started = Leadership::start(&parts.of_shard(shard), Arc::clone(&more));
+                    let mut started =
+                        Leadership::start(&parts.of_shard(shard), Arc::clone(&more), phase);
                     started.perform(actions, (now, now));
                     shards.insert(shard, started);
                 }
@@ -198,13 +215,14 @@ struct Leadership {
     outputs: mpsc::UnboundedSender<cluster::action::OutputEvent>,
     ordered: mpsc::UnboundedSender<cluster::action::ServiceCall>,
     requests: Requests,
+    held: HeldActions,
     more: Arc<Notify>,
     calls: Arc<Semaphore>,
     pumps: BTreeMap<(ShardId, Incarnation), mpsc::UnboundedSender<Announced>>,
 }
 
 impl Leadership {
-    fn start(parts: &Arc<DriverParts>, more: Arc<Notify>) -> Self {
+    fn start(parts: &Arc<DriverParts>, more: Arc<Notify>, phase: Phase) -> Self {
         let mut tasks = JoinSet::new();
         let (timer, due) = watch::channel(None);
         tasks.spawn(timers::run(Arc::clone(parts), due));
@@ -220,16 +238,29 @@ impl Leadership {
             outputs,
             ordered,
             requests: Requests::start(parts),
+            held: HeldActions::new(phase),
             more,
             calls: Arc::new(Semaphore::new(parts.limits.service_calls_max)),
             pumps: BTreeMap::new(),
         }
     }
 
-    /// Starts the actions in order.
+    /// Starts the actions of an entry, except those that a pause holds back.
     fn perform(&mut self, actions: Vec<Action>, times: (u64, u64)) {
-        while self.tasks.try_join_next().is_some() {}
         self.parts.activity.note(&actions);
+        let admitted = self.held.admit(actions);
+        self.start_actions(admitted, times);
+    }
+
+    /// Starts the actions that a new phase of the pause releases.
+    fn enter(&mut self, phase: Phase) {
+        let (released, now) = (self.held.enter(phase), self.parts.clock.unix_nanos());
+        self.start_actions(released, (now, now));
+    }
+
+    /// Starts the actions in order.
+    fn start_actions(&mut self, actions: Vec<Action>, times: (u64, u64)) {
+        while self.tasks.try_join_next().is_some() {}
         for action in actions {
             match action {
                 Action::Send(batch) => self.pump(batch, times.1),

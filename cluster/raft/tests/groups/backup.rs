@@ -62,6 +62,7 @@ pub(crate) async fn restore_into(machine: &Machine, file: &[u8], groups: Option<
     let new = NewCluster {
         name: None,
         groups,
+        is_paused: false,
         info: NodeInfo::default(),
         log_limits: settings.log_limits,
     };

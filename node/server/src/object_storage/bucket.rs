@@ -1,15 +1,24 @@
 //! Lists and deletes the backups under a prefix, and explains the storage server's errors.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::anyhow;
 use api::StoredBackup;
-use object_store::aws::{AmazonS3, AmazonS3Builder};
+use futures::TryStreamExt;
+use object_store::aws::{AmazonS3, AmazonS3Builder, Checksum};
 use object_store::path::Path;
-use object_store::{ObjectStore, ObjectStoreExt, RetryConfig};
+use object_store::{BackoffConfig, ObjectMeta, ObjectStore, ObjectStoreExt, RetryConfig};
 
 use super::client::Connector;
-use super::location::{BackupName, Location};
+use super::location::{BackupName, Location, is_backup_name};
+
+/// How long a request of a transfer is retried. With one request's timeout, it stays below the five minutes for which
+/// nodes retain a backup that is not being read.
+const PATIENCE: Duration = Duration::from_secs(150);
+/// How far the time in a backup's name may be ahead of its upload, before it is attributed to a wrong clock.
+const CLOCK_SKEW_MS: u64 = 60_000;
 
 /// The error codes of S3 that a wrong setting causes, with their explanations.
 const CAUSES: [(&str, &str); 7] = [
@@ -40,7 +49,14 @@ const CAUSES: [(&str, &str); 7] = [
 /// A prefix in an S3-compatible bucket.
 #[derive(Clone, Debug)]
 pub struct Bucket {
+    /// Gives up quickly, so that a wrong endpoint or an outage is reported at once.
     pub(super) store: AmazonS3,
+    /// Outlasts throttling and short outages, because a failure would discard a transfer's progress.
+    pub(super) patient: AmazonS3,
+    /// Like `patient`, with the checksums that Object Lock requires. Some servers reject them.
+    pub(super) with_checksums: AmazonS3,
+    /// The size of the largest backup seen, from which an upload chooses the size of its parts.
+    pub(super) largest_bytes: Arc<AtomicU64>,
     location: Location,
 }
 
@@ -50,7 +66,13 @@ impl Bucket {
     /// # Errors
     /// `E-backup-storage` if a variable is invalid.
     pub fn open(location: Location) -> anyhow::Result<Bucket> {
-        let mut builder = AmazonS3Builder::new();
+        Bucket::with_patience(location, PATIENCE)
+    }
+
+    /// Like [`Bucket::open`], but retries a request of a transfer for no longer than `patience`.
+    pub(crate) fn with_patience(location: Location, patience: Duration) -> anyhow::Result<Bucket> {
+        // Every server implements the deletion of one object, but not all implement `DeleteObjects`.
+        let mut builder = AmazonS3Builder::new().with_disable_bulk_delete(true);
         for (name, value) in std::env::vars_os() {
             let name = name.to_string_lossy().to_ascii_lowercase();
             // Secrets that were read from files often end in a newline.
@@ -70,21 +92,34 @@ impl Bucket {
             }
             builder = builder.with_config(key, value);
         }
-        let retry = RetryConfig {
-            max_retries: 5,
-            retry_timeout: Duration::from_secs(150),
-            ..RetryConfig::default()
-        };
-        let builder = builder
+        let quick = builder
             .with_bucket_name(&location.bucket)
             .with_http_connector(Connector)
-            .with_retry(retry);
-        match builder.build() {
-            Ok(store) => Ok(Bucket { store, location }),
-            Err(error) => Err(anyhow!(
-                "E-backup-storage: invalid AWS_* variables: {error}"
-            )),
-        }
+            .with_retry(RetryConfig {
+                max_retries: 5,
+                retry_timeout: PATIENCE,
+                backoff: BackoffConfig::default(),
+            });
+        let patient = quick.clone().with_retry(RetryConfig {
+            max_retries: 1_000,
+            retry_timeout: patience.min(PATIENCE),
+            backoff: BackoffConfig {
+                init_backoff: Duration::from_millis(200),
+                max_backoff: Duration::from_secs(2),
+                base: 3.0,
+            },
+        });
+        let build = |builder: AmazonS3Builder| {
+            let built = builder.build();
+            built.map_err(|error| anyhow!("E-backup-storage: invalid AWS_* variables: {error}"))
+        };
+        Ok(Bucket {
+            store: build(quick)?,
+            with_checksums: build(patient.clone().with_checksum_algorithm(Checksum::SHA256))?,
+            patient: build(patient)?,
+            largest_bytes: Arc::default(),
+            location,
+        })
     }
 
     /// Returns the URL of an object.
@@ -111,7 +146,11 @@ impl Bucket {
             .map_err(|error| self.explain("list", "", &error))?
             .objects;
         let backups = objects.iter().filter_map(|object| {
-            let name = object.location.filename()?;
+            let name = object
+                .location
+                .filename()
+                .filter(|name| is_backup_name(name))?;
+            self.largest_bytes.fetch_max(object.size, Ordering::Relaxed);
             let parsed = BackupName::parse(name)?;
             let stored = StoredBackup {
                 name: name.to_owned(),
@@ -123,6 +162,40 @@ impl Bucket {
         let mut backups = Vec::from_iter(backups);
         backups.sort_by_key(|(name, _)| name.at_ms);
         Ok(backups)
+    }
+
+    /// Lists all backups under the prefix, oldest first. The names of those in deeper prefixes contain a slash. A backup
+    /// that has no plausible time in its name gets the time of its upload.
+    ///
+    /// # Errors
+    /// `E-backup-storage`.
+    pub async fn list_all(&self) -> anyhow::Result<Vec<StoredBackup>> {
+        let mut objects = self.store.list(Some(&self.location.path));
+        let failed = |error| self.explain("list", "", &error);
+        let mut backups = Vec::new();
+        while let Some(object) = objects.try_next().await.map_err(failed)? {
+            backups.extend(self.describe(&object));
+        }
+        backups.sort_by_key(|backup| backup.at_ms);
+        Ok(backups)
+    }
+
+    fn describe(&self, object: &ObjectMeta) -> Option<StoredBackup> {
+        let file = object
+            .location
+            .filename()
+            .filter(|name| is_backup_name(name))?;
+        let key: &str = object.location.as_ref();
+        let prefix: &str = self.location.path.as_ref();
+        let uploaded_ms = u64::try_from(object.last_modified.timestamp_millis()).unwrap_or(0);
+        let named_ms = BackupName::parse(file).map(|name| name.at_ms);
+        Some(StoredBackup {
+            name: key.strip_prefix(prefix)?.trim_start_matches('/').to_owned(),
+            at_ms: named_ms
+                .filter(|at_ms| *at_ms <= uploaded_ms + CLOCK_SKEW_MS)
+                .unwrap_or(uploaded_ms),
+            bytes: object.size,
+        })
     }
 
     /// Returns the size of an object, or `None` if it does not exist.

@@ -53,13 +53,18 @@ impl Location {
             .rsplit_once('/')
             .unwrap_or(("", self.path.as_ref()));
         match Path::parse(prefix) {
-            Ok(path) if name.ends_with(".backup") || name.ends_with(".age") => {
+            Ok(path) if is_backup_name(name) => {
                 let name = name.to_owned();
                 (Location { path, ..self }, Some(name))
             }
             _ => (self, None),
         }
     }
+}
+
+/// Returns whether the last segment of a URL names a backup, as opposed to a prefix.
+pub(super) fn is_backup_name(name: &str) -> bool {
+    name.ends_with(".backup") || name.ends_with(".age")
 }
 
 /// The generated name of a backup: `CLUSTER-TIME[-ID].backup[.age]`.

@@ -4,10 +4,12 @@ mod bucket;
 mod client;
 mod encryption;
 mod location;
+mod multipart;
 mod policy;
 mod transfer;
 
 pub use bucket::Bucket;
 pub use encryption::{Encrypter, Recipients, decrypted};
 pub use location::{BackupName, Location};
+pub use multipart::PartsTooSmall;
 pub use policy::{Policy, Schedule};

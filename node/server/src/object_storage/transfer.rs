@@ -10,18 +10,13 @@ use std::sync::mpsc as blocking;
 use anyhow::Context;
 use bytes::{Buf, Bytes};
 use cluster_raft::backup::{Summary, format};
-use futures::{Stream, StreamExt, TryStreamExt};
-use object_store::{MultipartUpload, ObjectStoreExt};
+use futures::{Stream, StreamExt};
+use object_store::{GetOptions, GetRange, ObjectStore};
 use tokio::sync::mpsc;
 
 use super::bucket::Bucket;
 use super::encryption::Recipients;
-
-/// The size of the first [`SMALL_PARTS`] parts of an upload.
-const SMALL_PART_BYTES: usize = 8 << 20;
-const SMALL_PARTS: usize = 5_000;
-/// The size of later parts. S3 allows 10,000 parts, which gives 664 GiB in total.
-const LARGE_PART_BYTES: usize = 128 << 20;
+use super::multipart::Upload;
 
 impl Bucket {
     /// Verifies, encrypts and uploads a backup.
@@ -34,42 +29,32 @@ impl Bucket {
         source: impl Stream<Item = io::Result<Bytes>>,
         recipients: Recipients,
     ) -> anyhow::Result<Summary> {
-        let failed = |error| self.explain("upload", name, &error);
-        let mut upload = self
-            .store
-            .put_multipart(&self.path(name))
-            .await
-            .map_err(failed)?;
-        let sent = self
-            .send_parts(name, &mut *upload, source, recipients)
-            .await;
+        let mut upload = Upload::start(self, name).await?;
+        let sent = Bucket::send_parts(&mut upload, source, recipients).await;
         let done = match sent {
-            Ok(summary) => upload.complete().await.map(|_| summary).map_err(failed),
+            Ok(summary) => upload.complete().await.map(|()| summary),
             Err(error) => Err(error),
         };
-        if done.is_err()
-            && let Err(error) = upload.abort().await
-        {
-            tracing::debug!(%error, "cannot abort an upload; its parts remain until a lifecycle rule removes them");
+        if done.is_err() {
+            upload.abort().await;
         }
         done
     }
 
     /// Verification and encryption run on a blocking thread, which ends when its channels close.
     async fn send_parts(
-        &self,
-        name: &str,
-        upload: &mut dyn MultipartUpload,
+        upload: &mut Upload<'_>,
         source: impl Stream<Item = io::Result<Bytes>>,
         recipients: Recipients,
     ) -> anyhow::Result<Summary> {
+        let part_bytes = upload.part_bytes;
         let (chunks_in, mut chunks) = mpsc::channel(1);
         let (parts_in, mut parts) = mpsc::channel(1);
         let prepared = tokio::task::spawn_blocking(move || -> anyhow::Result<Summary> {
             let mut to = recipients.encrypt(PartWriter {
                 parts: parts_in,
                 part: Vec::new(),
-                count: 0,
+                part_bytes,
             })?;
             let copied =
                 std::iter::from_fn(|| chunks.blocking_recv()).map(|chunk: io::Result<Bytes>| {
@@ -88,10 +73,7 @@ impl Bucket {
         };
         let send = async move {
             while let Some(part) = parts.recv().await {
-                upload
-                    .put_part(part.into())
-                    .await
-                    .map_err(|error| self.explain("upload", name, &error))?;
+                upload.send(part.into()).await?;
             }
             anyhow::Ok(())
         };
@@ -110,17 +92,45 @@ impl Bucket {
             .enable_all()
             .build()?;
         let download = async move {
-            let path = bucket.path(&name);
-            let object = futures::stream::once(bucket.store.get(&path));
-            let mut chunks = pin!(object.map_ok(|object| object.into_stream()).try_flatten());
-            let failed = |error| io::Error::other(bucket.explain("download", &name, &error));
-            while let Some(chunk) = chunks.next().await
-                && sender.send(chunk.map_err(failed)).is_ok()
-            {}
+            if let Err(error) = bucket.receive(&name, &sender).await {
+                let error = io::Error::other(bucket.explain("download", &name, &error));
+                // The reader may have been dropped.
+                let _ = sender.send(Err(error));
+            }
         };
         let thread = std::thread::Builder::new().spawn(move || runtime.block_on(download));
         thread.context("cannot start the download")?;
         Ok(ChunkReader::new(chunks.into_iter()))
+    }
+
+    /// Passes an object's bytes on until the receiver is dropped. The library's retries have a fixed budget for each
+    /// download, so this starts another for the remainder whenever one has made progress.
+    async fn receive(
+        &self,
+        name: &str,
+        to: &blocking::SyncSender<io::Result<Bytes>>,
+    ) -> object_store::Result<()> {
+        let (path, mut options, mut offset) = (self.path(name), GetOptions::default(), 0_u64);
+        loop {
+            let object = self.patient.get_opts(&path, options.clone()).await?;
+            let (start, size) = (offset, object.meta.size);
+            options.if_match.clone_from(&object.meta.e_tag);
+            let mut chunks = object.into_stream();
+            loop {
+                match chunks.next().await {
+                    Some(Ok(chunk)) => {
+                        offset += chunk.len() as u64;
+                        if to.send(Ok(chunk)).is_err() {
+                            return Ok(());
+                        }
+                    }
+                    Some(Err(_)) if start < offset && offset < size => break,
+                    Some(Err(error)) => return Err(error),
+                    None => return Ok(()),
+                }
+            }
+            options.range = Some(GetRange::Offset(offset));
+        }
     }
 }
 
@@ -155,12 +165,11 @@ impl<I: Iterator<Item = io::Result<Bytes>>> Read for ChunkReader<I> {
 struct PartWriter {
     parts: mpsc::Sender<Vec<u8>>,
     part: Vec<u8>,
-    count: usize,
+    part_bytes: usize,
 }
 
 impl PartWriter {
     fn send(&mut self) -> io::Result<()> {
-        self.count += 1;
         let sent = self.parts.blocking_send(std::mem::take(&mut self.part));
         sent.map_err(|_| io::Error::other("the upload has stopped"))
     }
@@ -168,17 +177,10 @@ impl PartWriter {
 
 impl Write for PartWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let size = |count| {
-            if count < SMALL_PARTS {
-                SMALL_PART_BYTES
-            } else {
-                LARGE_PART_BYTES
-            }
-        };
-        if self.part.len() == size(self.count) {
+        if self.part.len() == self.part_bytes {
             self.send()?;
         }
-        let free = size(self.count) - self.part.len();
+        let free = self.part_bytes - self.part.len();
         self.part.write(&bytes[..bytes.len().min(free)])
     }
 

@@ -110,7 +110,8 @@ fn reconcile(
         |name: &Address, wanted: &Subscription| egress.may_subscribe(name.namespace(), wanted);
     let leads = |name: &Address| {
         let home = gateway.shard_of(name);
-        home.is_ok_and(|home| gateway.groups().leads(home))
+        // A stream forgets the messages that it has had acknowledged, so a paused cluster must not consume any.
+        !state.is_paused() && home.is_ok_and(|home| gateway.groups().leads(home))
     };
     running.retain(|name, served| {
         let wanted = all.get(name);

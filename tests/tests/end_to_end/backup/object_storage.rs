@@ -238,6 +238,7 @@ fn backups_are_encrypted_and_piped_and_failures_name_their_cause() {
         "does not know the access key",
     );
     pipes_and_broken_downloads(&storage, node);
+    the_newest_backup_is_selected(&storage, node);
     storage.server.kill();
     outage_is_reported(node);
 }
@@ -257,7 +258,22 @@ fn pipes_and_broken_downloads(storage: &Storage, node: &Node) {
         "E-backup-damaged",
     );
 
-    // A download that breaks midway leaves no object.
+    // A download resumes for as long as it makes progress.
+    let mut connections = vec![1_000; 7];
+    connections.push(u64::MAX);
+    let resumed = format!(
+        "troupe backup --url {} --recipient {PUBLIC_KEY} --to s3://backups/resumed.backup.age",
+        start_flaky_proxy(&node.url(), connections)
+    );
+    storage
+        .run(&resumed)
+        .expect_code(0)
+        .reports(&["; resuming"]);
+    storage
+        .run("troupe restore --check s3://backups/resumed.backup.age -i key.txt")
+        .expect_code(0);
+
+    // A download that cannot resume leaves no object.
     let broken = format!(
         "troupe backup --url {} --to s3://backups/cut.backup",
         start_flaky_proxy(&node.url(), vec![2_000])
@@ -267,6 +283,31 @@ fn pipes_and_broken_downloads(storage: &Storage, node: &Node) {
         "troupe restore --check s3://backups/cut.backup",
         "does not exist",
     );
+}
+
+/// A prefix selects by the time at which a backup started, whatever its name, and names the backups that it skips.
+fn the_newest_backup_is_selected(storage: &Storage, node: &Node) {
+    let take = |to: &str| {
+        let line = format!("troupe backup --url {} --to s3://backups/{to}", node.url());
+        storage.run(&line).expect_code(0);
+    };
+    let check = || {
+        storage
+            .run("troupe restore --check s3://backups/mixed")
+            .expect_code(0)
+    };
+    take("mixed");
+    take("mixed/by-hand.backup");
+    check().prints(&["mixed/by-hand.backup: complete"]);
+    take("mixed");
+    take("mixed/deeper");
+    take(&format!("mixed/secret.backup.age --recipient {PUBLIC_KEY}"));
+    let checked = check();
+    checked.prints(&["mixed/bank-"]);
+    checked.reports(&[
+        "mixed/deeper/bank-",
+        "skipping s3://backups/mixed/secret.backup.age",
+    ]);
 }
 
 fn outage_is_reported(node: &Node) {

@@ -215,6 +215,20 @@ impl ShardQuery for BacklogOf {
     }
 }
 
+/// Queries the number of open requests to each service. Requires `semantics::pauses_restores`.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct RequestCounts;
+
+impl ShardQuery for RequestCounts {
+    type Response = Vec<(Address, u64)>;
+    const QUERY_TAG: u32 = 184;
+    const RESPONSE_TAG: u32 = 184;
+
+    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
+        query::requests_waiting(reader)
+    }
+}
+
 /// Queries a page of the open requests to a service.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct OpenRequests {

@@ -32,6 +32,7 @@ use super::reply_status::{ReplyStatus, reply_status};
 pub use isolation::{Backlogs, QuotaUsage, StoredBytes};
 pub use listing::{
     BacklogOf, CountLetters, Find, ListRow, ListRows, Minutes, OpenRequests, Problems,
+    RequestCounts,
 };
 use migration_check::MigrationTarget;
 

@@ -1,28 +1,31 @@
 //! `troupe backup`: writes a verified backup to a file, to standard output or to object storage.
 
+mod newest;
 mod partial_file;
 pub(in crate::commands) mod restore;
 mod resumable;
+mod stream;
 mod summary;
 mod tee;
 
 use std::io::{self, BufWriter, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, bail};
 use api::ClusterView;
 use bytes::Bytes;
 use cluster_raft::backup::{Summary, format};
-use server::object_storage::{BackupName, Bucket, Location, Recipients};
+use server::object_storage::{BackupName, Bucket, Location, PartsTooSmall, Recipients};
 
 use crate::arguments::BackupArguments;
 use crate::client::Client;
 use partial_file::PartialFile;
+use stream::ROUTE;
 use summary::BackupSummary;
 use tee::Tee;
 
-const ROUTE: &str = "/cluster/backup";
 const CHUNK_BYTES: u64 = 256 << 10;
 
 /// The destination or source of a backup.
@@ -49,7 +52,7 @@ impl Target {
 
 /// Creates a backup. Never overwrites an existing one.
 pub(in crate::commands) fn run(arguments: &BackupArguments) -> anyhow::Result<()> {
-    let client = Client::new(&arguments.client);
+    let client = Arc::new(Client::new(&arguments.client));
     let recipients = Recipients::parse(&arguments.recipient)?;
     let (name, summary) = match Target::parse(&arguments.to)? {
         Target::Pipe if io::stdout().is_terminal() => {
@@ -75,7 +78,7 @@ pub(in crate::commands) fn run(arguments: &BackupArguments) -> anyhow::Result<()
             let name = name.map_or_else(|| generated_name(&client, &recipients), Ok)?;
             (
                 Some(bucket.url(&name)),
-                to_bucket(&client, &bucket, &name, recipients)?,
+                to_bucket(&client, &bucket, &name, &recipients)?,
             )
         }
     };
@@ -104,8 +107,8 @@ fn generated_name(client: &Client, recipients: &Recipients) -> anyhow::Result<St
 }
 
 /// Downloads and verifies a backup, and writes it to `to`.
-fn copy(client: &Client, to: impl Write, recipients: &Recipients) -> anyhow::Result<Summary> {
-    let from = client.download(ROUTE)?;
+fn copy(client: &Arc<Client>, to: impl Write, recipients: &Recipients) -> anyhow::Result<Summary> {
+    let from = stream::open(client)?;
     let mut to = recipients.encrypt(BufWriter::new(to))?;
     let mut tee = Tee {
         from,
@@ -123,9 +126,9 @@ fn copy(client: &Client, to: impl Write, recipients: &Recipients) -> anyhow::Res
     Ok(summary)
 }
 
-/// An encrypted download cannot resume, because the command cannot read what it has written.
+/// A later command cannot resume an encrypted download, because it cannot read what this one has written.
 fn to_encrypted_file(
-    client: &Client,
+    client: &Arc<Client>,
     path: &Path,
     recipients: &Recipients,
 ) -> anyhow::Result<Summary> {
@@ -138,10 +141,10 @@ fn to_encrypted_file(
 }
 
 fn to_bucket(
-    client: &Client,
+    client: &Arc<Client>,
     bucket: &Bucket,
     name: &str,
-    recipients: Recipients,
+    recipients: &Recipients,
 ) -> anyhow::Result<Summary> {
     let runtime = crate::commands::runtime()?;
     if runtime.block_on(bucket.size(name))?.is_some() {
@@ -150,14 +153,22 @@ fn to_bucket(
             bucket.url(name)
         );
     }
-    let from = client.download(ROUTE)?;
-    let chunks = futures::stream::try_unfold(from, |mut from| {
-        let read = tokio::task::spawn_blocking(move || {
-            let mut chunk = Vec::new();
-            from.by_ref().take(CHUNK_BYTES).read_to_end(&mut chunk)?;
-            Ok((!chunk.is_empty()).then(|| (Bytes::from(chunk), from)))
+    let upload = || -> anyhow::Result<Summary> {
+        let chunks = futures::stream::try_unfold(stream::open(client)?, |mut from| {
+            let read = tokio::task::spawn_blocking(move || {
+                let mut chunk = Vec::new();
+                from.by_ref().take(CHUNK_BYTES).read_to_end(&mut chunk)?;
+                Ok((!chunk.is_empty()).then(|| (Bytes::from(chunk), from)))
+            });
+            async { read.await? }
         });
-        async { read.await? }
-    });
-    runtime.block_on(bucket.upload(name, chunks, recipients))
+        runtime.block_on(bucket.upload(name, chunks, recipients.clone()))
+    };
+    match upload() {
+        Err(error) if error.is::<PartsTooSmall>() => {
+            eprintln!("note: the backup exceeds 78 GiB; starting again with larger parts");
+            upload()
+        }
+        uploaded => uploaded,
+    }
 }

@@ -1,9 +1,8 @@
 //! `troupe restore`: verifies a backup and creates the data directory of a new single-node cluster from it, offline.
 
-use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use cluster_raft::backup::{Restored, format};
@@ -11,9 +10,10 @@ use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde::Serialize;
 use server::object_storage::{Bucket, decrypted};
 use server::restore;
+use tokio::runtime::Runtime;
 
-use super::Target;
 use super::summary::BackupSummary;
+use super::{Target, newest};
 use crate::arguments::{Output, RestoreArguments};
 use crate::commands::runtime;
 use crate::{output, timestamps};
@@ -24,6 +24,7 @@ struct RestoreSummary {
     cluster: String,
     cluster_id: String,
     data: String,
+    paused: bool,
     from: BackupSummary,
 }
 
@@ -54,7 +55,9 @@ pub(in crate::commands) fn run(arguments: &RestoreArguments) -> anyhow::Result<(
         (_, true) => bail!("--list needs a prefix in a bucket, such as s3://BUCKET/PREFIX"),
         (Target::Pipe, _) => Source::Stdin,
         (Target::File(path), _) => Source::File(path),
-        (Target::Bucket(bucket, name), _) => runtime.block_on(find(bucket, name))?,
+        (Target::Bucket(bucket, name), _) => {
+            find(&runtime, bucket, name, arguments.identity.as_deref())?
+        }
     };
     if !arguments.check {
         restore::check_empty(&arguments.data)?;
@@ -79,6 +82,7 @@ pub(in crate::commands) fn run(arguments: &RestoreArguments) -> anyhow::Result<(
         &arguments.data,
         arguments.cluster.clone(),
         arguments.groups,
+        arguments.paused,
         progress,
     ))?;
     bar.finish_and_clear();
@@ -90,7 +94,8 @@ pub(in crate::commands) fn run(arguments: &RestoreArguments) -> anyhow::Result<(
 }
 
 async fn list(bucket: &Bucket, how: Output) -> anyhow::Result<()> {
-    let backups = Vec::from_iter(bucket.list().await?.into_iter().map(|(_, stored)| stored));
+    let mut backups = bucket.list_all().await?;
+    backups.retain(|backup| !backup.name.contains('/'));
     if how == Output::Json {
         return output::json(&backups);
     }
@@ -106,34 +111,36 @@ async fn list(bucket: &Bucket, how: Output) -> anyhow::Result<()> {
 }
 
 /// Finds the named object, or else the newest backup under the prefix.
-async fn find(bucket: Bucket, name: Option<String>) -> anyhow::Result<Source> {
-    if let Some(name) = name {
-        let missing = || format!("E-backup-storage: {} does not exist", bucket.url(&name));
-        let bytes = bucket.size(&name).await?.with_context(missing)?;
+fn find(
+    runtime: &Runtime,
+    bucket: Bucket,
+    name: Option<String>,
+    identity: Option<&Path>,
+) -> anyhow::Result<Source> {
+    let Some(name) = name else {
+        let all = runtime.block_on(bucket.list_all())?;
+        let newest = newest::select(&bucket, all, identity)?;
+        eprintln!("note: using {}", bucket.url(&newest.name));
         return Ok(Source::Object {
             bucket,
-            name,
-            bytes,
+            name: newest.name,
+            bytes: newest.bytes,
         });
+    };
+    let missing = || format!("E-backup-storage: {} does not exist", bucket.url(&name));
+    let bytes = runtime
+        .block_on(bucket.size(&name))?
+        .with_context(missing)?;
+    // The credentials of a restore need not allow a listing.
+    if let Ok(all) = runtime.block_on(bucket.list_all())
+        && let Some(at) = all.iter().position(|backup| backup.name == name)
+    {
+        newest::warn_of_newer(&bucket, &all[at + 1..]);
     }
-    let (mut backups, prefix) = (bucket.list().await?, bucket.url(""));
-    let clusters: BTreeSet<&str> = backups
-        .iter()
-        .map(|(name, _)| name.cluster.as_str())
-        .collect();
-    if clusters.len() > 1 {
-        let clusters = Vec::from_iter(clusters).join(", ");
-        bail!(
-            "E-backup-storage: {prefix} has backups of several clusters ({clusters}); pass the URL of one from `troupe restore --list {prefix}`"
-        );
-    }
-    let (_, newest) = backups
-        .pop()
-        .with_context(|| format!("E-backup-storage: there is no backup in {prefix}"))?;
     Ok(Source::Object {
         bucket,
-        name: newest.name,
-        bytes: newest.bytes,
+        name,
+        bytes,
     })
 }
 
@@ -195,6 +202,7 @@ fn print_restored(
             cluster: restored.name.clone(),
             cluster_id: restored.cluster.to_string(),
             data,
+            paused: restored.is_paused,
             from,
         });
     }
@@ -202,5 +210,10 @@ fn print_restored(
         "restored {} ({}) from cut {} of {}\nstart it with: troupe node --data {data} --cluster {}",
         restored.name, restored.cluster, from.cut, from.made_at, restored.name
     ));
+    if restored.is_paused {
+        output::line(
+            "it starts paused: review its requests with `troupe cluster requests`, then run `troupe cluster resume`",
+        );
+    }
     Ok(())
 }

@@ -5,8 +5,6 @@
 
 use std::io::{self, BufReader, BufWriter, Read, Seek, SeekFrom};
 use std::path::Path;
-use std::thread;
-use std::time::Duration;
 
 use api::Problem;
 use cluster_raft::backup::format::Reader;
@@ -14,14 +12,11 @@ use cluster_raft::backup::{FormatError, Record, Summary};
 use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use super::partial_file::PartialFile;
+use super::stream::Resumptions;
 use super::tee::Tee;
 use crate::arguments::BackupArguments;
 use crate::client::Client;
 use crate::output;
-
-/// The maximum number of times to resume a download. The delay before resuming starts at `PAUSE` and doubles.
-const RESUMPTIONS: u32 = 5;
-const PAUSE: Duration = Duration::from_millis(250);
 
 pub(super) fn download(
     client: &Client,
@@ -29,22 +24,17 @@ pub(super) fn download(
     arguments: &BackupArguments,
 ) -> anyhow::Result<Summary> {
     let part = PartialFile::open(path)?;
-    let mut pause = PAUSE;
-    let mut resumptions = 0;
+    let mut resumptions = Resumptions::default();
     let summary = loop {
         match receive(client, &part) {
             Ok(summary) => break summary,
-            Err(DownloadError::Interrupted(why))
-                if resumptions < RESUMPTIONS && part.resume_point()?.is_some() =>
-            {
-                eprintln!("note: the download was interrupted ({why}); resuming");
-                thread::sleep(pause);
-                resumptions += 1;
-                pause *= 2;
+            Err(DownloadError::Interrupted(why)) => {
+                let point = part.resume_point()?;
+                if !point.is_some_and(|point| resumptions.wait(point.bytes, &why)) {
+                    return Err(part.explain_failure(why, arguments));
+                }
             }
-            Err(DownloadError::Interrupted(why) | DownloadError::Fatal(why)) => {
-                return Err(part.explain_failure(why, arguments));
-            }
+            Err(DownloadError::Fatal(why)) => return Err(part.explain_failure(why, arguments)),
         }
     };
     part.finish(path)?;

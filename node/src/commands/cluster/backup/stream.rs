@@ -1,0 +1,101 @@
+//! Downloads a backup from a node as one stream, which continues at the same byte after a broken connection.
+
+use std::io::{self, Cursor, Read};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::bail;
+use api::Problem;
+use cluster_raft::backup::Record;
+use cluster_raft::backup::format::Reader;
+
+use super::tee::Tee;
+use crate::client::Client;
+
+pub(super) const ROUTE: &str = "/cluster/backup";
+
+/// Counts the attempts to resume a download that have made no progress, and waits before each.
+#[derive(Default)]
+pub(super) struct Resumptions {
+    offset: u64,
+    count: u32,
+}
+
+impl Resumptions {
+    const MAX: u32 = 5;
+    const FIRST_DELAY: Duration = Duration::from_millis(250);
+
+    /// Waits before a download resumes at `offset`. Returns false if it must be abandoned instead.
+    pub(super) fn wait(&mut self, offset: u64, why: &anyhow::Error) -> bool {
+        if offset > self.offset {
+            *self = Resumptions { offset, count: 0 };
+        }
+        if self.count == Self::MAX {
+            return false;
+        }
+        eprintln!("note: the download was interrupted ({why}); resuming");
+        std::thread::sleep(Self::FIRST_DELAY * 2_u32.pow(self.count));
+        self.count += 1;
+        true
+    }
+}
+
+/// Starts a backup and returns its bytes.
+pub(super) fn open(client: &Arc<Client>) -> anyhow::Result<impl Read + Send + use<>> {
+    let (mut from, mut start) = (client.download(ROUTE)?, Vec::<u8>::new());
+    let tee = Tee {
+        from: &mut from,
+        to: &mut start,
+        failed_write: None,
+    };
+    let Some(Record::Header(head)) = Reader::new(tee)?.read()? else {
+        bail!("E-backup-damaged: the node sent a backup without a header");
+    };
+    let rest = Remainder {
+        client: Arc::clone(client),
+        cut: head.cut,
+        offset: start.len() as u64,
+        from: Box::new(from),
+        resumptions: Resumptions::default(),
+    };
+    Ok(Cursor::new(start).chain(rest))
+}
+
+/// The bytes of a backup after its header.
+struct Remainder {
+    client: Arc<Client>,
+    cut: u64,
+    offset: u64,
+    from: Box<dyn Read + Send>,
+    resumptions: Resumptions,
+}
+
+impl Remainder {
+    fn reconnect(&mut self, mut why: anyhow::Error) -> io::Result<()> {
+        let path = format!("{ROUTE}?cut={}&from={}", self.cut, self.offset);
+        while !why.is::<Problem>() && self.resumptions.wait(self.offset, &why) {
+            match self.client.download(&path) {
+                Ok(from) => {
+                    self.from = Box::new(from);
+                    return Ok(());
+                }
+                Err(error) => why = error,
+            }
+        }
+        Err(io::Error::other(why))
+    }
+}
+
+impl Read for Remainder {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            match self.from.read(buffer) {
+                Ok(count) => {
+                    self.offset += count as u64;
+                    return Ok(count);
+                }
+                Err(error) => self.reconnect(error.into())?,
+            }
+        }
+    }
+}
