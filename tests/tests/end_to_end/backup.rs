@@ -2,6 +2,7 @@
 //! survive, and damaged backups are rejected.
 
 mod object_storage;
+mod paused;
 
 use std::collections::BTreeMap;
 use std::io::Read;
