@@ -105,6 +105,7 @@ pub(crate) const SYSTEM_DEPLOYER: u8 = b'2';
 pub(crate) const SYSTEM_ORIGIN: u8 = b'O';
 pub(crate) const SYSTEM_ZONE: u8 = b'4';
 pub(crate) const SYSTEM_LAYOUT: u8 = b'0';
+pub(crate) const SYSTEM_PAUSE: u8 = b'%';
 
 /// Encodes a record with a version byte.
 pub(crate) fn encode_record<T: Serialize + ?Sized>(record: &T) -> Bytes {

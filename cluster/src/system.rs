@@ -7,6 +7,7 @@ mod invariants;
 mod job;
 mod jobs;
 mod members;
+mod pause;
 mod programs;
 mod replicas;
 mod restored;
@@ -20,6 +21,7 @@ pub use command::{
     ActivateNames, DeployedBy, Initialise, NewGroup, SystemCommand, SystemEntry, SystemOutcome,
 };
 pub use job::{Job, JobRedaction, JobStatus, JobUpdate, NewJob};
+pub use pause::Pause;
 pub use restored::Restored;
 pub use state::{
     ActiveName, Member, MemberState, ProgramInfo, Semantics, ShardAssignment, SystemError,
@@ -144,6 +146,11 @@ impl System {
                 programs::set_origins(&mut self.state, store, namespace, origins)
             }
             SystemCommand::RemovePrograms(ids) => programs::remove(&mut self.state, store, ids),
+            SystemCommand::EndPause { grace_ms } => {
+                let timers_from_ms = self.state.time_ms.saturating_add(*grace_ms);
+                pause::end(&mut self.state.pause, store, timers_from_ms);
+                Ok(())
+            }
             SystemCommand::StartJob(job) => jobs::start(&mut self.state, store, job),
             SystemCommand::UpdateJob(update) => jobs::update(&mut self.state, store, update),
             SystemCommand::RedactJob(job) => jobs::redact(&mut self.state, store, job),

@@ -185,6 +185,11 @@ pub enum SystemCommand {
     RemovePrograms(Vec<ProgramId>),
     /// Remove the data of an erased instance from a job. Requires semantics version 5.
     RedactJob(JobRedaction),
+    /// End the pause of a restored cluster, if it has one. Requires semantics version 5.
+    EndPause {
+        /// How long timers remain held, in milliseconds.
+        grace_ms: u64,
+    },
 }
 
 /// A group as a split left it.

@@ -33,6 +33,15 @@ pub(super) fn apply(state: &mut SystemState, store: &mut dyn StateStore, restore
     state.cluster = Some(restored.cluster);
     state.name.clone_from(&restored.name);
     state.version += 1;
+    let mut own = restored.member.clone();
+    // A hold outlasts the restore, unless the new cluster needs a later version for its groups or its pause.
+    if state.is_upgrade_held()
+        && vm::semantics::groups_shards(state.semantics)
+        && !restored.is_paused
+    {
+        own.semantics = super::state::Semantics::held_at(state.semantics);
+    }
+    let latest = own.semantics.latest;
     let old: Vec<NodeId> = state.members.keys().copied().collect();
     for member in old {
         delete_member(state, store, member);
@@ -42,10 +51,10 @@ pub(super) fn apply(state: &mut SystemState, store: &mut dyn StateStore, restore
     for job in Vec::from_iter(state.jobs.keys().copied()) {
         jobs::cancel(state, store, job);
     }
-    put_member(state, store, restored.member.clone());
+    put_member(state, store, own);
     // A log is never replayed across the restore, so it counts as the founding. Groups need the latest semantics.
     set_founding_groups(state, store, 1);
-    state.semantics = state.semantics.max(restored.member.semantics.latest);
+    state.semantics = state.semantics.max(latest);
     if restored.is_paused {
         state.pause = Some(Pause::Active.save(store));
     }

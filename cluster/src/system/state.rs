@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use transport::{ClusterId, Incarnation, MessageId, Namespace, NodeId, ShardId};
 
 use super::job::Job;
+use super::pause::Pause;
 use crate::entries::outcome::{Rejection, StateHash};
 use crate::keys;
 use crate::message::ProgramId;
@@ -219,6 +220,8 @@ pub struct SystemState {
     pub zones: Zones,
     /// The origin of each worker, by namespace and name. It outlasts the name, so an interrupted removal can be repeated.
     pub origins: BTreeMap<(Namespace, String), WorkerOrigin>,
+    /// The pause in which the cluster was restored, if any.
+    pub pause: Option<Pause>,
 }
 
 /// The scalar fields of [`SystemState`], which are stored together in one record.
@@ -266,6 +269,12 @@ impl SystemState {
     #[must_use]
     pub fn is_upgrade_held(&self) -> bool {
         self.members.values().any(|member| self.is_holding(member))
+    }
+
+    /// Returns whether the cluster was restored in a pause, and has not been resumed.
+    #[must_use]
+    pub fn is_paused(&self) -> bool {
+        self.pause == Some(Pause::Active)
     }
 
     /// Returns the first shard of the group that has `shard`.
@@ -342,6 +351,9 @@ impl SystemState {
         if !self.origins.is_empty() {
             hasher.update(&keys::encode_record(&self.origins));
         }
+        if let Some(pause) = &self.pause {
+            hasher.update(&keys::encode_record(pause));
+        }
         StateHash(*hasher.finalize().as_bytes())
     }
 }
@@ -394,6 +406,10 @@ pub(super) fn load(store: &dyn StateRead) -> Result<SystemState, SystemError> {
         jobs: load_family(store, keys::SYSTEM_JOB)?,
         deployers: load_family(store, keys::SYSTEM_DEPLOYER)?,
         origins: load_family(store, keys::SYSTEM_ORIGIN)?,
+        pause: store
+            .get(&[keys::SYSTEM_PAUSE])?
+            .map(|bytes| decode(&[keys::SYSTEM_PAUSE], &bytes))
+            .transpose()?,
         zones: Zones(load_family(store, keys::SYSTEM_ZONE)?),
     })
 }

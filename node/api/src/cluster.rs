@@ -27,6 +27,9 @@ pub struct ClusterView {
     /// Whether the responding node is disconnected from the bus. If so, nodes reported as `silent` may be healthy.
     #[serde(default)]
     pub off_bus: bool,
+    /// Whether the cluster was restored with `--paused`, and sends no requests and fires no timers until it is resumed.
+    #[serde(default)]
+    pub paused: bool,
     /// The active semantics version. It pins how scripts behave, so that nodes of different releases agree.
     #[serde(default)]
     pub semantics: u32,

@@ -16,6 +16,7 @@ mod isolation;
 mod jobs;
 mod json;
 mod messages;
+mod pause;
 mod problem;
 mod programs;
 mod reactive;
@@ -58,6 +59,7 @@ pub use json::JsonText;
 pub use messages::{
     Accepted, MessageView, Outcome, StoryMessage, StoryView, TerminationView, WebhookReceipt,
 };
+pub use pause::{RequestCount, RequestCountPage, ResumeCluster, ResumedCluster};
 pub use problem::Problem;
 pub use programs::{
     Accept, ChangedStates, DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView,

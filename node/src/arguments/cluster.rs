@@ -13,6 +13,10 @@ pub enum ClusterCommand {
         #[allow(missing_docs)]
         client: ClientArguments,
     },
+    /// List the open requests to all services in all namespaces, such as those that a paused cluster holds
+    Requests(super::backup::RequestsArguments),
+    /// End the pause of a cluster that was restored with --paused: send its requests, and then fire its timers
+    Resume(super::backup::EndPauseArguments),
     /// Transfer leadership of a shard's group to a node that has a replica of it
     Transfer(TransferArguments),
     /// Spread leaders and replicas evenly over the nodes, taking each group's load into account
@@ -27,6 +31,12 @@ pub enum ClusterCommand {
     Remove(NodeNameArguments),
     /// Show the semantics version, which fixes how scripts behave on all nodes, or raise it after upgrading every node
     Semantics(SemanticsArguments),
+    /// Finalize an upgrade that --hold-upgrade holds; afterwards, no node can return to the previous release
+    Finalize {
+        #[command(flatten)]
+        #[allow(missing_docs)]
+        client: ClientArguments,
+    },
     /// Recover shards from one node's data, if most of their replicas are lost for good or no two replicas agree
     Recover(RecoverArguments),
 }

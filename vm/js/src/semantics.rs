@@ -169,6 +169,10 @@ predicates! {
         starts_or_sends,
         /// A client's message has a record while it waits for its worker's turn, so that the client can look it up.
         records_queued_messages,
+        /// A restored cluster can start with its outgoing requests and timers paused.
+        pauses_restores,
+        /// The data of an erased instance can be removed from the reports of jobs.
+        redacts_jobs,
         /// A group stores each program once, in chunks that programs share, and unused programs can be removed.
         shares_programs,
     }

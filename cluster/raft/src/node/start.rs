@@ -118,8 +118,12 @@ async fn participate(
     parts.replicas.reconcile().await;
     parts.reporter.serve();
     tasks.watch(parts);
-    let info = config.info.clone();
-    tasks.spawn(announce::run(Arc::clone(router), info, founding.semantics));
+    let announcement = announce::Announcement {
+        info: config.info.clone(),
+        semantics: founding.semantics,
+        holds_upgrade: config.hold_upgrade,
+    };
+    tasks.spawn(announce::run(Arc::clone(router), announcement));
     Ok(())
 }
 

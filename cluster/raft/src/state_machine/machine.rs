@@ -99,6 +99,9 @@ pub trait Protocol: Send + Sync + 'static {
     /// lags.
     fn is_from_client(command: &Self::Command) -> bool;
 
+    /// Returns whether the command may use the reserved disk space, because operators need it to deal with a full disk.
+    fn is_maintenance(command: &Self::Command) -> bool;
+
     /// Returns the kind and the instruction budget of a background command, or `None` for other commands.
     fn slice(_command: &mut Self::Command) -> Option<(Background, &mut u64)> {
         None

@@ -106,6 +106,7 @@ impl Protocol for ShardProtocol {
             | Command::Prune(_)
             | Command::DiscardDeadLetter(_)
             | Command::Dismiss(_)
+            | Command::RemovePrograms(_)
             | Command::ChannelAcked(_)
             // Backups, recovery and the upkeep of the group.
             | Command::Cut(_)

@@ -147,6 +147,7 @@ impl Protocol for SystemProtocol {
                 SystemCommand::StartJob(job) => {
                     job.request.len() + job.selection.as_ref().map_or(0, Bytes::len)
                 }
+                SystemCommand::RedactJob(job) => job.request.len() + job.progress.len(),
                 SystemCommand::UpdateJob(job) => {
                     job.progress.len() + job.selection.as_ref().map_or(0, Bytes::len)
                 }

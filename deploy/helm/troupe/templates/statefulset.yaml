@@ -55,6 +55,10 @@ spec:
             - name: RESTORE_FROM
               value: {{ quote . }}
             {{- end }}
+            {{- if .Values.restore.paused }}
+            - name: RESTORE_PAUSED
+              value: "true"
+            {{- end }}
             {{- if $identity }}
             - name: RESTORE_IDENTITY
               value: /restore/identity
@@ -98,7 +102,7 @@ spec:
             - name: direct
               containerPort: 7071
             {{- end }}
-          {{- $ready := ternary "/readyz?redundant=true" "/readyz" .Values.probes.waitForRedundancy }}
+          {{- $ready := ternary "/readyz?scope=node&redundant=true" "/readyz?scope=node" .Values.probes.waitForRedundancy }}
           {{- range $probe, $path := dict "startup" "/healthz" "liveness" "/healthz" "readiness" $ready }}
           {{ $probe }}Probe:
             httpGet:

@@ -6,6 +6,7 @@ mod erasure;
 mod isolation;
 mod members;
 mod own_member;
+mod pause;
 mod recovery;
 mod schedules;
 mod splits;

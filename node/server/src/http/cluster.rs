@@ -4,6 +4,7 @@ pub(super) mod backup;
 pub(super) mod clock;
 pub(super) mod health;
 pub(super) mod metrics;
+pub(super) mod pause;
 pub(super) mod quotas;
 pub(super) mod recovery;
 
@@ -209,6 +210,7 @@ fn view_of(system: &SystemState, status: &Status) -> ClusterView {
         waits: status.is_removed.then(|| REMOVED.to_owned()),
         removed: status.is_removed,
         off_bus: status.is_off_bus,
+        paused: system.is_paused(),
         semantics: system.semantics,
         upgrade_held: system.is_upgrade_held(),
         replicas: system.settings.replicas,

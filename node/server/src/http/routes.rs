@@ -281,6 +281,10 @@ fn cluster_routes() -> Vec<Route> {
                 createBackup "Streams a consistent backup of the running cluster." [binary];
             delete "/v1/cluster/backup" Admin => backup::release,
                 releaseBackup "Releases the resources of a backup, which otherwise expire after five minutes.";
+            get "/v1/cluster/requests" Admin => cluster::pause::requests,
+                countRequests "Counts the open requests to each service, in all namespaces.";
+            post "/v1/cluster/resume" Admin => cluster::pause::resume,
+                resumeCluster "Ends the pause of a restored cluster." [optional_body::<api::ResumeCluster>];
             post "/v1/cluster/rebalance" Admin => cluster::rebalance,
                 rebalance "Spreads leaders and replicas evenly, by count and load."
                 [optional_body::<RebalanceRequest>];

@@ -134,6 +134,7 @@ mod tests {
             waits: None,
             removed: false,
             off_bus: false,
+            paused: false,
             semantics: 1,
             upgrade_held: false,
             replicas: 3,

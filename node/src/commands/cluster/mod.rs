@@ -5,6 +5,7 @@ pub(super) mod doctor;
 mod drain;
 mod names;
 pub(super) mod node;
+mod pause;
 pub(super) mod quota;
 mod rebalance;
 mod recover;
@@ -21,6 +22,8 @@ use crate::arguments::ClusterCommand;
 pub(super) fn run(command: &ClusterCommand) -> anyhow::Result<()> {
     match command {
         ClusterCommand::Status { client } => status::run(client),
+        ClusterCommand::Requests(arguments) => pause::requests(arguments),
+        ClusterCommand::Resume(arguments) => pause::resume(arguments),
         ClusterCommand::Transfer(arguments) => transfer::run(arguments),
         ClusterCommand::Rebalance(arguments) => rebalance::run(arguments),
         ClusterCommand::Split(arguments) => split::run(arguments),

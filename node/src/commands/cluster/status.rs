@@ -17,6 +17,12 @@ pub(super) fn run(client: &ClientArguments) -> anyhow::Result<()> {
         "cluster {} ({}), as seen by node {}\n",
         view.name, view.id, view.answered_by
     ));
+    if view.paused {
+        output::line(
+            "paused since its restore: no requests are sent and no timers fire; review them with `troupe cluster \
+             requests`, then run `troupe cluster resume`\n",
+        );
+    }
     if view.off_bus {
         output::line(
             "this node is disconnected from the bus, so healthy nodes may appear silent; it reconnects \

@@ -26,6 +26,9 @@ pub(in crate::http) async fn resume(
     } else {
         body.json()?
     };
-    let was_paused = context.administration()?.end_pause(request.grace_ms).await?;
+    let was_paused = context
+        .administration()?
+        .end_pause(request.grace_ms)
+        .await?;
     Ok(Json(ResumedCluster { was_paused }))
 }

@@ -122,12 +122,23 @@ fn of(view: &ClusterView) -> Vec<Check> {
             let checks = [nodes(view), clocks(view), shards(view)];
             checks
                 .into_iter()
+                .chain(paused(view))
                 .chain(lagging(view))
                 .chain(held_upgrade(view))
                 .chain(reported)
                 .collect()
         }
     }
+}
+
+fn paused(view: &ClusterView) -> Option<Check> {
+    view.paused.then(|| {
+        Check::doubtful(
+            "restore",
+            "the cluster is paused: no requests are sent, no timers fire and no subscriptions run",
+            "review the requests with `troupe cluster requests`, then run `troupe cluster resume`",
+        )
+    })
 }
 
 /// Converts a problem that a node reports into a check.
@@ -153,6 +164,10 @@ fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
         "recovery" => (
             "recovery",
             "restart the missing nodes if you can; that node then catches up automatically",
+        ),
+        "service" => (
+            "service",
+            "start a process that provides it, or add capacity; `troupe services` shows who is listening",
         ),
         "secrets" => ("secrets", "correct the file on that node"),
         "certificate" => (
