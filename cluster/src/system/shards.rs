@@ -141,6 +141,45 @@ pub(super) fn recover(
     Ok(())
 }
 
+/// Replaces a group's entry with its real voters, unless the entry has changed since the sender read `listed`.
+pub(super) fn adopt_voters(
+    state: &mut SystemState,
+    store: &mut dyn StateStore,
+    (shard, incarnation): (ShardId, Incarnation),
+    listed: &[NodeId],
+    voters: &[(NodeId, u16)],
+) -> Result<(), Rejection> {
+    let mut assignment = known(state, shard)?.clone();
+    let nodes: Vec<NodeId> = voters.iter().map(|(node, _)| *node).collect();
+    let is_usable = |(node, number): &(NodeId, u16)| {
+        state.members.contains_key(node) && *number >= state.replica_number(shard, *node)
+    };
+    if nodes.is_empty()
+        || assignment.replicas != listed
+        || assignment.incarnation > incarnation
+        || !voters.iter().all(is_usable)
+    {
+        return Err(Rejection::new(
+            codes::MOVE_IMPOSSIBLE,
+            format!("the replicas of shard {shard} have changed; try again"),
+        ));
+    }
+    if assignment.incarnation < incarnation {
+        (assignment.incarnation, assignment.recovered_from) = (incarnation, None);
+    }
+    if !nodes.contains(&assignment.preferred_leader) {
+        assignment.preferred_leader = nodes[0];
+    }
+    assignment.replicas = ascending(&nodes);
+    assignment.created = true;
+    (assignment.step, assignment.reason, assignment.placement) = (None, None, None);
+    put_shard(state, store, shard, assignment);
+    for (node, number) in voters {
+        replicas::record(state, store, (shard, *node), *number);
+    }
+    Ok(())
+}
+
 /// Adds a group that a split created. Every replica of the group that split may report it.
 pub(super) fn add_group(
     state: &mut SystemState,

@@ -71,27 +71,31 @@ This is a last resort: data that only the lost nodes had is lost. Each group of 
 from one node's replica and keeps every entry in that node's log. Without --yes, the command only reports what would \
 be lost. If a lost node returns later, it sets its old replicas aside.
 
-Example, after losing two of three nodes with node-1 surviving:
-  troupe cluster recover --system --from node-1 --yes --url http://node-1:7070
-  troupe cluster recover --all --from node-1
-  troupe cluster recover --all --from node-1 --yes
-  troupe cluster remove node-2
+Start all surviving nodes first. The command chooses the newest reachable copy of each group, and refuses a --from \
+node whose copy is older.
 
-If the surviving node has been restarted, it waits for the others. Start it once with `troupe node --recover-system` \
-instead of running the first command.")]
+Example, after losing two of three nodes with node-1 surviving:
+  troupe cluster recover --system --url http://node-1:7070
+  troupe cluster recover --system --yes --url http://node-1:7070
+  troupe cluster recover --all --url http://node-1:7070
+  troupe cluster recover --all --yes --url http://node-1:7070
+  troupe cluster remove node-2 --url http://node-1:7070
+
+If a survivor appears only after the first step and reports that it was removed, restart it with its data directory \
+before you recover the shards. It then joins again with its replicas.")]
 pub struct RecoverArguments {
     /// Recover the group that has this shard
     #[arg(long, value_name = "N")]
     pub shard: Option<u32>,
-    /// Recover every group that has lost its quorum and has a replica on the --from node
+    /// Recover every group that has lost its quorum; with --from, only those with a replica on that node
     #[arg(long)]
     pub all: bool,
     /// Recover the system group, the Raft group that stores the node list, deployed programs and shard placement
     #[arg(long)]
     pub system: bool,
-    /// Name or id of the surviving node whose data to keep
+    /// Name or id of the surviving node whose data to keep [default: the one with the newest copy]
     #[arg(long, value_name = "NODE")]
-    pub from: String,
+    pub from: Option<String>,
     /// Perform the recovery and accept the data loss; without this flag, the command only reports what would be lost
     #[arg(long)]
     pub yes: bool,

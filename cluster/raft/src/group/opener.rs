@@ -195,6 +195,12 @@ impl Opener {
         log.save_vote(&vote).await.map_err(failed)
     }
 
+    /// Returns the id of the last entry of a group's log, unless the log is empty or unreadable.
+    pub(crate) async fn last_log_id(&self, id: GroupId) -> Option<LogId> {
+        let mut log = GroupLog::<TokioRuntime>::new(self.log.clone(), number(id));
+        log.get_log_state().await.ok()?.last_log_id
+    }
+
     /// Returns whether this node has ever voted in the group, or followed its leader.
     pub(crate) fn has_vote(&self, id: GroupId) -> bool {
         self.log.group_state(number(id)).vote.is_some()

@@ -6,10 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use cluster::store::GroupId;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use transport::{ClusterId, Incarnation, ShardId};
 
+use super::log_ends::{LogEnd, LogEnds};
 use super::report::{Health, Heartbeat, Removal, Report, Seeking};
 use crate::clock::NodeTime;
 use crate::rpc::encoding;
@@ -38,6 +40,8 @@ struct BoardState {
     reports: BTreeMap<NodeId, Received<Report>>,
     /// The health in each node's last report. Nodes that run older releases send none.
     health: BTreeMap<NodeId, Health>,
+    /// The log ends that each node last sent, including this one.
+    log_ends: BTreeMap<NodeId, Received<LogEnds>>,
     cluster: Option<ClusterId>,
     /// When another node was last seen to have restarted.
     restart: Option<Instant>,
@@ -102,12 +106,12 @@ impl HeartbeatBoard {
         match &heartbeat {
             Heartbeat::Seeking(seeking) => self.time.record_peer_clock(seeking.node, seeking.clock),
             Heartbeat::Report(report) => self.time.record_peer_clock(report.node, report.clock),
-            Heartbeat::Removal(_) => {}
+            Heartbeat::Removal(_) | Heartbeat::LogEnds(_) => {}
         }
         let needs_report = match &heartbeat {
             Heartbeat::Seeking(_) => true,
             Heartbeat::Report(report) => !report.serving,
-            Heartbeat::Removal(_) => false,
+            Heartbeat::Removal(_) | Heartbeat::LogEnds(_) => false,
         };
         let mut state = self.state();
         match heartbeat {
@@ -134,6 +138,11 @@ impl HeartbeatBoard {
             }
             Heartbeat::Removal(message) if message.node == self.local => {
                 state.removal = Some(message);
+            }
+            Heartbeat::LogEnds(message) => {
+                state
+                    .log_ends
+                    .insert(message.node, Received { message, at });
             }
             _ => return,
         }
@@ -362,14 +371,20 @@ impl HeartbeatBoard {
         last.map(|report| report.system.applied)
     }
 
-    /// Returns the recent report with the most applied entries in an incarnation of the system group.
-    pub(crate) fn newest_system_replica(&self, incarnation: Incarnation) -> Option<Report> {
+    /// Returns the recent reports from this node's cluster, including those of nodes that the member list lacks.
+    pub(crate) fn cluster_reports(&self) -> Vec<Report> {
         let state = self.state();
-        let reports = state
-            .recent_member_reports(self.silent_after)
-            .map(|received| &received.message)
-            .filter(|report| report.system.incarnation == incarnation);
-        reports.max_by_key(|report| report.system.applied).cloned()
+        let reports = state.recent_member_reports(self.silent_after);
+        reports.map(|received| received.message.clone()).collect()
+    }
+
+    /// Returns the end of a group's log on `node`, if that node has sent it recently.
+    pub(crate) fn log_end(&self, node: NodeId, group: GroupId) -> Option<LogEnd> {
+        let state = self.state();
+        let received = state.log_ends.get(&node)?;
+        let mut ends = received.message.ends.iter().copied();
+        let end = ends.find(|end| end.group == group.0);
+        end.filter(|_| received.at.elapsed() < self.silent_after)
     }
 
     /// Returns the leader of the system group according to recent reports.

@@ -204,7 +204,11 @@ impl Joining<'_> {
         let listened = started_at.elapsed() >= Duration::from_millis(router.limits.discovery_ms);
         match self.discovery {
             Discovery::Alone => true,
-            Discovery::Expect(_) if is_sole_voter => listened,
+            // After a recovery, the log may end with changes to the shard map that were never applied here.
+            Discovery::Expect(_) if is_sole_voter => {
+                let is_applied = system.group.applied() >= system.group.log_length();
+                listened && (is_applied || !system.group.is_recovered())
+            }
             // The leader that raft stored may be outdated after a restart, so rely on current heartbeats. This node
             // must have applied as many entries as the leader reports.
             Discovery::Expect(_) if system.group.leads() => true,

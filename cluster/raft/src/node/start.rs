@@ -15,13 +15,14 @@ use super::error::StartError;
 use super::parts::{self, Parts};
 use super::ports::Ports;
 use super::prepare::prepare;
+use super::recovery::{RecoveryError, SystemRecovery};
 use super::requests::RequestHandler;
 use super::tasks::{Running, Tasks};
 use crate::membership::announce;
 use crate::membership::discovery::{Bootstrap, Discovery};
 use crate::membership::join::{self, JoinMode, Joining};
 use crate::placement;
-use crate::replicas::{report, system_recovery};
+use crate::replicas::{log_ends, report, system_recovery};
 use crate::rpc::{self, CallHandler};
 use crate::types::SYSTEM;
 
@@ -76,10 +77,9 @@ async fn serve(
     if let Some(cluster) = parts.identity_store.cluster() {
         parts.router.board.set_cluster(cluster);
     }
-    match config.recover_system {
-        true => parts.system.recover(&config.info).await?,
-        false if config.discovery == Discovery::Alone => parts.system.open().await?,
-        false => parts.system.open_or_rebuild(&parts.router).await?,
+    match config.discovery {
+        Discovery::Alone => parts.system.open().await?,
+        Discovery::Expect(_) => parts.system.open_or_rebuild(&parts.router).await?,
     }
     form_cluster(config, parts, &join_mode).await?;
     participate(config, parts, &join_mode, tasks).await
@@ -104,6 +104,15 @@ async fn participate(
         founding.clone(),
     ));
     tasks.spawn(report::run(Arc::clone(&parts.reporter)));
+    tasks.spawn(log_ends::run(Arc::clone(&parts.replicas)));
+    let recovery = SystemRecovery {
+        system: Arc::clone(&parts.system),
+        replicas: Arc::clone(&parts.replicas),
+    };
+    if config.recover_system {
+        recover_system(config, &recovery).await?;
+    }
+    config.startup.allow_recovery(&recovery);
     let joining = Joining {
         router,
         identity_store,
@@ -120,6 +129,20 @@ async fn participate(
     tasks.watch(parts);
     let info = config.info.clone();
     tasks.spawn(announce::run(Arc::clone(router), info, founding.semantics));
+    Ok(())
+}
+
+/// Carries out `--recover-system`. If the recovery is refused, the node starts as it would without the flag.
+async fn recover_system(config: &Config, recovery: &SystemRecovery) -> Result<(), StartError> {
+    let description = "listening for other survivors before recovering the system group";
+    config.startup.progress.wait_for(description.to_owned());
+    let limits = &config.cluster_limits;
+    tokio::time::sleep(Duration::from_millis(limits.silent_ms + limits.report_ms)).await;
+    match recovery.run().await {
+        Ok(()) => {}
+        Err(RecoveryError::Failed(reason)) => return Err(StartError::System(reason)),
+        Err(refusal) => tracing::error!("--recover-system has no effect: {refusal}"),
+    }
     Ok(())
 }
 

@@ -6,8 +6,11 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use cluster::SystemState;
 
+use super::recovery::SystemRecovery;
 use crate::log::LogStatistics;
 use crate::progress::Progress;
+use crate::replicas::Replicas;
+use crate::replicas::system_group::SystemGroup;
 use crate::state_machine::memory::{Memory, MemoryStatistics};
 use crate::status::{Overview, Status};
 
@@ -16,6 +19,7 @@ use crate::status::{Overview, Status};
 pub struct Startup {
     pub(crate) progress: Progress,
     sources: Arc<OnceLock<(Weak<Overview>, Weak<Memory>)>>,
+    recovery: Arc<OnceLock<(Weak<SystemGroup>, Weak<Replicas>)>>,
 }
 
 /// The statistics of a starting node.
@@ -50,6 +54,26 @@ impl Startup {
         let _ = self
             .sources
             .set((Arc::downgrade(overview), Arc::downgrade(memory)));
+    }
+
+    /// Makes the recovery of the system group available.
+    pub(super) fn allow_recovery(&self, recovery: &SystemRecovery) {
+        let parts = (
+            Arc::downgrade(&recovery.system),
+            Arc::downgrade(&recovery.replicas),
+        );
+        // As in `attach`, this is set only once.
+        let _ = self.recovery.set(parts);
+    }
+
+    /// Returns the means to recover the system group from this node, once that group is open.
+    #[must_use]
+    pub fn system_recovery(&self) -> Option<SystemRecovery> {
+        let (system, replicas) = self.recovery.get()?;
+        Some(SystemRecovery {
+            system: system.upgrade()?,
+            replicas: replicas.upgrade()?,
+        })
     }
 
     /// Returns the cluster status according to the local disk and the heartbeats received so far.

@@ -3,6 +3,7 @@
 //! A replica participates only with the log and state of the current incarnation, and never while it is quarantined.
 
 mod children;
+pub(crate) mod log_ends;
 pub(crate) mod open;
 pub(crate) mod quarantine;
 mod rebuild;

@@ -8,9 +8,10 @@ use transport::NodeId;
 use super::Router;
 use crate::heartbeat::{self, Heartbeat, Removal};
 
-/// The message for a removed node.
-pub const REMOVED: &str =
-    "this node was removed from the cluster: start it with an empty data directory";
+/// The message for a node that is not a member. It cannot tell a removal from a recovery that has lost its admission.
+pub const REMOVED: &str = "this node was removed from the cluster, or the system group was recovered from a node \
+     that did not know it; after a recovery, keep its data directory, which may have the newest data, and see \
+     `troupe cluster recover --help`";
 
 impl Router {
     /// Sends a removal notice to each node that sends member heartbeats but is not a member. Only the system group's

@@ -2,6 +2,7 @@
 
 use cluster::store::GroupId;
 
+use super::copies;
 use super::overview::Overview;
 use crate::errors::group_name;
 use crate::heartbeat::Health;
@@ -64,17 +65,15 @@ impl Overview {
     /// recovery would discard them, and a shard map that has missed moves can make intact groups unavailable.
     fn outdated_system_replica(&self) -> Option<Problem> {
         let router = &self.router;
-        let own = router.system().filter(|_| router.system_has_no_quorum())?;
-        let newest = router.board.newest_system_replica(own.incarnation)?;
-        let (held, committed) = (own.group.log_length(), newest.system.applied);
-        (held < committed).then(|| {
-            let name = newest.info.name;
-            let text = format!(
-                "its log of the system group has {held} entries, and {name} has {committed}; if the quorum is \
-                 permanently lost, recover the system group from {name}"
-            );
-            Problem::warning("recovery", text)
-        })
+        if !router.system_has_no_quorum() {
+            return None;
+        }
+        let name = copies::newer_system_copy(router)?.info.name;
+        let text = format!(
+            "its copy of the system group is older than that of {name}; if the quorum is permanently lost, \
+             recover the system group from {name}"
+        );
+        Some(Problem::warning("recovery", text))
     }
 
     /// Returns a member's health, or `None` if it is silent or runs a release that does not report it.

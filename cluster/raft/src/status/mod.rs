@@ -2,6 +2,7 @@
 //!
 //! It is built only from local state and heartbeats, so it is available while other nodes are down.
 
+pub(crate) mod copies;
 mod health;
 mod overview;
 mod redundancy;
@@ -14,6 +15,7 @@ use cluster::system::Member;
 use transport::{ClusterId, Incarnation, ShardId};
 
 use crate::types::{NodeId, Problem};
+pub use copies::GroupCopy;
 pub(crate) use overview::Overview;
 pub use overview::ProblemSource;
 pub use redundancy::Redundancy;

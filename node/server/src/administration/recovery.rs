@@ -1,16 +1,26 @@
-//! Recovers a group of shards or the system group from a single replica after a permanent loss of quorum.
+//! Recovers a group of shards from a single replica after a permanent loss of quorum.
 //!
-//! A healthy group with a quorum is never recovered, and possible data loss is reported before anything changes.
+//! A healthy group with a quorum is never recovered, possible data loss is reported before anything changes, and a
+//! newer copy on a reachable node is never discarded.
+
+use std::time::Duration;
 
 use api::ShardRange;
-use cluster::codes;
 use cluster::outcome::Rejection;
 use cluster::system::SystemCommand;
-use cluster_raft::status::ReplicaStatus;
+use cluster::{SystemState, codes};
+use cluster_raft::status::{GroupCopy, ReplicaStatus};
+use tokio::time::Instant;
 use transport::{Incarnation, NodeId, ShardId};
 
 use super::Administration;
 use crate::gateway::{GatewayError, group_range};
+
+/// How long a recovery waits for reachable nodes to open their replicas.
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long it then waits for the ends of their logs, which they send twice a second.
+const LOG_END_TIMEOUT: Duration = Duration::from_millis(1_500);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The plan for recovering a shard's group.
 #[derive(Clone, Debug)]
@@ -27,24 +37,90 @@ pub struct Recovery {
     pub others: Vec<ReplicaStatus>,
     /// Whether the group has stopped because its replicas diverged.
     pub stopped: bool,
+    /// The name of a reachable node that has a newer copy, which prevents the recovery.
+    newer: Option<String>,
+    /// The correction that the shard map needs first, if it lacks the surviving replica.
+    adoption: Option<SystemCommand>,
 }
 
 impl Administration {
-    /// Plans the recovery of a shard's group from the replica on `from`.
+    /// Plans the recovery of a shard's group from the replica on `from`, or else from the newest reachable one.
     ///
     /// # Errors
     /// `E-has-quorum`, `E-shard-unknown`, or `E-recover-source` if that replica is unusable.
-    pub async fn recovery(&self, shard: ShardId, from: NodeId) -> Result<Recovery, GatewayError> {
+    pub async fn recovery(
+        &self,
+        shard: ShardId,
+        from: Option<NodeId>,
+    ) -> Result<Recovery, GatewayError> {
+        let group = group_range(&self.gateway.system(), shard)?;
+        let first = ShardId(group.first);
+        let cannot = |reason: String| {
+            let message = format!("cannot recover {}{reason}", group.label());
+            refused(codes::RECOVER_SOURCE, message)
+        };
+        if !self.require_lost_quorum(group).await? {
+            self.await_copies(first, from).await.map_err(cannot)?;
+        }
+        // The nodes that were starting may have restored the quorum.
+        let stopped = self.require_lost_quorum(group).await?;
         let system = self.gateway.system();
-        let group = group_range(&system, shard)?;
         let assignment = system.assignment_of(shard).ok_or(GatewayError::NotReady)?;
-        let status = self.gateway.groups().status().await;
+        let mut copies = self.gateway.groups().copies(first);
+        copies.retain(|copy| copy.incarnation >= assignment.incarnation);
+        let mut replicas = self.gateway.groups().replicas(shard);
+        let unlisted = copies
+            .iter()
+            .filter(|copy| !assignment.replicas.contains(&NodeId(copy.node)));
+        replicas.extend(unlisted.map(status_of));
+        let from = match from {
+            Some(from) => from,
+            None if stopped => {
+                return Err(cannot(
+                    ": its replicas have diverged; choose one with --from".to_owned(),
+                ));
+            }
+            None => choose_source(&system, first, &replicas, &copies).ok_or_else(|| {
+                cannot(": no reachable node has a copy; start one, or restore a backup".to_owned())
+            })?,
+        };
+        let unusable = |reason: &str| cannot(format!(" from node {from}: {reason}"));
+        let is_child = system.layout().founding_shards(first).is_empty();
+        let at = find_source(&replicas, from, is_child).map_err(unusable)?;
+        let own = copies.iter().find(|copy| copy.node == from.0);
+        let is_newer = |copy: &&GroupCopy| {
+            !stopped && own.map_or(copy.held > 0, |own| copy.is_newer_than(own))
+        };
+        let newer = GroupCopy::newest(&copies).filter(is_newer);
+        let adoption = match own {
+            Some(own) => adoption(&system, first, own).map_err(unusable)?,
+            None => None,
+        };
+        Ok(Recovery {
+            shard,
+            group,
+            incarnation: own.map_or(assignment.incarnation, |own| own.incarnation),
+            from: replicas.swap_remove(at),
+            others: replicas,
+            stopped,
+            newer: newer.map(|copy| copy.info.name.clone()),
+            adoption,
+        })
+    }
+
+    /// Fails unless the group needs a recovery. Returns whether that is because its replicas have diverged.
+    async fn require_lost_quorum(&self, group: ShardRange) -> Result<bool, GatewayError> {
+        let (groups, first) = (self.gateway.groups(), ShardId(group.first));
+        let status = groups.status().await;
         let stopped = status
             .shards
             .iter()
-            .any(|one| one.shard == shard && matches!(one.agreed, Some((_, None))));
-        let mut replicas = self.gateway.groups().replicas(shard);
-        let reachable = replicas.iter().filter(|one| !one.is_silent).count();
+            .any(|one| one.shard == first && matches!(one.agreed, Some((_, None))));
+        let replicas = groups.replicas(first);
+        // An outdated shard map can list nodes that have deleted their replicas.
+        let is_led = groups.leader_of(first).is_some();
+        let counts = |one: &&ReplicaStatus| !one.is_silent && (is_led || one.held != Some(0));
+        let reachable = replicas.iter().filter(counts).count();
         if !stopped && reachable * 2 > replicas.len() {
             return Err(refused(
                 codes::HAS_QUORUM,
@@ -55,32 +131,48 @@ impl Administration {
                 ),
             ));
         }
-        let layout = system.layout();
-        let is_child = layout.founding_shards(ShardId(group.first)).is_empty();
-        let at = find_source(&replicas, from, is_child).map_err(|reason| {
-            refused(
-                codes::RECOVER_SOURCE,
-                format!(
-                    "cannot recover {} from node {from}: {reason}",
-                    group.label()
-                ),
-            )
-        })?;
-        Ok(Recovery {
-            shard,
-            group,
-            incarnation: assignment.incarnation,
-            from: replicas.swap_remove(at),
-            others: replicas,
-            stopped,
+        Ok(stopped)
+    }
+
+    /// Waits until the reachable nodes have reported their copies of a group. An error continues a sentence.
+    async fn await_copies(&self, first: ShardId, from: Option<NodeId>) -> Result<(), String> {
+        let groups = self.gateway.groups();
+        wait_until(STARTUP_TIMEOUT, || groups.starting_nodes().is_empty()).await;
+        let mut starting = groups.starting_nodes().into_iter();
+        if let Some((_, name)) = starting.find(|(node, _)| Some(NodeId(*node)) != from) {
+            return Err(format!(
+                ": {name} is running but has not joined, and may have a newer copy; restart it so that it joins, \
+                 or stop it to recover without its data"
+            ));
+        }
+        wait_until(LOG_END_TIMEOUT, || {
+            let copies = groups.copies(first);
+            copies
+                .iter()
+                .all(|copy| copy.held == 0 || copy.end.is_some())
         })
+        .await;
+        Ok(())
     }
 
     /// Executes a recovery plan.
     ///
     /// # Errors
-    /// If the group was recovered in the meantime or the system group has no leader in time.
+    /// If a reachable node has a newer copy, the group was recovered in the meantime, or the system group has no leader
+    /// in time.
     pub async fn recover(&self, recovery: &Recovery) -> Result<(), GatewayError> {
+        if let Some(name) = &recovery.newer {
+            return Err(refused(
+                codes::RECOVER_SOURCE,
+                format!(
+                    "{name} has a newer copy of {}, which this recovery would discard; omit --from to use it",
+                    recovery.group.label()
+                ),
+            ));
+        }
+        if let Some(adoption) = &recovery.adoption {
+            self.change(adoption.clone()).await?;
+        }
         self.change(SystemCommand::Recover {
             shard: ShardId(recovery.group.first),
             incarnation: recovery.incarnation,
@@ -88,36 +180,73 @@ impl Administration {
         })
         .await
     }
+}
 
-    /// Makes this node the only voter of the system group. With `dry`, only checks the preconditions.
-    ///
-    /// # Errors
-    /// `E-has-quorum`, or `E-recover-source` if `from` is not this node.
-    pub async fn recover_system(&self, from: NodeId, dry: bool) -> Result<(), GatewayError> {
-        let groups = self.gateway.groups();
-        if from.0 != groups.local() {
-            return Err(refused(
-                codes::RECOVER_SOURCE,
-                format!(
-                    "the system group must be recovered on node {from} itself; send the request there with --url"
-                ),
-            ));
-        }
-        if !groups.system_has_no_quorum() {
-            return Err(refused(
-                codes::HAS_QUORUM,
-                "a majority of the system group's voters is reachable, so it recovers automatically".to_owned(),
-            ));
-        }
-        if dry {
-            return Ok(());
-        }
-        let done = groups.recover_system().await;
-        done.map_err(|error| GatewayError::Unavailable {
-            detail: error.to_string(),
-            unknown: true,
-        })
+async fn wait_until(timeout: Duration, condition: impl Fn() -> bool) {
+    let deadline = Instant::now() + timeout;
+    while !condition() && Instant::now() < deadline {
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
+}
+
+fn status_of(copy: &GroupCopy) -> ReplicaStatus {
+    ReplicaStatus {
+        node: copy.node,
+        silence: Duration::ZERO,
+        is_silent: false,
+        is_fenced: false,
+        applied: Some(copy.applied),
+        held: Some(copy.held),
+    }
+}
+
+/// Returns the node with the newest copy. If all survivors have missed the split that created the group, its shards are
+/// on the node from which the group below was recovered.
+fn choose_source(
+    system: &SystemState,
+    first: ShardId,
+    replicas: &[ReplicaStatus],
+    copies: &[GroupCopy],
+) -> Option<NodeId> {
+    if let Some(newest) = GroupCopy::newest(copies).filter(|copy| copy.held > 0) {
+        return Some(NodeId(newest.node));
+    }
+    let below = system.assignment_of(ShardId(first.0.checked_sub(1)?))?;
+    let unopened = replicas
+        .iter()
+        .filter(|one| !one.is_silent && !one.is_fenced && one.held.is_none());
+    let nodes = unopened.map(|one| NodeId(one.node));
+    nodes.max_by_key(|node| below.recovered_from == Some(*node))
+}
+
+/// Returns the command that enters `copy` into the shard map, if it is missing there, or the reason why it cannot be.
+fn adoption(
+    system: &SystemState,
+    first: ShardId,
+    copy: &GroupCopy,
+) -> Result<Option<SystemCommand>, &'static str> {
+    let node = NodeId(copy.node);
+    let assignment = system.groups.get(&first).ok_or("the group is unknown")?;
+    if assignment.replicas.contains(&node) && assignment.incarnation == copy.incarnation {
+        return Ok(None);
+    }
+    if !system.members.contains_key(&node) {
+        return Err("the node is not a member; restart it so that it joins");
+    }
+    // The node would discard a replica whose number is below that in the map.
+    let end = copy.end.filter(|end| {
+        vm::semantics::adopts_voters(system.semantics)
+            && end.number >= system.replica_number(first, node)
+    });
+    let end = end.ok_or(
+        "the shard map does not list its replica; stop the node to recover without its data",
+    )?;
+    Ok(Some(SystemCommand::AdoptVoters {
+        shard: first,
+        listed: assignment.replicas.clone(),
+        incarnation: copy.incarnation,
+        voters: vec![(node, end.number)],
+    }))
 }
 
 /// Returns the position of the replica on `from`, or the reason why the group cannot be recovered from it.
@@ -145,8 +274,6 @@ fn refused(code: &str, message: String) -> GatewayError {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     fn replica(node: u64, applied: Option<u64>) -> ReplicaStatus {

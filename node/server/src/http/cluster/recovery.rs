@@ -1,11 +1,17 @@
 //! Routes that recover a shard's group or the system group after a loss of quorum. They act only if `confirmed` is set.
 
-use api::{ClusterView, RecoverRequest, RecoveryView, ReplicaView};
+use std::sync::Arc;
+
+use api::{ClusterView, NodeView, RecoverRequest, RecoveryView, ReplicaView};
 use axum::Json;
 use axum::extract::{Path, State};
+use cluster::codes;
+use cluster::outcome::Rejection;
+use cluster_raft::node::recovery::RecoveryError;
 use cluster_raft::status::ReplicaStatus;
+use transport::NodeId;
 
-use super::{shard, view};
+use super::{shard, show};
 use crate::administration::Recovery;
 use crate::gateway::GatewayError;
 use crate::http::Context;
@@ -18,30 +24,79 @@ pub(in crate::http) async fn recover_shard(
     body: Body,
 ) -> Result<Json<RecoveryView>, GatewayError> {
     let request: RecoverRequest = body.json()?;
-    let from = context.administration()?.member(&request.from)?;
-    let recovery = context
-        .administration()?
-        .recovery(shard(&number)?, from)
-        .await?;
+    let administration = context.administration()?;
+    let from = request
+        .from
+        .map(|from| administration.member(&from))
+        .transpose()?;
+    let recovery = administration.recovery(shard(&number)?, from).await?;
     if request.confirmed {
-        context.administration()?.recover(&recovery).await?;
+        administration.recover(&recovery).await?;
     }
     Ok(Json(recovery_view(&recovery, request.confirmed)))
 }
 
-/// `POST /v1/cluster/system/recover`
+/// `POST /v1/cluster/system/recover`. It needs no gateway, because a node that starts without a quorum has none.
 pub(in crate::http) async fn recover_system(
     State(context): State<Context>,
     body: Body,
 ) -> Result<Json<ClusterView>, GatewayError> {
-    let gateway = context.gateway()?;
     let request: RecoverRequest = body.json()?;
-    let from = context.administration()?.member(&request.from)?;
-    context
-        .administration()?
-        .recover_system(from, !request.confirmed)
-        .await?;
-    Ok(Json(view(gateway).await?))
+    let starting = || GatewayError::Starting(context.startup.waiting_for());
+    let recovery = context.startup.system_recovery().ok_or_else(starting)?;
+    let Json(view) = show(State(Arc::clone(&context))).await?;
+    if let Some(from) = &request.from {
+        require_responder(&view, from)?;
+    }
+    if request.confirmed {
+        recovery.run().await.map_err(gateway_error)?;
+        return show(State(context)).await;
+    }
+    let newer = recovery.preview().map_err(gateway_error)?;
+    Ok(Json(ClusterView {
+        recover_at: newer.map(|node| node.http),
+        ..view
+    }))
+}
+
+/// Fails unless `from` is the name or id of the responding node.
+fn require_responder(view: &ClusterView, from: &str) -> Result<(), GatewayError> {
+    let is_named = |node: &&NodeView| {
+        node.name == from || node.id.to_string() == from || NodeId(node.id).to_string() == from
+    };
+    let named: Vec<&NodeView> = view.nodes.iter().filter(is_named).collect();
+    if named.iter().any(|node| node.id == view.answered_by) {
+        return Ok(());
+    }
+    Err(GatewayError::Refused(match named.first() {
+        Some(node) => Rejection::new(
+            codes::RECOVER_SOURCE,
+            format!(
+                "the system group must be recovered on {from} itself; send the request there with --url {}",
+                node.http
+            ),
+        ),
+        None => Rejection::new(
+            codes::MEMBER_UNKNOWN,
+            format!(
+                "this node knows no member `{from}`; omit --from, or send the request to that node with --url"
+            ),
+        ),
+    }))
+}
+
+fn gateway_error(error: RecoveryError) -> GatewayError {
+    let code = match error {
+        RecoveryError::HasQuorum => codes::HAS_QUORUM,
+        RecoveryError::NoCopy | RecoveryError::Outdated(_) => codes::RECOVER_SOURCE,
+        RecoveryError::Failed(detail) => {
+            return GatewayError::Unavailable {
+                detail,
+                unknown: true,
+            };
+        }
+    };
+    GatewayError::Refused(Rejection::new(code, error.to_string()))
 }
 
 fn recovery_view(recovery: &Recovery, done: bool) -> RecoveryView {
