@@ -18,6 +18,9 @@ const NEXT_FILE: &str = "lives.next";
 const UNNUMBERED: u8 = 1;
 /// The format with incarnations and replica numbers.
 const NUMBERED: u8 = 2;
+/// Marks the keys of `numbers` that hold the number of a deleted replica. No group id has this bit, so earlier releases
+/// ignore them.
+const DELETED: u32 = 1 << 31;
 
 /// An error from reading or writing the incarnation file.
 #[derive(Debug, thiserror::Error)]
@@ -113,6 +116,18 @@ impl Incarnations {
         self.change(|known| known.numbers.insert(group.0, number))
     }
 
+    /// Returns whether this node has deleted the replica of a group with this number, or a later one.
+    pub(crate) fn is_deleted(&self, group: GroupId, number: u16) -> bool {
+        let deleted = self.known().numbers.get(&(group.0 | DELETED)).copied();
+        deleted.is_some_and(|deleted| deleted >= number)
+    }
+
+    /// Durably records that this node deletes its current replica of a group, and with it that replica's vote.
+    pub(crate) fn record_deletion(&self, group: GroupId) -> Result<(), IncarnationsError> {
+        let number = self.number(group);
+        self.change(|known| known.numbers.insert(group.0 | DELETED, number))
+    }
+
     fn change<T>(
         &self,
         change: impl FnOnce(&mut IncarnationRecord) -> T,
@@ -183,6 +198,18 @@ fn decode(bytes: &[u8]) -> Result<IncarnationRecord, IncarnationsError> {
 mod tests {
     use super::*;
     use crate::ports::disk::memory::MemoryDisk;
+
+    #[test]
+    fn a_deletion_retires_only_that_replica() {
+        let disk = MemoryDisk::new(1 << 20);
+        let open = || Incarnations::open(Arc::new(disk.clone())).unwrap();
+        open().record_number(GroupId(7), 3).unwrap();
+        assert!(!open().is_deleted(GroupId(7), 0));
+        open().record_deletion(GroupId(7)).unwrap();
+        assert!(open().is_deleted(GroupId(7), 3));
+        assert!(!open().is_deleted(GroupId(7), 4) && !open().is_deleted(GroupId(8), 0));
+        assert_eq!(open().number(GroupId(7)), 3);
+    }
 
     #[test]
     fn records_round_trip_and_damage_is_rejected() {

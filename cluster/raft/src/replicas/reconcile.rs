@@ -112,6 +112,13 @@ impl Replicas {
             self.report_number(shard, held).await;
             return;
         }
+        if self.incarnations.is_deleted(group_of(shard), number)
+            && let Some(next) = number.checked_add(1)
+        {
+            tracing::warn!(%shard, number, "the shard map lists a replica that this node has deleted; replacing it");
+            self.report_number(shard, next).await;
+            return;
+        }
         if let Err(error) = self.prepare_data(shard, assignment, number).await {
             tracing::error!(%shard, %error, "failed to prepare a replica's data; will retry");
             return;

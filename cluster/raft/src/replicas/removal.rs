@@ -98,6 +98,11 @@ impl Replicas {
     ) -> Result<(), ReplicaError> {
         tracing::info!(%shard, "removing this node's replica");
         let group = group_of(shard);
+        // Record this first: an outdated shard map may list the replica again, and it must not vote without its log.
+        let semantics = self.router.states.borrow().semantics;
+        if vm::semantics::adopts_voters(semantics) {
+            self.incarnations.record_deletion(group)?;
+        }
         // A replica from before a recovery may have entries that the recovery lost.
         let predates_recovery =
             self.groups.has_vote(group) && self.incarnations.of(group) < assignment.incarnation;
