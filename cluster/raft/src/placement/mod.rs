@@ -288,11 +288,17 @@ fn wrong_clocks(overview: &Overview) -> Vec<NodeId> {
 
 /// Builds the placement algorithm's view of the cluster.
 fn view(overview: &Overview, state: &SystemState, nodes: BTreeMap<NodeId, Health>) -> View {
+    // Until a listed replica leads a group, an outdated map could add a replica over the group's newest copy.
+    let may_be_outdated = overview.router.may_have_outdated_map(state);
+    let is_unconfirmed = |shard: ShardId, listed: &[NodeId]| {
+        let leader = || overview.router.leader_of(shard);
+        may_be_outdated && !leader().is_some_and(|node| listed.contains(&NodeId(node)))
+    };
     let shards = state.groups.iter().map(|(shard, assignment)| ShardView {
         shard: *shard,
         replicas: assignment.replicas.clone(),
         leader: overview.router.leader_of(*shard).map(NodeId),
-        moving: assignment.step.is_some(),
+        moving: assignment.step.is_some() || is_unconfirmed(*shard, &assignment.replicas),
         fenced: overview
             .quarantined(*shard)
             .into_iter()

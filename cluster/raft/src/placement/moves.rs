@@ -3,6 +3,8 @@
 //! A new replica gets a fresh id and votes only after it has caught up. Membership is never changed based on a stale
 //! shard map. The end of a move is recorded after the shard's group has committed it.
 
+mod adoption;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,6 +41,9 @@ pub(crate) async fn run(router: Arc<Router>) {
                 shard: *shard,
                 assignment,
             };
+            if local.group.leads() && adoption::correct_map(&router, &local, known).await {
+                continue;
+            }
             match assignment.step {
                 Some(step) if local.group.leads() => {
                     let span = spans.span(router.endpoint.local, step);

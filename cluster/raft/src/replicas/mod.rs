@@ -12,6 +12,7 @@ mod removal;
 pub(crate) mod report;
 pub(crate) mod system_group;
 pub(crate) mod system_recovery;
+mod unlisted;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

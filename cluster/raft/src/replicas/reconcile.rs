@@ -64,6 +64,7 @@ impl Replicas {
             local.group.close().await;
         }
         self.open_missing(&state, wanted).await;
+        self.open_unlisted(&state).await;
         self.update_map(&state).await;
         self.remove_unassigned(&state).await;
     }
@@ -99,10 +100,15 @@ impl Replicas {
 
     async fn open_shard(&self, state: &SystemState, shard: ShardId, assignment: &ShardAssignment) {
         let Some(cluster) = state.cluster else { return };
+        let mut incarnation = assignment.incarnation;
+        if self.router.may_have_outdated_map(state) && self.groups.has_vote(group_of(shard)) {
+            // The map may have missed a recovery of the group.
+            incarnation = incarnation.max(self.incarnations.of(group_of(shard)));
+        }
         let identity = ShardIdentity {
             cluster,
             shard,
-            incarnation: assignment.incarnation,
+            incarnation,
             shard_count: state.shard_count,
         };
         let number = state.replica_number(shard, self.local());

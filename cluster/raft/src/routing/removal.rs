@@ -33,6 +33,14 @@ impl Router {
         }
     }
 
+    /// Returns whether the shard map may have missed changes in a recovery or restore, so that groups must correct it.
+    pub(crate) fn may_have_outdated_map(&self, state: &SystemState) -> bool {
+        vm::semantics::adopts_voters(state.semantics)
+            && self
+                .system()
+                .is_some_and(|system| system.group.is_recovered())
+    }
+
     /// Returns whether a removal notice is newer than this node's own member list.
     pub(crate) fn is_removed(&self) -> bool {
         let (Some(removal), Some(system)) = (self.board.removal(), self.system()) else {
