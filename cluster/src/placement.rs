@@ -407,7 +407,7 @@ impl<'v> Planner<'v> {
             let (out, reason) = match shard.replicas.iter().find(leaving) {
                 Some(node) if staying >= self.wanted() => (Some(*node), MoveReason::NodeLeaving),
                 Some(_) => continue,
-                None if staying > self.wanted() => (self.fullest(shard), MoveReason::Surplus),
+                None if staying > self.wanted() => (self.surplus(shard), MoveReason::Surplus),
                 None => continue,
             };
             let Some(node) = out else { continue };
@@ -416,6 +416,22 @@ impl<'v> Planner<'v> {
                 _ => self.remove(shard, node, reason),
             }
         }
+    }
+
+    /// Chooses the surplus replica. It is an unreachable one if the others would otherwise have no quorum.
+    fn surplus(&self, shard: &ShardView) -> Option<NodeId> {
+        let fullest = self.fullest(shard)?;
+        let others = shard
+            .replicas
+            .iter()
+            .copied()
+            .filter(|node| *node != fullest);
+        let is_down = |node: &NodeId| self.health(*node) == Health::Unreachable;
+        let down: Vec<NodeId> = others.filter(is_down).collect();
+        if is_down(&fullest) || down.len() * 2 < shard.replicas.len() - 1 {
+            return Some(fullest);
+        }
+        down.first().copied()
     }
 
     /// Chooses the replica to remove, preferring unrequested replicas, then those that share a zone, then loaded nodes,

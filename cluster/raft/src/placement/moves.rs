@@ -263,7 +263,7 @@ async fn add(
     }
     if !replicas.is_subset(&known.replicas()) {
         // An abandoned move left a replica that its node no longer has.
-        drop_others(group, known).await?;
+        drop_others(router, group, known).await?;
     }
     let (_, replicas) = group.replicas();
     if !replicas.contains(&replica) {
@@ -293,7 +293,7 @@ async fn clean_up(router: &Router, group: &Group, known: LocalAssignment<'_>) {
     if replicas.is_subset(&known.replicas()) || !is_current(router, known).await {
         return;
     }
-    if let Err(error) = drop_others(group, known).await {
+    if let Err(error) = drop_others(router, group, known).await {
         tracing::debug!(group = %group.id(), %error, "failed to remove leftover replicas; will retry");
     }
 }
@@ -330,14 +330,24 @@ async fn unlist_non_voter(router: &Router, local: &LocalGroup, known: LocalAssig
     }
 }
 
-/// Removes the replicas that are not in the shard map, unless no voter would remain.
-async fn drop_others(group: &Group, known: LocalAssignment<'_>) -> Result<(), GroupError> {
+/// Removes the replicas that are not in the shard map, unless the remaining voters would have no quorum.
+async fn drop_others(
+    router: &Router,
+    group: &Group,
+    known: LocalAssignment<'_>,
+) -> Result<(), GroupError> {
     let (voters, replicas) = group.replicas();
     let assigned = known.replicas();
-    match voters.is_disjoint(&assigned) {
-        true => Ok(()),
-        false => group.remove(&replicas - &assigned).await,
+    if voters.is_subset(&assigned) || has_quorum(router, &(&voters & &assigned)) {
+        group.remove(&replicas - &assigned).await?;
     }
+    Ok(())
+}
+
+/// Returns whether a majority of `voters` is reachable. A change to other voters would stop the group.
+fn has_quorum(router: &Router, voters: &BTreeSet<ReplicaId>) -> bool {
+    let reachable = voters.iter().filter(|one| router.is_reachable(one.node()));
+    reachable.count() * 2 > voters.len()
 }
 
 async fn remove(
@@ -360,6 +370,12 @@ async fn remove(
             tracing::debug!(group = %group.id(), to, %error, "leadership transfer failed; will retry");
         }
         return Ok(false);
+    }
+    if !voters.is_disjoint(&left) {
+        let kept = &voters - &left;
+        if !has_quorum(router, &kept) {
+            return Ok(false);
+        }
     }
     group.remove(left).await?;
     Ok(true)

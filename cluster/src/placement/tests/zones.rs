@@ -117,3 +117,20 @@ fn system_voters_survive_the_loss_of_a_zone() {
         assert_eq!(system_voters(&view.nodes, &view.zones, &voters), voters);
     }
 }
+
+/// Returns a group whose replica is moving from node 1 to node 2 in the same zone.
+fn moving_within_a_zone() -> View {
+    let mut view = zoned("aabc", 1, 3);
+    view.shards[0].replicas = (1..=4).map(node).collect();
+    view.shards[0].leader = Some(node(3));
+    view
+}
+
+#[test]
+fn a_zone_that_is_lost_during_a_move_costs_no_reachable_replica() {
+    let mut view = moving_within_a_zone();
+    view.nodes
+        .extend([1, 2].map(|id| (node(id), Health::Unreachable)));
+    converge(&mut view);
+    assert_eq!(view.shards[0].replicas, [2, 3, 4].map(node));
+}
