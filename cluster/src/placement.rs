@@ -461,23 +461,32 @@ impl<'v> Planner<'v> {
     }
 
     /// Chooses a new leader other than `from`: the requested one, otherwise the live replica with the fewest
-    /// leaderships.
+    /// leaderships. While there is a surplus, crowded zones come last, because their new replica has no vote yet.
     fn successor(&self, shard: &ShardView, from: NodeId) -> Option<NodeId> {
         let others = shard
             .replicas
             .iter()
             .filter(|node| **node != from && !shard.fenced.contains(node));
         let requested = self.requested_leader(shard);
+        let has_surplus = shard.replicas.len() > self.view.replicas;
+        let crowding = |node: NodeId| {
+            let neighbours = self
+                .view
+                .zones
+                .neighbours(node, shard.replicas.iter().copied());
+            has_surplus.then_some(neighbours)
+        };
         others
             .filter_map(|node| {
                 Some((
+                    crowding(*node),
                     requested != Some(*node),
                     *self.leaderships.get(node)?,
                     *node,
                 ))
             })
             .min()
-            .map(|(_, _, node)| node)
+            .map(|(.., node)| node)
     }
 
     fn transfer(&mut self, shard: &ShardView, to: NodeId, reason: MoveReason) {

@@ -19,6 +19,13 @@ impl Zones {
             .count()
     }
 
+    /// Returns whether a majority of `voters` remains after the loss of any one zone.
+    #[must_use]
+    pub fn keeps_quorum(&self, voters: &[NodeId]) -> bool {
+        let in_zone = |node: &NodeId| 1 + self.neighbours(*node, voters.iter().copied());
+        voters.iter().all(|node| in_zone(node) * 2 < voters.len())
+    }
+
     /// Picks `count` nodes, as few as possible from each zone. Earlier candidates are preferred.
     pub(super) fn spread(&self, mut candidates: Vec<NodeId>, count: usize) -> Vec<NodeId> {
         let mut picked = Vec::new();

@@ -5,6 +5,8 @@
 
 mod adoption;
 
+mod standby;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,6 +55,7 @@ pub(crate) async fn run(router: Arc<Router>) {
                 }
                 None if assignment.created && local.group.leads() => {
                     clean_up(&router, &local.group, known).await;
+                    standby::promote_unless_surplus(&router, &local.group, known).await;
                     unlist_non_voter(&router, &local, known).await;
                 }
                 _ => {}
@@ -225,7 +228,7 @@ async fn execute(
             add(router, group, known, (known.replica(node.0), info)).await
         }
         Move::RemoveReplica { node, .. } => remove(router, group, known, node.0).await,
-        Move::TransferLeadership { to, .. } => transfer(router, group, to.0).await,
+        Move::TransferLeadership { to, .. } => transfer(router, group, known, to.0).await,
     };
     match &done {
         Ok(true) => {
@@ -247,7 +250,7 @@ async fn execute(
     done
 }
 
-/// Adds `replica` as a learner and promotes it once it has caught up. Returns whether it is a voter.
+/// Adds `replica` as a learner and promotes it once it has caught up, unless it must stand by. Returns whether it has.
 async fn add(
     router: &Router,
     group: &Group,
@@ -281,6 +284,9 @@ async fn add(
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
+    if standby::is_needed(group, known, replica) {
+        return Ok(true);
+    }
     let (mut next, _) = group.replicas();
     next.insert(replica);
     group.change_voters(next, true).await?;
@@ -306,7 +312,8 @@ async fn unlist_non_voter(router: &Router, local: &LocalGroup, known: LocalAssig
     let non_voter = || {
         let (voters, _) = local.group.members();
         let mut listed = known.assignment.replicas.iter().copied();
-        listed.find(|node| !voters.contains(&node.0))
+        let standbys = standby::of(&local.group, known);
+        listed.find(|node| !voters.contains(&node.0) && !standbys.contains(&known.replica(node.0)))
     };
     if local.incarnation != known.assignment.incarnation || non_voter().is_none() {
         return;
@@ -372,18 +379,31 @@ async fn remove(
         return Ok(false);
     }
     if !voters.is_disjoint(&left) {
-        let kept = &voters - &left;
+        let standbys = standby::of(group, known);
+        let kept = &(&voters | &standbys) - &left;
         if !has_quorum(router, &kept) {
             return Ok(false);
+        }
+        if !standbys.is_empty() {
+            group.change_voters(kept, false).await?;
         }
     }
     group.remove(left).await?;
     Ok(true)
 }
 
-async fn transfer(router: &Router, group: &Group, to: NodeId) -> Result<bool, GroupError> {
+async fn transfer(
+    router: &Router,
+    group: &Group,
+    known: LocalAssignment<'_>,
+    to: NodeId,
+) -> Result<bool, GroupError> {
     if to == router.endpoint.local {
         return Ok(true);
+    }
+    if standby::of(group, known).contains(&known.replica(to)) {
+        // The controller found no other successor.
+        standby::promote(router, group, known).await?;
     }
     group.transfer(to, TRANSFER_TIMEOUT).await?;
     Ok(group.leader() == Some(to))

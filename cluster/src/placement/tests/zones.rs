@@ -134,3 +134,17 @@ fn a_zone_that_is_lost_during_a_move_costs_no_reachable_replica() {
     converge(&mut view);
     assert_eq!(view.shards[0].replicas, [2, 3, 4].map(node));
 }
+
+#[test]
+fn a_leaving_leader_is_not_succeeded_by_its_replacement() {
+    let mut view = moving_within_a_zone();
+    view.shards[0].leader = Some(node(1));
+    view.nodes.insert(node(1), Health::Draining);
+    let (shard, to) = (ShardId(0), node(3));
+    assert_eq!(
+        next_moves(&view, 1),
+        [Move::TransferLeadership { shard, to }]
+    );
+    assert!(view.zones.keeps_quorum(&[1, 3, 4].map(node)));
+    assert!(!view.zones.keeps_quorum(&view.shards[0].replicas));
+}
