@@ -2,7 +2,7 @@
 
 use transport::{Incarnation, NodeId, ShardId};
 
-use super::command::NewGroup;
+use super::command::{Adoption, NewGroup};
 use super::replicas;
 use super::state::{ShardAssignment, SystemState, require_cluster};
 use crate::codes;
@@ -141,21 +141,20 @@ pub(super) fn recover(
     Ok(())
 }
 
-/// Replaces a group's entry with its real voters, unless the entry has changed since the sender read `listed`.
+/// Replaces a group's entry with its real voters, unless the entry has changed since the sender read it.
 pub(super) fn adopt_voters(
     state: &mut SystemState,
     store: &mut dyn StateStore,
-    (shard, incarnation): (ShardId, Incarnation),
-    listed: &[NodeId],
-    voters: &[(NodeId, u16)],
+    real: &Adoption,
 ) -> Result<(), Rejection> {
+    let (shard, incarnation, voters) = (real.shard, real.incarnation, &real.voters);
     let mut assignment = known(state, shard)?.clone();
     let nodes: Vec<NodeId> = voters.iter().map(|(node, _)| *node).collect();
     let is_usable = |(node, number): &(NodeId, u16)| {
         state.members.contains_key(node) && *number >= state.replica_number(shard, *node)
     };
     if nodes.is_empty()
-        || assignment.replicas != listed
+        || assignment.replicas != real.listed
         || assignment.incarnation > incarnation
         || !voters.iter().all(is_usable)
     {

@@ -111,7 +111,7 @@ fn an_outdated_survivor_names_the_node_to_recover_from() {
         preview.stdout.contains(ADVICE).then_some(())
     });
 
-    // A node that starts without a quorum has no preview, but shows its status.
+    // A node that starts without a quorum shows the same advice.
     cluster.nodes[4].kill();
     cluster.nodes[4].start();
     let status = |url: &str| troupe(&["cluster", "status", "--url", url]).stdout;
@@ -123,7 +123,14 @@ fn an_outdated_survivor_names_the_node_to_recover_from() {
         assert!(!shown.contains("warning on node-4"), "{shown}");
     }
 
-    run_recover(&current, &["--system", "--from", "node-4", "--yes"]).expect_code(0);
+    let refused = run_recover(&outdated, &["--system", "--from", "node-5", "--yes"]).expect_code(1);
+    assert!(
+        refused.stderr.contains("node-4 has a newer copy"),
+        "{}",
+        refused.stderr
+    );
+    let chosen = run_recover(&outdated, &["--system", "--yes"]).expect_code(0);
+    chosen.prints(&["node-4 now leads the system group"]);
     until("node-5 to rejoin", TIMEOUT, || {
         let shown = status(&outdated);
         let has_rejoined = shown.contains("node-5") && !shown.contains("not ready");

@@ -34,3 +34,4 @@ mod single_node;
 mod splits;
 mod stale_map;
 mod three_nodes;
+mod zones;

@@ -10,6 +10,7 @@ use cluster::outcome::Rejection;
 use cluster::{SystemCommand, SystemOutcome};
 use cluster_raft::Groups;
 use cluster_raft::membership::discovery::Discovery;
+use cluster_raft::node::recovery::RecoveryError;
 use transport::{Incarnation, NodeId, ShardId};
 use transport_memory::MemoryNetwork;
 
@@ -224,4 +225,47 @@ async fn shards_recover_while_the_system_group_has_its_quorum() {
     all_whole(&nodes[0]).await;
     agree(&nodes.iter().collect::<Vec<_>>()).await;
     assert!(nodes[0].wait_ready(TIMEOUT).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn restarted_survivors_recover_only_from_the_newest_copy() {
+    let network = MemoryNetwork::default();
+    let mut machines = crate::common::machines(&network, 5);
+    let mut nodes = start_all(&machines, 1).await;
+    machines[4].crash(nodes.remove(4), 1);
+    deploy(&nodes[3], 1).await;
+    eventually("the fourth node has the program", || async {
+        !nodes[3].system_state().programs.is_empty()
+    })
+    .await;
+    for at in (0..4).rev() {
+        machines[at].crash(nodes.remove(at), 1);
+    }
+
+    let [newest, mut outdated] = [4, 5].map(|label| config(label, Discovery::Expect(5), 1));
+    outdated.recover_system = true;
+    let startups = [newest.startup.clone(), outdated.startup.clone()];
+    let operator = async {
+        eventually("--recover-system has been refused", || async {
+            startups[1].system_recovery().is_some()
+        })
+        .await;
+        let refusal = startups[1].system_recovery().unwrap().run().await;
+        let names_newest =
+            matches!(&refusal, Err(RecoveryError::Outdated(node)) if node.name == "node-4");
+        assert!(names_newest, "{refusal:?}");
+        let recovery = startups[0].system_recovery().unwrap();
+        assert!(recovery.preview().unwrap().is_none());
+        recovery.run().await.unwrap();
+    };
+    machines[3..].iter().for_each(Machine::reconnect);
+    let all = futures::future::join3(
+        machines[3].start(newest),
+        machines[4].start(outdated),
+        operator,
+    );
+    let (newest, outdated, ()) = tokio::time::timeout(TIMEOUT, all).await.unwrap();
+    for node in [newest.unwrap(), outdated.unwrap()] {
+        assert!(!node.system_state().programs.is_empty());
+    }
 }

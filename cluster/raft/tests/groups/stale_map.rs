@@ -87,3 +87,45 @@ async fn the_last_copy_of_a_group_is_kept_although_the_map_does_not_list_it() {
     assert!(nodes[from].holds(SHARD));
     write(&nodes[from], SHARD.0, 2).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_recovered_map_adopts_the_voters_of_a_group() {
+    let network = MemoryNetwork::default();
+    let machines = machines(&network, 5);
+    let nodes = start_with(&machines, |label| config(label, Discovery::Expect(5), 1)).await;
+    write(&nodes[0], SHARD.0, 1).await;
+    let map_of = |at: usize| nodes[at].system_state().groups[&SHARD].clone();
+    let id = |at: usize| NodeId(nodes[at].local());
+    let (holders, others): (Vec<usize>, Vec<usize>) =
+        (0..5).partition(|at| map_of(0).replicas.contains(&id(*at)));
+    let [leaving, lost, staying]: [usize; 3] = holders.try_into().unwrap();
+    let [outdated, replacement]: [usize; 2] = others.try_into().unwrap();
+    eventually("the group is created", || async {
+        map_of(outdated).created
+    })
+    .await;
+
+    network.cut(machines[outdated].label);
+    tokio::time::sleep(REMOVAL_PERIOD).await;
+    let drained = nodes[staying].set_draining(id(leaving).0, true);
+    drained.await.unwrap();
+    eventually("the replica has moved", || async {
+        !map_of(staying).replicas.contains(&id(leaving))
+    })
+    .await;
+    let voters = map_of(staying).replicas;
+    assert!(voters.contains(&id(replacement)));
+    tokio::time::sleep(REMOVAL_PERIOD).await;
+
+    // Of the replicas in the outdated map, only one remains.
+    network.cut(machines[lost].label);
+    nodes[outdated].recover_system().await.unwrap();
+    assert_ne!(map_of(outdated).replicas, voters);
+    machines[outdated].reconnect();
+    eventually("the map lists the voters", || async {
+        map_of(outdated).replicas == voters
+    })
+    .await;
+    write(&nodes[outdated], SHARD.0, 2).await;
+    agree(&[&nodes[staying], &nodes[replacement]]).await;
+}

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use api::ShardRange;
 use cluster::outcome::Rejection;
-use cluster::system::SystemCommand;
+use cluster::system::{Adoption, SystemCommand};
 use cluster::{SystemState, codes};
 use cluster_raft::status::{GroupCopy, ReplicaStatus};
 use tokio::time::Instant;
@@ -21,6 +21,9 @@ const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long it then waits for the ends of their logs, which they send twice a second.
 const LOG_END_TIMEOUT: Duration = Duration::from_millis(1_500);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+const DIVERGED: &str = ": its replicas have diverged; choose one with --from";
+const NO_COPY: &str = ": no reachable node has a copy; start one, or restore a backup";
 
 /// The plan for recovering a shard's group.
 #[derive(Clone, Debug)]
@@ -69,20 +72,13 @@ impl Administration {
         let mut copies = self.gateway.groups().copies(first);
         copies.retain(|copy| copy.incarnation >= assignment.incarnation);
         let mut replicas = self.gateway.groups().replicas(shard);
-        let unlisted = copies
-            .iter()
-            .filter(|copy| !assignment.replicas.contains(&NodeId(copy.node)));
-        replicas.extend(unlisted.map(status_of));
+        let is_unlisted = |copy: &&GroupCopy| !assignment.replicas.contains(&NodeId(copy.node));
+        replicas.extend(copies.iter().filter(is_unlisted).map(status_of));
         let from = match from {
             Some(from) => from,
-            None if stopped => {
-                return Err(cannot(
-                    ": its replicas have diverged; choose one with --from".to_owned(),
-                ));
-            }
-            None => choose_source(&system, first, &replicas, &copies).ok_or_else(|| {
-                cannot(": no reachable node has a copy; start one, or restore a backup".to_owned())
-            })?,
+            None if stopped => return Err(cannot(DIVERGED.to_owned())),
+            None => choose_source(&system, first, &replicas, &copies)
+                .ok_or_else(|| cannot(NO_COPY.to_owned()))?,
         };
         let unusable = |reason: &str| cannot(format!(" from node {from}: {reason}"));
         let is_child = system.layout().founding_shards(first).is_empty();
@@ -241,12 +237,12 @@ fn adoption(
     let end = end.ok_or(
         "the shard map does not list its replica; stop the node to recover without its data",
     )?;
-    Ok(Some(SystemCommand::AdoptVoters {
+    Ok(Some(SystemCommand::AdoptVoters(Adoption {
         shard: first,
         listed: assignment.replicas.clone(),
         incarnation: copy.incarnation,
         voters: vec![(node, end.number)],
-    }))
+    })))
 }
 
 /// Returns the position of the replica on `from`, or the reason why the group cannot be recovered from it.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster::SystemCommand;
+use cluster::system::Adoption;
 use transport::NodeId;
 
 use super::{LocalAssignment, is_current};
@@ -33,12 +34,12 @@ pub(super) async fn correct_map(
     let shard = known.shard;
     tracing::warn!(%shard, "the shard map is outdated; entering the group's voters");
     let voters = voters.iter().map(|one| (NodeId(one.node()), one.number()));
-    let command = SystemCommand::AdoptVoters {
+    let command = SystemCommand::AdoptVoters(Adoption {
         shard,
         listed: known.assignment.replicas.clone(),
         incarnation: local.incarnation,
         voters: voters.collect(),
-    };
+    });
     if let Err(error) = router.submit_system(vec![command], deadline).await {
         tracing::debug!(%shard, %error, "failed to correct the shard map; will retry");
     }
