@@ -233,9 +233,12 @@ async fn restarted_survivors_recover_only_from_the_newest_copy() {
     let mut machines = crate::common::machines(&network, 5);
     let mut nodes = start_all(&machines, 1).await;
     machines[4].crash(nodes.remove(4), 1);
-    deploy(&nodes[3], 1).await;
-    eventually("the fourth node has the program", || async {
-        !nodes[3].system_state().programs.is_empty()
+    let mut settings = nodes[3].system_state().settings.clone();
+    settings.replace_after_ms += 1;
+    let change = SystemCommand::Configure(settings.clone());
+    propose(&nodes[3], change).await.unwrap();
+    eventually("the fourth node has the change", || async {
+        nodes[3].system_state().settings == settings
     })
     .await;
     for at in (0..4).rev() {
@@ -266,6 +269,6 @@ async fn restarted_survivors_recover_only_from_the_newest_copy() {
     );
     let (newest, outdated, ()) = tokio::time::timeout(TIMEOUT, all).await.unwrap();
     for node in [newest.unwrap(), outdated.unwrap()] {
-        assert!(!node.system_state().programs.is_empty());
+        assert_eq!(node.system_state().settings, settings);
     }
 }
