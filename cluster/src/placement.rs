@@ -407,7 +407,7 @@ impl<'v> Planner<'v> {
             let (out, reason) = match shard.replicas.iter().find(leaving) {
                 Some(node) if staying >= self.wanted() => (Some(*node), MoveReason::NodeLeaving),
                 Some(_) => continue,
-                None if staying > self.wanted() => (self.fullest(shard), MoveReason::Surplus),
+                None if staying > self.wanted() => (self.surplus(shard), MoveReason::Surplus),
                 None => continue,
             };
             let Some(node) = out else { continue };
@@ -416,6 +416,22 @@ impl<'v> Planner<'v> {
                 _ => self.remove(shard, node, reason),
             }
         }
+    }
+
+    /// Chooses the surplus replica. It is an unreachable one if the others would otherwise have no quorum.
+    fn surplus(&self, shard: &ShardView) -> Option<NodeId> {
+        let fullest = self.fullest(shard)?;
+        let others = shard
+            .replicas
+            .iter()
+            .copied()
+            .filter(|node| *node != fullest);
+        let is_down = |node: &NodeId| self.health(*node) == Health::Unreachable;
+        let down: Vec<NodeId> = others.filter(is_down).collect();
+        if is_down(&fullest) || down.len() * 2 < shard.replicas.len() - 1 {
+            return Some(fullest);
+        }
+        down.first().copied()
     }
 
     /// Chooses the replica to remove, preferring unrequested replicas, then those that share a zone, then loaded nodes,
@@ -445,23 +461,32 @@ impl<'v> Planner<'v> {
     }
 
     /// Chooses a new leader other than `from`: the requested one, otherwise the live replica with the fewest
-    /// leaderships.
+    /// leaderships. While there is a surplus, crowded zones come last, because their new replica has no vote yet.
     fn successor(&self, shard: &ShardView, from: NodeId) -> Option<NodeId> {
         let others = shard
             .replicas
             .iter()
             .filter(|node| **node != from && !shard.fenced.contains(node));
         let requested = self.requested_leader(shard);
+        let has_surplus = shard.replicas.len() > self.view.replicas;
+        let crowding = |node: NodeId| {
+            let neighbours = self
+                .view
+                .zones
+                .neighbours(node, shard.replicas.iter().copied());
+            has_surplus.then_some(neighbours)
+        };
         others
             .filter_map(|node| {
                 Some((
+                    crowding(*node),
                     requested != Some(*node),
                     *self.leaderships.get(node)?,
                     *node,
                 ))
             })
             .min()
-            .map(|(_, _, node)| node)
+            .map(|(.., node)| node)
     }
 
     fn transfer(&mut self, shard: &ShardView, to: NodeId, reason: MoveReason) {

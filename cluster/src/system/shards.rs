@@ -2,7 +2,7 @@
 
 use transport::{Incarnation, NodeId, ShardId};
 
-use super::command::NewGroup;
+use super::command::{Adoption, NewGroup};
 use super::replicas;
 use super::state::{ShardAssignment, SystemState, require_cluster};
 use crate::codes;
@@ -138,6 +138,44 @@ pub(super) fn recover(
         placement: None,
     };
     put_shard(state, store, shard, recovered);
+    Ok(())
+}
+
+/// Replaces a group's entry with its real voters, unless the entry has changed since the sender read it.
+pub(super) fn adopt_voters(
+    state: &mut SystemState,
+    store: &mut dyn StateStore,
+    real: &Adoption,
+) -> Result<(), Rejection> {
+    let (shard, incarnation, voters) = (real.shard, real.incarnation, &real.voters);
+    let mut assignment = known(state, shard)?.clone();
+    let nodes: Vec<NodeId> = voters.iter().map(|(node, _)| *node).collect();
+    let is_usable = |(node, number): &(NodeId, u16)| {
+        state.members.contains_key(node) && *number >= state.replica_number(shard, *node)
+    };
+    if nodes.is_empty()
+        || assignment.replicas != real.listed
+        || assignment.incarnation > incarnation
+        || !voters.iter().all(is_usable)
+    {
+        return Err(Rejection::new(
+            codes::MOVE_IMPOSSIBLE,
+            format!("the replicas of shard {shard} have changed; try again"),
+        ));
+    }
+    if assignment.incarnation < incarnation {
+        (assignment.incarnation, assignment.recovered_from) = (incarnation, None);
+    }
+    if !nodes.contains(&assignment.preferred_leader) {
+        assignment.preferred_leader = nodes[0];
+    }
+    assignment.replicas = ascending(&nodes);
+    assignment.created = true;
+    (assignment.step, assignment.reason, assignment.placement) = (None, None, None);
+    put_shard(state, store, shard, assignment);
+    for (node, number) in voters {
+        replicas::record(state, store, (shard, *node), *number);
+    }
     Ok(())
 }
 

@@ -3,6 +3,10 @@
 //! A new replica gets a fresh id and votes only after it has caught up. Membership is never changed based on a stale
 //! shard map. The end of a move is recorded after the shard's group has committed it.
 
+mod adoption;
+
+mod standby;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,6 +43,9 @@ pub(crate) async fn run(router: Arc<Router>) {
                 shard: *shard,
                 assignment,
             };
+            if local.group.leads() && adoption::correct_map(&router, &local, known).await {
+                continue;
+            }
             match assignment.step {
                 Some(step) if local.group.leads() => {
                     let span = spans.span(router.endpoint.local, step);
@@ -48,6 +55,7 @@ pub(crate) async fn run(router: Arc<Router>) {
                 }
                 None if assignment.created && local.group.leads() => {
                     clean_up(&router, &local.group, known).await;
+                    standby::promote_unless_surplus(&router, &local.group, known).await;
                     unlist_non_voter(&router, &local, known).await;
                 }
                 _ => {}
@@ -220,7 +228,7 @@ async fn execute(
             add(router, group, known, (known.replica(node.0), info)).await
         }
         Move::RemoveReplica { node, .. } => remove(router, group, known, node.0).await,
-        Move::TransferLeadership { to, .. } => transfer(router, group, to.0).await,
+        Move::TransferLeadership { to, .. } => transfer(router, group, known, to.0).await,
     };
     match &done {
         Ok(true) => {
@@ -242,7 +250,7 @@ async fn execute(
     done
 }
 
-/// Adds `replica` as a learner and promotes it once it has caught up. Returns whether it is a voter.
+/// Adds `replica` as a learner and promotes it once it has caught up, unless it must stand by. Returns whether it has.
 async fn add(
     router: &Router,
     group: &Group,
@@ -258,7 +266,7 @@ async fn add(
     }
     if !replicas.is_subset(&known.replicas()) {
         // An abandoned move left a replica that its node no longer has.
-        drop_others(group, known).await?;
+        drop_others(router, group, known).await?;
     }
     let (_, replicas) = group.replicas();
     if !replicas.contains(&replica) {
@@ -276,6 +284,9 @@ async fn add(
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
+    if standby::is_needed(group, known, replica) {
+        return Ok(true);
+    }
     let (mut next, _) = group.replicas();
     next.insert(replica);
     group.change_voters(next, true).await?;
@@ -288,7 +299,7 @@ async fn clean_up(router: &Router, group: &Group, known: LocalAssignment<'_>) {
     if replicas.is_subset(&known.replicas()) || !is_current(router, known).await {
         return;
     }
-    if let Err(error) = drop_others(group, known).await {
+    if let Err(error) = drop_others(router, group, known).await {
         tracing::debug!(group = %group.id(), %error, "failed to remove leftover replicas; will retry");
     }
 }
@@ -301,7 +312,8 @@ async fn unlist_non_voter(router: &Router, local: &LocalGroup, known: LocalAssig
     let non_voter = || {
         let (voters, _) = local.group.members();
         let mut listed = known.assignment.replicas.iter().copied();
-        listed.find(|node| !voters.contains(&node.0))
+        let standbys = standby::of(&local.group, known);
+        listed.find(|node| !voters.contains(&node.0) && !standbys.contains(&known.replica(node.0)))
     };
     if local.incarnation != known.assignment.incarnation || non_voter().is_none() {
         return;
@@ -325,14 +337,24 @@ async fn unlist_non_voter(router: &Router, local: &LocalGroup, known: LocalAssig
     }
 }
 
-/// Removes the replicas that are not in the shard map, unless no voter would remain.
-async fn drop_others(group: &Group, known: LocalAssignment<'_>) -> Result<(), GroupError> {
+/// Removes the replicas that are not in the shard map, unless the remaining voters would have no quorum.
+async fn drop_others(
+    router: &Router,
+    group: &Group,
+    known: LocalAssignment<'_>,
+) -> Result<(), GroupError> {
     let (voters, replicas) = group.replicas();
     let assigned = known.replicas();
-    match voters.is_disjoint(&assigned) {
-        true => Ok(()),
-        false => group.remove(&replicas - &assigned).await,
+    if voters.is_subset(&assigned) || has_quorum(router, &(&voters & &assigned)) {
+        group.remove(&replicas - &assigned).await?;
     }
+    Ok(())
+}
+
+/// Returns whether a majority of `voters` is reachable. A change to other voters would stop the group.
+fn has_quorum(router: &Router, voters: &BTreeSet<ReplicaId>) -> bool {
+    let reachable = voters.iter().filter(|one| router.is_reachable(one.node()));
+    reachable.count() * 2 > voters.len()
 }
 
 async fn remove(
@@ -356,13 +378,32 @@ async fn remove(
         }
         return Ok(false);
     }
+    if !voters.is_disjoint(&left) {
+        let standbys = standby::of(group, known);
+        let kept = &(&voters | &standbys) - &left;
+        if !has_quorum(router, &kept) {
+            return Ok(false);
+        }
+        if !standbys.is_empty() {
+            group.change_voters(kept, false).await?;
+        }
+    }
     group.remove(left).await?;
     Ok(true)
 }
 
-async fn transfer(router: &Router, group: &Group, to: NodeId) -> Result<bool, GroupError> {
+async fn transfer(
+    router: &Router,
+    group: &Group,
+    known: LocalAssignment<'_>,
+    to: NodeId,
+) -> Result<bool, GroupError> {
     if to == router.endpoint.local {
         return Ok(true);
+    }
+    if standby::of(group, known).contains(&known.replica(to)) {
+        // The controller found no other successor.
+        standby::promote(router, group, known).await?;
     }
     group.transfer(to, TRANSFER_TIMEOUT).await?;
     Ok(group.leader() == Some(to))
