@@ -2,6 +2,8 @@
 
 /// The engine panicked during a turn. The turn was rolled back and counts as a failure.
 pub const INTERNAL: &str = "E-internal";
+/// An operator prevented a turn from running, because it had stalled its group.
+pub const QUARANTINED: &str = "E-quarantined";
 /// No worker with this name is deployed.
 pub const UNKNOWN_WORKER: &str = "E-unknown-worker";
 /// The instance does not exist.

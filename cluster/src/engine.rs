@@ -59,6 +59,17 @@ pub trait Program: Send + Sync {
         semantics: u32,
     ) -> Result<String, Failure>;
 
+    /// Like [`Program::key_of`], and also returns the instructions executed.
+    fn metered_key_of(
+        &self,
+        worker: &str,
+        body: &Body,
+        limits: &vm::limits::Limits,
+        semantics: u32,
+    ) -> (Result<String, Failure>, u64) {
+        (self.key_of(worker, body, limits, semantics), 0)
+    }
+
     /// Returns the backoff in milliseconds before restart number `failures`, or `None` if the worker stays failed.
     fn backoff_after_ms(&self, worker: &str, failures: u32) -> Option<u64>;
 
@@ -256,6 +267,11 @@ pub trait Run: Send {
     /// Call it once after each turn: it uses data that exists only in memory, which a run restored from the store
     /// lacks.
     fn labels(&mut self, limits: &vm::limits::Limits, semantics: u32) -> Option<LabelsRecord>;
+
+    /// Returns the instructions that the last call of [`Run::labels`] executed.
+    fn label_instructions(&self) -> u64 {
+        0
+    }
 
     /// Checks the run's invariants. The error states the one that does not hold.
     fn validate(&self) -> Result<(), String> {

@@ -192,6 +192,12 @@ impl<'a> Replay<'a> {
             self.run = None;
             return Ok(());
         };
+        if let TurnOutcome::Trapped(error) | TurnOutcome::Suspended(error) = &record.outcome
+            && error.code == crate::codes::QUARANTINED
+        {
+            // The turn did not run, and would not end.
+            return Ok(());
+        }
         let before = self.restarts.then(|| run.copy());
         let since = self.limits_since.iter().rev();
         let held = since.skip_while(|(at_ms, _)| *at_ms > record.time_ms);

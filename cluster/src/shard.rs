@@ -30,6 +30,7 @@ pub use turns::deliver::GENERATED_KEY_PREFIX;
 pub(crate) use turns::deliver::generated_key;
 pub(crate) use turns::effects::effects_hash;
 pub use turns::events::Event;
+pub use turns::monitor::TurnMonitor;
 
 use crate::engine::Engine;
 use crate::engine::script::ScriptEngine;
@@ -171,6 +172,7 @@ pub(crate) struct Records {
     pub(crate) oldest_message_ms: u64,
     pub(crate) expiry: requests::NextExpiry,
     pub(crate) observed: bool,
+    pub(crate) monitor: Option<Arc<dyn TurnMonitor>>,
     /// Events not yet taken, if event collection is enabled.
     pub(crate) events: Option<Vec<Event>>,
     pub(crate) now_ms: u64,
@@ -292,6 +294,7 @@ impl Records {
             oldest_message_ms: 0,
             expiry: requests::NextExpiry::default(),
             observed: false,
+            monitor: None,
             events: None,
             now_ms: meta.time_ms,
             entropy: [0; 16],
@@ -424,6 +427,11 @@ impl Shard {
     /// them. Other actions are always produced.
     pub fn observe(&mut self, observed: bool) {
         self.workers.outbox.records.observed = observed;
+    }
+
+    /// Sets the observer of all script code that the shard runs.
+    pub fn set_monitor(&mut self, monitor: Arc<dyn TurnMonitor>) {
+        self.workers.outbox.records.monitor = Some(monitor);
     }
 
     /// Derives turn seeds alike under all semantics versions, so that a seeded test always draws the same numbers. Such

@@ -34,6 +34,7 @@ struct ScriptRun {
     worker: vm::Worker,
     /// The last value of the outermost `withState` block if the last turn left it, kept to compute labels.
     exited_state: Option<vm::Data>,
+    label_instructions: u64,
 }
 
 impl ScriptRun {
@@ -42,6 +43,7 @@ impl ScriptRun {
             program: Arc::clone(program),
             worker,
             exited_state: None,
+            label_instructions: 0,
         }
     }
 }
@@ -125,12 +127,23 @@ impl Program for Script {
         limits: &Limits,
         semantics: u32,
     ) -> Result<String, Failure> {
-        let message = body
-            .data()
-            .map_err(|error| Failure::new(codes::BAD_BODY, error.to_string()))?;
-        self.0
-            .key_for(worker, &message, limits, semantics)
-            .map_err(|error| failure(&error))
+        self.metered_key_of(worker, body, limits, semantics).0
+    }
+
+    fn metered_key_of(
+        &self,
+        worker: &str,
+        body: &Body,
+        limits: &Limits,
+        semantics: u32,
+    ) -> (Result<String, Failure>, u64) {
+        let mut instructions = 0;
+        let key = script_data(body).and_then(|message| {
+            self.0
+                .key_for(worker, &message, limits, semantics, &mut instructions)
+                .map_err(|error| failure(&error))
+        });
+        (key, instructions)
     }
 
     fn backoff_after_ms(&self, worker: &str, failures: u32) -> Option<u64> {
@@ -327,9 +340,11 @@ impl Run for ScriptRun {
 
     fn labels(&mut self, limits: &Limits, semantics: u32) -> Option<LabelsRecord> {
         let exited_state = self.exited_state.take();
+        self.label_instructions = 0;
+        let (left, spent) = (exited_state.as_ref(), &mut self.label_instructions);
         let result = self
             .worker
-            .labels(&self.program, exited_state.as_ref(), limits, semantics)?;
+            .labels(&self.program, left, limits, semantics, spent)?;
         Some(match result {
             Ok(labels) => LabelsRecord {
                 labels,
@@ -344,6 +359,10 @@ impl Run for ScriptRun {
                 }
             }
         })
+    }
+
+    fn label_instructions(&self) -> u64 {
+        self.label_instructions
     }
 
     fn validate(&self) -> Result<(), String> {

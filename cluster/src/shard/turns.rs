@@ -15,6 +15,7 @@ pub(super) mod jobs;
 pub(super) mod kills;
 pub(super) mod labels;
 pub(super) mod mailbox;
+pub(super) mod monitor;
 pub(super) mod pauses;
 pub(super) mod scheduled_runs;
 pub(super) mod schedules;

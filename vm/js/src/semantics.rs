@@ -169,5 +169,9 @@ predicates! {
         starts_or_sends,
         /// A client's message has a record while it waits for its worker's turn, so that the client can look it up.
         records_queued_messages,
+        /// Searches in the scheduler and in built-ins are limited, and work outside a turn counts towards fair shares.
+        meters_all_work,
+        /// The `labels` of an async worker read its state in place, instead of a copy of all of it.
+        reads_labels_in_place,
     }
 }

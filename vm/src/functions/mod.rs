@@ -138,7 +138,7 @@ impl<'a> Functions<'a> {
     pub(crate) fn finish(&mut self) -> (Used, Vec<String>) {
         let used = self.machine.used();
         let used = Used {
-            instructions: used.instructions,
+            instructions: self.machine.cost(),
             allocated_bytes: used.allocated_bytes,
         };
         (used, self.host.take_lines())
@@ -165,6 +165,25 @@ pub(crate) fn compute(
     limits: &Limits,
     semantics: u32,
 ) -> Result<Data, ScriptError> {
+    compute_metered(
+        program,
+        function,
+        arguments,
+        purpose,
+        (limits, semantics),
+        &mut 0,
+    )
+}
+
+/// Like [`compute`], and adds the cost of the call to `instructions`.
+pub(crate) fn compute_metered(
+    program: &Program,
+    function: &Data,
+    arguments: &[Data],
+    purpose: Purpose,
+    (limits, semantics): (&Limits, u32),
+    instructions: &mut u64,
+) -> Result<Data, ScriptError> {
     let memory = program.pool.take();
     let value = {
         let host = PureHost(semantics);
@@ -179,6 +198,7 @@ pub(crate) fn compute(
         let arguments: Vec<Value<'_>> = arguments.iter().map(Value::of).collect();
         let called = call_isolated(&mut machine, &Value::of(function), &arguments);
         let value = called.and_then(|value| machine.freeze(&value, purpose));
+        *instructions += machine.cost();
         value.map_err(|trap| machine.script_error(trap))
     };
     program.pool.give_back(memory);

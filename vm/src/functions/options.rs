@@ -22,16 +22,18 @@ impl Program {
         message: &Data,
         limits: &Limits,
     ) -> Result<String, ScriptError> {
-        self.key_for(worker, message, limits, semantics::LATEST)
+        self.key_for(worker, message, limits, semantics::LATEST, &mut 0)
     }
 
-    /// Like [`Program::key_of`], under a given semantics version. Shards must use this.
+    /// Like [`Program::key_of`], under a given semantics version, and adds its cost to `instructions`. Shards must use
+    /// this.
     pub fn key_for(
         &self,
         worker: &str,
         message: &Data,
         limits: &Limits,
         semantics: u32,
+        instructions: &mut u64,
     ) -> Result<String, ScriptError> {
         let function = self
             .worker(worker)
@@ -43,13 +45,13 @@ impl Program {
             ));
         };
         let arguments = &[message.to_plain()];
-        let key = compute(
+        let key = super::compute_metered(
             self,
             function,
             arguments,
             Purpose::Capture,
-            limits,
-            semantics,
+            (limits, semantics),
+            instructions,
         )?;
         key_text_for(&key, semantics)
     }

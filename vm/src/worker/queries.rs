@@ -1,9 +1,9 @@
 //! Runs queries and `labels`, which read a run without changing it.
 
 use super::Worker;
-use crate::functions::{Labels, compute, labels_of};
+use crate::functions::{Labels, compute_metered, labels_of};
 use crate::program::Program;
-use crate::tasks::turn::read_getter;
+use crate::tasks::turn::{apply_to_state, read_getter};
 use js::data::Data;
 use js::error::ScriptError;
 use js::limits::Limits;
@@ -30,24 +30,37 @@ impl Worker {
     }
 
     /// Computes the labels from the outermost `withState` value, or from `left`, its final value, if the last turn left
-    /// that block. Returns `None` if the worker has no `labels` option or no state.
+    /// that block. Returns `None` if the worker has no `labels` option or no state. Adds its cost to `instructions`.
     pub fn labels(
         &self,
         program: &Program,
         left: Option<&Data>,
         limits: &Limits,
         semantics: u32,
+        instructions: &mut u64,
     ) -> Option<Result<Labels, ScriptError>> {
         let function = program.definition(self.core.definition)?.labels()?;
+        let rules = (limits, semantics);
+        // A function that fails here gets a copy, in which for example a BigInt is a string and so a valid label.
+        if let Some(tasks) = self.tasks.as_deref()
+            && js::semantics::reads_labels_in_place(semantics)
+            && let Some(result) = apply_to_state(program, tasks, function, rules, instructions)
+            && let Ok(labels) = labels_of(&result, semantics)
+        {
+            return Some(Ok(labels));
+        }
         let state = self.open_states().into_iter().next();
         let state = state.or_else(|| left.cloned())?;
-        let result = compute(
+        if self.tasks.is_some() {
+            *instructions += u64::from(state.shape().byte_count);
+        }
+        let result = compute_metered(
             program,
             function,
             &[state],
             Purpose::Message,
-            limits,
-            semantics,
+            rules,
+            instructions,
         );
         Some(result.and_then(|result| labels_of(&result, semantics)))
     }

@@ -16,6 +16,7 @@ use transport::{BusError, Headers, SubscribeOptions, Subscription};
 
 use crate::clock::NodeTime;
 use crate::rpc::{Endpoint, encoding, subscribe_with_retry};
+use crate::types::{QuarantineVote, QuarantineVotes};
 pub use board::{HeartbeatBoard, Leader, Process};
 pub(crate) use report::agreed;
 pub use report::{Health, Heartbeat, Removal, Report, Seeking, ShardReport, SystemReport, Weight};
@@ -39,6 +40,8 @@ impl ReportTrigger {
 pub struct HeartbeatListener {
     /// The received heartbeats.
     pub board: Arc<HeartbeatBoard>,
+    /// The quarantine votes in those heartbeats.
+    pub votes: Arc<QuarantineVotes>,
     task: JoinHandle<()>,
 }
 
@@ -59,14 +62,29 @@ pub async fn listen(
     let bus = &endpoint.buses.control;
     let subscription = subscribe_with_retry(&**bus, pattern, SubscribeOptions::default()).await?;
     let board = Arc::new(HeartbeatBoard::new(endpoint.local, silent_after, time, own));
-    let task = tokio::spawn(receive(Arc::clone(&board), subscription));
-    Ok(HeartbeatListener { board, task })
+    let votes = Arc::<QuarantineVotes>::default();
+    let task = tokio::spawn(receive(
+        Arc::clone(&board),
+        Arc::clone(&votes),
+        subscription,
+    ));
+    Ok(HeartbeatListener { board, votes, task })
 }
 
-async fn receive(board: Arc<HeartbeatBoard>, mut subscription: Subscription) {
+async fn receive(
+    board: Arc<HeartbeatBoard>,
+    votes: Arc<QuarantineVotes>,
+    mut subscription: Subscription,
+) {
     while let Some(message) = subscription.receive().await {
         match decode(&message.payload) {
-            Ok((heartbeat, health)) => board.record(heartbeat, health),
+            Ok((heartbeat, health)) => {
+                // Votes first: a replica that is seen past an entry without a vote counts as having run its turns.
+                if let Heartbeat::Report(report) = &heartbeat {
+                    votes.record(report.node, decode_votes(&message.payload));
+                }
+                board.record(heartbeat, health);
+            }
             Err(encoding::WireError::Version { found }) => board.record_unsupported_version(found),
             Err(error) => tracing::debug!(%error, "failed to decode a heartbeat"),
         }
@@ -80,9 +98,25 @@ fn decode(payload: &[u8]) -> Result<(Heartbeat, Option<Health>), encoding::WireE
     }
 }
 
-/// Sends this node's report and health to all nodes.
-pub(crate) async fn report(endpoint: &Endpoint, report: Report, health: Health) {
-    let payload = encoding::encode(&(Heartbeat::Report(report), health));
+/// Decodes the votes that follow a report's health. They are absent unless a turn has been quarantined.
+fn decode_votes(payload: &[u8]) -> Vec<QuarantineVote> {
+    let all = encoding::decode::<(Heartbeat, Health, Vec<QuarantineVote>)>(payload);
+    all.map(|(_, _, votes)| votes).unwrap_or_default()
+}
+
+/// Sends this node's report, health and quarantine votes to all nodes.
+pub(crate) async fn report(
+    endpoint: &Endpoint,
+    report: Report,
+    health: Health,
+    votes: Vec<QuarantineVote>,
+) {
+    let report = Heartbeat::Report(report);
+    let payload = if votes.is_empty() {
+        encoding::encode(&(report, health))
+    } else {
+        encoding::encode(&(report, health, votes))
+    };
     publish(endpoint, payload).await;
 }
 

@@ -26,7 +26,8 @@ use crate::replicas::system_group::SystemGroup;
 use crate::routing::Router;
 use crate::state_machine::activity::Activity;
 use crate::state_machine::memory::Memory;
-use crate::status::Overview;
+use crate::state_machine::watchdog::Watchdog;
+use crate::status::{Overview, TurnStatus};
 
 pub(super) struct Parts {
     pub(super) identity_store: Arc<IdentityStore>,
@@ -95,6 +96,7 @@ impl Parts {
             log: prepared.log.clone(),
             time: Arc::clone(router.board.time()),
             repairs: Arc::clone(&prepared.network.repairs),
+            turns: turn_status(config, ports, prepared, &router),
             other_problems: OnceLock::new(),
         });
         let system = SystemGroup {
@@ -116,7 +118,7 @@ impl Parts {
             serving: AtomicBool::new(false),
         };
         let replicas = Arc::new(Replicas {
-            opener: replica_opener(config, ports, &opener, &router, soon.clone()),
+            opener: replica_opener(config, ports, &opener, &overview, soon.clone()),
             open: Arc::clone(&router.open),
             router: Arc::clone(&router),
             groups: Arc::clone(&opener),
@@ -141,6 +143,22 @@ impl Parts {
     }
 }
 
+fn turn_status(
+    config: &Config,
+    ports: &Ports,
+    prepared: &Prepared,
+    router: &Arc<Router>,
+) -> TurnStatus {
+    let (clock, votes) = (
+        Arc::clone(&ports.clock),
+        Arc::clone(&prepared.heartbeats.votes),
+    );
+    TurnStatus::new(
+        Watchdog::new(clock, config.quarantine.clone(), votes),
+        Arc::clone(router),
+    )
+}
+
 fn opener(config: &Config, ports: &Ports, prepared: &Prepared) -> Opener {
     Opener {
         log: prepared.log.clone(),
@@ -162,9 +180,10 @@ fn replica_opener(
     config: &Config,
     ports: &Ports,
     groups: &Arc<Opener>,
-    router: &Arc<Router>,
+    overview: &Overview,
     report: ReportTrigger,
 ) -> ReplicaOpener {
+    let router = &overview.router;
     ReplicaOpener {
         groups: Arc::clone(groups),
         stores: Arc::clone(&ports.stores),
@@ -179,5 +198,6 @@ fn replica_opener(
         alarm: Arc::default(),
         shrunk: Arc::default(),
         report,
+        watchdog: Arc::clone(&overview.turns.watchdog),
     }
 }

@@ -9,7 +9,6 @@ use cluster::placement::Layout;
 use cluster::store::{StateReader, StoreProvider};
 use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinHandle;
-use transport::ShardId;
 
 use crate::clock::{NodeTime, ShardTime};
 use crate::errors::{GroupError, MachineError};
@@ -31,6 +30,7 @@ use crate::state_machine::host::Host;
 use crate::state_machine::load::Load;
 use crate::state_machine::shard::{DriverEvent, MachineParts, ShardMachine};
 use crate::state_machine::splits::Splits;
+use crate::state_machine::watchdog::Watchdog;
 use crate::types::{ReplicaId, group_of};
 
 /// The dependencies shared by all shard replicas of a node.
@@ -51,6 +51,7 @@ pub(crate) struct ReplicaOpener {
     /// Notified when a replica's range has shrunk.
     pub(crate) shrunk: Arc<Notify>,
     pub(crate) report: ReportTrigger,
+    pub(crate) watchdog: Arc<Watchdog>,
 }
 
 impl ReplicaOpener {
@@ -66,9 +67,10 @@ impl ReplicaOpener {
         self.groups.prepare(address).await?;
         let (driver_events, driven) = mpsc::unbounded_channel();
         let own = ReplicaId::new(self.router.endpoint.local, number);
-        let machine = self.machine_parts((identity.shard, own), layout, driver_events);
+        let machine = self.machine_parts((identity, own), layout, driver_events);
         let (host, store) = self.open_machine(identity, machine.clone()).await?;
         host.set_event_board(&machine.events);
+        host.set_watch(&machine.watch);
         let group = self.groups.open(address, Arc::clone(&host)).await?;
         let proposer = ShardProposer {
             proposer: self.groups.start_proposer(&group, &machine.time),
@@ -113,10 +115,11 @@ impl ReplicaOpener {
 
     fn machine_parts(
         &self,
-        (first, own): (ShardId, ReplicaId),
+        (identity, own): (ShardIdentity, ReplicaId),
         layout: Layout,
         driver_events: mpsc::UnboundedSender<DriverEvent>,
     ) -> MachineParts {
+        let first = identity.shard;
         MachineParts {
             extent: Extent::new(layout, first),
             splits: Splits::new(first, own, Arc::clone(&self.shrunk)),
@@ -130,6 +133,7 @@ impl ReplicaOpener {
             time: ShardTime::new(Arc::clone(&self.time)),
             agreement_status: AgreementStatus::new(first, own.node(), Arc::clone(&self.alarm)),
             memory: Arc::clone(&self.groups.memory),
+            watch: self.watchdog.watch(identity),
         }
     }
 

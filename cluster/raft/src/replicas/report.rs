@@ -66,7 +66,9 @@ impl Reporter {
     pub(crate) async fn broadcast(&self) {
         if let Some(report) = self.report() {
             let endpoint = &self.overview.router.endpoint;
-            heartbeat::report(endpoint, report, self.overview.health()).await;
+            // The votes are read after the report, so they cover every entry that it counts as applied.
+            let (health, votes) = (self.overview.health(), self.overview.turns.votes());
+            heartbeat::report(endpoint, report, health, votes).await;
         }
     }
 
@@ -118,6 +120,7 @@ pub(crate) async fn run(reporter: Arc<Reporter>) {
     let every = Duration::from_millis(router.limits.report_ms);
     let at_least = Duration::from_millis(router.limits.hello_ms) / 2;
     loop {
+        reporter.overview.turns.check();
         reporter.broadcast().await;
         tokio::time::sleep(at_least).await;
         tokio::select! {

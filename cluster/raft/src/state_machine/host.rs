@@ -22,6 +22,7 @@ use super::events::EventBoard;
 use super::machine::Machine;
 use super::memory::Memory;
 use super::spool::Spool;
+use super::watchdog::GroupWatch;
 use crate::errors::MachineError;
 use crate::operation::{Operation, OperationKind};
 use crate::payloads::Payloads;
@@ -63,6 +64,7 @@ pub struct Host {
     /// The source of external payloads, set when the group is opened.
     payloads: OnceLock<Arc<Payloads>>,
     events: OnceLock<Arc<EventBoard>>,
+    watch: OnceLock<Arc<GroupWatch>>,
     failed_write: OnceLock<String>,
 }
 
@@ -89,6 +91,7 @@ impl Host {
             memory,
             payloads: OnceLock::new(),
             events: OnceLock::new(),
+            watch: OnceLock::new(),
             failed_write: OnceLock::new(),
         }))
     }
@@ -103,6 +106,12 @@ impl Host {
     pub(crate) fn set_event_board(&self, events: &Arc<EventBoard>) {
         // A machine has only one board.
         let _ = self.events.set(Arc::clone(events));
+    }
+
+    /// Sets the watch whose quarantine orders can hold an entry back.
+    pub(crate) fn set_watch(&self, watch: &Arc<GroupWatch>) {
+        // A machine has only one watch.
+        let _ = self.watch.set(Arc::clone(watch));
     }
 
     /// Returns whether anything on this node subscribes to the shard's events, and so needs commits without delay.
@@ -346,8 +355,17 @@ impl RaftStateMachine<Config> for StateMachine {
         let mut units = entries.ready_chunks(UNIT_ENTRIES);
         while let Some(unit) = units.next().await {
             let mut batch = Vec::with_capacity(unit.len());
+            let quarantine = self.0.watch.get().map(|watch| &watch.quarantine);
+            if let Some(quarantine) = quarantine {
+                quarantine.follow_peers();
+            }
             for one in unit {
                 let (mut entry, responder) = one?;
+                let position = entry.log_id.index() + 1;
+                if let Some(quarantine) = quarantine.filter(|orders| orders.holds(position)) {
+                    self.apply_unit(std::mem::take(&mut batch)).await?;
+                    quarantine.await_decision(position).await;
+                }
                 let Some(reference) = Reference::of_entry(&entry) else {
                     batch.push((entry, responder));
                     continue;

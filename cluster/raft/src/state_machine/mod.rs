@@ -19,3 +19,5 @@ pub mod shard_protocol;
 pub mod splits;
 pub mod spool;
 pub mod system;
+pub mod turn_quarantine;
+pub mod watchdog;

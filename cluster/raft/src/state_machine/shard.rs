@@ -19,6 +19,7 @@ use super::load::Load;
 use super::machine::{Cost, Machine};
 use super::memory::{Memory, Share};
 use super::splits::Splits;
+use super::watchdog::GroupWatch;
 use crate::clock::ShardTime;
 use crate::errors::MachineError;
 use crate::latencies::Latencies;
@@ -26,6 +27,10 @@ use crate::ports::Clock;
 
 /// The approximate encoded size of an outcome.
 const OUTCOME_BYTES: usize = 32;
+
+/// An entry that took this long is flushed before anything depends on it. After a restart, the replica then cannot vote
+/// to quarantine a turn that it has run.
+const SLOW_ENTRY_NANOS: u64 = 2_000_000_000;
 
 /// Actions by shard. Those of one shard are in order.
 pub type ShardActions = Vec<(ShardId, Vec<Action>)>;
@@ -77,6 +82,8 @@ pub struct MachineParts {
     pub agreement_status: Arc<AgreementStatus>,
     /// The node's memory budget.
     pub memory: Arc<Memory>,
+    /// The record of what the machine is running.
+    pub watch: Arc<GroupWatch>,
 }
 
 /// A group of shards, with the actions that it has not published yet.
@@ -91,6 +98,8 @@ pub struct ShardMachine {
     driving: bool,
     pending_actions: ShardActions,
     start_unix_nanos: u64,
+    /// Whether the uncommitted entries include a slow one or a quarantined turn.
+    must_flush: bool,
 }
 
 impl ShardMachine {
@@ -112,6 +121,7 @@ impl ShardMachine {
             driving: false,
             pending_actions: Vec::new(),
             start_unix_nanos: 0,
+            must_flush: false,
         };
         machine.publish_range()?;
         Ok(machine)
@@ -223,8 +233,13 @@ fn open_group(
 ) -> Result<ShardGroup, MachineError> {
     let (layout, status) = (parts.extent.layout(), &parts.agreement_status);
     status.load(&store.at(layout.prefix(identity.shard)))?;
+    let own = store.at(layout.prefix(identity.shard));
+    parts.watch.quarantine.load(&own, store.committed())?;
     let group = ShardGroup::open(identity, layout, store, &parts.engine);
-    let group = group.map_err(MachineError::broken)?;
+    let mut group = group.map_err(MachineError::broken)?;
+    for shard in group.each_mut() {
+        shard.set_monitor(parts.watch.clone());
+    }
     parts.time.observe(group.time_ms());
     status.begin_incarnation(group.agreement(), group.awaits_incarnation());
     Ok(group)
@@ -233,6 +248,7 @@ fn open_group(
 impl Machine for ShardMachine {
     fn apply(&mut self, position: &Applied, data: &[u8]) -> Result<Vec<u8>, MachineError> {
         let entry = Entry::decode(data).map_err(MachineError::broken)?;
+        let (prefix, unit) = (self.prefix(), position.units());
         let (parts, group) = (&self.parts, &mut self.group);
         if self.pending_actions.is_empty() {
             self.start_unix_nanos = parts.clock.unix_nanos();
@@ -247,11 +263,20 @@ impl Machine for ShardMachine {
         // A recovery splits and then begins its incarnation in one entry, and the upper shards stay in the old one.
         let incarnation = group.incarnation().unwrap_or(self.identity.incarnation);
         let start_nanos = parts.clock.monotonic_nanos();
-        let applied = group.apply(&entry).map_err(MachineError::broken)?;
+        let omitted = parts
+            .watch
+            .quarantine
+            .begin_entry(unit, group.store_mut(), prefix);
+        self.must_flush |= !omitted.is_empty();
+        parts.watch.begin_entry(unit, omitted);
+        let applied = group.apply(&entry);
+        parts.watch.end_entry();
+        let applied = applied.map_err(MachineError::broken)?;
         let cost = Cost {
             instructions: applied.instructions,
             nanos: parts.clock.monotonic_nanos().saturating_sub(start_nanos),
         };
+        self.must_flush |= cost.nanos >= SLOW_ENTRY_NANOS;
         if parts.validate_state {
             group.validate().expect("an entry preserves the invariants");
         }
@@ -267,7 +292,7 @@ impl Machine for ShardMachine {
         self.share
             .set_usage(group.each().map(Shard::cache_bytes).sum());
         parts.time.observe(group.time_ms());
-        self.update_agreement(position.units(), &entry, &applied.outcomes)?;
+        self.update_agreement(unit, &entry, &applied.outcomes)?;
         let shards = applied.shards.into_iter();
         let shards = shards.filter(|shard| !shard.actions.is_empty());
         self.pending_actions
@@ -278,6 +303,9 @@ impl Machine for ShardMachine {
     }
 
     fn committed(&mut self) -> Result<(), MachineError> {
+        if std::mem::take(&mut self.must_flush) {
+            self.store().flush()?;
+        }
         self.publish_actions();
         if self.group.shards() != self.parts.extent.shards() {
             self.publish_range()?;

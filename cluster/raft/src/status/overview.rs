@@ -7,8 +7,10 @@ use std::time::Duration;
 use cluster::StateHash;
 use cluster::placement::Move;
 use cluster::system::{Member, ShardAssignment};
+use tokio::time::{Instant, timeout_at};
 use transport::{BusState, ShardId};
 
+use super::turns::TurnStatus;
 use super::{LaggingReplica, MoveStatus, NodeStatus, ReplicaStatus, ShardStatus, Status};
 use crate::clock::NodeTime;
 use crate::heartbeat::{Health, agreed};
@@ -22,6 +24,9 @@ use crate::types::{NodeId, Problem, group_of};
 /// be half a second apart, which under load looks like lag.
 pub(super) const BEHIND_UNITS: u64 = 2_000;
 
+/// How long a status waits for the apply threads to hash the state, before it shows the last checkpoint's hash.
+const HASH_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// A callback that lists health problems found outside this crate, such as by the server.
 pub type ProblemSource = Box<dyn Fn() -> Vec<Problem> + Send + Sync>;
 
@@ -33,6 +38,7 @@ pub(crate) struct Overview {
     pub(crate) log: Log,
     pub(crate) time: Arc<NodeTime>,
     pub(crate) repairs: Arc<Repairs>,
+    pub(crate) turns: TurnStatus,
     pub(crate) other_problems: OnceLock<ProblemSource>,
 }
 
@@ -45,8 +51,11 @@ impl Overview {
         let health: BTreeMap<NodeId, Health> = members
             .filter_map(|node| Some((node.0, self.health_of(node.0)?)))
             .collect();
+        let deadline = (!self.turns.has_stall()).then(|| Instant::now() + HASH_TIMEOUT);
         for (shard, assignment) in &state.groups {
-            let first = self.shard_status(*shard, assignment, &health).await;
+            let first = self
+                .shard_status(*shard, assignment, &health, deadline)
+                .await;
             let of_group = state.shards_of(*shard).map(ShardId);
             shards.extend(of_group.map(|shard| ShardStatus {
                 shard,
@@ -71,11 +80,12 @@ impl Overview {
         shard: ShardId,
         assignment: &ShardAssignment,
         health: &BTreeMap<NodeId, Health>,
+        hash_deadline: Option<Instant>,
     ) -> ShardStatus {
         let router = &self.router;
         let leader = router.leader_of(shard);
-        let known = match router.local(shard) {
-            Some(local) => local.state_hash().await.ok(),
+        let known = match router.local(shard).zip(hash_deadline) {
+            Some((local, deadline)) => timeout_at(deadline, local.state_hash()).await.ok(),
             None => None,
         };
         let reported = || {
@@ -85,8 +95,13 @@ impl Overview {
             Some((one.applied, one.checkpoint.map(|(_, hash)| hash)))
         };
         let (applied, state_hash) = match known {
-            Some((applied, hash)) => (applied, Some(hash)),
-            None => reported().unwrap_or((0, None)),
+            Some(Ok((applied, hash))) => (applied, Some(hash)),
+            _ => reported().unwrap_or_else(|| {
+                (
+                    self.applied(router.endpoint.local, shard).unwrap_or(0),
+                    None,
+                )
+            }),
         };
         ShardStatus {
             shard,

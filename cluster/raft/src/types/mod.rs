@@ -7,6 +7,7 @@ mod hold;
 mod payload;
 mod problem;
 mod proposal;
+mod quarantine;
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -25,6 +26,7 @@ pub use hold::{HoldRequest, HoldStep};
 pub use payload::Reference;
 pub use problem::Problem;
 pub use proposal::Proposal;
+pub use quarantine::{QuarantineVote, QuarantineVotes, TurnQuarantine};
 
 /// The system group.
 pub const SYSTEM: GroupId = GroupId(0);

@@ -22,6 +22,7 @@ mod large_runs;
 mod legacy_queues;
 mod lifecycle;
 mod limiters;
+mod metering;
 mod migrations;
 mod next_runs;
 mod parents;

@@ -303,6 +303,8 @@ impl Workers {
         let source = &instance.record.address;
         for part in self.sources.parts(source) {
             let value = self.outbox.records.value_of(instance, run, &part);
+            // Copying and encoding a byte of the state takes about as long as an instruction.
+            self.outbox.records.charge(value.body.bytes().len() as u64);
             self.publish_part(source, &part, &value, cause, hops, None)?;
         }
         Ok(())

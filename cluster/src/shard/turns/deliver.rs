@@ -19,6 +19,7 @@ use crate::message::{Body, Cancel, Message, Parcel};
 use crate::record::{Failure, InstanceStatus, MessageFate};
 use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::turns::events::Event;
+use crate::shard::turns::monitor::quarantined;
 use crate::shard::turns::scheduled_runs::is_schedule_call;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
@@ -255,18 +256,21 @@ impl Records {
     }
 
     fn route_key(
-        &self,
+        &mut self,
         program: &Arc<dyn Program>,
         facts: WorkerFacts,
         message: &Message,
     ) -> Result<String, Failure> {
         if facts.keyed {
-            program.key_of(
-                message.to.name(),
-                &message.body,
-                &self.limits.turn,
-                self.semantics,
-            )
+            let (key, instructions) = if self.enter_script(&message.to) {
+                let (name, limits) = (message.to.name(), &self.limits.turn);
+                program.metered_key_of(name, &message.body, limits, self.semantics)
+            } else {
+                (Err(quarantined()), 0)
+            };
+            self.leave_script();
+            self.charge(instructions);
+            key
         } else if facts.daemon {
             Ok(DEFAULT_KEY.to_owned())
         } else {

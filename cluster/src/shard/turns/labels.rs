@@ -36,10 +36,11 @@ impl Records {
     }
 
     /// Computes a run's labels. A panic becomes a label error, because it would otherwise stop the shard on every node.
-    fn labels_of(&self, run: &mut dyn Run) -> Option<LabelsRecord> {
+    fn labels_of(&mut self, run: &mut dyn Run) -> Option<LabelsRecord> {
         let result = catch_unwind(AssertUnwindSafe(|| {
             run.labels(&self.limits.turn, self.semantics)
         }));
+        self.charge(run.label_instructions());
         result.unwrap_or_else(|_| {
             let reason = "a bug in the engine; please report it with the script of this instance";
             Some(LabelsRecord {

@@ -17,6 +17,7 @@ use crate::message::Message;
 use crate::record::{Fact, Failure, InstanceRecord, TurnInput, TurnOutcome};
 use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::turns::facts::FactLog;
+use crate::shard::turns::monitor::quarantined;
 use crate::shard::{Outbox, Records, ShardError, Workers};
 
 /// The input of a turn, with its stamp and delivery details.
@@ -152,15 +153,54 @@ impl Workers {
     pub(crate) fn turn(
         &mut self,
         handle: CacheHandle,
+        instance: Box<Instance>,
+        trigger: &TurnTrigger,
+    ) -> Result<(), ShardError> {
+        let done = if self.outbox.records.enter_script(&instance.record.address) {
+            self.run_turn(handle, instance, trigger, None)
+        } else {
+            self.quarantine(handle, instance, trigger)
+        };
+        self.outbox.records.leave_script();
+        done
+    }
+
+    /// Fails a turn without running it, and holds the instance until an operator resumes it. A run that can be
+    /// suspended keeps the input.
+    fn quarantine(
+        &mut self,
+        handle: CacheHandle,
+        instance: Box<Instance>,
+        trigger: &TurnTrigger,
+    ) -> Result<(), ShardError> {
+        let address = instance.record.address.clone();
+        let can_hold = !self.outbox.is_reactive(&instance)?;
+        let suspends = can_hold
+            && trigger.can_suspend()
+            && vm::semantics::suspends_runs(self.outbox.records.semantics);
+        let mut result = TurnResult::trapped(quarantined());
+        result.remarks.suspends = suspends;
+        self.run_turn(handle, instance, trigger, Some(Box::new(result)))?;
+        if can_hold && !suspends {
+            self.pause(&address, true)?;
+        }
+        Ok(())
+    }
+
+    /// Runs a turn, or takes `substitute` as its result.
+    fn run_turn(
+        &mut self,
+        handle: CacheHandle,
         mut instance: Box<Instance>,
         trigger: &TurnTrigger,
+        substitute: Option<Box<TurnResult>>,
     ) -> Result<(), ShardError> {
         let program = self.outbox.program_of(&instance)?;
         let facts = program.worker(&instance.record.worker).unwrap_or_default();
         if !facts.class
             && let Some(trigger) = trigger.without_waiting_client()
         {
-            return self.turn(handle, instance, &trigger);
+            return self.run_turn(handle, instance, &trigger, substitute);
         }
         self.outbox.load_run(&mut instance)?;
         instance.record.step += 1;
@@ -173,7 +213,8 @@ impl Workers {
         let held_calls = self.outbox.records.held_calls(&instance);
         let was_in_handler = run.is_some_and(|run| run.has_running_handler());
         let unresolved = run.map(Run::unresolved).unwrap_or_default();
-        let mut ran = self.outbox.records.execute(&mut instance, trigger, seed);
+        let execute = || self.outbox.records.execute(&mut instance, trigger, seed);
+        let mut ran = substitute.map_or_else(execute, |result| *result);
         self.outbox.records.spent = self.outbox.records.spent.saturating_add(ran.instructions);
         if matches!(ran.end, End::Deferred) {
             instance.record.step -= 1;
@@ -228,7 +269,7 @@ impl Workers {
         let records = &mut self.outbox.records;
         records.reject_input(&instance, trigger, &thrown)?;
         let cancel = records.cancel_after(&mut instance, thrown);
-        self.turn(handle, instance, &cancel)
+        self.run_turn(handle, instance, &cancel, None)
     }
 
     fn put_after_turn(

@@ -199,7 +199,10 @@ impl TextBuilder {
                     .extend_from_slice(&ascii.repeat(units / text.len()));
             }
             _ => {
-                let repeated = text.to_units().repeat(units / text.len());
+                let repeated = match units / text.len() {
+                    0 => Vec::new(),
+                    count => text.to_units().repeat(count),
+                };
                 self.widen().extend_from_slice(&repeated);
             }
         }

@@ -22,9 +22,12 @@ mod patterns;
 mod properties;
 mod regexp_properties;
 mod run;
+mod scans;
 mod stack;
 pub mod standard;
 mod variables;
+
+use std::cell::Cell;
 
 use crate::bytecode::Code;
 use crate::codes;
@@ -73,6 +76,8 @@ pub struct Machine<'p> {
     /// The mutable values.
     pub heap: Heap<'p>,
     meter: meter::Meter,
+    /// The steps that [`Machine::scan`] has counted.
+    scanned: Cell<u64>,
     allocated_bytes: u64,
     regex_steps: u64,
     /// The registers and operands of all active calls.
@@ -134,6 +139,7 @@ impl<'p> Machine<'p> {
             memory,
             heap: Heap::reusing(&mut reused.heap, nodes),
             meter: meter::Meter::new(limits),
+            scanned: Cell::new(0),
             allocated_bytes: 0,
             regex_steps: 0,
             stack: std::mem::take(&mut reused.calls.stack),

@@ -149,7 +149,7 @@ impl Natives {
 
     /// Returns the implementations of a method in each prototype.
     pub(crate) fn methods(&self, name: &Text) -> Methods {
-        let Some(name) = name.as_ascii() else {
+        let Some(name) = name.as_keyword() else {
             return Methods::default();
         };
         self.methods.get(name).copied().unwrap_or_default()

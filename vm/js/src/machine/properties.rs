@@ -401,7 +401,7 @@ impl<'p> Machine<'p> {
 
     /// Returns an own property, including built-in ones such as `length`.
     pub fn own_property(&self, object: &Value<'p>, key: &Text) -> Option<Value<'p>> {
-        let ascii = key.as_ascii().unwrap_or("");
+        let ascii = key.as_keyword().unwrap_or("");
         match object {
             Value::Object(id) => match &self.heap.object(*id).kind {
                 ObjectKind::RegExp(_, last_index) if ascii == "lastIndex" => Some(*last_index),
@@ -491,7 +491,7 @@ impl<'p> Machine<'p> {
             }
             _ => None,
         };
-        match (kind, key.as_ascii()) {
+        match (kind, key.as_keyword()) {
             (Some(kind), Some("name")) => self.text(kind.name()),
             (Some(_), Some("message")) => self.text(Text::empty()),
             _ => Value::Undefined,

@@ -8,7 +8,7 @@ use crate::text::Text;
 impl<'p> Machine<'p> {
     /// Returns an accessor property of `RegExp.prototype`, or `undefined` for any other key.
     pub(crate) fn regexp_property(&self, expression: &RegExpData, key: &Text) -> Value<'p> {
-        let flag = match key.as_ascii().unwrap_or("") {
+        let flag = match key.as_keyword().unwrap_or("") {
             "source" => return self.text(expression.escaped_source().clone()),
             "flags" => return self.text(expression.flags().to_string()),
             "hasIndices" => Flags::INDICES,

@@ -228,6 +228,12 @@ impl Text {
         Some(std::str::from_utf8(ascii).expect("the string is ASCII"))
     }
 
+    /// Returns it if it is short ASCII, as the value of an option is. Unlike `as_ascii`, this takes constant time.
+    pub fn as_keyword(&self) -> Option<&str> {
+        const KEYWORD_UNITS_MAX: usize = 64;
+        (self.len() <= KEYWORD_UNITS_MAX).then(|| self.as_ascii())?
+    }
+
     /// Returns its bytes if it is ASCII.
     #[inline]
     pub fn as_ascii_bytes(&self) -> Option<&[u8]> {

@@ -314,7 +314,7 @@ impl Table {
         self.record_count() == 0 && self.ending.is_none() && self.ledger.is_empty()
     }
 
-    fn record_count(&self) -> usize {
+    pub(crate) fn record_count(&self) -> usize {
         self.wait_count()
             + self.suspended.len()
             + self.states.len()

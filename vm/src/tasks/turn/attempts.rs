@@ -41,21 +41,22 @@ impl<'p> Scheduler<'_, 'p> {
     /// Returns the positions of the attempts that enclose a scope, innermost first.
     pub(super) fn attempts_around(&self, scope: Option<NodeId>) -> Vec<usize> {
         let attempts = &self.changes.table.attempts;
-        let scopes = self.scopes_from(scope);
-        scopes
-            .filter_map(|scope| attempts.iter().rposition(|attempt| attempt.scope == scope))
-            .collect()
+        self.records_of(self.scopes_from(scope), attempts, |attempt| {
+            Some(attempt.scope)
+        })
     }
 
     /// Counts a failed try. Returns the backoff, or `undefined` if the error is final.
     pub(super) fn retry_delay(&mut self, scope: Value<'p>, error: Value<'p>) -> Completion<'p> {
-        let around = self.attempts_around(scope.as_node());
-        let Some(attempt) = around
-            .first()
-            .map(|at| &mut self.changes.table.attempts[*at])
-        else {
+        let attempts = &self.changes.table.attempts;
+        let found = self.scopes_from(scope.as_node()).find_map(|id| {
+            self.machine.scan(attempts.len());
+            attempts.iter().rposition(|attempt| attempt.scope == id)
+        });
+        let Some(at) = found else {
             return Ok(Value::Undefined);
         };
+        let attempt = &mut self.changes.table.attempts[at];
         attempt.failures = attempt.failures.saturating_add(1);
         let Attempt {
             scope,
@@ -70,6 +71,7 @@ impl<'p> Scheduler<'_, 'p> {
         if self.is_final(&error, unless)? {
             return Ok(Value::Undefined);
         }
+        let around = self.attempts_around(Some(scope));
         let table = &mut self.changes.table;
         for at in around {
             let current = &mut table.attempts[at].current;
@@ -102,6 +104,8 @@ impl<'p> Scheduler<'_, 'p> {
         self.changes.must_prune = true;
         self.mark_left_out(scope.as_node());
         let table = &mut self.changes.table;
+        self.machine
+            .scan(2 * (table.attempts.len() + table.key_logs.len()));
         table
             .attempts
             .retain(|attempt| Some(attempt.scope) != scope.as_node());

@@ -31,6 +31,7 @@ impl<'p> Scheduler<'_, 'p> {
     /// Requests a cancellation, and returns the promise of its completion.
     pub(super) fn cancel_scope(&mut self, scope: Option<NodeId>) -> Result<NodeId, Trap> {
         let mut cancellations = self.changes.table.cancellations.iter();
+        self.machine.scan(cancellations.len());
         if let Some(known) = cancellations.find(|known| known.scope == scope) {
             return Ok(known.promise);
         }
@@ -71,6 +72,7 @@ impl<'p> Scheduler<'_, 'p> {
                 let node = self.machine.node(id);
                 matches!(node.word, scope::UNDO | scope::SHIELDED)
                     || (node.slots.len() > scope::CANCELLATION
+                        && self.machine.scan(cancellations.len())
                         && cancellations.iter().any(|known| known.scope == Some(id)))
             })
     }
@@ -81,6 +83,8 @@ impl<'p> Scheduler<'_, 'p> {
             return Ok(());
         };
         let scope = cancellations[at].scope;
+        self.machine
+            .spend_on_scan(cancellations.len() + self.ledger().steps.len())?;
         self.follow_events();
         self.update_waits()?;
         self.shield_steps(scope);
@@ -144,6 +148,7 @@ impl<'p> Scheduler<'_, 'p> {
         }
         // Inner scopes are younger. They come first, so that an outer cancellation never finds them stuck.
         let cancellations = &mut self.changes.table.cancellations;
+        self.machine.spend_on_scan(4 * cancellations.len())?;
         cancellations.sort_by_key(|known| known.scope.map(NodeId::index));
         for at in (0..cancellations.len()).rev() {
             if let Some(step) = self.continue_cancellation(at)? {
@@ -155,6 +160,7 @@ impl<'p> Scheduler<'_, 'p> {
 
     fn continue_cancellation(&mut self, at: usize) -> Result<Option<Step<'p>>, Trap> {
         self.machine.spend(1)?;
+        self.machine.spend_on_scan(0)?;
         while let Some(call) = self.changes.table.cancellations[at].suspended.last()
             && !self.is_suspended(*call)
         {

@@ -110,9 +110,12 @@ impl Scheduler<'_, '_> {
         self.store_handler_cause();
         let cause = self.changes.cause.unwrap_or_else(|| self.run_cause());
         let spaces = || self.ledger().spaces.iter();
-        let found = self
-            .scopes_from(scope)
-            .find_map(|id| spaces().rposition(|space| space.scope == Some(id)))
+        let own = self.records_of(self.scopes_from(scope), &self.ledger().spaces, |space| {
+            space.scope
+        });
+        let found = own
+            .first()
+            .copied()
             .or_else(|| spaces().position(|space| space.scope.is_none() && space.cause == cause));
         found.unwrap_or_else(|| {
             self.ledger_mut().spaces.push(KeySpace::new(None, cause));

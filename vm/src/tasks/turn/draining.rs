@@ -62,6 +62,7 @@ impl Scheduler<'_, '_> {
         let Some(sent) = sent.filter(|_| self.edition().awaits_calls_before_undos()) else {
             return false;
         };
+        self.machine.scan(table.sagas.len() + table.attempts.len());
         let precedes_undo = table.sagas.iter().any(|saga| {
             !saga.undos.is_empty()
                 && self.is_within(sent.scope, Some(saga.scope))
@@ -132,6 +133,7 @@ impl Scheduler<'_, '_> {
     pub(super) fn is_draining(&self, scope: Option<NodeId>) -> bool {
         let requests = &self.ledger().requests;
         requests.has_flagged()
+            && self.machine.scan(requests.len())
             && (requests.iter())
                 .any(|sent| sent.link == Link::Draining && self.is_within(sent.scope, scope))
     }
@@ -166,6 +168,7 @@ impl Scheduler<'_, '_> {
 
     /// Drains the calls of shielded steps, and cancels those that wait for anything else. Returns whether it has.
     pub(super) fn continue_shielded_steps(&mut self) -> Result<bool, Trap> {
+        self.machine.spend_on_scan(8 * self.ledger().steps.len())?;
         let steps = self.ledger().steps.iter().filter(|step| step.is_running);
         let mut idle: Vec<NodeId> = steps.map(|step| step.scope).collect();
         idle.retain(|step| self.machine.node(*step).word == scope::SHIELDED);
@@ -175,6 +178,7 @@ impl Scheduler<'_, '_> {
         for (at, step) in self.calls_of_steps() {
             if self.machine.node(step).word == scope::SHIELDED {
                 self.drain_call(at);
+                self.machine.spend_on_scan(idle.len())?;
                 idle.retain(|other| *other != step);
             }
         }

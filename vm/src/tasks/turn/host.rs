@@ -170,6 +170,7 @@ impl<'p> Scheduler<'_, 'p> {
     fn call_api(&mut self, name: &str, arguments: &[Value<'p>]) -> Completion<'p> {
         const API_INSTRUCTIONS: u64 = 10;
         self.machine.spend(API_INSTRUCTIONS)?;
+        self.spend_on_table()?;
         let [first, second, third] =
             [0, 1, 2].map(|at| arguments.get(at).copied().unwrap_or(Value::Undefined));
         let nothing = |()| Value::Undefined;

@@ -121,6 +121,7 @@ impl<'p> Scheduler<'_, 'p> {
 
     pub(super) fn take_key(&mut self, key: StepKey) {
         let table = &mut self.changes.table;
+        self.machine.scan(table.doubts.len() + table.calls.len());
         table.doubts.retain(|doubt| doubt.key != key);
         table.calls.update(
             |call| call.key() == Some(key),
@@ -136,9 +137,7 @@ impl<'p> Scheduler<'_, 'p> {
     pub(super) fn open_key_logs(&self) -> Vec<usize> {
         let logs = &self.changes.table.key_logs;
         let scopes = self.scopes_from(self.machine.state.scope);
-        scopes
-            .filter_map(|scope| logs.iter().rposition(|log| log.scope == scope))
-            .collect()
+        self.records_of(scopes, logs, |log| Some(log.scope))
     }
 
     /// Iterates over the keys of earlier tries that the current ones have not used yet.
@@ -213,6 +212,7 @@ impl<'p> Scheduler<'_, 'p> {
         let Some((hash, key)) = known else { return };
         let owner = self.handler_of(self.scope_of(call.promise));
         let table = &mut self.changes.table;
+        self.machine.scan(table.doubts.len());
         table.doubts.retain(|doubt| doubt.key != key);
         if table.doubts.len() >= WAITS_MAX {
             table.doubts.pop_front();
@@ -230,6 +230,7 @@ impl<'p> Scheduler<'_, 'p> {
         let outcome = self.machine.outcome(promise);
         if self.machine.has_listener(promise) || outcome.is_some() {
             let doubts = &mut self.changes.table.doubts;
+            self.machine.scan(doubts.len());
             let found = doubts
                 .iter()
                 .position(|doubt| doubt.promise == Some(promise));

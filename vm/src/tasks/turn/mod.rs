@@ -57,7 +57,7 @@ use host::TaskHost;
 use scheduler::Scheduler;
 use states::Inheritance;
 
-pub(crate) use queries::read_getter;
+pub(crate) use queries::{apply_to_state, read_getter};
 pub(crate) use requests::is_key_header;
 pub(crate) use tracer::Tracer;
 
@@ -140,6 +140,19 @@ impl Changes {
             is_input_final: false,
             is_killed: false,
         }
+    }
+
+    /// Removes the matching effects in one pass.
+    fn remove_effects(&mut self, matches: impl Fn(&Effect) -> bool) {
+        let effects = self.effects.iter().enumerate();
+        let removed: Vec<usize> = effects
+            .filter(|(_, effect)| matches(effect))
+            .map(|(at, _)| at)
+            .collect();
+        for (effect, _) in &mut self.labels {
+            *effect -= removed.partition_point(|at| at < effect);
+        }
+        self.effects.retain(|effect| !matches(effect));
     }
 
     fn remove_effect(&mut self, at: usize) {
@@ -246,13 +259,15 @@ pub(crate) fn run_tasks(
             }
         }
         let result = end.and_then(|end| commit(&mut machine, &host, end));
+        // Searches stop early at their limit, so nothing that the turn has decided since then counts.
+        let result = machine.spend_on_scan(0).map_err(Abort::Trap).and(result);
         let result = result.map_err(|abort| match abort {
             Abort::Trap(trap) => Abort::from(machine.script_error(trap)),
             other => other,
         });
         let used = machine.used();
         let used = Used {
-            instructions: used.instructions,
+            instructions: machine.cost(),
             allocated_bytes: used.allocated_bytes,
         };
         (result, used)
@@ -428,6 +443,9 @@ fn commit(
         }
     };
     if is_due || end != End::Waiting {
+        // The state size limit keeps this far below the limit of the turn, but it counts towards the worker's share.
+        let steps = image.stored_bytes().min(context.limits.turn_instructions);
+        machine.scan(steps as usize);
         let mut roots = changes.table.roots();
         roots.push(&mut root);
         image.collect(host.setting.program.code().shared_base(), &mut roots);
@@ -448,11 +466,9 @@ fn store(
     changes: &mut Changes,
 ) -> Turn {
     if end != End::Waiting {
-        for at in (0..changes.effects.len()).rev() {
-            if let Effect::SetTimer { .. } | Effect::Subscribe { .. } = changes.effects[at] {
-                changes.remove_effect(at);
-            }
-        }
+        changes.remove_effects(|effect| {
+            matches!(effect, Effect::SetTimer { .. } | Effect::Subscribe { .. })
+        });
     }
     let mut causes = smallvec::SmallVec::new();
     for (at, label) in changes.labels.drain(..) {

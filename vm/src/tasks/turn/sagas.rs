@@ -112,8 +112,9 @@ impl<'p> Scheduler<'_, 'p> {
     /// Returns the position of the innermost saga whose steps include a scope.
     pub(super) fn saga_of(&self, scope: Option<NodeId>) -> Option<usize> {
         let scopes = self.scopes_from(scope);
-        let mut steps = scopes.take_while(|id| self.machine.node(*id).word != scope::UNDO);
-        steps.find_map(|id| self.find_saga(Some(id)))
+        let steps = scopes.take_while(|id| self.machine.node(*id).word != scope::UNDO);
+        let sagas = self.records_of(steps, &self.changes.table.sagas, |saga| Some(saga.scope));
+        sagas.first().copied()
     }
 
     pub(super) fn add_undo(&mut self, scope: Value<'p>, function: Value<'p>) -> Result<(), Trap> {
@@ -182,8 +183,13 @@ impl<'p> Scheduler<'_, 'p> {
         }
         let scopes: Vec<NodeId> = self.scopes_from(scope).collect();
         let is_new = key.is_none_or(|key| key.hash.is_none() || !key.may_repeat);
+        self.machine
+            .spend_on_scan(3 * self.changes.table.sagas.len())?;
         for saga in &mut self.changes.table.sagas {
-            if saga.undo_scope.is_some_and(|undos| scopes.contains(&undos)) {
+            if saga
+                .undo_scope
+                .is_some_and(|undos| self.machine.scan(scopes.len()) && scopes.contains(&undos))
+            {
                 count_undo(saga, &target, is_new);
                 searched += saga.targets.len() + saga.in_doubt.len();
             }

@@ -2,6 +2,8 @@
 
 use std::mem;
 
+use smallvec::SmallVec;
+
 use super::{Abort, Changes, Setting, Step};
 use crate::commands::options::RestartPolicy;
 use crate::protocol::{
@@ -115,6 +117,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     pub(super) fn after_job(&mut self) -> Result<(), Abort> {
         while !self.machine.state.events.is_empty() {
             self.follow_events();
+            self.machine.spend_on_scan(0)?;
             for event in mem::take(&mut self.machine.state.events) {
                 match event {
                     Event::Settled(promise) => self.finish_handler(promise)?,
@@ -150,6 +153,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
 
     /// Decides what happens when no job is left.
     pub(super) fn next_step(&mut self) -> Result<Step<'p>, Abort> {
+        self.spend_on_table()?;
         self.update_waits()?;
         if self.test_conditions()? {
             return Ok(Step::Continue);
@@ -409,6 +413,44 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     }
 
     pub(super) fn is_within(&self, inner: Option<NodeId>, outer: Option<NodeId>) -> bool {
-        outer.is_none() || self.scopes_from(inner).any(|id| Some(id) == outer)
+        let Some(outer) = outer else { return true };
+        // Parents are older, so the search can stop at the first scope that is not younger.
+        let mut scopes = self.scopes_from(inner);
+        self.machine.scan(4);
+        scopes.find(|id| id.index() <= outer.index()) == Some(outer)
+    }
+
+    /// Returns the positions of the records that belong to `scopes`, which are innermost first, in that order.
+    pub(super) fn records_of<T>(
+        &self,
+        scopes: impl Iterator<Item = NodeId>,
+        records: &[T],
+        scope_of: impl Fn(&T) -> Option<NodeId>,
+    ) -> Vec<usize> {
+        if records.is_empty() || !self.machine.scan(records.len()) {
+            return Vec::new();
+        }
+        let mut found: SmallVec<[(u32, Option<usize>); 8]> =
+            scopes.map(|id| (id.index(), None)).collect();
+        let (Some(&(youngest, _)), Some(&(oldest, _))) = (found.first(), found.last()) else {
+            return Vec::new();
+        };
+        for (at, record) in records.iter().enumerate() {
+            if let Some(index) = scope_of(record).map(NodeId::index)
+                && oldest <= index
+                && index <= youngest
+                && self.machine.scan(4 + 2 * found.len().ilog2() as usize)
+                && let Ok(level) = found.binary_search_by(|(known, _)| index.cmp(known))
+            {
+                found[level].1 = Some(at);
+            }
+        }
+        found.into_iter().filter_map(|(_, at)| at).collect()
+    }
+
+    /// Charges for the searches of the table that are not counted one by one, and checks the limit of all searches.
+    pub(super) fn spend_on_table(&self) -> Result<(), Trap> {
+        let records = self.changes.table.record_count() + self.changes.effects.len();
+        self.machine.spend_on_scan(records / 8)
     }
 }

@@ -25,7 +25,10 @@ impl<'p> Scheduler<'_, 'p> {
             return effects.push(Effect::CancelTimer { timer });
         }
         let sets = |effect: &Effect| matches!(effect, Effect::SetTimer { timer: set, .. } if *set == timer);
-        if let Some(at) = effects.iter().rposition(sets) {
+        let found = effects.iter().rposition(sets);
+        // The later effects are searched and then moved.
+        self.machine.scan(4 * (effects.len() - found.unwrap_or(0)));
+        if let Some(at) = found {
             self.changes.remove_effect(at);
         }
     }

@@ -260,6 +260,8 @@ impl<'p> Scheduler<'_, 'p> {
         if predicate.is_undefined() {
             return Ok(true);
         }
+        // Setting and rolling back the checkpoint costs more than a short predicate.
+        self.machine.scan(128);
         self.machine
             .without_effects(|machine| match machine.call(&predicate, arguments) {
                 Ok(result) if machine.node_of(&result, Class::Promise).is_some() => Err(
@@ -276,6 +278,7 @@ impl<'p> Scheduler<'_, 'p> {
         kind: u32,
         arguments: &[Value<'p>],
     ) -> Result<Option<usize>, ScriptError> {
+        self.machine.scan(self.changes.table.waits.len());
         for at in 0..self.changes.table.waits.len() {
             let open = &self.changes.table.waits[at];
             if open.kind == kind && self.test(self.term(open.promise, wait::FUNCTION), arguments)? {

@@ -23,6 +23,14 @@ const LONG_SLICE: Duration = Duration::from_millis(10);
 const QUIET_DIVISOR: u32 = 8;
 /// How long after the last client request migration and pruning still back off.
 const CLIENTS_LINGER: Duration = Duration::from_secs(1);
+/// A slice that takes this long, and this many instructions, ended with a long turn, which no budget can cut short.
+const OVERRUN: Duration = Duration::from_millis(30);
+const OVERRUN_INSTRUCTIONS: u64 = 1_000_000;
+/// After this many such slices in a row, a worker is computing without end, and backs off for clients.
+const OVERRUNS_BEFORE_BACKOFF: u32 = 5;
+/// The backoff as a multiple of the slice's time, and its maximum. Clients get three quarters of the apply thread.
+const OVERRUN_BACKOFF: u32 = 3;
+const OVERRUN_BACKOFF_MAX: Duration = Duration::from_secs(1);
 /// The maximum slices of queued work in flight per node: enough to keep two apply threads busy during commits.
 const BACKLOG_SLICES: usize = 4;
 /// The maximum slices of migration or pruning work in flight per node.
@@ -87,13 +95,13 @@ impl Pacer {
         };
         let _turn = turn.lock().await;
         // The semaphores are never closed.
-        let slot = slots.acquire().await;
+        let mut slot = Some(slots.acquire().await);
         let instructions = meter.budget(kind, self.slice_time());
         let mut proposed = pin!(propose(instructions));
         let (answer, cost) = match tokio::time::timeout(IN_FLIGHT_MAX, &mut proposed).await {
             Ok(result) => result?,
             Err(_) => {
-                drop(slot);
+                slot = None;
                 proposed.await?
             }
         };
@@ -102,6 +110,13 @@ impl Pacer {
             // Pause for twice the apply time, which leaves two thirds of the apply thread to clients.
             let backoff = Duration::from_nanos(cost.nanos.saturating_mul(2));
             tokio::time::sleep(backoff.min(IN_FLIGHT_MAX)).await;
+        }
+        drop(slot);
+        if kind == Background::Backlog
+            && let Some(backoff) = meter.overrun_backoff(cost)
+            && self.has_clients()
+        {
+            tokio::time::sleep(backoff).await;
         }
         Ok(answer)
     }
@@ -121,11 +136,26 @@ struct Measurements {
     last: BTreeMap<Background, Cost>,
     /// The time to apply the last foreground entry. Reset when it has been used to size a slice of queued work.
     foreground: Duration,
+    /// The number of slices of queued work in a row that took longer than `OVERRUN`.
+    overruns: u32,
 }
 
 impl Meter {
     pub(super) fn note_foreground(&self, cost: Cost) {
         lock(&self.measurements).foreground = Duration::from_nanos(cost.nanos);
+    }
+
+    /// Returns the pause after a slice of queued work. A short slice means that there is ordinary queued work, which
+    /// must not wait.
+    fn overrun_backoff(&self, cost: Cost) -> Option<Duration> {
+        let (mut measured, time) = (lock(&self.measurements), Duration::from_nanos(cost.nanos));
+        measured.overruns = if time < OVERRUN || cost.instructions < OVERRUN_INSTRUCTIONS {
+            0
+        } else {
+            measured.overruns.saturating_add(1)
+        };
+        (measured.overruns >= OVERRUNS_BEFORE_BACKOFF)
+            .then(|| (time * OVERRUN_BACKOFF).min(OVERRUN_BACKOFF_MAX))
     }
 
     fn budget(&self, kind: Background, mut target: Duration) -> u64 {
@@ -189,6 +219,34 @@ mod tests {
         pacer.note_client();
         let applied = slice(&pacer, &meter, Background::Migration).await;
         assert!(start.elapsed() >= 2 * applied);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn endless_long_turns_back_off_only_for_clients() {
+        let (pacer, meter) = (Pacer::default(), Meter::default());
+        let pause_after = async |ms: u64| {
+            let cost = Cost {
+                nanos: ms * 1_000_000,
+                instructions: ms * 50_000,
+            };
+            let start = Instant::now();
+            let propose = |_| async move { Ok::<_, ()>(((), cost)) };
+            pacer
+                .run(Background::Backlog, &meter, propose)
+                .await
+                .unwrap();
+            start.elapsed().as_millis()
+        };
+        pacer.note_client();
+        for _ in 1..OVERRUNS_BEFORE_BACKOFF {
+            assert_eq!(pause_after(200).await, 0);
+        }
+        assert_eq!(pause_after(200).await, 600);
+        assert_eq!(pause_after(500).await, 1_000);
+        assert_eq!(pause_after(200).await, 0, "the client has left");
+        pacer.note_client();
+        assert_eq!(pause_after(2).await, 0);
+        assert_eq!(pause_after(200).await, 0, "other workers have queued work");
     }
 
     #[tokio::test(start_paused = true)]

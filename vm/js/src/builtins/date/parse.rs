@@ -14,7 +14,7 @@ const LENGTH_MAX: usize = 40;
 /// Returns the time of a date string, or NaN if it is invalid.
 pub(in crate::builtins) fn parse(machine: &mut Machine<'_>, text: &Text) -> Result<f64, Trap> {
     machine.spend(10)?;
-    let ascii = text.as_ascii().filter(|ascii| ascii.len() <= LENGTH_MAX);
+    let ascii = text.as_keyword().filter(|ascii| ascii.len() <= LENGTH_MAX);
     Ok(ascii.and_then(parse_iso).unwrap_or(f64::NAN))
 }
 

@@ -147,7 +147,7 @@ pub(super) fn compile<'p>(
     pattern: Text,
     flags: &Text,
 ) -> Result<Arc<RegExpData>, Trap> {
-    let known = flags.as_ascii().and_then(Flags::parse);
+    let known = flags.as_keyword().and_then(Flags::parse);
     let Some(known) = known else {
         let flags = flags.slice(0, 20);
         let message = format!("Invalid flags supplied to RegExp constructor '{flags}'");

@@ -96,7 +96,7 @@ fn normalize<'p>(
         value if value.is_undefined() => Text::from("NFC"),
         value => machine.to_text(value)?,
     };
-    let normal = match form.as_ascii() {
+    let normal = match form.as_keyword() {
         Some("NFC") => map_well_formed(machine, text, identity, |part| part.nfc().collect()),
         Some("NFD") => map_well_formed(machine, text, identity, |part| part.nfd().collect()),
         Some("NFKC") => map_well_formed(machine, text, identity, |part| part.nfkc().collect()),
@@ -127,7 +127,7 @@ fn locale_compare<'p>(
 }
 
 fn normal_form<'p>(machine: &mut Machine<'p>, text: Text) -> Result<Text, Trap> {
-    if text.as_ascii().is_some() {
+    if text.as_ascii_bytes().is_some() {
         return Ok(text);
     }
     map_well_formed(machine, &text, identity, |part| part.nfc().collect())

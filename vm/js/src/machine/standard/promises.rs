@@ -366,12 +366,14 @@ impl<'p> Machine<'p> {
         Ok(true)
     }
 
-    /// Returns a scope and the scopes that enclose it, innermost first.
+    /// Returns a scope and the scopes that enclose it, innermost first. It ends early if the turn has exceeded the limit
+    /// of [`Machine::scan`].
     pub fn scopes_from(&self, first: Option<NodeId>) -> impl Iterator<Item = NodeId> {
+        const SCOPE_STEPS: usize = 8;
         // A parent is older than its child, so even a corrupt image cannot make this endless.
         std::iter::successors(first, |id| {
             let parent = self.node(*id).slot(scope::PARENT).as_node();
-            parent.filter(|parent| parent.index() < id.index())
+            parent.filter(|parent| parent.index() < id.index() && self.scan(SCOPE_STEPS))
         })
     }
 

@@ -139,8 +139,9 @@ impl Scheduler<'_, '_> {
     /// Returns whether a retry can repeat the work of a scope.
     pub(crate) fn is_retried(&self, scope: Option<NodeId>) -> bool {
         let logs = &self.changes.table.key_logs;
-        !logs.is_empty()
-            && (self.scopes_from(scope)).any(|id| logs.iter().any(|log| log.scope == id))
+        !self
+            .records_of(self.scopes_from(scope), logs, |log| Some(log.scope))
+            .is_empty()
     }
 
     /// Returns the keys of the recorded requests that a scope has made.
@@ -213,6 +214,9 @@ impl Scheduler<'_, '_> {
     pub(crate) fn forget_keys(&mut self, keys: &BTreeSet<StepKey>) {
         self.report_unknown(keys);
         let table = &mut self.changes.table;
+        let logged: usize = table.key_logs.iter().map(|log| 1 + log.keys.len()).sum();
+        self.machine
+            .scan(2 * (logged + table.doubts.len() + table.ledger.requests.len()));
         table.doubts.retain(|doubt| !keys.contains(&doubt.key));
         for log in &mut table.key_logs {
             log.keys.retain(|logged| !keys.contains(&logged.key));

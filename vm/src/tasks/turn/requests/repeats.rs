@@ -203,6 +203,7 @@ impl Scheduler<'_, '_> {
         scopes
             .take_while(|id| !self.is_within(self.machine.state.scope, Some(*id)))
             .any(|id| {
+                self.machine.scan(table.key_logs.len());
                 table.key_logs.iter().any(|log| log.scope == id)
                     || table
                         .ledger

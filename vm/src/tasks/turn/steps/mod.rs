@@ -164,6 +164,7 @@ impl<'p> Scheduler<'_, 'p> {
         }
         let is_failed_try = |id: NodeId| {
             let parent = self.machine.node(id).slot(scope::PARENT).as_node();
+            self.machine.scan(retried.len());
             parent.is_some_and(|parent| retried.contains(&parent))
                 && !self.is_within(Some(step.scope), Some(id))
         };
@@ -369,12 +370,20 @@ impl<'p> Scheduler<'_, 'p> {
         let mut steps = std::mem::take(&mut self.ledger_mut().steps);
         steps.retain(|step| self.is_step_needed(step));
         let (machine, ledger) = (&*self.machine, &mut self.changes.table.ledger);
+        let scopes = steps
+            .iter()
+            .flat_map(|step| step.undo_scope.into_iter().chain([step.scope]));
+        let mut needed = None;
         ledger.spaces.retain(|space| {
             space.scope.is_none_or(|id| {
+                let collect = || {
+                    scopes
+                        .clone()
+                        .map(NodeId::index)
+                        .collect::<std::collections::BTreeSet<_>>()
+                };
                 machine.node(id).word == scope::HANDLER
-                    || steps
-                        .iter()
-                        .any(|step| step.scope == id || step.undo_scope == Some(id))
+                    || needed.get_or_insert_with(collect).contains(&id.index())
             })
         });
         ledger.steps = steps;

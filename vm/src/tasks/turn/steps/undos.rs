@@ -329,6 +329,7 @@ impl<'p> Scheduler<'_, 'p> {
 
     pub(crate) fn is_saga_or_undo(&self, scope: NodeId) -> bool {
         let mut sagas = self.changes.table.sagas.iter();
+        self.machine.scan(sagas.len());
         sagas.any(|saga| saga.scope == scope || saga.undo_scope == Some(scope))
     }
 }

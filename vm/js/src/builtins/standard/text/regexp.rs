@@ -160,7 +160,7 @@ fn compiled<'p>(
         None => text_or_empty(machine, pattern)?,
     };
     let letters = text_or_empty(machine, flags)?;
-    let parsed = letters.as_ascii().and_then(Flags::parse);
+    let parsed = letters.as_keyword().and_then(Flags::parse);
     match original.filter(|original| flags.is_undefined() || parsed == Some(original.flags())) {
         Some(original) => Ok(original),
         None => compile(machine, source, &letters),

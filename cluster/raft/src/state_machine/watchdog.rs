@@ -1,0 +1,285 @@
+//! Records what each apply thread is running, so that other threads can name an instance that holds up its group.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+
+use cluster::ShardIdentity;
+use cluster::shard::TurnMonitor;
+use transport::{Address, ShardId};
+
+use super::turn_quarantine::QuarantinedTurns;
+use crate::ports::Clock;
+use crate::types::{QuarantineVotes, TurnQuarantine};
+
+const MILLISECOND: u64 = 1_000_000;
+/// An entry that has taken this long has stalled its group. No turn within the default limits takes so long.
+const STALL_NANOS: u64 = 5_000 * MILLISECOND;
+/// A turn of this length is noticed by the other workers of its group.
+const LONG_TURN_NANOS: u64 = 20 * MILLISECOND;
+/// How long such a turn is remembered, in seconds.
+pub(crate) const WINDOW_SECONDS: u64 = 10;
+/// A worker is reported if it has had this many long turns in the window, and they took this long together.
+const HOG_TURNS: u64 = 3;
+const HOG_NANOS: u64 = 1_000 * MILLISECOND;
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The watches of a node's replicas, including those that are still applying their logs at startup.
+pub struct Watchdog {
+    clock: Arc<dyn Clock>,
+    orders: Vec<TurnQuarantine>,
+    votes: Arc<QuarantineVotes>,
+    groups: Mutex<BTreeMap<ShardId, Weak<GroupWatch>>>,
+}
+
+impl Watchdog {
+    pub(crate) fn new(
+        clock: Arc<dyn Clock>,
+        orders: Vec<TurnQuarantine>,
+        votes: Arc<QuarantineVotes>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            clock,
+            orders,
+            votes,
+            groups: Mutex::default(),
+        })
+    }
+
+    /// Creates the watch of a replica that is being opened.
+    pub(crate) fn watch(&self, identity: ShardIdentity) -> Arc<GroupWatch> {
+        let watch = Arc::new(GroupWatch {
+            group: identity.shard,
+            quarantine: QuarantinedTurns::new(identity, &self.orders, Arc::clone(&self.votes)),
+            clock: Arc::clone(&self.clock),
+            state: Mutex::default(),
+        });
+        lock(&self.groups).insert(identity.shard, Arc::downgrade(&watch));
+        watch
+    }
+
+    pub(crate) fn groups(&self) -> Vec<Arc<GroupWatch>> {
+        lock(&self.groups)
+            .values()
+            .filter_map(Weak::upgrade)
+            .collect()
+    }
+}
+
+/// An entry that is taking too long.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Stall {
+    pub(crate) unit: u64,
+    pub(crate) seconds: u64,
+    /// The instance that has taken most of that time and is still running.
+    pub(crate) culprit: Option<Address>,
+}
+
+/// The recent long turns of a worker.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct LongTurns {
+    /// The instance that had the last one.
+    pub(crate) instance: Address,
+    pub(crate) count: u64,
+    pub(crate) total_ms: u64,
+}
+
+struct Timed<T> {
+    subject: T,
+    start_nanos: u64,
+}
+
+#[derive(Default)]
+struct State {
+    /// The position of the entry being applied.
+    entry: Option<Timed<u64>>,
+    omitted: Vec<TurnQuarantine>,
+    turn: Option<Timed<Address>>,
+    /// Recent long turns with their durations, oldest first.
+    long_turns: VecDeque<(Timed<Address>, u64)>,
+}
+
+impl State {
+    fn forget_old_turns(&mut self, now_nanos: u64) {
+        let oldest = now_nanos.saturating_sub(WINDOW_SECONDS * 1_000 * MILLISECOND);
+        self.long_turns
+            .retain(|(turn, nanos)| turn.start_nanos + nanos >= oldest);
+    }
+}
+
+/// The activity of one replica's state machine.
+pub struct GroupWatch {
+    pub(crate) group: ShardId,
+    pub(crate) quarantine: QuarantinedTurns,
+    clock: Arc<dyn Clock>,
+    state: Mutex<State>,
+}
+
+impl GroupWatch {
+    fn timed<T>(&self, subject: T) -> Timed<T> {
+        Timed {
+            subject,
+            start_nanos: self.clock.monotonic_nanos(),
+        }
+    }
+
+    pub(super) fn begin_entry(&self, unit: u64, omitted: Vec<TurnQuarantine>) {
+        let mut state = lock(&self.state);
+        (state.entry, state.omitted) = (Some(self.timed(unit)), omitted);
+    }
+
+    pub(super) fn end_entry(&self) {
+        lock(&self.state).entry = None;
+    }
+
+    pub(crate) fn stall(&self) -> Option<Stall> {
+        let state = lock(&self.state);
+        let (entry, now_nanos) = (state.entry.as_ref()?, self.clock.monotonic_nanos());
+        let nanos = now_nanos.saturating_sub(entry.start_nanos);
+        let is_culprit =
+            |turn: &&Timed<Address>| now_nanos.saturating_sub(turn.start_nanos) >= STALL_NANOS / 2;
+        (nanos >= STALL_NANOS).then(|| Stall {
+            unit: entry.subject,
+            seconds: nanos / (1_000 * MILLISECOND),
+            culprit: state
+                .turn
+                .as_ref()
+                .filter(is_culprit)
+                .map(|turn| turn.subject.clone()),
+        })
+    }
+
+    /// Returns the worker whose long turns have taken the most time recently, if that time is significant.
+    pub(crate) fn long_turns(&self) -> Option<LongTurns> {
+        let mut state = lock(&self.state);
+        state.forget_old_turns(self.clock.monotonic_nanos());
+        let mut workers = BTreeMap::<Address, (u64, u64, &Address)>::new();
+        for (Timed { subject, .. }, nanos) in &state.long_turns {
+            let (total, count, last) = workers
+                .entry(subject.without_key())
+                .or_insert((0, 0, subject));
+            (*total, *count, *last) = (*total + nanos, *count + 1, subject);
+        }
+        let (total, count, instance) = workers.into_values().max()?;
+        (count >= HOG_TURNS && total >= HOG_NANOS).then(|| LongTurns {
+            instance: instance.clone(),
+            count,
+            total_ms: total / MILLISECOND,
+        })
+    }
+}
+
+impl TurnMonitor for GroupWatch {
+    fn enter(&self, target: &Address) -> bool {
+        let mut state = lock(&self.state);
+        state.turn = Some(self.timed(target.clone()));
+        !state.omitted.iter().any(|turn| turn.covers(target))
+    }
+
+    fn leave(&self) {
+        let mut state = lock(&self.state);
+        let Some(turn) = state.turn.take() else {
+            return;
+        };
+        let now_nanos = self.clock.monotonic_nanos();
+        let nanos = now_nanos.saturating_sub(turn.start_nanos);
+        if nanos >= LONG_TURN_NANOS {
+            state.forget_old_turns(now_nanos);
+            state.long_turns.push_back((turn, nanos));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicU64, Ordering};
+
+    use transport::{ClusterId, Incarnation, Namespace};
+
+    use super::*;
+
+    #[derive(Default)]
+    struct ManualClock(AtomicU64);
+
+    impl Clock for ManualClock {
+        fn unix_nanos(&self) -> u64 {
+            0
+        }
+
+        fn monotonic_nanos(&self) -> u64 {
+            self.0.load(Ordering::Relaxed) * MILLISECOND
+        }
+    }
+
+    fn watched() -> (Arc<GroupWatch>, impl Fn(u64)) {
+        let clock = Arc::new(ManualClock::default());
+        let watch = Watchdog::new(clock.clone(), Vec::new(), Arc::default()).watch(ShardIdentity {
+            cluster: ClusterId([1; 16]),
+            shard: ShardId(0),
+            incarnation: Incarnation(1),
+            shard_count: 1,
+        });
+        (watch, move |ms| {
+            clock.0.fetch_add(ms, Ordering::Relaxed);
+        })
+    }
+
+    fn address(text: &str) -> Address {
+        Address::parse(Namespace::default(), text).unwrap()
+    }
+
+    #[test]
+    fn a_stall_blames_only_a_turn_that_has_run_for_long() {
+        let (watch, pass) = watched();
+        watch.begin_entry(9, vec!["0:9:default/Job/2".parse().unwrap()]);
+        assert!(!watch.enter(&address("Job/2")));
+        watch.leave();
+        pass(4_000);
+        assert!(watch.enter(&address("Job/1")));
+        assert_eq!(watch.stall(), None);
+        pass(1_000);
+        assert_eq!(watch.stall().unwrap().culprit, None);
+        pass(2_000);
+        let (unit, seconds, culprit) = (9, 7, Some(address("Job/1")));
+        assert_eq!(
+            watch.stall(),
+            Some(Stall {
+                unit,
+                seconds,
+                culprit
+            })
+        );
+        watch.end_entry();
+        assert_eq!(watch.stall(), None);
+    }
+
+    #[test]
+    fn long_turns_add_up_by_worker_and_are_forgotten() {
+        let (watch, pass) = watched();
+        for (target, ms) in [
+            ("Job/1", 400),
+            ("Job/2", 400),
+            ("Other/1", 900),
+            ("Job/1", 10),
+            ("Job/3", 400),
+        ] {
+            assert_eq!(watch.long_turns(), None);
+            watch.enter(&address(target));
+            pass(ms);
+            watch.leave();
+        }
+        let (instance, count, total_ms) = (address("Job/3"), 3, 1_200);
+        assert_eq!(
+            watch.long_turns(),
+            Some(LongTurns {
+                instance,
+                count,
+                total_ms
+            })
+        );
+        pass(10_000);
+        assert_eq!(watch.long_turns(), None);
+    }
+}

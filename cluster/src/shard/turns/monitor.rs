@@ -1,0 +1,46 @@
+//! Tells the node whose script is running, and omits the turns that an operator has quarantined.
+
+use transport::Address;
+
+use crate::codes;
+use crate::record::Failure;
+use crate::shard::Records;
+
+/// Observes the script code that a shard runs.
+pub trait TurnMonitor: Send + Sync {
+    /// Announces a turn of an instance, or the `key` function of a worker. Returns false if it is quarantined and must
+    /// not run. That changes the state, so all replicas must return the same.
+    fn enter(&self, target: &Address) -> bool;
+
+    /// Announces the end of that code.
+    fn leave(&self);
+}
+
+impl Records {
+    /// Returns whether the script of `target` may run. [`Records::leave_script`] must follow.
+    pub(super) fn enter_script(&self, target: &Address) -> bool {
+        let monitor = self.monitor.as_ref();
+        monitor.is_none_or(|monitor| monitor.enter(target))
+    }
+
+    pub(super) fn leave_script(&self) {
+        if let Some(monitor) = &self.monitor {
+            monitor.leave();
+        }
+    }
+
+    /// Charges the current command for script code that ran outside a turn.
+    pub(in crate::shard) fn charge(&mut self, instructions: u64) {
+        if vm::semantics::meters_all_work(self.semantics) {
+            self.spent = self.spent.saturating_add(instructions);
+        }
+    }
+}
+
+/// Returns the error that takes the place of quarantined code.
+pub(super) fn quarantined() -> Failure {
+    Failure::new(
+        codes::QUARANTINED,
+        "an operator quarantined this turn because it did not end; it has not run",
+    )
+}

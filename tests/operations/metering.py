@@ -1,0 +1,170 @@
+#!/usr/bin/env python3
+"""Finds operations whose CPU time outgrows their metered cost.
+
+Each probe is one turn that runs until it ends or reaches a limit. Its CPU time on the apply threads is compared with
+that of an empty loop under the same limits. The probes are generated: every built-in that a script can reach, on large
+values, and every combination of a scope, an operation of the scheduler and a shape of program.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import http.client
+import itertools
+import json
+import re
+import select
+import statistics
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from testbed import HOST, Failure, Testbed, main, run
+
+# Built-ins cost the same in each call, so a fraction of the default limits is enough to measure them.
+SMALL_LIMITS = {"turn_instructions": 100_000, "turn_allocated_bytes": (64 << 20) // 100, "turn_regex_steps": 100_000}
+
+SCOPES = {
+    "none": "f()",
+    "attempt": "attempt(f, { retry: { attempts: 3 } })",
+    "saga": "saga(async undo => { undo(() => {}); await f(); })",
+    "step": "step('s' + n, f)",
+    "race": "race([f, () => sleep(1e6)])",
+}
+OPERATIONS = {
+    "return": "await n",
+    "throw": "await n; throw Object.assign(new Error('no'), { passing: false })",
+    "call": "await call('Ledger', { n })",
+    "send": "send('Ledger', { n })",
+    "sleep": "await sleep(1e6)",
+    "until": "await until(() => turn >= n); turn++",
+    "timer": "timers.push(setTimeout(() => {}, 1e6)); if (n % 2) clearTimeout(timers[n >> 1])",
+    "uuid": "crypto.randomUUID(); Date.now()",
+}
+SHAPES = {
+    "deep": "const down = n => scope(n, async () => { await n; await (n < 4000 ? down(n + 1) : work(n)); }); await down(0);",
+    "deep, busy": "const down = n => scope(n, async () => { await n; work(n).catch(() => {}); await down(n + 1); }); "
+    "await down(0);",
+    "wide": "await Promise.allSettled(Array.from({ length: 4000 }, (_, n) => scope(n, () => work(n))));",
+    "wide, cancelled": "await race([() => Promise.all(Array.from({ length: 4000 }, (_, n) => scope(n, () => work(n)))), "
+    "async () => {}]);",
+    "long": "for (let n = 0; ; n++) { scope(n, () => work(n)).catch(() => {}); await n; }",
+}
+
+
+@dataclass(frozen=True)
+class Probe:
+    name: str
+    worker: str
+    message: dict[str, Any]
+
+
+class Node:
+    """A single node with a script. It is replaced if a probe does not end."""
+
+    def __init__(self, testbed: Testbed, troupe: Path, script: Path, limits: dict[str, int]) -> None:
+        self.testbed, self.troupe, self.script, self.limits = testbed, troupe, script, limits
+        self.keys = itertools.count()
+        self.start()
+
+    def start(self) -> None:
+        name = f"node-{len(self.testbed.servers)}"
+        limits: dict[str, Any] = {f"limits.{limit}": value for limit, value in self.limits.items()}
+        self.server = self.testbed.start_node(name, [self.troupe], shards=1, **limits).await_ready()
+        run(self.troupe, "deploy", self.script, "--url", self.server.url)
+        self.connection = http.client.HTTPConnection(HOST, self.server.port, timeout=120)
+
+    def cpu_ms(self) -> float:
+        nanos = 0
+        for task in Path(f"/proc/{self.server.pid}/task").iterdir():
+            with contextlib.suppress(OSError):
+                if (task / "comm").read_text().startswith("apply"):
+                    nanos += int((task / "schedstat").read_text().split()[0])
+        return nanos / 1e6
+
+    def measure(self, probe: Probe, limit_ms: float = 60_000) -> float:
+        """Returns the CPU time of a probe, which is cut off at about `limit_ms`."""
+        path, before = f"/v1/workers/{probe.worker}/instances/{next(self.keys)}", self.cpu_ms()
+        self.connection.request("POST", f"{path}/messages?wait=turn", json.dumps(probe.message))
+        while not select.select([self.connection.sock], [], [], 0.1)[0]:
+            if (used := self.cpu_ms() - before) > limit_ms:
+                self.server.kill()
+                self.start()
+                return used
+        response = self.connection.getresponse()
+        text, used = response.read(), self.cpu_ms() - before
+        if response.status in (400, 404):
+            raise Failure(f"{probe.name} did not run: {text!r}")
+        if probe.worker != "Probe":
+            run(self.troupe, "kill", "--all", probe.worker, "--url", self.server.url)
+        return used
+
+
+def built_ins(node: Node) -> Iterator[Probe]:
+    listed = run(node.troupe, "call", "Probe/list", "list", "--url", node.server.url)
+    for kind, owner, name, lists in json.loads(json.loads(listed)):
+        for values in lists:
+            title = f"{kind} {owner}{'.' * bool(name)}{name}({', '.join(values)})"
+            yield Probe(title, "Probe", {"type": "repeat", "args": [kind, owner, name, values]})
+
+
+def scheduler_script() -> tuple[str, list[Probe]]:
+    """Returns a script with a worker for each probe of the scheduler, and those probes."""
+    lines, probes = ['"use edition 2";', "export const Loop = act(class { run() { for (;;); } });"], []
+    for number, names in enumerate(itertools.product(SCOPES, OPERATIONS, SHAPES)):
+        scope, operation, shape = names
+        lines.append(
+            f"export const W{number} = act(async () => {{ await receive(); let turn = 0; const timers = []; "
+            f"const scope = (n, f) => {SCOPES[scope]}; const work = async n => {{ {OPERATIONS[operation]}; }}; "
+            f"{SHAPES[shape]} }});"
+        )
+        probes.append(Probe(f"scheduler {operation} in {scope} ({shape})", f"W{number}", {"type": "run"}))
+    return "\n".join(lines), probes
+
+
+def survey(node: Node, baseline: Probe, probes: list[Probe], options: argparse.Namespace) -> list[str]:
+    """Prints the slowest probes, and returns those that exceed the factor twice."""
+    probes = [probe for probe in probes if re.search(options.only, probe.name)]
+    if not probes:
+        return []
+    unit_ms = statistics.median(node.measure(baseline) for _ in range(5))
+    limit_ms = max(unit_ms * options.factor * 1.2, 500)
+    factors = {}
+    for probe in probes:
+        factor = node.measure(probe, limit_ms) / unit_ms
+        if options.factor < factor < limit_ms / unit_ms:
+            factor = min(factor, node.measure(probe, limit_ms) / unit_ms)
+        factors[probe.name] = factor
+        if factor > options.factor:
+            print(f"too slow: {probe.name}: {factor:.0f}", flush=True)
+    print(f"{len(probes)} probes; an empty loop takes {unit_ms:.1f} ms; the slowest, as multiples of that:")
+    for name in sorted(factors, key=factors.__getitem__, reverse=True)[:10]:
+        print(f"{factors[name]:8.1f}  {name}", flush=True)
+    return [name for name, factor in factors.items() if factor > options.factor]
+
+
+def test(testbed: Testbed) -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--troupe", type=Path, required=True)
+    parser.add_argument("--only", default="", help="a regular expression for the names of the probes to run")
+    parser.add_argument("--factor", type=float, default=30, help="the allowed multiple of the time of an empty loop")
+    options = parser.parse_args()
+    troupe = options.troupe.resolve()
+
+    node = Node(testbed, troupe, Path(__file__).with_name("metering_builtins.js"), SMALL_LIMITS)
+    probes = list(built_ins(node))
+    slow = survey(node, probes[0], probes, options)
+    node.server.kill()
+
+    source, probes = scheduler_script()
+    script = testbed.directory / "scheduler.js"
+    script.write_text(source)
+    slow += survey(Node(testbed, troupe, script, {}), Probe("loop", "Loop", {"type": "run"}), probes, options)
+    if slow:
+        raise Failure(f"{len(slow)} probes took more than {options.factor:g} times as long as an empty loop")
+
+
+if __name__ == "__main__":
+    main(test)
