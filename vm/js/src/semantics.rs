@@ -175,5 +175,9 @@ predicates! {
         redacts_jobs,
         /// A group stores each program once, in chunks that programs share, and unused programs can be removed.
         shares_programs,
+        /// Searches in the scheduler and in built-ins are limited, and work outside a turn counts towards fair shares.
+        meters_all_work,
+        /// The `labels` of an async worker read its state in place, instead of a copy of all of it.
+        reads_labels_in_place,
     }
 }
