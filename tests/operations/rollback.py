@@ -87,7 +87,8 @@ class Drill:
         """Places orders, and ships those from three steps ago, so that each saga outlives changes of the binary."""
         for order in range(self.placed, self.placed + ORDERS_PER_STEP):
             config = {"url": f"http://{self.bank.address}", "order": order}
-            self.client.insist("POST", "/v1/workers/Order/instances", {"key": str(order), "config": config}, f"p{order}")
+            start = {"key": str(order), "config": config}
+            self.client.insist("POST", "/v1/workers/Order/instances", start, f"p{order}")
         self.placed += ORDERS_PER_STEP
         self.ship(max(0, self.placed - 4 * ORDERS_PER_STEP))
 
