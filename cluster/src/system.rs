@@ -18,7 +18,8 @@ mod state;
 mod tests;
 
 pub use command::{
-    ActivateNames, DeployedBy, Initialise, NewGroup, SystemCommand, SystemEntry, SystemOutcome,
+    ActivateNames, Adoption, DeployedBy, Initialise, NewGroup, SystemCommand, SystemEntry,
+    SystemOutcome,
 };
 pub use job::{Job, JobRedaction, JobStatus, JobUpdate, NewJob};
 pub use pause::Pause;
@@ -93,6 +94,7 @@ impl System {
             SystemCommand::InitialiseGroups(first, groups) => {
                 members::initialise(&mut self.state, store, first, Some(*groups))
             }
+            SystemCommand::AdoptVoters(real) => shards::adopt_voters(&mut self.state, store, real),
             SystemCommand::RecordSplit(group) => shards::add_group(&mut self.state, store, group),
             SystemCommand::Join(member) => members::join(&mut self.state, store, member),
             SystemCommand::SetMemberState { node, state } => {

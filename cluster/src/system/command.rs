@@ -190,6 +190,21 @@ pub enum SystemCommand {
         /// How long timers remain held, in milliseconds.
         grace_ms: u64,
     },
+    /// Correct a group's entry in a shard map that has missed changes. Requires semantics version 5.
+    AdoptVoters(Adoption),
+}
+
+/// The real membership of a group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Adoption {
+    /// The group's first shard.
+    pub shard: ShardId,
+    /// The replicas that the sender found in the map, which makes a late command harmless.
+    pub listed: Vec<NodeId>,
+    /// The group's incarnation.
+    pub incarnation: Incarnation,
+    /// Its voters: each node with the number of its replica.
+    pub voters: Vec<(NodeId, u16)>,
 }
 
 /// A group as a split left it.

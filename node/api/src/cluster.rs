@@ -49,6 +49,9 @@ pub struct ClusterView {
     /// The scheduled backups, if the responding node is configured for them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupStatus>,
+    /// In the preview of a recovery of the system group: the URL of a node that has a newer copy than the responding one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recover_at: Option<String>,
 }
 
 impl ClusterView {
@@ -243,8 +246,10 @@ pub struct TransferRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RecoverRequest {
-    /// The name or id of the node whose replica becomes the basis of the recovered group.
-    pub from: String,
+    /// The name or id of the node whose replica becomes the basis of the recovered group. Default: the node with the
+    /// newest reachable copy or, for the system group, the responding node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from: Option<String>,
     /// Whether to perform the recovery. Default: false, which only returns the plan.
     #[serde(default)]
     pub confirmed: bool,

@@ -305,6 +305,7 @@ fn groups_config(config: &Config, http: SocketAddr) -> anyhow::Result<GroupsConf
     groups.cluster_limits.split_after_ms = split_after_ms;
     groups.driver_limits.split_cores = split_after_ms.map_or(0, |_| cores());
     groups.recover_system = config.recover_system;
+    groups.quarantine.clone_from(&config.quarantine);
     groups.log_limits.free_bytes_reserve = config.disk_reserve_mib << 20;
     groups.memory_limits.unflushed_bytes_max = config.unflushed_mib << 20;
     groups.set_round_trip(config.round_trip_ms);

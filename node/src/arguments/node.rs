@@ -206,6 +206,10 @@ pub struct NodeArguments {
     /// are permanently lost. Pass it for one start only; see `troupe cluster recover --help`
     #[arg(long)]
     pub recover_system: bool,
+    /// Suspend an instance instead of running the turn that stalls its group. `troupe doctor` prints the value; pass it
+    /// to every node. Can be repeated
+    #[arg(long, env = "TROUPE_QUARANTINE", value_name = "TURN")]
+    pub quarantine: Vec<server::config::TurnQuarantine>,
     /// Print the effective settings as TOML and exit
     #[arg(long)]
     pub print_config: bool,

@@ -169,6 +169,12 @@ predicates! {
         starts_or_sends,
         /// A client's message has a record while it waits for its worker's turn, so that the client can look it up.
         records_queued_messages,
+        /// Nodes tell each other where their logs end while a group has no quorum.
+        reports_log_ends,
+        /// After a recovery of the system group, the shard map adopts the real voters of each group.
+        adopts_voters,
+        /// A replica that moves within a zone replaces the old voter in one membership change.
+        swaps_voters,
         /// A restored cluster can start with its outgoing requests and timers paused.
         pauses_restores,
         /// The data of an erased instance can be removed from the reports of jobs.

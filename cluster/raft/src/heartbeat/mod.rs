@@ -4,6 +4,7 @@
 //! Delivery is best effort: the next heartbeat replaces a lost one.
 
 mod board;
+mod log_ends;
 mod report;
 
 use std::sync::Arc;
@@ -18,6 +19,7 @@ use crate::clock::NodeTime;
 use crate::rpc::{Endpoint, encoding, subscribe_with_retry};
 use crate::types::{QuarantineVote, QuarantineVotes};
 pub use board::{HeartbeatBoard, Leader, Process};
+pub use log_ends::{LogEnd, LogEnds};
 pub(crate) use report::agreed;
 pub use report::{Health, Heartbeat, Removal, Report, Seeking, ShardReport, SystemReport, Weight};
 

@@ -6,6 +6,7 @@ use cluster::store::GroupId;
 use serde::{Deserialize, Serialize};
 use transport::{ClusterId, Incarnation, ShardId};
 
+use super::log_ends::LogEnds;
 use crate::types::{NodeId, NodeInfo, Problem};
 
 /// A message that a node broadcasts to all nodes.
@@ -17,6 +18,8 @@ pub enum Heartbeat {
     Report(Report),
     /// A notice from the system leader to a removed node. Releases that do not know this variant ignore it.
     Removal(Removal),
+    /// The ends of the sender's logs. Requires semantics version 5.
+    LogEnds(LogEnds),
 }
 
 /// A notice to a removed node that still reports as a member.

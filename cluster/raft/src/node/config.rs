@@ -25,6 +25,8 @@ pub struct Config {
     pub recover_system: bool,
     /// Whether a later semantics version stays inactive until an operator finalizes the upgrade.
     pub hold_upgrade: bool,
+    /// The turns that an operator has ordered this node to omit.
+    pub quarantine: Vec<crate::types::TurnQuarantine>,
     /// The parameters of a cluster that this node forms.
     pub founding: Founding,
     /// Receives the startup progress.
@@ -67,6 +69,7 @@ impl Config {
             info,
             discovery,
             recover_system: false,
+            quarantine: Vec::new(),
             hold_upgrade: false,
             founding,
             startup: Startup::default(),

@@ -8,6 +8,7 @@ mod error;
 mod parts;
 mod ports;
 mod prepare;
+pub mod recovery;
 mod requests;
 mod start;
 pub mod startup;
@@ -37,7 +38,6 @@ use crate::leadership::transfer::{self, ClockRequirement};
 use crate::log::LogStatistics;
 use crate::payloads::PayloadStatistics;
 use crate::placement;
-use crate::replicas::system_recovery;
 use crate::replication::OutgoingStatistics;
 use crate::replication::repairs::RepairStatistics;
 use crate::routing::Router;
@@ -489,20 +489,22 @@ impl Groups {
         self.router().system_has_no_quorum()
     }
 
-    /// Recovers the system group from the local replica, with this node as its only member. The caller must first check
-    /// that it has no quorum.
+    /// Recovers the system group from the local replica, with this node as its only member. It skips the checks of
+    /// [`recovery::SystemRecovery::run`].
     ///
     /// # Errors
     /// `Unavailable` if this node does not become the leader.
     pub fn recover_system(&self) -> BoxFuture<'_, Result<(), ProposeError>> {
         Box::pin(async move {
             let parts = &self.inner.parts;
-            let unavailable = |reason: String| ProposeError::Unavailable { reason };
-            let recovered = parts.system.recover(&parts.replicas.info).await;
-            recovered.map_err(|error| unavailable(error.to_string()))?;
-            let led = system_recovery::await_leadership(&parts.router, LEADERSHIP_TIMEOUT).await;
-            self.report_soon();
-            led.map_err(|error| unavailable(error.to_string()))
+            let recovery = recovery::SystemRecovery {
+                system: Arc::clone(&parts.system),
+                replicas: Arc::clone(&parts.replicas),
+            };
+            let recovered = recovery.force().await;
+            recovered.map_err(|error| ProposeError::Unavailable {
+                reason: error.to_string(),
+            })
         })
     }
 
@@ -625,5 +627,3 @@ fn readers(groups: &[Arc<LocalGroup>]) -> impl Iterator<Item = Arc<dyn StateRead
 }
 
 const READY_PAUSE: Duration = Duration::from_millis(2);
-/// The time allowed for a recovered system group to elect its only member.
-const LEADERSHIP_TIMEOUT: Duration = Duration::from_secs(10);

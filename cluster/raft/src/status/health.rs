@@ -46,6 +46,7 @@ impl Overview {
                 .into_iter()
                 .flat_map(|list| list()),
         );
+        problems.extend(self.turns.problems());
         problems.sort_by_key(|problem| problem.is_warning);
         if problems.len() > PROBLEMS_MAX {
             let omitted = problems.split_off(PROBLEMS_MAX - 1);

@@ -6,6 +6,7 @@ pub(crate) mod copies;
 mod health;
 mod overview;
 mod redundancy;
+mod turns;
 
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ pub use copies::GroupCopy;
 pub(crate) use overview::Overview;
 pub use overview::ProblemSource;
 pub use redundancy::Redundancy;
+pub(crate) use turns::TurnStatus;
 
 /// The status of a shard. All but its id and its load are those of its group.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -16,6 +16,7 @@ use crate::access::AllowList;
 use crate::object_storage::{Policy, Recipients};
 use crate::secrets;
 use crate::telemetry::LogFormat;
+pub use cluster_raft::types::TurnQuarantine;
 pub use normalize::expand_home;
 
 /// The highest allowed value of `message_kib_max`. Shards reject larger messages.
@@ -137,6 +138,9 @@ pub struct Config {
     /// Whether to recover the system group from this node at startup. Cannot be set in a file.
     #[serde(skip)]
     pub recover_system: bool,
+    /// The turns to omit, because they stall their groups. Cannot be set in a file.
+    #[serde(skip)]
+    pub quarantine: Vec<TurnQuarantine>,
 }
 
 impl Default for Config {
@@ -185,6 +189,7 @@ impl Default for Config {
             snapshot_mib_per_second: 64,
             limits: None,
             recover_system: false,
+            quarantine: Vec::new(),
         }
     }
 }

@@ -216,6 +216,7 @@ fn view_of(system: &SystemState, status: &Status) -> ClusterView {
         replicas: system.settings.replicas,
         nodes: nodes.collect(),
         backup: None,
+        recover_at: None,
         groups: groups(&status.shards),
         shards: status
             .shards

@@ -142,6 +142,7 @@ mod tests {
             groups: Vec::new(),
             shards: Vec::new(),
             backup: None,
+            recover_at: None,
         }
     }
 

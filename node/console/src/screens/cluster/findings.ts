@@ -31,7 +31,7 @@ const FIXES: Record<string, string> = {
 
 function ofResponder({ removed, off_bus, waits }: Cluster): Finding[] {
   if (removed) {
-    const fix = "The data below is out of date. Use another node, and start this one with an empty data directory.";
+    const fix = "The data below is out of date. Use another node. After a recovery, keep this node's data directory.";
     return [{ severity: "danger", title: "This node was removed from the cluster", fix }];
   }
   if (off_bus) {

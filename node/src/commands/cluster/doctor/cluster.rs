@@ -169,6 +169,11 @@ fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
             "service",
             "start a process that provides it, or add capacity; `troupe services` shows who is listening",
         ),
+        "turn" if problem.warning => (
+            "turn",
+            "to stop a worker that delays others, use `troupe pause --all NAME` or `troupe kill --all NAME`",
+        ),
+        "turn" => ("turn", "see the error code's page"),
         "secrets" => ("secrets", "correct the file on that node"),
         "certificate" => (
             "certificate",
@@ -225,7 +230,7 @@ fn obstacle(view: &ClusterView) -> Option<Check> {
     const CHECK: &str = "node";
     let waits = view.waits.as_deref();
     if view.removed {
-        let hint = "stop it, then move its data directory away or pass another --data; it will join as a new node";
+        let hint = "if you removed it, start it with another --data; otherwise keep its data and restart it";
         return Some(Check::bad(CHECK, waits.unwrap_or_default(), hint));
     }
     if view.off_bus {

@@ -110,6 +110,7 @@ pub(in crate::commands) fn settings(arguments: &NodeArguments) -> anyhow::Result
     config.hold_upgrade |= arguments.hold_upgrade;
     config.open |= arguments.open;
     config.recover_system = arguments.recover_system;
+    config.quarantine.clone_from(&arguments.quarantine);
     config.normalized()
 }
 
