@@ -42,7 +42,7 @@ impl Replicas {
                     self.report.trigger();
                 }
                 Err(error) => {
-                    tracing::error!(%shard, %error, "failed to open a replica that the shard map lacks")
+                    tracing::error!(%shard, %error, "failed to open a replica that the shard map lacks");
                 }
             }
         }
