@@ -10,8 +10,12 @@ use crate::tasks::table::Cancellation;
 use js::codes::CANCELLED;
 use js::data::value::{NodeId, Value};
 use js::error::{ScriptError, Trap};
+use js::image::Class;
 use js::image::layout::{coroutine, scope, wait};
 use js::machine::standard::Event;
+
+/// The cost of reading a node that is unlikely to be in the processor's cache, in steps of a search.
+const NODE_STEPS: usize = 16;
 
 impl<'p> Scheduler<'_, 'p> {
     /// Handles a request to cancel the instance.
@@ -98,7 +102,8 @@ impl<'p> Scheduler<'_, 'p> {
                 .slot(coroutine::SCOPE)
                 .as_node()
         };
-        let mut suspended = table.suspended.clone();
+        let mut suspended = self.calls_to_examine(scope);
+        self.machine.spend_on_scan(NODE_STEPS * suspended.len())?;
         suspended.retain(|call| {
             self.is_suspended(*call) && self.is_within(scope_of(self, *call), scope)
         });
@@ -110,6 +115,43 @@ impl<'p> Scheduler<'_, 'p> {
         }
         self.changes.table.cancellations[at].suspended = suspended;
         self.withdraw_waits(scope, Value::Node(error))
+    }
+
+    /// Returns the calls that may be suspended within a scope. It forgets those of them that have ended, so that
+    /// the scopes of a recursion do not each examine all the calls inside them.
+    fn calls_to_examine(&mut self, scope: Option<NodeId>) -> Vec<NodeId> {
+        let (machine, changes) = (&*self.machine, &mut *self.changes);
+        let calls = &mut changes.table.suspended;
+        let is_generator = |call: &NodeId| machine.node(*call).class == Class::AsyncGenerator;
+        // A generator works for whichever scope asks it. Any other call is younger than its scope.
+        let Some(scope) = scope.filter(|_| {
+            js::semantics::meters_all_work(machine.semantics)
+                && !*changes
+                    .has_generator
+                    .get_or_insert_with(|| calls.iter().any(is_generator))
+        }) else {
+            return calls.clone();
+        };
+        let (mut younger, mut kept, mut earlier) = (Vec::new(), 0, changes.earlier_calls);
+        let (first, all) = (scope.index(), calls.as_mut_slice());
+        for at in 0..all.len() {
+            let call = all[at];
+            if call.index() > first {
+                if !matches!(
+                    machine.coroutine_state(call),
+                    coroutine::AWAITING | coroutine::RETURNING
+                ) {
+                    earlier -= usize::from(at < changes.earlier_calls);
+                    continue;
+                }
+                younger.push(call);
+            }
+            all[kept] = call;
+            kept += 1;
+        }
+        calls.truncate(kept);
+        changes.earlier_calls = earlier;
+        younger
     }
 
     fn withdraw_waits(&mut self, scope: Option<NodeId>, error: Value<'p>) -> Result<(), Trap> {

@@ -103,6 +103,10 @@ struct Changes {
     changed_waits: Vec<NodeId>,
     /// The promises that this turn has rejected before they had a listener.
     rejected: Vec<NodeId>,
+    /// The number of suspended calls at the start of the table's list that are from earlier turns.
+    earlier_calls: usize,
+    /// Whether that list has an async generator, if known.
+    has_generator: Option<bool>,
     /// The scope of the handler that this turn's message has started.
     new_handler: Option<NodeId>,
     has_finished_handler: bool,
@@ -135,6 +139,8 @@ impl Changes {
             inheritance: None,
             changed_waits: Vec::new(),
             rejected: Vec::new(),
+            earlier_calls: table.map_or(0, |table| table.suspended.len()),
+            has_generator: None,
             new_handler: None,
             has_finished_handler: false,
             is_input_final: false,

@@ -145,7 +145,12 @@ impl<'s, 'p> Scheduler<'s, 'p> {
                 Some(terms) if terms.word == wait::CALL => self.follow_call_listeners(promise),
                 _ => self.changes.changed_waits.push(promise),
             },
-            Event::Suspended(call) => self.changes.table.suspended.push(call),
+            Event::Suspended(call) => {
+                if let Some(has_generator) = &mut self.changes.has_generator {
+                    *has_generator |= self.machine.node(call).class == Class::AsyncGenerator;
+                }
+                self.changes.table.suspended.push(call);
+            }
             Event::Rejected(promise) => self.changes.rejected.push(promise),
             Event::Settled(_) | Event::Cancelled(_) => {}
         }
@@ -304,8 +309,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     /// Removes the calls that are no longer suspended, and sorts the others. Of the calls that the previous turn left
     /// sorted, only those whose nodes this turn has modified can have resumed.
     fn prune_suspended(&mut self) {
-        let earlier = self.setting.tasks;
-        let earlier = earlier.map_or(0, |tasks| tasks.table().suspended.len());
+        let earlier = self.changes.earlier_calls;
         let mut suspended = mem::take(&mut self.changes.table.suspended);
         let mut candidates = suspended.split_off(earlier.min(suspended.len()));
         suspended.sort_unstable_by_key(|call| call.index());
