@@ -93,7 +93,7 @@ pub fn share(reader: &dyn StateRead) -> Result<Option<u64>, QueryError> {
 /// Returns the names that have a backlog or are paused.
 pub fn backlogs(reader: &dyn StateRead) -> Result<BTreeMap<Address, Backlog>, QueryError> {
     let mut all = BTreeMap::<Address, Backlog>::new();
-    for (name, lane) in lanes(reader)? {
+    for (name, lane) in lanes(reader)?.filter(|(_, lane)| lane.queued() > 0) {
         all.entry(name).or_default().lane = Some(lane);
     }
     for (name, messages) in backlog(reader)? {

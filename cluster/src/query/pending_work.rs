@@ -75,8 +75,10 @@ fn has_free_lane(reader: &dyn StateRead) -> Result<bool, QueryError> {
             .any(|(worker, control)| worker == name && control.is_paused)
     };
     let lanes = isolation::rows::<Option<Address>, LaneRecord>(reader, keys::LANES)?;
-    Ok(lanes.iter().any(|(name, _)| {
-        name.as_ref()
-            .is_none_or(|name| !is_paused(name) && !has_quota(name.namespace()))
+    Ok(lanes.iter().any(|(name, lane)| {
+        lane.queued() > 0
+            && name
+                .as_ref()
+                .is_none_or(|name| !is_paused(name) && !has_quota(name.namespace()))
     }))
 }

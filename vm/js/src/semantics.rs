@@ -173,5 +173,7 @@ predicates! {
         meters_all_work,
         /// The `labels` of an async worker read its state in place, instead of a copy of all of it.
         reads_labels_in_place,
+        /// After a long turn, the worker's next job runs in the background even if it arrives a little later.
+        remembers_long_turns,
     }
 }

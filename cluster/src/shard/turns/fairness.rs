@@ -21,6 +21,9 @@ use crate::shard::{Outbox, Records, ShardError, Workers};
 /// If a turn exceeds this many command budgets (about 10 ms), the worker's further jobs run in the background.
 const LONG_TURN_SHARES: u64 = 5;
 
+/// How long an empty lane stays after such a turn, so that a loop around `sleep` also runs in the background.
+const LONG_TURN_LINGER_MS: u64 = 1_000;
+
 /// The instructions that a client's message spends on its worker's backlog when it is deferred: a few light turns.
 const CATCH_UP_INSTRUCTIONS: u64 = 2_000;
 
@@ -84,8 +87,19 @@ impl Outbox {
         self.is_paused(name) || self.is_stopping(name)
     }
 
+    /// Returns whether a lane is empty, and only kept because its last turn was long.
+    fn lingers(&self, record: &LaneRecord) -> bool {
+        record.has_long_turns
+            && record.queued() == 0
+            && self.records.now_ms < record.since_ms + LONG_TURN_LINGER_MS
+            && vm::semantics::remembers_long_turns(self.records.semantics)
+    }
+
     fn can_run(&self, lane: &Lane, record: &LaneRecord) -> bool {
         let Some(name) = lane else { return true };
+        if self.lingers(record) {
+            return false;
+        }
         let is_exempt = !record.is_worker || record.first < record.drain_until;
         !self.is_suspended(name) && (is_exempt || !self.records.is_over_quota(name))
     }
@@ -259,14 +273,15 @@ impl Workers {
     }
 
     /// Sets a timer for the next second if deferred jobs wait for a quota of turns to reset, or for a worker-wide stop
-    /// to expire. When the timer fires, the leader checks whether the jobs can run.
+    /// or an empty lane to expire. When the timer fires, the leader checks whether the jobs can run.
     pub(in crate::shard) fn arm_lane_timer(&mut self) {
         let outbox = &self.outbox;
         let now_ms = outbox.records.now_ms;
-        let mut names = outbox.lanes.iter().filter_map(|(lane, _)| lane.as_ref());
-        let waiting = names.find(|name| {
+        let waiting = outbox.lanes.iter().find_map(|(lane, record)| {
+            let name = lane.as_ref()?;
             let quota = outbox.records.quotas.get(name.namespace());
-            quota.is_some_and(|quota| quota.is_throttled(now_ms)) || outbox.is_stopping(name)
+            let is_throttled = quota.is_some_and(|quota| quota.is_throttled(now_ms));
+            (is_throttled || outbox.is_stopping(name) || outbox.lingers(record)).then_some(name)
         });
         if let Some(name) = waiting.cloned() {
             let due_ms = (now_ms / 1000 + 1) * 1000;

@@ -148,6 +148,9 @@ impl Meter {
     /// Returns the pause after a slice of queued work. A short slice means that there is ordinary queued work, which
     /// must not wait.
     fn overrun_backoff(&self, cost: Cost) -> Option<Duration> {
+        if cost.instructions == 0 {
+            return None;
+        }
         let (mut measured, time) = (lock(&self.measurements), Duration::from_nanos(cost.nanos));
         measured.overruns = if time < OVERRUN || cost.instructions < OVERRUN_INSTRUCTIONS {
             0

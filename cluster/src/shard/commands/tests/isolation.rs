@@ -202,6 +202,22 @@ fn long_turns_of_one_entry_are_spread_over_slices() {
 }
 
 #[test]
+fn a_job_shortly_after_a_long_turn_runs_in_the_background() {
+    let mut bench = bench();
+    send_json(&mut bench, "Slow/a", "{}");
+    assert!(drain(&mut bench, 10));
+    assert!(query::backlogs(bench.shard.store()).unwrap().is_empty());
+    send_json(&mut bench, "Slow/a", "{}");
+    assert_eq!(states(&bench, "Slow/a"), ["1"]);
+    assert!(drain(&mut bench, 10));
+    assert_eq!(states(&bench, "Slow/a"), ["2"]);
+    bench.advance(2_000);
+    assert!(drain(&mut bench, 10));
+    send_json(&mut bench, "Slow/a", "{}");
+    assert_eq!(states(&bench, "Slow/a"), ["3"]);
+}
+
+#[test]
 fn batches_from_several_shards_share_one_budget() {
     let mut bench = bench();
     let batches = (1..=6)
