@@ -21,7 +21,7 @@ fn deploy(cluster: &Cluster, version: usize, padding: &str) -> String {
         "const Part = act(async () => {version});
          export const Job = act(async () => {{
            await receive();
-           return Promise.all([1, 2, 3, 4, 5, 6].map(() => spawn(Part, null, { result: true })));
+           return Promise.all([1, 2, 3, 4, 5, 6].map(() => spawn(Part, null, {{ result: true }})));
          }}); // {padding}"
     );
     let deployed = cluster.deploy(&[("job.js", &source)]);
