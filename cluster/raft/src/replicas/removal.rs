@@ -27,7 +27,7 @@ impl Replicas {
                 continue;
             }
             let is_removed = match self.open.group(shard) {
-                Some(local) => self.close_if_removed(&local, assignment).await,
+                Some(local) => self.close_if_removed(state, &local, assignment).await,
                 None => self.is_stored(shard) && self.is_obsolete(shard).await,
             };
             if is_removed && let Err(error) = self.delete(shard, assignment).await {
@@ -37,14 +37,21 @@ impl Replicas {
     }
 
     /// Closes an unassigned replica once its group no longer needs it. Returns whether it did.
-    async fn close_if_removed(&self, local: &LocalGroup, assignment: &ShardAssignment) -> bool {
+    async fn close_if_removed(
+        &self,
+        state: &SystemState,
+        local: &LocalGroup,
+        assignment: &ShardAssignment,
+    ) -> bool {
         let since = {
             let mut unwanted = self.unwanted.lock().unwrap_or_else(PoisonError::into_inner);
             *unwanted.entry(local.id).or_insert_with(Instant::now)
         };
-        let is_member = assignment.incarnation <= local.incarnation
-            && local.group.members().1.contains(&self.local().0);
-        if is_member
+        // A replica that an outdated map lacks may be the newest copy, and reports no members just after it opens.
+        let may_be_needed = assignment.incarnation <= local.incarnation
+            && (self.router.may_have_outdated_map(state)
+                || local.group.members().1.contains(&self.local().0));
+        if may_be_needed
             && (since.elapsed() < UNASSIGNED_TIMEOUT
                 || !self.has_assigned_leader(local.id, assignment))
         {
