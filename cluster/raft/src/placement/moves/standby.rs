@@ -20,10 +20,13 @@ pub(super) fn is_needed(group: &Group, known: LocalAssignment<'_>, added: Replic
     let mut voters: Vec<NodeId> = group.members().0.into_iter().map(NodeId).collect();
     let was_safe = state.zones.keeps_quorum(&voters);
     voters.push(NodeId(added.node()));
+    // A node that has just joined may get a replica before it has recorded its zone.
+    let is_unknown =
+        !state.zones.0.is_empty() && !state.zones.0.contains_key(&NodeId(added.node()));
     swaps_voters(state.semantics)
         && known.assignment.replicas.len() >= state.settings.replicas as usize
         && was_safe
-        && !state.zones.keeps_quorum(&voters)
+        && (is_unknown || !state.zones.keeps_quorum(&voters))
 }
 
 /// Returns the learners that the shard map lists.
