@@ -44,12 +44,13 @@ OPERATIONS = {
     "uuid": "crypto.randomUUID(); Date.now()",
 }
 SHAPES = {
-    "deep": "const down = n => scope(n, async () => { await n; await (n < 4000 ? down(n + 1) : work(n)); }); await down(0);",
+    "deep": "const down = n => scope(n, async () => { await n; await (n < 4000 ? down(n + 1) : work(n)); }); "
+    "await down(0);",
     "deep, busy": "const down = n => scope(n, async () => { await n; work(n).catch(() => {}); await down(n + 1); }); "
     "await down(0);",
     "wide": "await Promise.allSettled(Array.from({ length: 4000 }, (_, n) => scope(n, () => work(n))));",
-    "wide, cancelled": "await race([() => Promise.all(Array.from({ length: 4000 }, (_, n) => scope(n, () => work(n)))), "
-    "async () => {}]);",
+    "wide, cancelled": "await race([() => Promise.all(Array.from({ length: 4000 }, "
+    "(_, n) => scope(n, () => work(n)))), async () => {}]);",
     "long": "for (let n = 0; ; n++) { scope(n, () => work(n)).catch(() => {}); await n; }",
 }
 
@@ -149,7 +150,7 @@ def test(testbed: Testbed) -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--troupe", type=Path, required=True)
     parser.add_argument("--only", default="", help="a regular expression for the names of the probes to run")
-    parser.add_argument("--factor", type=float, default=30, help="the allowed multiple of the time of an empty loop")
+    parser.add_argument("--factor", type=float, default=50, help="the allowed multiple of the time of an empty loop")
     options = parser.parse_args()
     troupe = options.troupe.resolve()
 

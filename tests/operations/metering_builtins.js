@@ -19,7 +19,7 @@ const VALUES = {
   digits: "1".repeat(SIZE * 10),
   spaces: " ".repeat(SIZE * 10),
   array: numbers(),
-  holes: new Array(SIZE * 10),
+  holes: Object.assign([], { length: SIZE * 10 }),
   texts: Array(15).fill("a".repeat(SIZE * 10 - 1) + "b"),
   object: Object.fromEntries(numbers().map(at => [`k${at}`, at])),
   chain: chain(),

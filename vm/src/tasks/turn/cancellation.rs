@@ -14,9 +14,6 @@ use js::image::Class;
 use js::image::layout::{coroutine, scope, wait};
 use js::machine::standard::Event;
 
-/// The cost of reading a node that is unlikely to be in the processor's cache, in steps of a search.
-const NODE_STEPS: usize = 16;
-
 impl<'p> Scheduler<'_, 'p> {
     /// Handles a request to cancel the instance.
     pub(super) fn cancel_self(&mut self) -> Result<(), Trap> {
@@ -103,7 +100,6 @@ impl<'p> Scheduler<'_, 'p> {
                 .as_node()
         };
         let mut suspended = self.calls_to_examine(scope);
-        self.machine.spend_on_scan(NODE_STEPS * suspended.len())?;
         suspended.retain(|call| {
             self.is_suspended(*call) && self.is_within(scope_of(self, *call), scope)
         });
