@@ -64,6 +64,9 @@ impl Deployment {
         scripts: &Scripts,
         programs: &[Deployed],
     ) -> Result<Vec<ObsoleteView>, GatewayError> {
+        if scripts.prunes && !self.gateway.supports(vm::semantics::tracks_projects) {
+            return Err(self.gateway.needs_upgrade("`--prune`"));
+        }
         for each in programs {
             if (scripts.prunes || scripts.is_whole_project) && each.project_name().is_none() {
                 return Err(GatewayError::BadRequest(format!(
@@ -222,6 +225,10 @@ impl Deployment {
         programs: &[Deployed],
         pruned: Vec<String>,
     ) -> Result<(), GatewayError> {
+        // During a held upgrade, the log must stay readable for the previous release, which has no origins.
+        if !self.gateway.supports(vm::semantics::tracks_projects) {
+            return Ok(());
+        }
         let system = self.gateway.system();
         let mut changes: Vec<_> = pruned.into_iter().map(|name| (name, None)).collect();
         for each in programs {
