@@ -139,6 +139,8 @@ class Drill:
         accounts = ACCOUNTS.read_text().replace("daemon: true", f'daemon: true, retention: "{self.revision + 1}d"')
         cluster.command("deploy", "--migrate", self.write(ACCOUNTS.name, accounts))
         self.trade()
+        # This logs a plan that moves no async run, which the old release must be able to apply.
+        self.expect_refusal(FINALIZE, "deploy", "--migrate", orders)
         self.expect_refusal(FINALIZE, "deploy", "--migrate", "--restart", orders)
         self.expect_refusal(FINALIZE, "deploy", self.second_edition())
         idle = 'export const Idle = act(async () => {}, { idle: "1h", onIdle: "complete" });'
