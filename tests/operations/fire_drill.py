@@ -168,6 +168,12 @@ class Drill:
         self.cluster.command("kill", "Quote/unanswered")
         self.await_quiet("killing the caller")
 
+    def suspend_run(self) -> None:
+        """The run stays suspended, so that the dashboard has data for it."""
+        self.cluster.command("deploy", Path(__file__).with_name("buggy.js"))
+        self.cluster.command("start", "Buggy")
+        self.await_firing("starting a run with a bug", TroupeRunsSuspended=None)
+
     def check_rules(self) -> None:
         """Every rule evaluates, and the nodes export every metric that the rules use."""
         for group in self.prometheus.get("rules")["groups"]:
@@ -227,6 +233,7 @@ def run_drill(testbed: Testbed, troupe: Path) -> None:
         drill.stall_service()
         workload.stop()
         workload.verify()
+        drill.suspend_run()
         drill.check_rules()
         drill.check_dashboard()
 
