@@ -14,6 +14,7 @@ import json
 import resource
 import socket
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from memory import MemoryGuard
@@ -23,6 +24,8 @@ from transfers import Transfers
 
 WAITING_CLIENTS = 2000
 SILENT_CLIENTS = 200
+# Fewer than a node's spare connections, so that it interrupts no handshake.
+CONNECTING_MAX = 24
 # Their events need more than twice the node's budget.
 SLOW_READERS = 300
 IMAGES = 10
@@ -50,27 +53,30 @@ def await_service(cluster: Cluster, node: Server) -> None:
     until(f"{node.name} to be in service", lambda: cluster.request(node, "GET", CHART_PROBE)[0] == 200)
 
 
-def hold(cluster: Cluster, path: str, accept: str) -> socket.socket:
-    """Sends a request to the first node, and reads nothing."""
+def hold(cluster: Cluster, path: str) -> socket.socket:
+    """Requests a stream from the first node, and reads nothing."""
     plain = socket.socket()
     plain.settimeout(30)
     plain.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
     plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     plain.connect((HOST, cluster.nodes[0].port))
     client = cluster.tls.wrap_socket(plain, server_hostname=HOST)
-    headers = {"Host": HOST, "Accept": accept, **cluster.authorization}
+    headers = {"Host": HOST, "Accept": "text/event-stream", **cluster.authorization}
     lines = [f"GET {path} HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items()), "", ""]
     client.sendall("\r\n".join(lines).encode())
     return client
 
 
+def hold_all(cluster: Cluster, clients: contextlib.ExitStack, path: str, count: int) -> list[socket.socket]:
+    with ThreadPoolExecutor(CONNECTING_MAX) as pool:
+        return [clients.enter_context(client) for client in pool.map(hold, [cluster] * count, [path] * count)]
+
+
 def crowd(cluster: Cluster) -> None:
     node = cluster.nodes[0]
     cluster.command("start", "Waiter", "--key", "1")
-    path = "/v1/workers/Waiter/instances/1/result?wait=60000"
     with contextlib.ExitStack() as clients:
-        for _ in range(WAITING_CLIENTS):
-            last = clients.enter_context(hold(cluster, path, "*/*"))
+        last = hold_all(cluster, clients, "/v1/workers/Waiter/instances/1/outbox", WAITING_CLIENTS)[-1]
         if not (response := last.recv(4096)).startswith(b"HTTP/1.1 429"):
             raise Failure(f"the last waiting client got {response!r}")
         for _ in range(SILENT_CLIENTS):
@@ -88,8 +94,7 @@ def slow_readers(cluster: Cluster) -> None:
     cluster.command("start", "Images", "--key", "1")
     until("the images", lambda: '"done"' in cluster.request(node, "GET", "/v1/workers/Images/instances/1/result")[1])
     with contextlib.ExitStack() as clients:
-        for _ in range(SLOW_READERS):
-            clients.enter_context(hold(cluster, OUTBOX, "text/event-stream"))
+        hold_all(cluster, clients, OUTBOX, SLOW_READERS)
         reader = clients.enter_context(contextlib.closing(cluster.connect(node)))
         reader.request("GET", OUTBOX, headers={"Accept": "text/event-stream", **cluster.authorization})
         lines = reader.getresponse().read().decode().splitlines()

@@ -104,6 +104,7 @@ impl Protocol for ShardProtocol {
             | Command::Activate(_)
             | Command::Erase(_)
             | Command::Prune(_)
+            | Command::RemovePrograms(_)
             | Command::DiscardDeadLetter(_)
             | Command::Dismiss(_)
             | Command::RemovePrograms(_)
