@@ -86,7 +86,8 @@ class Drill:
     def place(self, orders: Sequence[int], delay: str | None, timeout: str) -> None:
         for order in orders:
             config = {"id": order, "ledger": f"http://{self.ledger.address}", "delay": delay, "timeout": timeout}
-            self.client.insist("POST", "/v1/workers/Order/instances", {"key": str(order), "config": config}, f"place-{order}")
+            start = {"key": str(order), "config": config}
+            self.client.insist("POST", "/v1/workers/Order/instances", start, f"place-{order}")
 
     def release(self, orders: Sequence[int]) -> None:
         for order in orders:
