@@ -21,7 +21,6 @@ pub mod limits;
 pub mod message;
 pub mod placement;
 mod program;
-mod program_store;
 pub mod query;
 pub mod record;
 pub mod replay;

@@ -1,5 +1,7 @@
 //! Verifies a program before the system group or a shard stores it.
 
+pub(crate) mod storage;
+
 use crate::codes;
 use crate::engine::script;
 use crate::entries::outcome::Rejection;

@@ -80,84 +80,75 @@ impl System {
             SystemCommand::InstallProgram { program } => {
                 programs::write(&self.state, store, program)
             }
-            SystemCommand::RemovePrograms(ids) => Ok(crate::program_store::remove(store, ids, 0)?),
+            SystemCommand::RemovePrograms(ids) => {
+                Ok(crate::program::storage::remove(store, ids, 0)?)
+            }
             _ => Ok(()),
         }
     }
 
     fn apply_command(&mut self, command: &SystemCommand) -> Result<(), Rejection> {
-        let store = &mut *self.store;
+        use SystemCommand as Command;
+        let (current, store) = (&mut self.state, &mut *self.store);
         match command {
-            SystemCommand::Initialise(first) => {
-                members::initialise(&mut self.state, store, first, None)
+            Command::Initialise(first) => members::initialise(current, store, first, None),
+            Command::InitialiseGroups(first, groups) => {
+                members::initialise(current, store, first, Some(*groups))
             }
-            SystemCommand::InitialiseGroups(first, groups) => {
-                members::initialise(&mut self.state, store, first, Some(*groups))
+            Command::AdoptVoters(real) => shards::adopt_voters(current, store, real),
+            Command::RecordSplit(group) => shards::add_group(current, store, group),
+            Command::Join(member) => members::join(current, store, member),
+            Command::SetMemberState { node, state } => {
+                members::set_state(current, store, *node, *state)
             }
-            SystemCommand::AdoptVoters(real) => shards::adopt_voters(&mut self.state, store, real),
-            SystemCommand::RecordSplit(group) => shards::add_group(&mut self.state, store, group),
-            SystemCommand::Join(member) => members::join(&mut self.state, store, member),
-            SystemCommand::SetMemberState { node, state } => {
-                members::set_state(&mut self.state, store, *node, *state)
+            Command::SetZone { node, zone } => {
+                members::set_zone(current, store, *node, zone.as_ref())
             }
-            SystemCommand::SetZone { node, zone } => {
-                members::set_zone(&mut self.state, store, *node, zone.as_ref())
+            Command::Remove { node } => members::remove(current, store, *node),
+            Command::Configure(settings) => members::configure(current, settings),
+            Command::Assign { shard, replicas } => shards::assign(current, store, *shard, replicas),
+            Command::ShardCreated { shard } => shards::created(current, store, *shard),
+            Command::BeginMove { step, reason } => {
+                shards::begin_move(current, store, *step, *reason)
             }
-            SystemCommand::Remove { node } => members::remove(&mut self.state, store, *node),
-            SystemCommand::Configure(settings) => members::configure(&mut self.state, settings),
-            SystemCommand::Assign { shard, replicas } => {
-                shards::assign(&mut self.state, store, *shard, replicas)
-            }
-            SystemCommand::ShardCreated { shard } => {
-                shards::created(&mut self.state, store, *shard)
-            }
-            SystemCommand::BeginMove { step, reason } => {
-                shards::begin_move(&mut self.state, store, *step, *reason)
-            }
-            SystemCommand::EndMove { step, done } => {
-                shards::end_move(&mut self.state, store, *step, *done)
-            }
-            SystemCommand::InstallProgram { program } => {
-                programs::install(&mut self.state, store, program)
-            }
-            SystemCommand::ActivateNames(change) => {
-                programs::activate(&mut self.state, store, change)
-            }
-            SystemCommand::Recover {
+            Command::EndMove { step, done } => shards::end_move(current, store, *step, *done),
+            Command::InstallProgram { program } => programs::install(current, store, program),
+            Command::ActivateNames(change) => programs::activate(current, store, change),
+            Command::Recover {
                 shard,
                 incarnation,
                 from,
-            } => shards::recover(&mut self.state, store, (*shard, *incarnation), *from),
-            SystemCommand::RaiseSemantics { to } => members::raise_semantics(&mut self.state, *to),
-            SystemCommand::SetPlacements(placements) => {
-                shards::set_placements(&mut self.state, store, placements)
+            } => shards::recover(current, store, (*shard, *incarnation), *from),
+            Command::RaiseSemantics { to } => members::raise_semantics(current, *to),
+            Command::SetPlacements(placements) => {
+                shards::set_placements(current, store, placements)
             }
-            SystemCommand::RecordReplica {
+            Command::RecordReplica {
                 shard,
                 node,
                 number,
             } => {
-                replicas::record(&mut self.state, store, (*shard, *node), *number);
+                replicas::record(current, store, (*shard, *node), *number);
                 Ok(())
             }
-            SystemCommand::RecordDeployer(deploy) => {
-                programs::record_deployer(&mut self.state, store, deploy);
+            Command::RecordDeployer(deploy) => {
+                programs::record_deployer(current, store, deploy);
                 Ok(())
             }
-            SystemCommand::SetOrigins(namespace, origins) => {
-                programs::set_origins(&mut self.state, store, namespace, origins)
+            Command::SetOrigins(namespace, origins) => {
+                programs::set_origins(current, store, namespace, origins)
             }
-            SystemCommand::RemovePrograms(ids) => programs::remove(&mut self.state, store, ids),
-            SystemCommand::EndPause { grace_ms } => {
-                let timers_from_ms = self.state.time_ms.saturating_add(*grace_ms);
-                pause::end(&mut self.state.pause, store, timers_from_ms);
+            Command::RemovePrograms(ids) => programs::remove(current, store, ids),
+            Command::EndPause { grace_ms } => {
+                let timers_from_ms = current.time_ms.saturating_add(*grace_ms);
+                pause::end(&mut current.pause, store, timers_from_ms);
                 Ok(())
             }
-            SystemCommand::StartJob(job) => jobs::start(&mut self.state, store, job),
-            SystemCommand::UpdateJob(update) => jobs::update(&mut self.state, store, update),
-            SystemCommand::RedactJob(job) => jobs::redact(&mut self.state, store, job),
-            SystemCommand::CancelJob(id) => {
-                jobs::cancel(&mut self.state, store, *id);
+            Command::StartJob(job) => jobs::start(current, store, job),
+            Command::UpdateJob(update) => jobs::update(current, store, update),
+            Command::RedactJob(job) => jobs::redact(current, store, job),
+            Command::CancelJob(id) => {
+                jobs::cancel(current, store, *id);
                 Ok(())
             }
         }

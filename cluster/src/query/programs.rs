@@ -10,7 +10,7 @@ use crate::engine::script;
 use crate::keys::{self, QueryError, decode};
 use crate::limits::PAGE_ROWS_MAX;
 use crate::message::ProgramId;
-use crate::program_store;
+use crate::program::storage;
 use crate::record::NameRecord;
 use crate::store::{StateRead, successor};
 
@@ -19,7 +19,7 @@ pub fn installed_program(
     reader: &dyn StateRead,
     program: ProgramId,
 ) -> Result<Option<Bytes>, QueryError> {
-    program_store::read(reader, program)
+    storage::read(reader, program)
 }
 
 /// Returns the version of the system state with which the shard's group has stored a program, if it has.
@@ -27,7 +27,7 @@ pub fn shared_program_version(
     reader: &dyn StateRead,
     program: ProgramId,
 ) -> Result<Option<u64>, QueryError> {
-    program_store::version(reader, program)
+    storage::version(reader, program)
 }
 
 /// Returns the last `count` different programs of every name that was ever deployed.

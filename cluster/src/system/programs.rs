@@ -12,8 +12,8 @@ use crate::codes;
 use crate::entries::outcome::Rejection;
 use crate::keys;
 use crate::message::ProgramId;
+use crate::program::{self, storage};
 use crate::store::{StateRead, StateStore};
-use crate::{program, program_store};
 
 pub(super) fn install(
     state: &mut SystemState,
@@ -47,7 +47,7 @@ pub(super) fn write(
 ) -> Result<(), SystemError> {
     let id = ProgramId(*blake3::hash(bytes).as_bytes());
     if vm::semantics::shares_programs(state.semantics) {
-        program_store::write(store, id, bytes, 0)?;
+        storage::write(store, id, bytes, 0)?;
         store.delete(&keys::program(id));
     } else {
         store.put(&keys::program(id), bytes.clone());
@@ -169,5 +169,5 @@ pub(super) fn set_origins(
 }
 
 pub(super) fn read(store: &dyn StateRead, id: ProgramId) -> Result<Option<Bytes>, SystemError> {
-    Ok(program_store::read(store, id)?)
+    Ok(storage::read(store, id)?)
 }

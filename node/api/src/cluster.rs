@@ -2,6 +2,7 @@
 
 pub(crate) mod clock;
 pub(crate) mod groups;
+pub(crate) mod pause;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

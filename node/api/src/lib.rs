@@ -16,7 +16,6 @@ mod isolation;
 mod jobs;
 mod json;
 mod messages;
-mod pause;
 mod problem;
 mod programs;
 mod reactive;
@@ -33,6 +32,7 @@ pub use calls::{
 };
 pub use cluster::clock::{AdvanceClock, ClockView};
 pub use cluster::groups::{GroupView, ShardRange, SplitRequest, SplitView};
+pub use cluster::pause::{RequestCount, RequestCountPage, ResumeCluster, ResumedCluster};
 pub use cluster::{
     BackupStatus, ClusterView, LaggingReplicaView, NodeProblem, NodeView, PlacementView,
     RebalanceRequest, RebalanceView, RecoverRequest, RecoveryView, ReleasedBackup, ReplicaView,
@@ -59,7 +59,6 @@ pub use json::JsonText;
 pub use messages::{
     Accepted, MessageView, Outcome, StoryMessage, StoryView, TerminationView, WebhookReceipt,
 };
-pub use pause::{RequestCount, RequestCountPage, ResumeCluster, ResumedCluster};
 pub use problem::Problem;
 pub use programs::{
     Accept, ChangedStates, DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView,

@@ -107,7 +107,6 @@ impl Protocol for ShardProtocol {
             | Command::RemovePrograms(_)
             | Command::DiscardDeadLetter(_)
             | Command::Dismiss(_)
-            | Command::RemovePrograms(_)
             | Command::ChannelAcked(_)
             // Backups, recovery and the upkeep of the group.
             | Command::Cut(_)

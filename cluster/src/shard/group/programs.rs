@@ -5,10 +5,11 @@ use transport::ShardId;
 use super::ShardGroup;
 use crate::entries::command::{InstallShared, RemovePrograms};
 use crate::entries::outcome::Outcome;
+use crate::keys;
 use crate::message::ProgramId;
+use crate::program::storage;
 use crate::shard::ShardError;
 use crate::store::{SharedStore, StateRead, StateStore};
-use crate::{keys, program_store};
 
 impl ShardGroup {
     fn store_of(&self, shard: ShardId) -> SharedStore {
@@ -24,7 +25,7 @@ impl ShardGroup {
             Ok(id) => id,
             Err(rejection) => return Ok(Outcome::Rejected(rejection)),
         };
-        program_store::write(
+        storage::write(
             &mut self.store_of(self.first),
             id,
             &install.program,
@@ -43,7 +44,7 @@ impl ShardGroup {
             self.each()
                 .all(|shard| !shard.workers.outbox.programs.is_active(*id))
         });
-        program_store::remove(&mut self.store_of(self.first), &programs, removal.version)?;
+        storage::remove(&mut self.store_of(self.first), &programs, removal.version)?;
         for id in programs {
             self.remove_copies(id)?;
             // A cached program would hide its absence on some replicas.
@@ -67,7 +68,7 @@ impl ShardGroup {
 
     /// Gives the programs to the group that a split creates.
     pub(super) fn share_programs_with(&mut self, first: ShardId) -> Result<(), ShardError> {
-        Ok(program_store::copy(
+        Ok(storage::copy(
             &mut self.store_of(self.first),
             &mut self.store_of(first),
         )?)
@@ -80,7 +81,7 @@ impl ShardGroup {
     /// Fails if the store fails.
     pub fn merge_programs(&mut self) -> Result<(), ShardError> {
         for shard in self.shards().skip(1) {
-            program_store::transfer(
+            storage::transfer(
                 &mut self.store_of(ShardId(shard)),
                 &mut self.store_of(self.first),
             )?;

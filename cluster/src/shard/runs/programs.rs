@@ -14,8 +14,8 @@ use crate::engine::{Engine, Program, WorkerFacts};
 use crate::entries::outcome::Rejection;
 use crate::keys::{self, decode};
 use crate::message::ProgramId;
+use crate::program::storage;
 use crate::program::{check_semantics, invalid};
-use crate::program_store;
 use crate::record::{NameRecord, Tick};
 use crate::shard::ShardError;
 use crate::store::{StateRead, StateStore};
@@ -81,13 +81,13 @@ impl Programs {
         if let Some(program) = self
             .engine
             .loaded(id)
-            .filter(|_| matches!(program_store::version(store, id), Ok(Some(_))))
+            .filter(|_| matches!(storage::version(store, id), Ok(Some(_))))
         {
             self.cache(id, Arc::clone(&program));
             return Ok(Some(program));
         }
         let key = keys::program(id);
-        let Some(bytes) = program_store::read(store, id)? else {
+        let Some(bytes) = storage::read(store, id)? else {
             return Ok(None);
         };
         let program = self

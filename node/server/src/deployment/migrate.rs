@@ -185,6 +185,23 @@ impl Deployment {
         Ok(migrations)
     }
 
+    /// During an upgrade no async run can migrate, so all would be restarted, and would repeat their side effects.
+    fn check_restart(
+        &self,
+        name: &Address,
+        new: &Program,
+        options: &MigrationOptions,
+    ) -> Result<(), GatewayError> {
+        let is_async = new
+            .worker(name.name())
+            .is_some_and(vm::WorkerDefinition::is_async);
+        if options.restart && is_async && !self.gateway.supports(vm::semantics::checks_migrations) {
+            let subject = format!("the migration of the async worker `{}`", name.name());
+            return Err(self.gateway.needs_upgrade(&subject));
+        }
+        Ok(())
+    }
+
     async fn migrate_worker(
         &self,
         name: &Address,
@@ -206,16 +223,7 @@ impl Deployment {
             return Ok(None);
         }
         check_pairs(&olds, name.name(), &options.pairs)?;
-        // No async run can migrate yet, so all would be restarted, and would repeat their side effects.
-        if options.restart
-            && new
-                .worker(name.name())
-                .is_some_and(vm::WorkerDefinition::is_async)
-            && !self.gateway.supports(vm::semantics::checks_migrations)
-        {
-            let subject = format!("the migration of the async worker `{}`", name.name());
-            return Err(self.gateway.needs_upgrade(&subject));
-        }
+        self.check_restart(name, new, options)?;
         let semantics = self.gateway.system().semantics;
         let paths = olds.into_iter().map(|(program, old)| {
             let plan = plan(&old, new, name.name(), options)?.for_semantics(semantics);
