@@ -39,7 +39,7 @@ fn versions_share_their_storage_and_survive_a_split_and_a_restore() {
         deploy(&cluster, version, &padding);
         run(&cluster, &format!("start Job --key {version}"));
     }
-    run(&cluster, "cluster split 0");
+    run(&cluster, "cluster split 0 --yes");
     assert_eq!(run(&cluster, "call Job/0 1"), json!(vec![0; 6]));
     let directory = tempfile::tempdir().unwrap();
     let backup = directory.path().join("all.backup");
