@@ -66,7 +66,7 @@ const ARGUMENTS = ["text", "wide", "digits", "spaces", "array", "holes", "object
 
 function functionsOf(object) {
   const names = Object.getOwnPropertyNames(object).filter(name => name !== "constructor");
-  return names.filter(name => typeof Object.getOwnPropertyDescriptor(object, name).value === "function");
+  return names.filter(name => typeof Object.getOwnPropertyDescriptor(object, name)?.value === "function");
 }
 
 /** Lists every operation that the global object leads to, with the values to try it on. */
