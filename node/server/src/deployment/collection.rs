@@ -22,7 +22,8 @@ use crate::gateway::{Consistency, GatewayError};
 const POLL_EVERY: Duration = Duration::from_secs(2);
 /// The time after which a pass is repeated without a deploy, because runs have ended and history has expired.
 const REPEAT_AFTER: Duration = Duration::from_secs(6 * 3600);
-/// The pause after a pass, as a multiple of its duration.
+/// A pass that takes longer than this is followed by a pause, as a multiple of the excess.
+const SHORT_PASS: Duration = Duration::from_secs(10);
 const PAUSE_FACTOR: u32 = 10;
 /// The time for which a program that serves no name yet belongs to a deploy in progress.
 const DEPLOY_MS_MAX: u64 = 3_600_000;
@@ -57,7 +58,7 @@ pub fn collect_programs(deployment: &Arc<Deployment>) -> JoinHandle<()> {
                 Ok(()) => done = Some((deploy, started)),
                 Err(error) => tracing::debug!(%error, "cannot collect programs; retrying"),
             }
-            sleep(started.elapsed() * PAUSE_FACTOR).await;
+            sleep(started.elapsed().saturating_sub(SHORT_PASS) * PAUSE_FACTOR).await;
         }
     })
 }

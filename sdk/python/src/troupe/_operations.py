@@ -187,7 +187,7 @@ class Operations:
         request = _write("POST", to.messages_path(), query, encode(message, "message"), key)
         request.wait = MESSAGE_WAIT_SECONDS
         response = yield from self._exchange(request, deadline)
-        if response.status == 200 and response.has_waited:
+        if response.status == 200:
             return convert(response.value, adapter, "reply")
         view = yield from self._follow(request, response.value["message"], deadline)
         if outcome := view.get("outcome"):

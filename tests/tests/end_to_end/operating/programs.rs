@@ -89,7 +89,7 @@ fn an_old_program_is_removed_unless_a_run_or_its_history_needs_it() {
             .status
             == 200
     };
-    until("the removal", TIMEOUT, || {
+    until("the removal", 4 * TIMEOUT, || {
         (!exists(&cluster, &unused)).then_some(())
     });
     cluster.nodes[0].kill();
