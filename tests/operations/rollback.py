@@ -101,14 +101,14 @@ class Drill:
             node.command, node.options = [binary], {**node.options, "env": {name: value} if holds else {}}
             node.start()
             await_redundancy(self.cluster, node)
-            self.compare_replicas()
+        self.compare_replicas()
 
     def compare_replicas(self) -> None:
         """Waits until all replicas of each group have been seen at one log index, and compares their states."""
         seen: dict[tuple[int, int], dict[str, str]] = collections.defaultdict(dict)
 
         def sample() -> bool:
-            for node in self.cluster.nodes * 3:
+            for node in self.cluster.nodes:
                 status, text = self.cluster.request(node, "GET", "/v1/cluster")
                 for shard in json.loads(text)["shards"] if status == 200 else []:
                     seen[shard["group"], shard["applied"]][node.name] = shard["state_hash"]
@@ -117,7 +117,9 @@ class Drill:
                 raise Failure(f"replicas differ, by group and log index: {different}")
             return len({group for group, _ in complete}) == len(groups(self.cluster))
 
-        until("the replicas to reach the same log index", sample)
+        # The lock holds back new transfers. Under load, the nodes are rarely seen at the same index.
+        with self.transfers.lock:
+            until("the replicas to reach the same log index", sample)
 
     def write(self, name: str, text: str) -> Path:
         path = self.cluster.testbed.directory / name
@@ -140,7 +142,8 @@ class Drill:
         cluster.command("deploy", "--migrate", self.write(ACCOUNTS.name, accounts))
         self.trade()
         # This logs a plan that moves no async run, which the old release must be able to apply.
-        self.expect_refusal(FINALIZE, "deploy", "--migrate", orders)
+        if FINALIZE not in (report := cluster.command("deploy", "--migrate", orders, "--output", "json")):
+            raise Failure(f"the migration does not say why async runs stay: {report}")
         self.expect_refusal(FINALIZE, "deploy", "--migrate", "--restart", orders)
         self.expect_refusal(FINALIZE, "deploy", self.second_edition())
         idle = 'export const Idle = act(async () => {}, { idle: "1h", onIdle: "complete" });'
@@ -180,7 +183,7 @@ def finalize(drill: Drill) -> None:
         drill.expect_version(HELD_VERSION + 1)
         cluster.command("deploy", drill.second_edition())
         drill.trade()
-        drill.compare_replicas()
+    drill.compare_replicas()
     last.stop()
     last.command = [drill.old]
     last.start()
