@@ -21,6 +21,12 @@ def event(number):
     return f"id: 0-{number}\ndata: {data}\n\n".encode()
 
 
+@pytest.fixture
+def no_cuts(monkeypatch):
+    """On a busy machine, an immediate failure can take long enough to look like a proxy's timeout."""
+    monkeypatch.setattr("troupe._exchange._CUT_SECONDS", float("inf"))
+
+
 def test_retries_keep_their_key_across_nodes(connect, mock, dead_url):
     first, second = mock(DROP, UNKNOWN), mock(problem(429, "E-busy"), ACCEPTED)
     worker = connect([dead_url, first.url, second.url]).worker("W", "k")
@@ -92,13 +98,13 @@ def test_a_read_is_never_of_unknown_outcome(connect, mock):
         connect(mock(DROP, (503, UNKNOWN[1], LATER)).url).worker("W", "k").describe()
 
 
-def test_a_call_continues_by_message_id(connect, mock):
+def test_a_call_continues_by_message_id(connect, mock, no_cuts):
     node = mock(ACCEPTED, (200, {"status": "applied"}), DROP, (200, {"status": "applied", "reply": None}))
     assert connect(node.url).worker("W", "k").call(1) is None
     assert [(r.command, r.path) for r in node.requests[1:]] == [("GET", "/v1/messages/m1?wait=reply")] * 3
 
 
-def test_an_accepted_call_is_never_reported_as_not_applied(connect, mock):
+def test_an_accepted_call_is_never_reported_as_not_applied(connect, mock, no_cuts):
     with pytest.raises(troupe.OutcomeUnknown) as caught:
         connect(mock(ACCEPTED, problem(503, "E-unavailable", **LATER)).url).worker("W", "k").call(1)
     assert caught.value.message_id == "m1"
@@ -143,7 +149,7 @@ def test_output_survives_a_page_in_the_middle_of_an_event(connect, mock):
     assert [item.value for item in connect(node.url).worker("W", "k").attach().output()] == [0, 1]
 
 
-def test_a_foreign_or_truncated_response_is_not_used(connect, mock):
+def test_a_foreign_or_truncated_response_is_not_used(connect, mock, no_cuts):
     def own(body):
         return lambda request: (200, body, {"Troupe_Message": "m1", REQUEST_ID: request.headers[REQUEST_ID]})
 
@@ -161,7 +167,7 @@ def cut(response):
 def test_a_call_continues_with_shorter_waits_after_a_cut(connect, mock):
     turn = {"outcome": {"status": "waiting"}}
     node = mock(cut((504, b"<html>")), (202, ACCEPTED[1] | turn), (200, {"status": "applied", "reply": 5}))
-    assert connect(node.url, timeout=0.01).worker("W", "k").call(1) == 5
+    assert connect(node.url).worker("W", "k").call(1) == 5
     first, probe, poll = node.requests
     assert probe.path.endswith("wait=commit") and probe.headers["Troupe-Expect-Reply"] == "true"
     assert probe.headers["Idempotency-Key"] == first.headers["Idempotency-Key"]

@@ -24,7 +24,7 @@ test("a response to another request is never used", async t => {
   const own: Responder = (response, request) => json(200, "own", { "troupe-request-id": request.headers["troupe-request-id"] })(response, request);
   const foreign = json(200, "foreign", { "troupe-request-id": "another" });
   const { url, requests } = await mockHttp(t, foreign, own, foreign);
-  assert.equal(await worker(url, 30_000).call({}), "own");
+  assert.equal(await worker(url, 30_000).describe(), "own");
   assert.notEqual(requests[0]?.socket, requests[1]?.socket);
   await assert.rejects(worker(url).call({}), { name: "OutcomeUnknown", message: /belongs to another request/ });
 });

@@ -99,7 +99,7 @@ test("a call continues by message id after a 202", async t => {
 
 test("a long wait that is cut off does not use up the time for retries", async t => {
   const late: Responder = response => void setTimeout(() => response.destroy(), 1200);
-  const { url } = await mockHttp(t, hangUp, late, json(200, 7));
+  const { url } = await mockHttp(t, problem(503, "E-unavailable"), late, json(200, 7));
   assert.equal(await connect({ url, retryForMs: 1000 }).worker("A").call({}), 7);
 });
 
