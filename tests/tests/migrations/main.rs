@@ -147,3 +147,9 @@ fn the_oracle_finds_the_wrong_moves_that_flags_allow() {
 fn a_wrong_replay_of_the_current_program_excuses_no_difference() {
     assert!(!run(3473, 1, true).contains_key("wrong"));
 }
+
+/// The edit moves a payment and makes it smaller, so that a later one would pay for some of its lines again.
+#[test]
+fn a_request_that_has_moved_and_changed_counts_as_changed() {
+    assert!(!run(4712, 1, true).contains_key("wrong"));
+}

@@ -88,6 +88,16 @@ impl Finding {
         )
     }
 
+    /// Returns whether the replay has sent this removed request at another point, and only with other contents.
+    pub(super) fn is_replaced_in(&self, all: &[Finding]) -> bool {
+        let skipped = || {
+            all.iter()
+                .filter(|other| other.kind() == DifferenceKind::Skipped && other.name == self.name)
+        };
+        skipped().next().is_some()
+            && !skipped().any(|other| other.difference.would.ends_with(&self.difference.did))
+    }
+
     pub(super) fn kind(&self) -> DifferenceKind {
         self.difference.kind
     }

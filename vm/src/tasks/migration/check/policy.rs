@@ -52,13 +52,15 @@ impl Policy {
             && !self.remainders[side].mentions(name)
     }
 
-    fn is_harmless(&self, finding: &Finding) -> bool {
+    fn is_harmless(&self, finding: &Finding, all: &[Finding]) -> bool {
         let is_settled =
             self.is_between_messages || self.remainders[0].digest == self.remainders[1].digest;
         match finding.kind() {
             DifferenceKind::Output | DifferenceKind::Timer => true,
             DifferenceKind::Removed => {
-                is_settled || finding.is_minor || self.is_over(1, &finding.name)
+                is_settled
+                    || finding.is_minor
+                    || (self.is_over(1, &finding.name) && !finding.is_replaced_in(all))
             }
             DifferenceKind::Skipped => {
                 is_settled || finding.is_minor || self.is_over(0, &finding.name)
@@ -103,7 +105,7 @@ impl Policy {
     pub(super) fn check(&self, findings: &[Finding]) -> Result<(), Blocker> {
         let serious = findings
             .iter()
-            .filter(|finding| self.is_strict || !self.is_harmless(finding));
+            .filter(|finding| self.is_strict || !self.is_harmless(finding, findings));
         let mut serious: Vec<&Difference> = serious.map(|finding| &finding.difference).collect();
         // Accepting that a retry may differ includes the difference itself.
         let retried: BTreeSet<&String> = serious
