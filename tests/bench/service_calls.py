@@ -63,6 +63,8 @@ def settled_executions(system: systems.System, steps: int) -> int:
     counts = [system.executions()]
 
     def is_settled() -> bool:
+        # Workflows advance in batches, so two counts in quick succession can be equal while some are in progress.
+        time.sleep(0.5)
         counts.append(system.executions())
         return counts[-1] == counts[-2] and counts[-1] % steps == 0
 
