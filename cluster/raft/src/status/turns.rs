@@ -19,7 +19,7 @@ const STALLED: &str = "E-turn-stalled";
 /// The kind of the problems in this module.
 const KIND: &str = "turn";
 
-/// What is known about another replica, for one order.
+/// The vote and progress of another replica for one quarantine order.
 #[derive(Debug, Clone, Copy)]
 struct Peer {
     node: NodeId,

@@ -157,7 +157,7 @@ struct Live<S> {
     is_closed: bool,
 }
 
-/// What a stream does after a read.
+/// The next action of a stream after a read.
 enum Step {
     /// Send the events in `Live::ready`.
     Send,
