@@ -52,10 +52,10 @@ def test(testbed: Testbed) -> None:
     client = Client(cluster)
     alone = measure("alone", client, options.seconds)
     cluster.command("start", "Busy", "--key", "1")
-    measure("while the busy worker starts", client, 3)
+    measure("until the busy worker backs off", client, 10)
+    until("`troupe doctor` to name the worker", lambda: "Busy delayed group 0" in doctor(cluster), 30)
     beside = measure("beside the busy worker", client, options.seconds)
     print(f"p99 is {beside / alone:.1f} times as high", flush=True)
-    until("`troupe doctor` to name the worker", lambda: "Busy delayed group 0" in doctor(cluster), 30)
     if beside > options.factor * alone:
         raise Failure(f"expected at most {options.factor:g} times")
 

@@ -74,6 +74,8 @@ pub struct Cost {
     pub nanos: u64,
     /// The VM instructions that the entry's last command executed.
     pub instructions: u64,
+    /// Whether the entry ran only instances that compute without end.
+    pub is_endless: bool,
 }
 
 /// The commands and outcomes of a kind of group, and their encoding.

@@ -270,10 +270,11 @@ impl Machine for ShardMachine {
         self.must_flush |= !omitted.is_empty();
         parts.watch.begin_entry(unit, omitted);
         let applied = group.apply(&entry);
-        parts.watch.end_entry();
+        let is_endless = parts.watch.end_entry();
         let applied = applied.map_err(MachineError::broken)?;
         let cost = Cost {
             instructions: applied.instructions,
+            is_endless,
             nanos: parts.clock.monotonic_nanos().saturating_sub(start_nanos),
         };
         self.must_flush |= cost.nanos >= SLOW_ENTRY_NANOS;

@@ -1,9 +1,9 @@
-//! Tracks which turns a replica omits on an operator's order.
+//! Tracks which turns a replica omits on an operator's request.
 //!
 //! The entry that stalls a group is already committed, so no later entry can change its result. Instead, a replica that
-//! starts with an order votes for it and waits before that entry. It omits the turn once every replica has voted, and
+//! starts with a request votes for it and waits before that entry. It omits the turn once every replica has voted, and
 //! runs it if one has already done so. The decision is stored with the entry and repeated in every heartbeat, so a
-//! replica that replays the log later follows it without an order.
+//! replica that replays the log later follows it without a request.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -24,17 +24,17 @@ const POLL: Duration = Duration::from_millis(50);
 
 #[derive(Default)]
 struct State {
-    /// The orders that this replica has voted for, and that are not decided.
+    /// The requests that this replica has voted for, and that are not decided.
     pending: Vec<TurnQuarantine>,
     decided: Vec<TurnQuarantine>,
-    /// The orders that came too late, because a replica has run the turn.
+    /// The requests that came too late, because a replica has run the turn.
     refused: Vec<TurnQuarantine>,
 }
 
 /// The quarantined turns of one replica.
 pub struct QuarantinedTurns {
     identity: ShardIdentity,
-    orders: Vec<TurnQuarantine>,
+    requests: Vec<TurnQuarantine>,
     votes: Arc<QuarantineVotes>,
     state: Mutex<State>,
 }
@@ -42,13 +42,15 @@ pub struct QuarantinedTurns {
 impl QuarantinedTurns {
     pub(crate) fn new(
         identity: ShardIdentity,
-        orders: &[TurnQuarantine],
+        requests: &[TurnQuarantine],
         votes: Arc<QuarantineVotes>,
     ) -> Self {
-        let own = orders.iter().filter(|order| order.group == identity.shard);
+        let own = requests
+            .iter()
+            .filter(|request| request.group == identity.shard);
         Self {
             identity,
-            orders: own.cloned().collect(),
+            requests: own.cloned().collect(),
             votes,
             state: Mutex::default(),
         }
@@ -58,14 +60,17 @@ impl QuarantinedTurns {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Reads the earlier decisions from a store that has applied `units` entries, and votes for the later orders.
+    /// Reads the earlier decisions from a store that has applied `units` entries, and votes for the later requests.
     pub(super) fn load(&self, store: &dyn StateRead, units: u64) -> Result<(), MachineError> {
         let decided: Vec<TurnQuarantine> = match store.get(KEY)? {
             Some(bytes) => encoding::decode(&bytes).map_err(MachineError::broken)?,
             None => Vec::new(),
         };
-        let open = self.orders.iter().filter(|order| !decided.contains(order));
-        let (pending, refused) = open.cloned().partition(|order| order.unit > units);
+        let open = self
+            .requests
+            .iter()
+            .filter(|request| !decided.contains(request));
+        let (pending, refused) = open.cloned().partition(|request| request.unit > units);
         *self.state() = State {
             pending,
             decided,
@@ -114,7 +119,10 @@ impl QuarantinedTurns {
 
     /// Returns whether an entry must wait for a decision.
     pub(super) fn holds(&self, unit: u64) -> bool {
-        self.state().pending.iter().any(|order| order.unit == unit)
+        self.state()
+            .pending
+            .iter()
+            .any(|request| request.unit == unit)
     }
 
     pub(super) async fn await_decision(&self, unit: u64) {
@@ -125,7 +133,7 @@ impl QuarantinedTurns {
 
     pub(crate) fn accept(&self, turn: &TurnQuarantine) {
         let mut state = self.state();
-        state.pending.retain(|order| order != turn);
+        state.pending.retain(|request| request != turn);
         if !state.decided.contains(turn) {
             tracing::warn!(%turn, "all replicas have agreed to quarantine a turn");
             state.decided.push(turn.clone());
@@ -134,7 +142,7 @@ impl QuarantinedTurns {
 
     pub(crate) fn refuse(&self, turn: &TurnQuarantine) {
         let mut state = self.state();
-        state.pending.retain(|order| order != turn);
+        state.pending.retain(|request| request != turn);
         state.refused.push(turn.clone());
     }
 

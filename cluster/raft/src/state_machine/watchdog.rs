@@ -15,12 +15,16 @@ const MILLISECOND: u64 = 1_000_000;
 /// An entry that has taken this long has stalled its group. No turn within the default limits takes so long.
 const STALL_NANOS: u64 = 5_000 * MILLISECOND;
 /// A turn of this length is noticed by the other workers of its group.
-const LONG_TURN_NANOS: u64 = 20 * MILLISECOND;
+const LONG_TURN_NANOS: u64 = 10 * MILLISECOND;
 /// How long such a turn is remembered, in seconds.
 pub(crate) const WINDOW_SECONDS: u64 = 10;
 /// A worker is reported if it has had this many long turns in the window, and they took this long together.
 const HOG_TURNS: u64 = 3;
 const HOG_NANOS: u64 = 1_000 * MILLISECOND;
+/// An instance computes without end once a series of long turns that it has caused itself has taken this long.
+const ENDLESS_NANOS: u64 = 3_000 * MILLISECOND;
+/// The gap that ends such a series, before and after that point. The second exceeds the pause that the pacer adds.
+const GAP_NANOS: [u64; 2] = [250 * MILLISECOND, 5_000 * MILLISECOND];
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
@@ -29,7 +33,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 /// The watches of a node's replicas, including those that are still applying their logs at startup.
 pub struct Watchdog {
     clock: Arc<dyn Clock>,
-    orders: Vec<TurnQuarantine>,
+    requests: Vec<TurnQuarantine>,
     votes: Arc<QuarantineVotes>,
     groups: Mutex<BTreeMap<ShardId, Weak<GroupWatch>>>,
 }
@@ -37,12 +41,12 @@ pub struct Watchdog {
 impl Watchdog {
     pub(crate) fn new(
         clock: Arc<dyn Clock>,
-        orders: Vec<TurnQuarantine>,
+        requests: Vec<TurnQuarantine>,
         votes: Arc<QuarantineVotes>,
     ) -> Arc<Self> {
         Arc::new(Self {
             clock,
-            orders,
+            requests,
             votes,
             groups: Mutex::default(),
         })
@@ -52,7 +56,7 @@ impl Watchdog {
     pub(crate) fn watch(&self, identity: ShardIdentity) -> Arc<GroupWatch> {
         let watch = Arc::new(GroupWatch {
             group: identity.shard,
-            quarantine: QuarantinedTurns::new(identity, &self.orders, Arc::clone(&self.votes)),
+            quarantine: QuarantinedTurns::new(identity, &self.requests, Arc::clone(&self.votes)),
             clock: Arc::clone(&self.clock),
             state: Mutex::default(),
         });
@@ -97,11 +101,38 @@ struct State {
     entry: Option<Timed<u64>>,
     omitted: Vec<TurnQuarantine>,
     turn: Option<Timed<Address>>,
+    /// Whether all turns of the entry belonged to instances that compute without end. `None` before its first turn.
+    is_endless: Option<bool>,
+    series: BTreeMap<Address, Series>,
     /// Recent long turns with their durations, oldest first.
     long_turns: VecDeque<(Timed<Address>, u64)>,
 }
 
+/// Consecutive long turns that an instance has caused itself.
+#[derive(Default)]
+struct Series {
+    total_nanos: u64,
+    end_nanos: u64,
+}
+
+impl Series {
+    fn is_endless(&self) -> bool {
+        self.total_nanos > ENDLESS_NANOS
+    }
+}
+
 impl State {
+    /// Adds a turn to its instance's series, and returns whether the instance computes without end.
+    fn extend_series(&mut self, turn: &Timed<Address>, now_nanos: u64) -> bool {
+        self.series.retain(|_, series| {
+            turn.start_nanos < series.end_nanos + GAP_NANOS[usize::from(series.is_endless())]
+        });
+        let series = self.series.entry(turn.subject.clone()).or_default();
+        series.total_nanos += now_nanos.saturating_sub(turn.start_nanos);
+        series.end_nanos = now_nanos;
+        series.is_endless()
+    }
+
     fn forget_old_turns(&mut self, now_nanos: u64) {
         let oldest = now_nanos.saturating_sub(WINDOW_SECONDS * 1_000 * MILLISECOND);
         self.long_turns
@@ -130,8 +161,11 @@ impl GroupWatch {
         (state.entry, state.omitted) = (Some(self.timed(unit)), omitted);
     }
 
-    pub(super) fn end_entry(&self) {
-        lock(&self.state).entry = None;
+    /// Returns whether the entry ran only instances that compute without end.
+    pub(super) fn end_entry(&self) -> bool {
+        let mut state = lock(&self.state);
+        state.entry = None;
+        state.is_endless.take() == Some(true)
     }
 
     pub(crate) fn stall(&self) -> Option<Stall> {
@@ -163,7 +197,9 @@ impl GroupWatch {
             (*total, *count, *last) = (*total + nanos, *count + 1, subject);
         }
         let (total, count, instance) = workers.into_values().max()?;
-        (count >= HOG_TURNS && total >= HOG_NANOS).then(|| LongTurns {
+        let is_significant = (count >= HOG_TURNS && total >= HOG_NANOS)
+            || state.series.get(instance).is_some_and(Series::is_endless);
+        is_significant.then(|| LongTurns {
             instance: instance.clone(),
             count,
             total_ms: total / MILLISECOND,
@@ -178,14 +214,20 @@ impl TurnMonitor for GroupWatch {
         !state.omitted.iter().any(|turn| turn.covers(target))
     }
 
-    fn leave(&self) {
+    fn leave(&self, is_self_driven: bool) {
         let mut state = lock(&self.state);
         let Some(turn) = state.turn.take() else {
             return;
         };
         let now_nanos = self.clock.monotonic_nanos();
         let nanos = now_nanos.saturating_sub(turn.start_nanos);
-        if nanos >= LONG_TURN_NANOS {
+        let is_long = nanos >= LONG_TURN_NANOS;
+        if !is_self_driven {
+            state.series.remove(&turn.subject);
+        }
+        let is_endless = is_long && is_self_driven && state.extend_series(&turn, now_nanos);
+        state.is_endless = Some(is_endless && state.is_endless != Some(false));
+        if is_long {
             state.forget_old_turns(now_nanos);
             state.long_turns.push_back((turn, nanos));
         }
@@ -235,7 +277,7 @@ mod tests {
         let (watch, pass) = watched();
         watch.begin_entry(9, vec!["0:9:default/Job/2".parse().unwrap()]);
         assert!(!watch.enter(&address("Job/2")));
-        watch.leave();
+        watch.leave(false);
         pass(4_000);
         assert!(watch.enter(&address("Job/1")));
         assert_eq!(watch.stall(), None);
@@ -256,19 +298,43 @@ mod tests {
     }
 
     #[test]
+    fn only_an_instance_that_keeps_itself_busy_computes_without_end() {
+        let (watch, pass) = watched();
+        let apply = |targets: &[&str], is_self_driven, gap_ms| {
+            pass(gap_ms);
+            watch.begin_entry(1, Vec::new());
+            for target in targets {
+                watch.enter(&address(target));
+                pass(20);
+                watch.leave(is_self_driven);
+            }
+            watch.end_entry()
+        };
+        assert!((0..500).all(|_| !apply(&["Popular/1"], false, 0)));
+        assert!((0..500).all(|_| !apply(&["Poller/1"], true, 500)));
+        assert!((0..150).all(|_| !apply(&["Job/1"], true, 0)));
+        assert!((0..20).all(|_| apply(&["Job/1"], true, 1_000)));
+        assert_eq!(watch.long_turns().unwrap().instance, address("Job/1"));
+        assert!(!apply(&["Other/1", "Job/1"], true, 0));
+        assert!(!apply(&[], true, 0));
+        assert!(apply(&["Job/1"], true, 0));
+        assert!(!apply(&["Job/1"], true, 6_000));
+    }
+
+    #[test]
     fn long_turns_add_up_by_worker_and_are_forgotten() {
         let (watch, pass) = watched();
         for (target, ms) in [
             ("Job/1", 400),
             ("Job/2", 400),
             ("Other/1", 900),
-            ("Job/1", 10),
+            ("Job/1", 5),
             ("Job/3", 400),
         ] {
             assert_eq!(watch.long_turns(), None);
             watch.enter(&address(target));
             pass(ms);
-            watch.leave();
+            watch.leave(false);
         }
         let (instance, count, total_ms) = (address("Job/3"), 3, 1_200);
         assert_eq!(

@@ -1,4 +1,4 @@
-//! An operator's order to omit a turn that does not end, and the replicas' reports about it.
+//! An operator's request to omit a turn that does not end, and the replicas' reports about it.
 
 use std::collections::BTreeMap;
 use std::fmt;

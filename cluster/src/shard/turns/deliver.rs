@@ -268,7 +268,7 @@ impl Records {
             } else {
                 (Err(quarantined()), 0)
             };
-            self.leave_script();
+            self.leave_script(false);
             self.charge(instructions);
             key
         } else if facts.daemon {

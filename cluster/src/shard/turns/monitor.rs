@@ -12,8 +12,8 @@ pub trait TurnMonitor: Send + Sync {
     /// not run. That changes the state, so all replicas must return the same.
     fn enter(&self, target: &Address) -> bool;
 
-    /// Announces the end of that code.
-    fn leave(&self);
+    /// Announces the end of that code, and whether the instance had caused it, with a timer or a message to itself.
+    fn leave(&self, is_self_driven: bool);
 }
 
 impl Records {
@@ -23,9 +23,9 @@ impl Records {
         monitor.is_none_or(|monitor| monitor.enter(target))
     }
 
-    pub(super) fn leave_script(&self) {
+    pub(super) fn leave_script(&self, is_self_driven: bool) {
         if let Some(monitor) = &self.monitor {
-            monitor.leave();
+            monitor.leave(is_self_driven);
         }
     }
 

@@ -156,12 +156,16 @@ impl Workers {
         instance: Box<Instance>,
         trigger: &TurnTrigger,
     ) -> Result<(), ShardError> {
+        let is_self_driven = match &trigger.input {
+            TurnInput::Message { from, .. } => from.as_ref() == Some(&instance.record.address),
+            input => matches!(input, TurnInput::Timer { .. }),
+        };
         let done = if self.outbox.records.enter_script(&instance.record.address) {
             self.run_turn(handle, instance, trigger, None)
         } else {
             self.quarantine(handle, instance, trigger)
         };
-        self.outbox.records.leave_script();
+        self.outbox.records.leave_script(is_self_driven);
         done
     }
 

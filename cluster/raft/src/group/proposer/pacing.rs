@@ -23,14 +23,10 @@ const LONG_SLICE: Duration = Duration::from_millis(10);
 const QUIET_DIVISOR: u32 = 8;
 /// How long after the last client request migration and pruning still back off.
 const CLIENTS_LINGER: Duration = Duration::from_secs(1);
-/// A slice that takes this long, and this many instructions, ended with a long turn, which no budget can cut short.
-const OVERRUN: Duration = Duration::from_millis(30);
-const OVERRUN_INSTRUCTIONS: u64 = 1_000_000;
-/// After this many such slices in a row, a worker is computing without end, and backs off for clients.
-const OVERRUNS_BEFORE_BACKOFF: u32 = 5;
-/// The backoff as a multiple of the slice's time, and its maximum. Clients get three quarters of the apply thread.
-const OVERRUN_BACKOFF: u32 = 3;
-const OVERRUN_BACKOFF_MAX: Duration = Duration::from_secs(1);
+/// The pause after an instance that computes without end, as a multiple of the slice's time, and its maximum. No budget
+/// can cut a long turn short, so only a pause keeps most requests from arriving during one.
+const ENDLESS_BACKOFF: u32 = 40;
+const ENDLESS_BACKOFF_MAX: Duration = Duration::from_secs(1);
 /// The maximum slices of queued work in flight per node: enough to keep two apply threads busy during commits.
 const BACKLOG_SLICES: usize = 4;
 /// The maximum slices of migration or pruning work in flight per node.
@@ -112,11 +108,9 @@ impl Pacer {
             tokio::time::sleep(backoff.min(IN_FLIGHT_MAX)).await;
         }
         drop(slot);
-        if kind == Background::Backlog
-            && let Some(backoff) = meter.overrun_backoff(cost)
-            && self.has_clients()
-        {
-            tokio::time::sleep(backoff).await;
+        if kind == Background::Backlog && cost.is_endless && self.has_clients() {
+            let backoff = Duration::from_nanos(cost.nanos).saturating_mul(ENDLESS_BACKOFF);
+            tokio::time::sleep(backoff.min(ENDLESS_BACKOFF_MAX)).await;
         }
         Ok(answer)
     }
@@ -136,29 +130,11 @@ struct Measurements {
     last: BTreeMap<Background, Cost>,
     /// The time to apply the last foreground entry. Reset when it has been used to size a slice of queued work.
     foreground: Duration,
-    /// The number of slices of queued work in a row that took longer than `OVERRUN`.
-    overruns: u32,
 }
 
 impl Meter {
     pub(super) fn note_foreground(&self, cost: Cost) {
         lock(&self.measurements).foreground = Duration::from_nanos(cost.nanos);
-    }
-
-    /// Returns the pause after a slice of queued work. A short slice means that there is ordinary queued work, which
-    /// must not wait.
-    fn overrun_backoff(&self, cost: Cost) -> Option<Duration> {
-        if cost.instructions == 0 {
-            return None;
-        }
-        let (mut measured, time) = (lock(&self.measurements), Duration::from_nanos(cost.nanos));
-        measured.overruns = if time < OVERRUN || cost.instructions < OVERRUN_INSTRUCTIONS {
-            0
-        } else {
-            measured.overruns.saturating_add(1)
-        };
-        (measured.overruns >= OVERRUNS_BEFORE_BACKOFF)
-            .then(|| (time * OVERRUN_BACKOFF).min(OVERRUN_BACKOFF_MAX))
     }
 
     fn budget(&self, kind: Background, mut target: Duration) -> u64 {
@@ -194,6 +170,7 @@ mod tests {
             let cost = Cost {
                 nanos,
                 instructions,
+                is_endless: false,
             };
             Ok::<_, ()>((Duration::from_nanos(nanos), cost))
         };
@@ -227,10 +204,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn endless_long_turns_back_off_only_for_clients() {
         let (pacer, meter) = (Pacer::default(), Meter::default());
-        let pause_after = async |ms: u64| {
+        let pause_after = async |ms: u64, is_endless| {
             let cost = Cost {
                 nanos: ms * 1_000_000,
-                instructions: ms * 50_000,
+                instructions: ms * 100_000,
+                is_endless,
             };
             let start = Instant::now();
             let propose = |_| async move { Ok::<_, ()>(((), cost)) };
@@ -241,15 +219,10 @@ mod tests {
             start.elapsed().as_millis()
         };
         pacer.note_client();
-        for _ in 1..OVERRUNS_BEFORE_BACKOFF {
-            assert_eq!(pause_after(200).await, 0);
-        }
-        assert_eq!(pause_after(200).await, 600);
-        assert_eq!(pause_after(500).await, 1_000);
-        assert_eq!(pause_after(200).await, 0, "the client has left");
-        pacer.note_client();
-        assert_eq!(pause_after(2).await, 0);
-        assert_eq!(pause_after(200).await, 0, "other workers have queued work");
+        assert_eq!(pause_after(20, false).await, 0);
+        assert_eq!(pause_after(20, true).await, 800);
+        assert_eq!(pause_after(500, true).await, 1_000);
+        assert_eq!(pause_after(20, true).await, 0, "the client has left");
     }
 
     #[tokio::test(start_paused = true)]

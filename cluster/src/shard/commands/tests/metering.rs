@@ -25,7 +25,7 @@ impl TurnMonitor for Quarantine {
         !self.0
     }
 
-    fn leave(&self) {}
+    fn leave(&self, _: bool) {}
 }
 
 #[test]
