@@ -13,6 +13,7 @@ pub mod activity;
 pub mod commands;
 mod functions;
 pub mod migration;
+pub mod placeholder;
 pub mod program;
 mod protocol;
 pub mod reactive;

@@ -16,20 +16,15 @@ const FILE: &str = "troupe:variables.ts";
 const PREFIX: &str = "Object.assign(runtime.process.env, ";
 const SUFFIX: &str = ");\n";
 
-/// Adds the file after those of the runtime, if the program belongs to a project and may read a variable.
+/// Adds the file after those of the runtime, if the program has variables or a project, and may read a variable.
 pub(crate) fn add_to(graph: &mut Graph) {
     let reads = |source: &Source| !source.is_runtime() && mentions(&source.text, "process");
-    let Some(project) = graph
-        .project
-        .as_ref()
-        .filter(|_| graph.sources.iter().any(reads))
-    else {
+    if graph.project.is_none() && graph.variables.is_empty() || !graph.sources.iter().any(reads) {
         return;
-    };
-    let is_runtime = |file: &&usize| graph.kinds[**file].origin == FileOrigin::Runtime;
-    let position = graph.order.iter().take_while(is_runtime).count();
+    }
+    let position = graph.runtime_files.len();
     graph.order.insert(position, graph.sources.len());
-    let text = format!("{PREFIX}{}{SUFFIX}", json!(project.variables));
+    let text = format!("{PREFIX}{}{SUFFIX}", json!(graph.variables));
     graph.sources.add(Source::new(FILE, text));
     graph.imports.push(BTreeMap::new());
     graph.kinds.push(FileKind {

@@ -42,6 +42,7 @@ codes! {
     CHANGING_NAMESPACE = "E0126" "module namespace with mutable exports used as a value";
     BAD_EDITION = "E0127" "invalid edition directive";
     BAD_MANIFEST = "E0128" "invalid project manifest";
+    VARIABLE_MISSING = "E0129" "environment variable is not defined";
 
     HOST_MISUSE = "E0201" "command, ref or handle used as a value";
     CAPTURE_ASSIGNED = "E0202" "assignment to a captured variable at run time";
@@ -136,6 +137,8 @@ codes! {
     VALUE_CHANGES = "W0030" "value changes on its way to another worker";
     INVALID_API_USE = "W0031" "invalid duration, option or global";
     RETRY_JOINS_ATTEMPT = "W0032" "retry waits for the attempt that timed out";
+    VARIABLE_UNSET = "W0033" "environment variable may be missing";
+    KEY_IN_SOURCE = "W0034" "API key in source code";
 }
 
 /// The code of the error with which a cancelled run ends.

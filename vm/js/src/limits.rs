@@ -118,7 +118,22 @@ impl Limit {
     }
 }
 
+/// The largest factor by which a worker's `budget` raises its memory limit, which unlike time is a resource of the node.
+const BUDGET_MEMORY_MAX: u32 = 8;
+
 impl Limits {
+    /// Returns the limits for the turns of a worker with the option `budget`.
+    #[must_use]
+    pub fn with_budget(&self, factor: u32) -> Limits {
+        let times = |limit: u64, factor: u32| limit.saturating_mul(factor.into());
+        Limits {
+            turn_instructions: times(self.turn_instructions, factor),
+            turn_regex_steps: times(self.turn_regex_steps, factor),
+            turn_allocated_bytes: times(self.turn_allocated_bytes, factor.min(BUDGET_MEMORY_MAX)),
+            ..self.clone()
+        }
+    }
+
     /// Returns the defaults with some limits overridden. Names have no `limits.` prefix, as in `turn_sends`.
     ///
     /// # Errors
@@ -200,9 +215,23 @@ limits! {
     /// Size of the compiled program.
     program_bytes: u64, ProgramBytes, 8 << 20, "bytes in one compiled program";
     /// Files of packages in a program. They do not count towards `modules`.
-    package_modules: u32, PackageModules, 4_096, "files of packages in one program";
+    package_modules: u32, PackageModules, 16_384, "files of packages in one program";
     /// Total source size of the packages in a program. They do not count towards the other limits on source size.
     package_source_bytes: u64, PackageSourceBytes, 16 << 20, "bytes of source in the packages of one program";
+}
+
+impl BuildLimits {
+    /// Returns the limits for a program with packages. Loading them can be much more work than a turn, and runs once.
+    #[must_use]
+    pub fn for_packages(&self) -> BuildLimits {
+        const CODE_FACTOR: u32 = 10;
+        BuildLimits {
+            functions: self.functions.saturating_mul(CODE_FACTOR),
+            program_instructions: self.program_instructions.saturating_mul(CODE_FACTOR),
+            run: self.run.with_budget(100),
+            ..self.clone()
+        }
+    }
 }
 
 /// The longest delay: 100 years of 365.25 days, in milliseconds.

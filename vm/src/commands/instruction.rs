@@ -196,6 +196,8 @@ pub enum Instruction {
     },
     /// A declaration: the options `onIdle` and `onChildTimeout`, if either differs from its default.
     Timeouts(TimeoutOptions),
+    /// A declaration: the option `budget`, by which the limits of the worker's turns are multiplied.
+    Budget(u32),
 }
 
 /// The options that let a timeout take effect without waiting for unfinished work.
@@ -229,6 +231,7 @@ impl Instruction {
                 | Instruction::Query { .. }
                 | Instruction::Labels { .. }
                 | Instruction::Timeouts(_)
+| Instruction::Budget(_)
                 | Instruction::UsualConfig { .. }
         )
     }

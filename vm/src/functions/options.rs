@@ -147,6 +147,15 @@ impl WorkerDefinition {
             })
     }
 
+    /// Returns the option `budget`.
+    pub fn budget(&self) -> Option<u32> {
+        self.declarations()
+            .find_map(|instruction| match instruction {
+                Instruction::Budget(factor) => Some(*factor),
+                _ => None,
+            })
+    }
+
     /// Returns whether the worker continues at a child's `timeout` without waiting for the child's undos.
     pub(crate) fn detaches_children(&self) -> bool {
         self.timeout_options()

@@ -108,6 +108,17 @@ pub struct TurnContext<'a> {
     pub semantics: u32,
 }
 
+impl<'a> TurnContext<'a> {
+    /// Returns a copy with other limits, if there are any.
+    #[inline]
+    pub(crate) fn with_limits(&self, limits: Option<&'a Limits>) -> TurnContext<'a> {
+        TurnContext {
+            limits: limits.unwrap_or(self.limits),
+            ..*self
+        }
+    }
+}
+
 /// The result of a turn.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Turn {

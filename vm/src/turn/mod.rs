@@ -54,6 +54,8 @@ fn turn_by(
         let error = ScriptError::corrupt(Corruption::MissingDefinition, context.semantics);
         return without_effects(Outcome::Trapped { error }, Used::default());
     };
+    let raised = (definition.budget()).map(|factor| context.limits.with_budget(factor));
+    let context = &context.with_limits(raised.as_ref());
     if worker.tasks.is_some() || (program.is_standard() && definition.is_async()) {
         return turn_async((program, definition), worker, input, context, None, run_all);
     }

@@ -55,6 +55,11 @@ fn trace(
     context: &TurnContext<'_>,
     mut tracer: Tracer,
 ) -> TracedTurn {
+    let budget = program
+        .definition(worker.core.definition)
+        .and_then(|definition| definition.budget());
+    let raised = budget.map(|factor| context.limits.with_budget(factor));
+    let context = &context.with_limits(raised.as_ref());
     let Some(definition) = program
         .definition(worker.core.definition)
         .filter(|worker| worker.is_async())

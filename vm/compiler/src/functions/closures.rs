@@ -193,9 +193,11 @@ impl<'a> Compiler<'a> {
         let scope = self.current().scope;
         self.enter_parameter_scope(scope, parameters);
         for (item, slot) in parameters.items.iter().zip(&slots) {
-            item.decorators
-                .iter()
-                .for_each(|decorator| self.reject(Construct::Decorator, decorator.span));
+            if let Some(decorator) = item.decorators.first()
+                && !self.file.classes.has_legacy_decorators
+            {
+                self.reject(Construct::ParameterDecorator, decorator.span);
+            }
             self.parameter(&item.pattern, item.initializer.as_deref(), *slot);
         }
         if let (Some(rest), Some(slot)) = (&parameters.rest, rest_slot) {

@@ -12,7 +12,13 @@ use crate::modules::{FileFormat, FileKind};
 pub(super) struct Linking {
     pub(super) kinds: Vec<FileKind>,
     /// Whether the script's own files can read `process`.
-    pub(super) is_in_project: bool,
+    pub(super) has_process: bool,
+    /// The names of the variables in `process.env`.
+    pub(super) environment: BTreeSet<String>,
+    /// These three are as in `Graph`.
+    pub(super) has_platform: bool,
+    pub(super) globals: BTreeSet<&'static str>,
+    pub(super) runtime_files: BTreeMap<String, usize>,
     pub(super) variables: BTreeMap<(usize, String), u32>,
     /// The location of each export of the entry file.
     pub(super) entry_spans: BTreeMap<String, Span>,

@@ -119,7 +119,7 @@ impl<'a> Compiler<'a> {
     }
 
     pub(super) fn for_of_loop(&mut self, for_of: &ForOfStatement<'a>, labels: Vec<String>) {
-        let is_async = for_of.r#await && self.current().coroutine.is_some();
+        let is_async = for_of.r#await && self.can_await();
         if for_of.r#await && !is_async {
             self.reject(Construct::Await, for_of.span);
         }

@@ -7,6 +7,7 @@
 mod assignments;
 mod calls;
 mod closures;
+mod environment;
 mod exports;
 mod expressions;
 mod globals;
@@ -42,7 +43,7 @@ use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
 use vm::text::Text;
 
-use crate::modules::{FileKind, Files, Graph};
+use crate::modules::{ClassSettings, FileKind, Files, Graph};
 use exports::{Binding, Exports};
 use jumps::Context;
 use linker::Linker;
@@ -140,10 +141,11 @@ pub fn compile_standard(
             origin,
             ..FileKind::default()
         }],
+        has_platform: true,
         ..Graph::default()
     };
-    crate::runtime::add_to(&mut graph);
-    parse::compile(&graph, Vec::new(), &NoNames, limits, true)
+    let errors = crate::runtime::add_to(&mut graph, limits);
+    parse::compile(&graph, errors, &NoNames, limits, true)
 }
 
 /// Compiles a file and its imports by the rules for packages, with only the built-ins of ECMAScript.
@@ -204,6 +206,7 @@ struct File<'a> {
     index: usize,
     source: &'a Source,
     kind: FileKind,
+    classes: ClassSettings,
     /// The file index for each import specifier.
     imports: &'a BTreeMap<String, usize>,
 }

@@ -38,6 +38,7 @@ impl<'a> Compiler<'a> {
         self.set_span(identifier.span);
         match self.symbol_of(identifier) {
             Some(symbol) => self.read_symbol(symbol, identifier.span.start),
+            None if self.read_function_constructor(identifier) => {}
             None => self.read_free(identifier.name.as_str(), identifier.span.into()),
         }
     }

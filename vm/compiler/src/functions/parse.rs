@@ -33,7 +33,11 @@ pub(super) fn compile(
     let mut linked = Linker::new(graph.sources.clone());
     if is_standard {
         linked.code.standard.get_or_insert_default().edition = graph.edition;
-        linked.linking.is_in_project = graph.project.is_some();
+        linked.linking.has_platform = graph.has_platform;
+        linked.linking.has_process = graph.has_platform || graph.project.is_some();
+        linked.linking.globals.clone_from(&graph.globals);
+        linked.linking.runtime_files.clone_from(&graph.runtime_files);
+        linked.linking.environment = graph.variables.keys().cloned().collect();
         linked.link_exports(graph, limits);
     }
     for file in &graph.order {
@@ -45,6 +49,7 @@ pub(super) fn compile(
             index: *file,
             source,
             kind: graph.kinds[*file],
+            classes: graph.classes.get(file).copied().unwrap_or_default(),
             imports: &graph.imports[*file],
         };
         linked = compile_file(file, names, limits, linked);
@@ -121,6 +126,9 @@ fn compile_file(
     linked.ignores.extend(ignores);
     if source.is_package() {
         super::package_globals::check(&built.semantic, names, &mut linked);
+    }
+    if source.is_own() && linked.linking.has_platform {
+        super::environment::check(&built.semantic, &mut linked);
     }
     let variables = Variables::new(&built.semantic);
     linked = Compiler::new(file, names, limits, &variables, linked).compile(&program);

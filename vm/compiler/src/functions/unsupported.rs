@@ -19,6 +19,8 @@ pub(super) enum Construct {
     ImportMeta,
     Namespace,
     Decorator,
+    ParameterDecorator,
+    Accessor,
     Jsx,
     Using,
     ImportEquals,
@@ -52,8 +54,8 @@ const TEXTS: &[(Construct, &str, &str)] = &[
     ),
     (
         Construct::DynamicImport,
-        "`import(…)`",
-        "import at the top of the file: `import { f } from './f.js'`",
+        "`import(…)` of a computed name",
+        "write the name as a string literal, so that the deploy can include the file",
     ),
     (
         Construct::ImportMeta,
@@ -67,9 +69,15 @@ const TEXTS: &[(Construct, &str, &str)] = &[
     ),
     (
         Construct::Decorator,
-        "decorators",
-        "call the function: `const f = decorate(g)`",
+        "a decorator in this position",
+        "decorate a class or a public member, or call the function: `const f = decorate(g)`",
     ),
+    (
+        Construct::ParameterDecorator,
+        "a decorator on a parameter",
+        "set `experimentalDecorators` in `tsconfig.json`",
+    ),
+    (Construct::Accessor, "`accessor`", "write a getter and a setter"),
     (Construct::Jsx, "JSX", "use plain objects"),
     (
         Construct::Using,
@@ -133,7 +141,7 @@ impl Construct {
         let (name, hint) = self.texts();
         let is_plural = matches!(
             self,
-            Construct::Decorator | Construct::Intrinsic | Construct::Locale
+            Construct::Intrinsic | Construct::Locale
         );
         let verb = if is_plural { "are" } else { "is" };
         let message = format!("{name} {verb} not supported");

@@ -11,7 +11,7 @@ use crate::syntax::ModuleRequest;
 
 const EXTENSIONS: &[&str] = &[".js", ".ts", ".mjs", ".mts"];
 
-const USE_A_SERVICE: &str = "workers cannot use Node's APIs; move this code into a service and `call` it, or use a package that runs in browsers";
+const USE_A_SERVICE: &str = "workers have no files, sockets, processes or threads; move this code into a service and `call` it, or use a package that runs in browsers";
 
 /// Returns the error for an `import` in the file `from`.
 pub(super) fn unresolved(
@@ -60,6 +60,8 @@ pub(super) fn unresolved(
             );
             error(format!("the package does not export `{specifier}`")).with_hint(hint)
         }
+        Unresolved::Alias(target) => error(format!("cannot find `{specifier}`"))
+            .with_hint(format!("`paths` in `tsconfig.json` maps it to `{target}`; correct that alias, or install the package")),
         Unresolved::NotMapped => error(format!("`{specifier}` is not defined"))
             .with_hint("add it to `imports` in the nearest `package.json` in the script directory"),
         Unresolved::Manifest(name, why) => error(format!("`{name}` is invalid: {why}"))

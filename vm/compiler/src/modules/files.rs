@@ -7,6 +7,9 @@ use vm::Edition;
 
 use super::path;
 
+/// The values of `process.env`, by name.
+pub type Variables = BTreeMap<String, String>;
+
 /// The files that a script can import, addressed by `/`-separated paths from a root directory.
 pub trait Files {
     /// Returns the contents of a file.
@@ -33,6 +36,16 @@ pub trait Files {
     /// Returns the environment of the project manifest whose variables apply.
     fn environment(&self) -> Option<&str> {
         None
+    }
+
+    /// Returns the variables that add to or replace those of the manifest.
+    fn variables(&self) -> Variables {
+        Variables::new()
+    }
+
+    /// Returns the semantics version under which the program must be able to run.
+    fn semantics(&self) -> u32 {
+        vm::semantics::LATEST
     }
 }
 
@@ -76,6 +89,10 @@ pub struct FileSet {
     pub environment: Option<String>,
     /// The newest edition that a manifest or directive selects, which the other machine must support.
     pub edition: Option<Edition>,
+    /// The variables that add to or replace those of the manifest.
+    pub variables: Variables,
+    /// The active semantics version of the cluster, if that is not the latest.
+    pub semantics: Option<u32>,
 }
 
 impl Files for FileSet {
@@ -97,6 +114,14 @@ impl Files for FileSet {
 
     fn environment(&self) -> Option<&str> {
         self.environment.as_deref()
+    }
+
+    fn variables(&self) -> Variables {
+        self.variables.clone()
+    }
+
+    fn semantics(&self) -> u32 {
+        self.semantics.unwrap_or(vm::semantics::LATEST)
     }
 }
 

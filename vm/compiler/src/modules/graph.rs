@@ -4,7 +4,7 @@
 //! cannot overflow the stack. An unresolved `import` is reported and skipped. An unresolved `require` is only skipped,
 //! because it throws when it is reached.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use vm::bytecode::standard::FileOrigin;
 use vm::limits::{BuildLimit, BuildLimits};
@@ -12,10 +12,13 @@ use vm::source::diagnostic::Diagnostic;
 use vm::source::{PACKAGE_PREFIX, RUNTIME_PREFIX, Source, Sources, Span};
 use vm::{Edition, codes};
 
-use super::files::{FileError, Files};
+use super::files::{FileError, Files, Variables};
 use super::project::Project;
 use super::resolve::{Location, Resolver, Unresolved};
-use super::{Rejected, errors, path};
+use super::tsconfig::ClassSettings;
+use super::{Rejected, built_ins, errors, path};
+
+mod optional;
 use crate::syntax::{EditionDirective, ModuleRequest, RequestKind, Requests, requests};
 
 #[derive(Clone, Debug, Default)]
@@ -36,6 +39,18 @@ pub(crate) struct Graph {
     pub(crate) names_edition: bool,
     /// The project of the entry file.
     pub(crate) project: Option<Project>,
+    /// The values of `process.env`.
+    pub(crate) variables: Variables,
+    /// Whether the semantics version allows more than the released runtime files.
+    pub(crate) has_platform: bool,
+    /// The imports of Node.js modules, by file and specifier. They are resolved with the runtime's files.
+    pub(crate) built_ins: Vec<(usize, String)>,
+    /// The settings of the files whose classes are not compiled by the defaults.
+    pub(crate) classes: BTreeMap<usize, ClassSettings>,
+    /// The index of each runtime file that has been added, by its path.
+    pub(crate) runtime_files: BTreeMap<String, usize>,
+    /// The globals of the newer runtime files that the script's own files can name.
+    pub(crate) globals: BTreeSet<&'static str>,
 }
 
 /// The format and the source of a file.
@@ -65,7 +80,7 @@ struct OpenFile {
 }
 
 /// The number and total size of the script's own files, or of the files of its packages.
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 struct Usage {
     files: u64,
     bytes: u64,
@@ -86,6 +101,8 @@ pub(super) struct Loader<'f> {
     reported: BTreeSet<usize>,
     /// The edition directives, each with the index of its file.
     directives: Vec<(usize, EditionDirective)>,
+    /// The uses of `import(…)` in functions, which are followed last.
+    deferred: VecDeque<(usize, Location, ModuleRequest)>,
 }
 
 impl Graph {
@@ -110,8 +127,17 @@ impl Graph {
         let mut loader = Loader::new(files, limits);
         if let Some(project) = Project::of(entry, files)? {
             (loader.graph.edition, loader.graph.names_edition) = (project.edition, true);
+            loader.graph.variables.clone_from(&project.variables);
             loader.graph.project = Some(project);
         }
+        for (name, value) in files.variables() {
+            // A value from a developer's `.env` file must not replace what the manifest declares to be a secret.
+            let variable = loader.graph.variables.entry(name).or_default();
+            if vm::placeholder::find(variable).is_none() {
+                *variable = value;
+            }
+        }
+        loader.graph.has_platform = vm::semantics::has_platform(files.semantics());
         let location = Location {
             package: None,
             path: entry.to_owned(),
@@ -146,6 +172,7 @@ impl<'f> Loader<'f> {
             diagnostics: Vec::new(),
             reported: BTreeSet::new(),
             directives: Vec::new(),
+            deferred: VecDeque::new(),
         }
     }
 
@@ -162,8 +189,12 @@ impl<'f> Loader<'f> {
             FileFormat::CommonJs => found.requires,
             FileFormat::Module | FileFormat::Json => found.imports,
         };
+        if self.graph.has_platform {
+            requests.extend(found.dynamic);
+        }
         let kind = FileKind { format, origin };
         let file = self.graph.imports.len();
+        let is_own_typescript = location.package.is_none() && source.is_typescript();
         let base = self.graph.sources.add(source);
         self.graph.imports.push(BTreeMap::new());
         self.graph.kinds.push(kind);
@@ -175,6 +206,9 @@ impl<'f> Loader<'f> {
         for mut directive in found.editions {
             directive.span = directive.span.shifted(base);
             self.directives.push((file, directive));
+        }
+        if is_own_typescript {
+            self.apply_config(file, &location, &mut requests, found.has_decorators);
         }
         self.open.push(OpenFile {
             file,
@@ -236,24 +270,69 @@ impl<'f> Loader<'f> {
         }
     }
 
+    /// Applies `tsconfig.json` to a file. Edition 1 ignored it, so there it affects only what could not run before.
+    fn apply_config(&mut self, file: usize, location: &Location, requests: &mut Vec<ModuleRequest>, has_decorators: bool) {
+        let config = self.resolver.config(location);
+        let directive = self.directives.first().filter(|(file, _)| *file == 0);
+        let named = directive.and_then(|(_, directive)| directive.edition().ok());
+        let is_first = named.unwrap_or(self.graph.edition) == Edition::First;
+        let classes = config.classes();
+        if classes != ClassSettings::default() && (has_decorators || !is_first) {
+            self.graph.classes.insert(file, classes);
+        }
+        if config.keeps_imports() {
+            requests.iter_mut().for_each(|request| request.is_only_type = false);
+        } else if !(has_decorators && classes.emits_metadata) {
+            requests.retain(|request| !request.is_only_type || is_first && request.specifier.starts_with('.'));
+        }
+    }
+
     pub(super) fn follow(&mut self) {
-        while let Some(open) = self.open.last_mut() {
-            let file = open.file;
-            let Some(request) = open.requests.next() else {
-                self.graph.order.push(file);
-                self.open.pop();
-                continue;
-            };
-            let from = open.location.clone();
-            match self.load(&from, &request) {
-                Ok(Some(target)) => {
-                    self.graph.imports[file].insert(request.specifier, target);
+        self.follow_above(0);
+    }
+
+    /// Follows the imports of the open files after the first `depth`.
+    fn follow_above(&mut self, depth: usize) {
+        while let Some(open) = self.open.get_mut(depth..).and_then(<[_]>::last_mut) {
+            let (file, from) = (open.file, open.location.clone());
+            match open.requests.next() {
+                Some(request) if request.is_deferred => self.deferred.push_back((file, from, request)),
+                Some(request) => self.import(file, &from, &request),
+                None if file == 0 && let Some((file, from, request)) = self.deferred.pop_front() => {
+                    self.import(file, &from, &request);
                 }
-                Err(reason) if request.kind == RequestKind::Import => {
-                    self.report(&from, &request, reason);
+                None => {
+                    self.graph.order.push(file);
+                    self.open.pop();
                 }
-                Ok(None) | Err(_) => {}
             }
+        }
+    }
+
+    fn import(&mut self, file: usize, from: &Location, request: &ModuleRequest) {
+        let is_import = request.kind == RequestKind::Import;
+        if request.is_only_type || is_import && request.is_optional && from.package.is_some() {
+            self.import_if_possible(file, from, request);
+        } else {
+            self.add_import(file, from, request);
+        }
+    }
+
+    /// Resolves an import, and opens its file if that is new.
+    fn add_import(&mut self, file: usize, from: &Location, request: &ModuleRequest) {
+        // A package often imports a module for code that a worker never runs. Using it throws.
+        let is_provided = self.graph.has_platform
+            && (from.package.is_some() && !request.is_optional || built_ins::is_supported(&request.specifier));
+        match self.load(from, request) {
+            Ok(Some(target)) => {
+                self.graph.imports[file].insert(request.specifier.clone(), target);
+            }
+            Err(Unresolved::NodeModule) if is_provided => {
+                self.graph.needs_standard = true;
+                self.graph.built_ins.push((file, request.specifier.clone()));
+            }
+            Err(reason) if request.kind == RequestKind::Import => self.report(from, request, reason),
+            Ok(None) | Err(_) => {}
         }
     }
 
@@ -291,7 +370,11 @@ impl<'f> Loader<'f> {
             reason,
             Unresolved::File(..) | Unresolved::Outside | Unresolved::NotScript
         );
+        let is_too_new = matches!(reason, Unresolved::NodeModule) && built_ins::is_supported(&request.specifier);
         let mut diagnostic = errors::unresolved(request, reason, from, &self.resolver);
+        if is_too_new {
+            diagnostic = diagnostic.with_hint("only workers can import it, and only under semantics version 5");
+        }
         if from.package.is_some() || (is_about_package && self.open.len() > 1) {
             let files = self.open.iter();
             let chain: Vec<String> = files

@@ -10,7 +10,7 @@ use super::files::Files;
 use super::graph::{FileFormat, Loader};
 use super::resolve::Location;
 use super::{Rejected, errors};
-use crate::syntax::{ModuleRequest, RequestKind};
+use crate::syntax::ModuleRequest;
 
 /// Resolves single imports, and collects the packages and CommonJS files that they lead to.
 pub struct Linker<'f>(Loader<'f>);
@@ -59,7 +59,7 @@ impl<'f> Linker<'f> {
         let request = ModuleRequest {
             specifier: specifier.to_owned(),
             span,
-            kind: RequestKind::Import,
+            ..ModuleRequest::default()
         };
         let resolved = loader.resolver.resolve(&from, specifier, request.kind);
         let linked = resolved.and_then(|target| {

@@ -16,7 +16,7 @@ pub(super) struct Manifest {
     pub(super) name: Option<String>,
     /// Whether `type` is `module`.
     pub(super) is_module: bool,
-    /// The candidates for the entry point of a package without `exports`: `browser`, then `main`.
+    /// The candidates for the entry point of a package without `exports`: `browser`, perhaps `module`, then `main`.
     pub(super) entries: Vec<String>,
     pub(super) exports: Option<Subpaths>,
     pub(super) imports: Option<Subpaths>,
@@ -55,6 +55,7 @@ impl Manifest {
     pub(super) fn parse(text: &str) -> Result<Manifest, serde_json::Error> {
         let mut fields: Map<String, Value> = serde_json::from_str(text)?;
         let string = |name: &str| fields.get(name).and_then(Value::as_str).map(str::to_owned);
+        let module = string("module");
         let mut manifest = Manifest {
             name: string("name"),
             is_module: string("type").as_deref() == Some("module"),
@@ -74,7 +75,19 @@ impl Manifest {
         if let Some(Value::Object(map)) = fields.remove("browser") {
             manifest.add_replacements(map);
         }
+        if let Some(module) = module.filter(|module| manifest.replaces_only_beside(module)) {
+            manifest.entries.insert(0, module);
+        }
         Ok(manifest)
+    }
+
+    /// Returns whether `browser` replaces files only in the build that `module` names. The build of `main` then needs
+    /// Node.js.
+    fn replaces_only_beside(&self, module: &str) -> bool {
+        let module = path::normalize(module);
+        let directory = format!("{}/", path::directory(&module));
+        let is_beside = |file: &String| path::normalize(file).starts_with(&directory);
+        !self.files.is_empty() && self.files.keys().all(is_beside) && !self.entries.iter().any(is_beside)
     }
 
     fn add_replacements(&mut self, map: Map<String, Value>) {

@@ -4,6 +4,7 @@
 //! `npm:PACKAGE/PATH`, so a program's hash depends neither on the directory in which it was built nor on where its
 //! packages are installed. The caller provides file access through `Files`.
 
+mod built_ins;
 mod errors;
 mod files;
 mod graph;
@@ -14,18 +15,21 @@ mod project;
 mod resolve;
 #[cfg(test)]
 mod tests;
+mod tsconfig;
 
 use vm::codes;
 use vm::limits::BuildLimits;
 use vm::source::Sources;
 use vm::source::diagnostic::Diagnostic;
 
-pub use files::{FileError, FileSet, Files};
+pub(crate) use built_ins::is_supported as is_supported_built_in;
+pub use files::{FileError, FileSet, Files, Variables};
 pub use graph::FileFormat;
 pub(crate) use graph::{FileKind, Graph, with_relative_names};
 pub use linker::{LinkTarget, LinkedFile, Linker};
 pub use path::{normalize, package_name};
-pub use project::{MANIFEST, Project, Variables};
+pub use project::{MANIFEST, Project};
+pub(crate) use tsconfig::ClassSettings;
 
 /// The error message for a program that never calls `act`.
 pub(crate) const NO_WORKER: &str = "the module does not define a worker";
@@ -67,6 +71,7 @@ pub fn gather(
         files,
         set: std::cell::RefCell::new(FileSet {
             environment: files.environment().map(str::to_owned),
+            variables: files.variables(),
             ..FileSet::default()
         }),
     };

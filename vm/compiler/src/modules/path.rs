@@ -42,6 +42,16 @@ pub fn package_name<'n>(name: &str, others: impl Iterator<Item = &'n str>) -> St
     }
 }
 
+/// Splits a specifier such as `@scope/name/part` into the package's name and the rest, `/part`.
+pub(super) fn split_package(specifier: &str) -> Option<(&str, &str)> {
+    let count = 1 + usize::from(specifier.starts_with('@'));
+    let end = specifier.match_indices('/').nth(count - 1);
+    let (name, subpath) = specifier.split_at(end.map_or(specifier.len(), |(at, _)| at));
+    let is_valid =
+        |part: &str| !part.is_empty() && !part.starts_with('.') && !part.contains([':', '\\', '%']);
+    (name.split('/').filter(|part| is_valid(part)).count() == count).then_some((name, subpath))
+}
+
 /// Returns the files that a path in a package can stand for, in order of precedence.
 pub(super) fn with_extensions(path: &str) -> Vec<String> {
     let added = [".js", ".json", ".mjs", ".cjs", ".ts"].map(|end| format!("{path}{end}"));

@@ -11,7 +11,7 @@ use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
 use vm::{Edition, codes};
 
-use super::files::{FileError, Files};
+use super::files::{FileError, Files, Variables};
 use super::{Rejected, path};
 
 /// The file name of the manifest.
@@ -23,8 +23,32 @@ const MANIFEST_BYTES_MAX: usize = 256 << 10;
 /// The maximum length of the name of a project or an environment, which the cluster stores for each worker.
 const NAME_BYTES_MAX: usize = 255;
 
-/// The values of `process.env`, by name.
-pub type Variables = BTreeMap<String, String>;
+/// The value of a variable, or the secret that it stands for.
+#[derive(Deserialize)]
+#[serde(untagged, deny_unknown_fields, expecting = "expected a string, or a secret such as { \"secret\": \"stripe\" }")]
+enum Variable {
+    Plain(String),
+    Secret {
+        secret: String,
+        #[serde(default)]
+        prefix: String,
+    },
+}
+
+impl Variable {
+    fn into_text(self) -> Result<String, (&'static str, String)> {
+        match self {
+            Variable::Plain(text) => Ok(text),
+            Variable::Secret { secret, prefix } if vm::placeholder::is_valid_name(&secret) => {
+                Ok(vm::placeholder::new(&secret, &prefix))
+            }
+            Variable::Secret { secret, .. } => Err((
+                "secret",
+                format!("invalid secret name `{secret}`; use only letters, digits, `-` and `_`"),
+            )),
+        }
+    }
+}
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object")]
@@ -36,16 +60,18 @@ struct Manifest {
     #[serde(default)]
     entries: Vec<String>,
     #[serde(default)]
-    variables: Variables,
+    variables: BTreeMap<String, Variable>,
     #[serde(default)]
     environments: BTreeMap<String, Environment>,
+    #[serde(default)]
+    locales: Vec<String>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object")]
 struct Environment {
     #[serde(default)]
-    variables: Variables,
+    variables: BTreeMap<String, Variable>,
 }
 
 /// A manifest with one environment applied.
@@ -63,6 +89,8 @@ pub struct Project {
     pub variables: Variables,
     /// The names of all environments.
     pub environments: Vec<String>,
+    /// The locales that `Intl` supports, besides those that the scripts name.
+    pub locales: Vec<String>,
 }
 
 impl Project {
@@ -202,7 +230,10 @@ impl Manifest {
             name: self.name,
             edition,
             entries: self.entries,
-            variables: self.variables,
+            variables: (self.variables.into_iter())
+                .map(|(name, variable)| Ok((name, variable.into_text()?)))
+                .collect::<Result<_, _>>()?,
+            locales: self.locales,
             environments,
         })
     }

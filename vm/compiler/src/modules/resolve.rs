@@ -8,14 +8,9 @@ use std::rc::Rc;
 
 use super::files::{FileError, Files};
 use super::manifest::{Manifest, Replacement};
-use super::path;
+use super::tsconfig::TsConfig;
+use super::{built_ins, path};
 use crate::syntax::RequestKind;
-
-/// The modules of Node that can be imported without the prefix `node:`.
-const NODE_MODULES: &str = "assert async_hooks buffer child_process cluster console constants crypto dgram \
-    diagnostics_channel dns domain events fs http http2 https inspector module net os path perf_hooks process \
-    punycode querystring readline repl stream string_decoder sys timers tls trace_events tty url util v8 vm wasi \
-    worker_threads zlib";
 
 /// The path in a package of the module that replaces whatever `browser` maps to `false`.
 const EMPTY_MODULE: &str = "(empty).cjs";
@@ -68,7 +63,9 @@ pub(super) enum Unresolved {
     NotExported(Option<String>),
     /// The `imports` of the nearest `package.json` do not have the specifier.
     NotMapped,
-    /// A `package.json` cannot be parsed. Holds its name and the error.
+    /// No target of the alias in `tsconfig.json` exists. Holds the first one.
+    Alias(String),
+    /// A `package.json` or `tsconfig.json` cannot be parsed. Holds its name and the error.
     Manifest(String, String),
 }
 
@@ -87,6 +84,7 @@ pub(super) struct Resolver<'f> {
     packages: Vec<Package>,
     texts: BTreeMap<Location, Result<Rc<str>, FileError>>,
     manifests: BTreeMap<Location, Result<Option<Rc<Manifest>>, Unresolved>>,
+    configs: BTreeMap<String, Rc<TsConfig>>,
 }
 
 impl<'f> Resolver<'f> {
@@ -96,7 +94,39 @@ impl<'f> Resolver<'f> {
             packages: Vec::new(),
             texts: BTreeMap::new(),
             manifests: BTreeMap::new(),
+            configs: BTreeMap::new(),
         }
+    }
+
+    /// Returns the TypeScript configuration of one of the script's own files.
+    pub(super) fn config(&mut self, file: &Location) -> Rc<TsConfig> {
+        let directory = path::directory(&file.path);
+        let entry = self.configs.entry(directory.to_owned());
+        Rc::clone(entry.or_insert_with(|| Rc::new(TsConfig::of(directory, self.files))))
+    }
+
+    /// Resolves a specifier that is not relative in one of the script's own files: as an alias, as a package, and then
+    /// below `baseUrl`.
+    fn aliased(&mut self, from: &Location, specifier: &str, kind: RequestKind) -> Result<Location, Unresolved> {
+        let config = self.config(from);
+        let aliases = config.aliases(specifier);
+        let find = |resolver: &mut Self, target: &String| resolver.file(&from.with_path(target), kind).ok();
+        if let Some(found) = aliases.iter().find_map(|target| find(self, target)) {
+            return Ok(found);
+        }
+        let resolved = match specifier.starts_with('#') {
+            true => self.mapped(from, specifier, kind),
+            false => self.path_or_package(from, specifier, kind),
+        };
+        let Err(reason @ (Unresolved::NotInstalled(_) | Unresolved::InvalidName)) = resolved else {
+            return resolved;
+        };
+        let found = config.in_base(specifier).and_then(|target| find(self, &target));
+        found.ok_or_else(|| match (&config.error, aliases.first()) {
+            (Some((name, error)), _) => Unresolved::Manifest(name.clone(), error.clone()),
+            (None, Some(target)) => Unresolved::Alias(target.clone()),
+            (None, None) => reason,
+        })
     }
 
     /// Returns the name of a file in the program, which does not depend on where its package is installed.
@@ -141,6 +171,7 @@ impl<'f> Resolver<'f> {
             .and_then(|(at, manifest)| Some((at, manifest.module_replacement(specifier)?)));
         let mut file = match replaced {
             Some((at, replacement)) => self.replace(at, replacement, kind)?,
+            None if from.package.is_none() && !is_relative(specifier) => self.aliased(from, specifier, kind)?,
             None if specifier.starts_with('#') => self.mapped(from, specifier, kind)?,
             None => self.path_or_package(from, specifier, kind)?,
         };
@@ -216,7 +247,7 @@ impl<'f> Resolver<'f> {
         if specifier.starts_with("node:") {
             return Err(Unresolved::NodeModule);
         }
-        let (name, subpath) = split_package(specifier).ok_or(Unresolved::InvalidName)?;
+        let (name, subpath) = path::split_package(specifier).ok_or(Unresolved::InvalidName)?;
         let own = self.scope(from)?.filter(|(_, manifest)| {
             manifest.exports.is_some() && manifest.name.as_deref() == Some(name)
         });
@@ -247,7 +278,7 @@ impl<'f> Resolver<'f> {
     fn package(&mut self, from: &Location, name: &str) -> Result<Location, Unresolved> {
         let importer = self.full_path(from);
         let Some(directory) = self.files.package(path::directory(&importer), name) else {
-            return Err(if NODE_MODULES.split(' ').any(|module| module == name) {
+            return Err(if built_ins::exists(name) {
                 Unresolved::NodeModule
             } else {
                 Unresolved::NotInstalled(name.to_owned())
@@ -352,14 +383,4 @@ impl<'f> Resolver<'f> {
 
 fn is_relative(specifier: &str) -> bool {
     matches!(specifier.split('/').next(), Some("." | ".."))
-}
-
-/// Splits a specifier such as `@scope/name/part` into the package's name and the rest, `/part`.
-fn split_package(specifier: &str) -> Option<(&str, &str)> {
-    let count = 1 + usize::from(specifier.starts_with('@'));
-    let end = specifier.match_indices('/').nth(count - 1);
-    let (name, subpath) = specifier.split_at(end.map_or(specifier.len(), |(at, _)| at));
-    let is_valid =
-        |part: &str| !part.is_empty() && !part.starts_with('.') && !part.contains([':', '\\', '%']);
-    (name.split('/').filter(|part| is_valid(part)).count() == count).then_some((name, subpath))
 }

@@ -22,6 +22,7 @@ mod workers;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 
+use vm::bytecode::standard::FileOrigin;
 use vm::codes;
 use vm::data::Data;
 use vm::data::value::Value;
@@ -136,7 +137,7 @@ pub fn compile_files(
     files: &dyn Files,
     limits: &BuildLimits,
 ) -> Result<Compiled, Box<Rejected>> {
-    let (mut graph, import_errors) = Graph::load(entry, files, limits)?;
+    let (mut graph, mut import_errors) = Graph::load(entry, files, limits)?;
     // A script that the restricted object model can run keeps using it, and with it its hash and instruction counts.
     let restricted = (!graph.needs_standard).then(|| {
         compile_graph(
@@ -147,19 +148,23 @@ pub fn compile_files(
             false,
         )
     });
+    let mut limits = limits.clone();
     let module = restricted.filter(Result::is_ok).unwrap_or_else(|| {
-        crate::runtime::add_to(&mut graph);
+        import_errors.extend(crate::runtime::add_to(&mut graph, &limits));
+        if graph.kinds.iter().any(|kind| kind.origin == FileOrigin::Package) {
+            limits = limits.for_packages();
+        }
         crate::variables::add_to(&mut graph);
         compile_graph(
             &graph,
             import_errors,
             &names::ScriptApi(vm::builtins::standard::api_names(graph.edition)),
-            limits,
+            &limits,
             true,
         )
     });
     module
-        .and_then(|module| build(&graph, module, limits))
+        .and_then(|module| build(&graph, module, &limits))
         .map_err(|mut diagnostics| {
             fixes::attach(&mut diagnostics, &graph.sources);
             Box::new(Rejected {

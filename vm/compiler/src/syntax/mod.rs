@@ -18,7 +18,7 @@ use vm::source::{Source, Span};
 
 pub(crate) use directives::EditionDirective;
 pub(crate) use parameters::{HELPERS, parameter_for};
-pub(crate) use requests::{ModuleRequest, RequestKind, Requests, requests, required_specifier};
+pub(crate) use requests::{ModuleRequest, RequestKind, Requests, literal_text, parse_leniently, requests, required_specifier};
 
 /// The prefix of a comment that suppresses a lint.
 pub(crate) const IGNORE: &str = "troupe-ignore";
@@ -48,7 +48,7 @@ pub(crate) fn parse_options() -> ParseOptions {
 
 /// Checks the size and nesting of a file, so that the parser cannot overflow the stack.
 pub(crate) fn check_nesting(source: &Source, limits: &BuildLimits) -> Result<(), Vec<Diagnostic>> {
-    let limit = if source.is_package() {
+    let limit = if !source.is_own() {
         BuildLimit::PackageSourceBytes
     } else {
         BuildLimit::SourceBytes

@@ -1,11 +1,17 @@
-//! Lists the specifiers of a file's `import` declarations and `require` calls in source order.
+//! Lists the specifiers of a file's imports and `require` calls in source order.
 //!
-//! Type-only imports are skipped. Syntax errors are reported later, when the file is compiled.
+//! `import type` is skipped. Syntax errors are reported later, when the file is compiled.
+
+use std::collections::BTreeSet;
 
 use oxc_allocator::Allocator;
-use oxc_ast::ast::{CallExpression, Expression, ImportOrExportKind, Statement, StringLiteral};
-use oxc_ast_visit::{Visit, walk};
-use oxc_parser::{ParseOptions, Parser};
+use oxc_ast::AstKind;
+use oxc_ast::ast::{
+    CallExpression, Expression, ImportOrExportKind, Statement, StringLiteral, TSClassImplements,
+    TSInterfaceDeclaration, TSType,
+};
+use oxc_ast_visit::Visit;
+use oxc_parser::{ParseOptions, Parser, ParserReturn};
 use oxc_span::SourceType;
 use vm::limits::BuildLimits;
 use vm::source::{Source, Span};
@@ -13,17 +19,24 @@ use vm::source::{Source, Span};
 use super::directives::{EditionDirective, edition_directives};
 use super::{check_nesting, may_be_commonjs, parse_options, source_type};
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ModuleRequest {
     /// The specifier, such as `./formatting.js`.
     pub(crate) specifier: String,
     pub(crate) span: Span,
     pub(crate) kind: RequestKind,
+    /// Whether a TypeScript file uses the imported names only as types.
+    pub(crate) is_only_type: bool,
+    /// Whether the file can do without the module: this is `import(…)`, or `require` in a `try` block.
+    pub(crate) is_optional: bool,
+    /// Whether this is `import(…)` in a function.
+    pub(crate) is_deferred: bool,
 }
 
 /// The syntax that requests a module, which selects among the `exports` of a package.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum RequestKind {
+    #[default]
     Import,
     Require,
 }
@@ -34,62 +47,138 @@ pub(crate) struct Requests {
     pub(crate) imports: Vec<ModuleRequest>,
     /// The calls of `require` with a literal, if the file can be CommonJS.
     pub(crate) requires: Vec<ModuleRequest>,
+    /// The uses of `import(…)` with a literal.
+    pub(crate) dynamic: Vec<ModuleRequest>,
+    pub(crate) has_decorators: bool,
     /// Whether the file has `import`, `export` or `import.meta`.
     pub(crate) has_module_syntax: bool,
     pub(crate) editions: Vec<EditionDirective>,
 }
 
-/// Returns a file's requests. There are none if the file cannot be parsed.
-pub(crate) fn requests(source: &Source, limits: &BuildLimits) -> Requests {
-    let mut requests = Requests::default();
-    if check_nesting(source, limits).is_err() {
-        return requests;
-    }
+/// Parses a file whose module system is not known yet. Returns `None` if that could overflow the stack.
+pub(crate) fn parse_leniently<'a>(
+    allocator: &'a Allocator,
+    source: &'a Source,
+    limits: &BuildLimits,
+) -> Option<ParserReturn<'a>> {
+    check_nesting(source, limits).ok()?;
     let may_be_commonjs = may_be_commonjs(source);
     let source_type = if may_be_commonjs {
         SourceType::unambiguous()
     } else {
         source_type(source)
     };
-    let allocator = Allocator::default();
-    let parsed = Parser::new(&allocator, &source.text, source_type)
-        .with_options(ParseOptions {
-            allow_return_outside_function: may_be_commonjs,
-            ..parse_options()
-        })
-        .parse();
+    let parser = Parser::new(allocator, &source.text, source_type).with_options(ParseOptions {
+        allow_return_outside_function: may_be_commonjs,
+        ..parse_options()
+    });
+    Some(parser.parse())
+}
+
+/// Returns a file's requests. There are none if the file cannot be parsed.
+pub(crate) fn requests(source: &Source, limits: &BuildLimits) -> Requests {
+    let (mut requests, allocator) = (Requests::default(), Allocator::default());
+    let Some(parsed) = parse_leniently(&allocator, source, limits) else {
+        return requests;
+    };
     requests.has_module_syntax = parsed.module_record.has_module_syntax;
     if parsed.panicked || parsed.diagnostics.has_errors() {
         return requests;
     }
     requests.editions = edition_directives(&parsed.program, source.is_package());
-    let specifiers = parsed.program.body.iter().filter_map(specifier);
-    let files = specifiers.filter(|specifier| specifier.value != "troupe");
-    requests
-        .imports
-        .extend(files.map(|specifier| ModuleRequest {
-            specifier: specifier.value.to_string(),
-            span: specifier.span.into(),
-            kind: RequestKind::Import,
-        }));
-    if may_be_commonjs && !requests.has_module_syntax {
-        requests.visit_program(&parsed.program);
+    let mut scanner = Scanner {
+        is_commonjs: may_be_commonjs(source) && !requests.has_module_syntax,
+        values: source.is_typescript().then(BTreeSet::new),
+        requests: &mut requests,
+        functions: 0,
+        tries: 0,
+    };
+    if scanner.is_commonjs || scanner.values.is_some() || !parsed.module_record.dynamic_imports.is_empty() {
+        scanner.visit_program(&parsed.program);
+    }
+    let values = scanner.values;
+    for statement in &parsed.program.body {
+        if let Some(specifier) = specifier(statement).filter(|it| it.value != "troupe") {
+            requests.imports.push(ModuleRequest {
+                specifier: specifier.value.to_string(),
+                span: specifier.span.into(),
+                is_only_type: (values.as_ref()).is_some_and(|values| imports_only_types(statement, values)),
+                ..ModuleRequest::default()
+            });
+        }
     }
     requests
 }
 
-impl<'a> Visit<'a> for Requests {
-    fn visit_call_expression(&mut self, call: &CallExpression<'a>) {
-        if let Some(specifier) = required_specifier(call).filter(|specifier| *specifier != "troupe")
-        {
-            self.requires.push(ModuleRequest {
-                specifier: specifier.to_owned(),
-                span: call.span.into(),
-                kind: RequestKind::Require,
-            });
+fn imports_only_types(statement: &Statement<'_>, values: &BTreeSet<&str>) -> bool {
+    let Statement::ImportDeclaration(import) = statement else {
+        return false;
+    };
+    import.specifiers.as_ref().is_some_and(|names| {
+        !names.is_empty() && !names.iter().any(|name| values.contains(name.local().name.as_str()))
+    })
+}
+
+struct Scanner<'r, 'a> {
+    requests: &'r mut Requests,
+    is_commonjs: bool,
+    /// In a TypeScript file, the names that occur outside types.
+    values: Option<BTreeSet<&'a str>>,
+    /// The numbers of functions and `try` statements around the current node.
+    functions: u32,
+    tries: u32,
+}
+
+impl<'a> Visit<'a> for Scanner<'_, 'a> {
+    fn enter_node(&mut self, node: AstKind<'a>) {
+        match node {
+            AstKind::Function(_) | AstKind::ArrowFunctionExpression(_) => self.functions += 1,
+            AstKind::TryStatement(_) => self.tries += 1,
+            AstKind::Decorator(_) => self.requests.has_decorators = true,
+            AstKind::IdentifierReference(name) => {
+                if let Some(values) = &mut self.values {
+                    values.insert(name.name.as_str());
+                }
+            }
+            AstKind::CallExpression(call) if self.is_commonjs => {
+                if let Some(specifier) = required_specifier(call).filter(|it| *it != "troupe") {
+                    self.requests.requires.push(ModuleRequest {
+                        specifier: specifier.to_owned(),
+                        span: call.span.into(),
+                        kind: RequestKind::Require,
+                        is_optional: self.tries > 0,
+                        ..ModuleRequest::default()
+                    });
+                }
+            }
+            AstKind::ImportExpression(import) => {
+                if let Some(specifier) = literal_text(&import.source) {
+                    self.requests.dynamic.push(ModuleRequest {
+                        specifier: specifier.to_owned(),
+                        span: import.span.into(),
+                        is_optional: true,
+                        is_deferred: self.functions > 0,
+                        ..ModuleRequest::default()
+                    });
+                }
+            }
+            _ => {}
         }
-        walk::walk_call_expression(self, call);
     }
+
+    fn leave_node(&mut self, node: AstKind<'a>) {
+        match node {
+            AstKind::Function(_) | AstKind::ArrowFunctionExpression(_) => self.functions -= 1,
+            AstKind::TryStatement(_) => self.tries -= 1,
+            _ => {}
+        }
+    }
+
+    fn visit_ts_type(&mut self, _: &TSType<'a>) {}
+
+    fn visit_ts_interface_declaration(&mut self, _: &TSInterfaceDeclaration<'a>) {}
+
+    fn visit_ts_class_implements(&mut self, _: &TSClassImplements<'a>) {}
 }
 
 /// Returns the argument of a call of `require` with a literal.
@@ -100,7 +189,12 @@ pub(crate) fn required_specifier<'a>(call: &CallExpression<'a>) -> Option<&'a st
     ) else {
         return None;
     };
-    match argument.as_expression()? {
+    literal_text(argument.as_expression()?)
+}
+
+/// Returns the value of a string literal, or of a template without substitutions.
+pub(crate) fn literal_text<'a>(expression: &Expression<'a>) -> Option<&'a str> {
+    match expression {
         Expression::StringLiteral(literal) => Some(literal.value.as_str()),
         Expression::TemplateLiteral(template) => Some(template.single_quasi()?.as_str()),
         _ => None,

@@ -208,6 +208,8 @@ pub(crate) struct Prologue {
     pub(crate) limit: Option<(Handle, Data)>,
     /// The options `onIdle` and `onChildTimeout`, unless both have their defaults.
     pub(crate) timeouts: Option<vm::commands::instruction::TimeoutOptions>,
+    /// The option `budget`, unless it is 1.
+    pub(crate) budget: Option<u32>,
 }
 
 /// The retry policy of a command.

@@ -29,6 +29,8 @@ pub struct Nodes<'p> {
     /// One bit for each index in `written`, modulo 64, which spares most reads the lookup.
     filter: u64,
     checkpoint: Option<Box<Checkpoint>>,
+    /// Whether a slot may hold a string that shares its memory with a longer one.
+    pub(crate) has_builders: bool,
 }
 
 /// The information that `roll_back` needs.
@@ -58,6 +60,7 @@ impl<'p> Nodes<'p> {
             written: BTreeMap::new(),
             filter: 0,
             checkpoint: None,
+            has_builders: false,
         }
     }
 
@@ -214,7 +217,15 @@ impl<'p> Nodes<'p> {
             node.visit_slots(true, &mut |slot| marker.mark_slot(slot));
         }
         let numbering = has_grown.then(|| marker.numbering());
+        let has_builders = self.has_builders;
         let stored = |mut node: Node| {
+            if has_builders {
+                node.visit_slots_mut(false, &mut |slot| {
+                    if let Slot::Text(text) = slot {
+                        text.detach();
+                    }
+                });
+            }
             if let Some(numbering) = &numbering {
                 node.visit_slots_mut(false, &mut |slot| {
                     if let Some(id) = slot.reference_mut() {

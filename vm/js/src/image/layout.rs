@@ -108,6 +108,8 @@ pub mod scope {
     pub const PARENT: usize = 0;
     /// The error with which the scope was cancelled.
     pub const CANCELLATION: usize = 1;
+    /// The values of `AsyncLocalStorage`, if the scope sets them.
+    pub const CONTEXT: usize = 2;
 
     /// Any scope without special rules.
     pub const PLAIN: u32 = 0;

@@ -22,6 +22,14 @@ enum Storage<T> {
     Flat(Vec<T>),
     /// No chunk is empty, and all but the last are full.
     Chunked(Box<[Arc<Chunk<T>>]>),
+    /// A flat list whose first items have been removed.
+    Queue(Box<Queue<T>>),
+}
+
+#[derive(Clone, Debug)]
+struct Queue<T> {
+    items: Vec<T>,
+    start: usize,
 }
 
 #[derive(Clone, Debug)]
@@ -56,6 +64,7 @@ impl<T: Item> List<T> {
     pub fn len(&self) -> usize {
         match &self.0 {
             Storage::Flat(items) => items.len(),
+            Storage::Queue(queue) => queue.items.len() - queue.start,
             Storage::Chunked(chunks) => chunks
                 .last()
                 .map_or(0, |last| (chunks.len() - 1) * T::CHUNK + last.items.len()),
@@ -72,6 +81,7 @@ impl<T: Item> List<T> {
     pub fn get(&self, at: usize) -> Option<&T> {
         match &self.0 {
             Storage::Flat(items) => items.get(at),
+            Storage::Queue(queue) => queue.items[queue.start..].get(at),
             Storage::Chunked(chunks) => chunks.get(at / T::CHUNK)?.items.get(at % T::CHUNK),
         }
     }
@@ -81,6 +91,7 @@ impl<T: Item> List<T> {
     pub fn get_mut(&mut self, at: usize) -> Option<&mut T> {
         match &mut self.0 {
             Storage::Flat(items) => items.get_mut(at),
+            Storage::Queue(queue) => queue.items[queue.start..].get_mut(at),
             Storage::Chunked(chunks) => {
                 Chunk::items_mut(chunks.get_mut(at / T::CHUNK)?).get_mut(at % T::CHUNK)
             }
@@ -91,6 +102,7 @@ impl<T: Item> List<T> {
     pub fn push(&mut self, item: T) {
         match &mut self.0 {
             Storage::Flat(items) => items.push(item),
+            Storage::Queue(queue) => queue.items.push(item),
             Storage::Chunked(chunks) => match chunks.last_mut() {
                 Some(last) if last.items.len() < T::CHUNK => Chunk::items_mut(last).push(item),
                 _ => {
@@ -109,6 +121,7 @@ impl<T: Item> List<T> {
         }
         match &mut self.0 {
             Storage::Flat(items) => items.truncate(length),
+            Storage::Queue(queue) => queue.items.truncate(queue.start + length),
             Storage::Chunked(chunks) => {
                 let mut fewer = std::mem::take(chunks).into_vec();
                 fewer.truncate(length.div_ceil(T::CHUNK));
@@ -122,12 +135,26 @@ impl<T: Item> List<T> {
 
     /// Returns the items as a vector. This copies a chunked list, so the caller must charge for its whole length.
     pub fn flat_mut(&mut self) -> &mut Vec<T> {
-        if let Storage::Chunked(_) = self.0 {
+        if !matches!(self.0, Storage::Flat(_)) {
             self.0 = Storage::Flat(self.iter().cloned().collect());
         }
         match &mut self.0 {
             Storage::Flat(items) => items,
-            Storage::Chunked(_) => unreachable!("the list was just flattened"),
+            _ => unreachable!("the list was just flattened"),
+        }
+    }
+
+    /// Removes the first item. The first call copies the list like `flat_mut`; further ones take amortized constant time.
+    pub fn remove_first(&mut self) {
+        if !matches!(self.0, Storage::Queue(_)) {
+            let items = std::mem::take(self.flat_mut());
+            self.0 = Storage::Queue(Box::new(Queue { items, start: 0 }));
+        }
+        if let Storage::Queue(queue) = &mut self.0 {
+            queue.start = queue.items.len().min(queue.start + 1);
+            if queue.start > queue.items.len() / 2 {
+                queue.items.drain(..std::mem::take(&mut queue.start));
+            }
         }
     }
 
@@ -135,6 +162,7 @@ impl<T: Item> List<T> {
     pub(super) fn parts(&self) -> (&[T], &[Arc<Chunk<T>>]) {
         match &self.0 {
             Storage::Flat(items) => (items, &[]),
+            Storage::Queue(queue) => (&queue.items[queue.start..], &[]),
             Storage::Chunked(chunks) => (&[], chunks),
         }
     }
@@ -144,7 +172,7 @@ impl<T: Item> List<T> {
     pub(super) fn as_flat(&self) -> Option<&[T]> {
         match &self.0 {
             Storage::Flat(items) => Some(items),
-            Storage::Chunked(_) => None,
+            Storage::Queue(_) | Storage::Chunked(_) => None,
         }
     }
 
@@ -168,6 +196,7 @@ impl<T: Item> List<T> {
     pub(super) fn visit_mut(&mut self, all: bool, mut visit: impl FnMut(&mut T)) {
         match &mut self.0 {
             Storage::Flat(items) => items.iter_mut().for_each(visit),
+            Storage::Queue(queue) => queue.items[queue.start..].iter_mut().for_each(visit),
             Storage::Chunked(chunks) => {
                 for chunk in chunks
                     .iter_mut()
@@ -181,6 +210,9 @@ impl<T: Item> List<T> {
 
     /// Prepares the list for storage: splits a long one into chunks, and records the sizes of changed chunks.
     pub(super) fn seal(&mut self) {
+        if let Storage::Queue(_) = self.0 {
+            self.flat_mut();
+        }
         if let Storage::Flat(items) = &mut self.0 {
             if items.len() <= T::CHUNK {
                 return items.shrink_to_fit();
@@ -268,6 +300,10 @@ mod tests {
             for item in 0..1100 {
                 list.push(item);
                 model.push(item);
+            }
+            for _ in 0..length / 3 {
+                list.remove_first();
+                model.remove(0);
             }
             *list.get_mut(length).unwrap() = 7;
             model[length] = 7;

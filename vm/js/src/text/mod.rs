@@ -1,9 +1,10 @@
 //! JavaScript strings: sequences of UTF-16 units that may contain lone surrogates.
 //!
-//! Indexing, length and cloning take constant time. Equal strings have the same representation: bytes if all units are
+//! Indexing, length and cloning take constant time. Equal strings have the same units: bytes if all of them are
 //! ASCII, otherwise 16-bit units. Hashes are the same on every platform. Short ASCII strings, such as most property
 //! names, are stored inline. Any other string uses one allocation.
 
+mod builder;
 pub mod date;
 pub mod number;
 mod similar;
@@ -11,11 +12,13 @@ pub(crate) mod unicode;
 
 use std::cmp::Ordering;
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering as MemoryOrdering};
 
 use smallvec::SmallVec;
 use triomphe::ThinArc;
 
+pub(crate) use builder::Owner;
 pub use similar::{closest, distance};
 
 /// An immutable JavaScript string.
@@ -28,6 +31,8 @@ enum Stored {
     Ascii(ThinArc<Hash, u8>),
     /// At least one unit is not ASCII.
     Wide(ThinArc<Hash, u16>),
+    /// A long result of appending.
+    Prefix(Arc<builder::Prefix>),
 }
 
 /// The lazily computed hash of a heap string, or 0 if it is not computed yet.
@@ -116,6 +121,7 @@ impl Clone for Text {
             Stored::Short(short) => Stored::Short(*short),
             Stored::Ascii(ascii) => Stored::Ascii(ascii.clone()),
             Stored::Wide(wide) => Stored::Wide(wide.clone()),
+            Stored::Prefix(prefix) => Stored::Prefix(Arc::clone(prefix)),
         })
     }
 }
@@ -138,6 +144,7 @@ impl Text {
             Stored::Short(short) => short.word(),
             Stored::Ascii(ascii) => ascii.as_ptr().addr() as u64 | 1 << 63,
             Stored::Wide(wide) => wide.as_ptr().addr() as u64 | 1 << 63,
+            Stored::Prefix(prefix) => Arc::as_ptr(prefix).addr() as u64 | 1 << 63,
         }
     }
 
@@ -188,15 +195,28 @@ impl Text {
             Stored::Short(short) => Units::Ascii(short.as_bytes()),
             Stored::Ascii(ascii) => Units::Ascii(&ascii.slice),
             Stored::Wide(wide) => Units::Wide(&wide.slice),
+            Stored::Prefix(prefix) => prefix.units(),
         }
     }
 
     /// Returns the length in UTF-16 units.
     #[inline]
     pub fn len(&self) -> usize {
-        match self.units() {
-            Units::Ascii(ascii) => ascii.len(),
-            Units::Wide(wide) => wide.len(),
+        match &self.0 {
+            Stored::Short(short) => short.len(),
+            Stored::Ascii(ascii) => ascii.slice.len(),
+            Stored::Wide(wide) => wide.slice.len(),
+            Stored::Prefix(prefix) => prefix.length,
+        }
+    }
+
+    /// Returns whether a unit is not ASCII.
+    #[inline]
+    pub(crate) fn is_wide(&self) -> bool {
+        match &self.0 {
+            Stored::Short(_) | Stored::Ascii(_) => false,
+            Stored::Wide(_) => true,
+            Stored::Prefix(prefix) => prefix.is_wide(),
         }
     }
 
@@ -215,10 +235,7 @@ impl Text {
     /// Returns the size of its units in bytes.
     #[inline]
     pub fn byte_size(&self) -> usize {
-        match self.units() {
-            Units::Ascii(ascii) => ascii.len(),
-            Units::Wide(wide) => wide.len() * 2,
-        }
+        self.len() << u8::from(self.is_wide())
     }
 
     /// Returns it as a `&str` if it is ASCII.
@@ -367,6 +384,7 @@ impl Text {
                 ascii.header.header.get_or_of(units)
             }
             Stored::Wide(wide) => wide.header.header.get_or_of(wide.slice.iter().copied()),
+            Stored::Prefix(prefix) => prefix.hash.get_or_of(self.iter_units()),
         }
     }
 }
@@ -424,6 +442,9 @@ impl PartialEq for Text {
             }
             (Stored::Wide(left), Stored::Wide(right)) => {
                 std::ptr::eq(left.as_ptr(), right.as_ptr()) || left.slice == right.slice
+            }
+            (Stored::Prefix(_), _) | (_, Stored::Prefix(_)) => {
+                self.len() == other.len() && self.units() == other.units()
             }
             _ => false,
         }

@@ -114,7 +114,7 @@ impl Checker<'_> {
                 self.operand(*function)?;
                 self.at_beginning()
             }
-            Instruction::Timeouts(_) => self.at_beginning(),
+            Instruction::Timeouts(_) | Instruction::Budget(_) => self.at_beginning(),
             Instruction::Labels { function: operand }
             | Instruction::UsualConfig { config: operand } => {
                 self.operand(*operand)?;

@@ -192,6 +192,8 @@ impl<'p> Scheduler<'_, 'p> {
                 Ok(Value::Undefined)
             }
             "abortCall" => self.abort_call(first, second).map(nothing),
+            "acknowledgeStream" => self.acknowledge_stream(first, second).map(nothing),
+            "closeStream" => self.close_stream(first).map(nothing),
             "linkCall" => Ok(self.link_call(first, second)),
             "newScope" => self
                 .new_scope(js::image::layout::scope::PLAIN)

@@ -24,6 +24,7 @@ mod sagas;
 mod scheduler;
 mod states;
 mod steps;
+mod streams;
 mod timers;
 mod tracer;
 mod values;

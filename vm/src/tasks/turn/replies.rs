@@ -121,6 +121,7 @@ impl<'p> Scheduler<'_, 'p> {
         let Some(at) = self.find_call(number) else {
             return self.note(Note::Late);
         };
+        self.note_stream(at, body);
         let promise = self.changes.table.calls[at].promise;
         Ok(match self.term(promise, wait::FUNCTION) {
             Value::Undefined => Step::Continue,

@@ -25,6 +25,8 @@ struct Side {
     holder: SymbolId,
     /// The private name that marks the objects that have the private methods.
     brand: Option<SymbolId>,
+    /// The result of applying the standard decorators of the class.
+    decorations: Option<SymbolId>,
 }
 
 /// Returns the methods and accessors that exist at run time.
@@ -41,6 +43,7 @@ fn is_field(field: &PropertyDefinition<'_>) -> bool {
 
 fn has_initialiser(class: &Class<'_>, side: Side) -> bool {
     side.brand.is_some()
+        || side.decorations.is_some()
         || class.body.body.iter().any(|element| match element {
             ClassElement::PropertyDefinition(field) => {
                 is_field(field) && field.r#static == side.is_static
@@ -59,13 +62,13 @@ impl<'a> Compiler<'a> {
         let name = class.id.as_ref().map_or(name, |id| id.name.as_str());
         let outer_names = self.private_names.len();
         self.scoped(class.scope_id.get(), |compiler| {
-            compiler.reject_decorators(class);
+            let decorations = compiler.declare_decorations(class);
             let parent = class.heritage_expression().map(|parent| {
                 compiler.expression(parent);
                 compiler.pop_temporary()
             });
             compiler.set_span(class.span);
-            let sides = [false, true].map(|is_static| compiler.declare_side(class, is_static));
+            let sides = [false, true].map(|is_static| Side { decorations, ..compiler.declare_side(class, is_static) });
             compiler.constructor(class, name, sides);
             compiler.emit(Instruction::Duplicate);
             compiler.initialise(Some(sides[1].holder));
@@ -75,21 +78,9 @@ impl<'a> Compiler<'a> {
             compiler.operation("#class", 1 + u16::from(parent.is_some()));
             compiler.initialise(Some(sides[0].holder));
             compiler.members(class, sides);
-            compiler.read_hidden(Some(sides[1].holder));
+            compiler.finish_class(class, sides[1].holder, decorations);
         });
         self.private_names.truncate(outer_names);
-    }
-
-    fn reject_decorators(&mut self, class: &Class<'a>) {
-        let of_members = class.body.body.iter().filter_map(|element| match element {
-            ClassElement::MethodDefinition(method) => method.decorators.first().map(GetSpan::span),
-            ClassElement::PropertyDefinition(field) => field.decorators.first().map(GetSpan::span),
-            ClassElement::AccessorProperty(accessor) => Some(accessor.span),
-            _ => None,
-        });
-        for span in class.decorators.iter().map(GetSpan::span).chain(of_members) {
-            self.reject(Construct::Decorator, span);
-        }
     }
 
     /// Declares the holder, the private names and the brand of one side.
@@ -122,6 +113,7 @@ impl<'a> Compiler<'a> {
             is_static,
             holder: self.new_hidden(holder, true),
             brand,
+            decorations: None,
         }
     }
 
@@ -204,12 +196,16 @@ impl<'a> Compiler<'a> {
             self.operation("#setFields", 2);
             self.emit(Instruction::Pop);
         }
+        if statics.decorations.is_some() {
+            self.apply_decorators(class, statics.holder, "decorate");
+            self.write_hidden(statics.decorations);
+        }
         if let Some(id) = &class.id {
-            self.read_hidden(Some(statics.holder));
+            self.read_class(statics.holder, statics.decorations);
             self.initialise(id.symbol_id.get());
         }
         if has_initialiser(class, statics) {
-            self.read_hidden(Some(statics.holder));
+            self.read_class(statics.holder, statics.decorations);
             self.initialiser(class, statics, &computed_keys);
             self.emit(Instruction::CallWithReceiver(0));
             self.emit(Instruction::Pop);
@@ -318,17 +314,22 @@ impl<'a> Compiler<'a> {
                 compiler.emit(Instruction::Pop);
             });
         }
+        if side.decorations.is_some() {
+            self.selectable(only, "(decorators)", |compiler| {
+                compiler.run_method_initialisers(side.decorations, side.is_static);
+            });
+        }
         for element in &class.body.body {
             match element {
                 ClassElement::PropertyDefinition(field)
-                    if is_field(field) && field.r#static == side.is_static =>
+                    if self.defines_field(field) && field.r#static == side.is_static =>
                 {
                     let key = computed_keys
                         .iter()
                         .find(|(start, _)| *start == field.span.start);
                     let name = self.field_name(field);
                     self.selectable(only, &name, |compiler| {
-                        compiler.field(field, key.map(|(_, symbol)| *symbol));
+                        compiler.field(field, key.map(|(_, symbol)| *symbol), side.decorations);
                     });
                 }
                 ClassElement::StaticBlock(block) if side.is_static => {
@@ -370,7 +371,16 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    fn field(&mut self, field: &PropertyDefinition<'a>, computed_key: Option<SymbolId>) {
+    fn assigns_field(&self, field: &PropertyDefinition<'a>) -> bool {
+        self.file.classes.assigns_fields && !field.key.is_private_identifier()
+    }
+
+    /// Returns whether a field exists at run time. One that is assigned instead of defined needs a value for that.
+    fn defines_field(&self, field: &PropertyDefinition<'a>) -> bool {
+        is_field(field) && (field.value.is_some() || !self.assigns_field(field) || self.has_standard_decorators(field))
+    }
+
+    fn field(&mut self, field: &PropertyDefinition<'a>, computed_key: Option<SymbolId>, decorations: Option<SymbolId>) {
         self.begin_statement(field.span);
         self.this();
         let name = match computed_key {
@@ -380,13 +390,16 @@ impl<'a> Compiler<'a> {
             }
             None => self.member_key(&field.key, false),
         };
-        match (&field.value, name) {
-            (Some(value), Some(name)) => self.named_expression(value, &name),
-            (Some(value), None) => self.value_for_computed_key(value),
-            (None, _) => drop(self.emit(Instruction::Undefined)),
-        }
+        self.decorated_value(field, decorations, |compiler| match (&field.value, name) {
+            (Some(value), Some(name)) => compiler.named_expression(value, &name),
+            (Some(value), None) => compiler.value_for_computed_key(value),
+            (None, _) => drop(compiler.emit(Instruction::Undefined)),
+        });
         self.set_span(field.span);
-        self.emit(Instruction::DefineElement);
+        self.emit(match self.assigns_field(field) {
+            true => Instruction::SetElement,
+            false => Instruction::DefineElement,
+        });
         self.emit(Instruction::Pop);
     }
 }

@@ -58,12 +58,19 @@ impl<'a> Compiler<'a> {
 
     /// Replaces the value on the stack with the result of awaiting it.
     pub(in super::super) fn await_top(&mut self) {
+        if self.current().coroutine.is_none() {
+            return self.operation("#awaitAtTopLevel", 1);
+        }
         self.coroutine_operation("#await");
         self.suspend();
     }
 
+    pub(in super::super) fn can_await(&mut self) -> bool {
+        self.current().coroutine.is_some() || self.open.len() == 1 && self.linker.linking.has_platform
+    }
+
     pub(in super::super) fn await_expression(&mut self, expression: &AwaitExpression<'a>) {
-        if self.current().coroutine.is_none() {
+        if !self.can_await() {
             return self.reject_value(Construct::Await, expression.span);
         }
         self.expression(&expression.argument);

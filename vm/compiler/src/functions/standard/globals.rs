@@ -3,7 +3,9 @@
 //! In a package every such name is a property of the global object. In the script's own files it must be known, so that
 //! a typing error is still found before the deployment.
 
-use oxc_ast::ast::{CallExpression, Expression};
+use oxc_ast::AstKind;
+use oxc_ast::ast::{CallExpression, Expression, IdentifierReference};
+use oxc_span::GetSpan;
 use vm::builtins::standard::REALM;
 use vm::bytecode::Instruction;
 use vm::bytecode::standard::FileOrigin;
@@ -43,7 +45,7 @@ impl<'a> Compiler<'a> {
         if self.read_special(name) {
             return true;
         }
-        let is_global = self.is_foreign() || is_global(name);
+        let is_global = self.is_foreign() || is_global(name) || self.linker.linking.globals.contains(name);
         if is_global {
             let key = self.key(name);
             self.emit(Instruction::GetGlobal(key));
@@ -65,8 +67,9 @@ impl<'a> Compiler<'a> {
                 self.read_hidden(self.common_js.map(|(_, exports)| exports));
             }
             ("require", _) if is_common_js => self.read_runtime(name),
+            ("native", FileOrigin::Runtime) => self.operation("#natives", 0),
             ("process" | "performance", FileOrigin::Package) => self.read_runtime(name),
-            ("process", FileOrigin::Script) if self.linker.linking.is_in_project => {
+            ("process", FileOrigin::Script) if self.linker.linking.has_process => {
                 self.read_runtime(name);
             }
             ("self" | "global", FileOrigin::Package) => self.operation("#global", 0),
@@ -74,6 +77,33 @@ impl<'a> Compiler<'a> {
             _ => return false,
         }
         true
+    }
+
+    /// Emits code that pushes an export of a runtime file. Returns false if the program does not have that file.
+    pub(in super::super) fn read_helper(&mut self, path: &str, name: &str) -> bool {
+        let Some(file) = self.linker.linking.runtime_files.get(path).copied() else {
+            return false;
+        };
+        let variable = self.linker.variable(file, name);
+        self.emit(Instruction::GetModule(variable));
+        true
+    }
+
+    /// Emits code that pushes the interpreter if this is a direct call of `Function`. An indirect call keeps throwing:
+    /// libraries test for it to choose generated code over a fallback, which here is the faster of the two.
+    pub(in super::super) fn read_function_constructor(&mut self, name: &IdentifierReference<'_>) -> bool {
+        if name.name != "Function" || self.file.source.is_runtime() {
+            return false;
+        }
+        let semantic = self.variables.semantic;
+        let reference = name.reference_id.get().map(|id| semantic.scoping().get_reference(id));
+        let is_called = match reference.map(|it| semantic.nodes().parent_kind(it.node_id())) {
+            Some(AstKind::CallExpression(call)) => call.callee.span() == name.span,
+            Some(AstKind::NewExpression(new)) => new.callee.span() == name.span,
+            Some(AstKind::StaticMemberExpression(member)) => matches!(member.property.name.as_str(), "apply" | "call"),
+            _ => false,
+        };
+        is_called && self.read_helper(crate::runtime::FUNCTION, "compile")
     }
 
     fn read_runtime(&mut self, name: &str) {
@@ -179,11 +209,11 @@ impl<'a> Compiler<'a> {
         {
             return;
         }
-        // A package that mentions the name may be a polyfill for it.
+        // A package or a runtime file that mentions the name may be a polyfill for it.
         let sources = &self.linker.code.sources;
         if sources
             .iter()
-            .any(|source| source.is_package() && crate::runtime::mentions(&source.text, name))
+            .any(|source| (source.is_package() || source.name.starts_with("troupe:language/")) && crate::runtime::mentions(&source.text, name))
         {
             return;
         }

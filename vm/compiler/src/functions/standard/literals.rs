@@ -9,6 +9,7 @@ use vm::bytecode::Instruction;
 use vm::text::Text;
 
 use super::super::Compiler;
+use crate::syntax::literal_text;
 use super::super::linking::Template;
 use super::super::literals::{source_text, static_key};
 use super::FunctionSpec;
@@ -57,6 +58,14 @@ impl<'a> Compiler<'a> {
             Expression::ImportMeta(_) if self.is_foreign() => {
                 let variable = self.linker.variable(self.file.index, META);
                 self.emit(Instruction::GetModule(variable));
+            }
+            Expression::ImportExpression(import)
+                if let Some(file) = literal_text(&import.source).and_then(|name| self.file.imports.get(name))
+                    && self.linker.linking.has_platform =>
+            {
+                self.set_span(import.span);
+                self.read_namespace(*file);
+                self.operation("#imported", 1);
             }
             Expression::ImportExpression(import) if self.is_foreign() => {
                 self.expression(&import.source);

@@ -5,6 +5,7 @@
 
 mod classes;
 mod coroutines;
+mod decorators;
 mod functions;
 mod globals;
 mod interfaces;

@@ -32,7 +32,11 @@ const OPTIONS: &[&str] = &[
     "overlap",
     "onIdle",
     "onChildTimeout",
+    "budget",
 ];
+
+/// The largest `budget`. A node's setting `budget_max` is usually lower.
+const BUDGET_MAX: usize = 1_000;
 
 pub(super) fn act<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {
     let factory = arguments.required(
@@ -166,6 +170,13 @@ fn option<'p>(
         "restart" => restart(arguments, value, parsed),
         "onIdle" | "onChildTimeout" => {
             timeout_option(arguments, (name, value), &mut parsed.prologue)
+        }
+        "budget" => {
+            let factor = value.as_index().filter(|factor| (1..=BUDGET_MAX).contains(factor));
+            let expected = || format!("an integer from 1 to {BUDGET_MAX}");
+            let factor = factor.ok_or_else(|| arguments.bad_option("budget", &expected(), value))?;
+            parsed.prologue.budget = (factor > 1).then_some(factor as u32);
+            Ok(())
         }
         "limit" => limit::limit(arguments, value).map(|rule| {
             let handle = arguments.stage.tables.borrow_mut().new_handle();

@@ -33,6 +33,8 @@ pub(super) static LIBRARY: Library = Library {
             "#export" / 3 => export;
             "#require" / 1 => require;
             "#import" / 1 => import;
+            "#imported" / 1 => imported;
+            "#awaitAtTopLevel" / 1 => await_at_top_level;
             "#statement" / 1 => statement;
         },
         constants: &[],
@@ -251,7 +253,37 @@ fn require<'p>(
     machine.get(module, "exports")
 }
 
-/// Implements `import(…)` in a package. It rejects, so that a package with a fallback for a missing module still works.
+/// Implements `import(…)` of a file that is part of the program.
+fn imported<'p>(machine: &mut Machine<'p>, _: &Value<'p>, arguments: &[Value<'p>]) -> Completion<'p> {
+    let promise = machine.new_promise()?;
+    machine.resolve_promise(promise, *argument(arguments, 0))?;
+    Ok(Value::Node(promise))
+}
+
+/// Implements `await` outside a function. A deploy has no other source of progress than the queued jobs.
+fn await_at_top_level<'p>(
+    machine: &mut Machine<'p>,
+    this: &Value<'p>,
+    arguments: &[Value<'p>],
+) -> Completion<'p> {
+    let promise = imported(machine, this, arguments)?;
+    let promise = machine.require_node(&promise, "a promise")?;
+    machine.node_mut(promise).set_flag(Flags::HANDLED, true);
+    loop {
+        let has_run = machine.run_job()?;
+        match machine.outcome(promise) {
+            Some(outcome) => return outcome.map_err(|thrown| machine.throw(thrown)),
+            None if has_run => {}
+            None => {
+                let message = "this top-level `await` never ends, because a deploy performs no I/O and has no \
+                               timers; move it into a worker";
+                return Err(crate::error::Trap::fatal(crate::codes::STAGE, message));
+            }
+        }
+    }
+}
+
+/// Implements any other `import(…)`. It rejects, so that a package with a fallback for a missing module still works.
 fn import<'p>(machine: &mut Machine<'p>, _: &Value<'p>, arguments: &[Value<'p>]) -> Completion<'p> {
     let failed = machine
         .to_text(argument(arguments, 0))

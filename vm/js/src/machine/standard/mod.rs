@@ -24,7 +24,7 @@ mod proxies;
 mod reviving;
 mod tagging;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use super::Machine;
 use crate::bytecode::standard::FileOrigin;
@@ -32,6 +32,7 @@ use crate::data::Data;
 use crate::data::value::{NodeId, Value};
 use crate::error::{CallSites, Trap, TrapKind};
 use crate::image::{Class, Flags, Intrinsic, Node, Slot};
+use crate::text::Owner;
 
 pub use bigints::{BIGINT_BITS_MAX, bigint_to_number, parse_bigint};
 pub use coroutines::Resume;
@@ -84,6 +85,9 @@ struct Rare {
     roots: Vec<Slot>,
     /// The first node and the index of each top-level statement that has run.
     statements: Vec<(u32, u32)>,
+    builder_owner: Option<Owner>,
+    /// The arrays that this turn has prepared for `shift`.
+    queues: BTreeSet<u32>,
 }
 
 impl State<'_> {
@@ -107,6 +111,15 @@ impl State<'_> {
 
     fn rare(&mut self) -> &mut Rare {
         self.rare.get_or_insert_default()
+    }
+
+    pub(super) fn builder_owner(&mut self) -> &Owner {
+        self.rare().builder_owner.get_or_insert_default()
+    }
+
+    /// Records a `shift` of an array, and returns whether it is the first in this turn.
+    pub(crate) fn note_shift(&mut self, array: NodeId) -> bool {
+        self.rare().queues.insert(array.index())
     }
 }
 
@@ -231,6 +244,7 @@ impl<'p> Machine<'p> {
         self.state.events.truncate(events);
         if let Some(rare) = &mut self.state.rare {
             rare.engine_errors.truncate(errors);
+            rare.queues.clear();
         }
         result
     }

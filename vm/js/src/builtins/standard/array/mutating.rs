@@ -66,6 +66,16 @@ fn shift<'p>(machine: &mut Machine<'p>, this: &Value<'p>, _: &[Value<'p>]) -> Co
         return array.set_length(machine, 0).map(|()| Value::Undefined);
     }
     let item = array.get(machine, 0)?;
+    if array.length > MOVED_PER_INSTRUCTION
+        && crate::semantics::appends_in_place(machine.semantics)
+        && array.is_plain(machine)
+    {
+        if machine.state.note_shift(array.object) {
+            machine.spend(array.length / MOVED_PER_INSTRUCTION)?;
+        }
+        machine.node_mut(array.object).slots.remove_first();
+        return array.set_length(machine, array.length - 1).map(|()| item);
+    }
     replace(machine, array, 0..1, &[])?;
     Ok(item)
 }

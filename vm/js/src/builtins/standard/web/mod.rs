@@ -1,9 +1,16 @@
 //! The byte-level operations of the web APIs. The classes that scripts see are in `vm/compiler/runtime`, whose
-//! `runtime.d.ts` describes each function.
+//! `runtime.d.ts` and `natives.d.ts` describe each function.
+//!
+//! Every program stores the functions named `runtime.…`. It stores one named `#native.…` only if a runtime file asks for
+//! it with `native(name)`, so new functions belong there.
 
 mod bytes;
+mod charsets;
+mod compression;
+mod context;
 mod crypto;
 mod encoding;
+mod locales;
 mod urls;
 
 use super::Library;
@@ -15,13 +22,20 @@ use crate::machine::natives::Family;
 use crate::machine::standard::{Completion, Descriptor};
 
 pub(super) static LIBRARY: Library = Library {
-    families: &[&FAMILY, &crypto::FAMILY, &encoding::FAMILY, &urls::FAMILY],
+    families: &[&FAMILY, &charsets::FAMILY, &compression::FAMILY, &context::FAMILY, &crypto::FAMILY, &encoding::FAMILY, &locales::FAMILY, &urls::FAMILY],
     setup: |_| {},
 };
 
 static FAMILY: Family = Family {
     natives: natives! {
         "runtime.defineGlobals" / 1 => define_globals;
+        "#natives" / 0 => |machine, _, _| machine.new_native("#native", []);
+        "#native" / 1 => |machine, _, arguments| {
+            let name = machine.to_text(argument(arguments, 0))?;
+            machine.new_native(&format!("#native.{name}"), [])
+        };
+        "#native.acknowledgeStream" / 2 => |machine, _, arguments| machine.host.api(machine, &"acknowledgeStream".into(), arguments);
+        "#native.closeStream" / 1 => |machine, _, arguments| machine.host.api(machine, &"closeStream".into(), arguments);
     },
     constants: &[],
 };

@@ -1,14 +1,9 @@
-//! The parts of the script API and of the web APIs that are written in TypeScript (`vm/compiler/runtime`).
+//! The runtime files of the first release with standard programs, and `steps.ts`.
 //!
-//! They are compiled into each standard program that mentions them, so a running instance keeps their behaviour when
-//! the node is upgraded.
+//! Instances hold their objects and closures, and a migration carries those over only if the file is unchanged. These
+//! files therefore never change. Newer files replace their globals, and edition 2 leaves the replaced ones out.
 
-use std::collections::BTreeMap;
-
-use vm::bytecode::standard::FileOrigin;
-use vm::source::Source;
-
-use crate::modules::{FileFormat, FileKind, Graph};
+use crate::modules::Graph;
 
 /// A file of the runtime.
 struct RuntimeFile {
@@ -19,48 +14,48 @@ struct RuntimeFile {
 }
 
 /// The file that only editions with `step` have.
-const STEPS: &str = "troupe:steps.ts";
+const STEPS: &str = "steps.ts";
 
 /// The files, each after those that its top level uses.
 const FILES: &[RuntimeFile] = &[
     RuntimeFile {
-        name: "troupe:tasks.ts",
-        text: include_str!("../runtime/tasks.ts"),
+        name: "tasks.ts",
+        text: include_str!("../../runtime/tasks.ts"),
         globals: &[],
     },
     RuntimeFile {
         name: STEPS,
-        text: include_str!("../runtime/steps.ts"),
+        text: include_str!("../../runtime/steps.ts"),
         globals: &[],
     },
     RuntimeFile {
-        name: "troupe:exceptions.ts",
-        text: include_str!("../runtime/exceptions.ts"),
+        name: "exceptions.ts",
+        text: include_str!("../../runtime/exceptions.ts"),
         globals: &["DOMException"],
     },
     RuntimeFile {
-        name: "troupe:events.ts",
-        text: include_str!("../runtime/events.ts"),
+        name: "events.ts",
+        text: include_str!("../../runtime/events.ts"),
         globals: &["AbortController", "AbortSignal", "Event", "EventTarget"],
     },
     RuntimeFile {
-        name: "troupe:encoding.ts",
-        text: include_str!("../runtime/encoding.ts"),
+        name: "encoding.ts",
+        text: include_str!("../../runtime/encoding.ts"),
         globals: &["TextDecoder", "TextEncoder", "atob", "btoa"],
     },
     RuntimeFile {
-        name: "troupe:crypto.ts",
-        text: include_str!("../runtime/crypto.ts"),
+        name: "crypto.ts",
+        text: include_str!("../../runtime/crypto.ts"),
         globals: &["CryptoKey", "crypto"],
     },
     RuntimeFile {
-        name: "troupe:url.ts",
-        text: include_str!("../runtime/url.ts"),
+        name: "url.ts",
+        text: include_str!("../../runtime/url.ts"),
         globals: &["URL", "URLSearchParams"],
     },
     RuntimeFile {
-        name: "troupe:fetch.ts",
-        text: include_str!("../runtime/fetch.ts"),
+        name: "fetch.ts",
+        text: include_str!("../../runtime/fetch.ts"),
         globals: &["Headers", "Request", "Response", "fetch"],
     },
 ];
@@ -78,8 +73,17 @@ pub(crate) fn mentions(text: &str, name: &str) -> bool {
     })
 }
 
-/// Adds the files of the runtime that a program mentions, directly or through other such files, to run before its own.
-pub(crate) fn add_to(graph: &mut Graph) {
+/// Returns whether a file defines a global.
+pub(super) fn file_defines(path: &str, name: &str) -> bool {
+    (FILES.iter()).any(|file| file.name == path && file.globals.contains(&name))
+}
+
+pub(super) fn text(path: &str) -> Option<&'static str> {
+    Some(FILES.iter().find(|file| file.name == path)?.text)
+}
+
+/// Returns the files that a program mentions, directly or through other such files, in the order in which they run.
+pub(super) fn needed(graph: &Graph) -> impl Iterator<Item = &'static str> + use<> {
     let has_steps = graph.edition.has_steps();
     let is_always =
         |file: &RuntimeFile| file.globals.is_empty() && (has_steps || file.name != STEPS);
@@ -102,18 +106,6 @@ pub(crate) fn add_to(graph: &mut Graph) {
             }
         }
     }
-    let first = graph.sources.len();
-    for (file, _) in FILES
-        .iter()
-        .zip(is_needed)
-        .filter(|(_, is_needed)| *is_needed)
-    {
-        graph.sources.add(Source::new(file.name, file.text));
-        graph.imports.push(BTreeMap::new());
-        graph.kinds.push(FileKind {
-            format: FileFormat::Module,
-            origin: FileOrigin::Runtime,
-        });
-    }
-    graph.order.splice(0..0, first..graph.sources.len());
+    let files = FILES.iter().zip(is_needed);
+    files.filter_map(|(file, is_needed)| is_needed.then_some(file.name))
 }

@@ -1,0 +1,1 @@
+export { default as Interpreter } from "sval";

@@ -1,0 +1,80 @@
+//! Reads the comments with which a runtime file states when a program needs it.
+//!
+//! | Comment | The file is included if |
+//! | --- | --- |
+//! | `// @globals A B` | the program mentions one of these globals, which the file defines |
+//! | `// @node-globals A B` | the same, but a mere test for the global counts only if the program imports a module of Node.js |
+//! | `// @triggers X Y` | the program has one of these forms, which `mentions` lists |
+//! | `// @replaces url.ts` | not a condition: in edition 1, the globals of that released file do not count for `@globals` |
+
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+use super::released;
+
+/// The conditions of one file.
+#[derive(Default)]
+pub(super) struct Entry {
+    pub(super) path: &'static str,
+    globals: Vec<&'static str>,
+    node_globals: Vec<&'static str>,
+    triggers: Vec<&'static str>,
+    replaced: Vec<&'static str>,
+}
+
+pub(super) static CATALOG: LazyLock<Vec<Entry>> = LazyLock::new(|| {
+    let sources = runtime_files::SOURCES.iter();
+    sources.map(|(path, text)| Entry::read(path, text)).collect()
+});
+
+/// The identifiers that occur in any condition. A program's other names need not be recorded.
+pub(super) static WORDS: LazyLock<BTreeSet<&str>> = LazyLock::new(|| {
+    let forms = CATALOG
+        .iter()
+        .flat_map(|entry| entry.all_globals().chain(entry.triggers.iter().copied()));
+    forms.flat_map(|form| form.split(['.', '/', '(', ')'])).collect()
+});
+
+/// The forms that a program has.
+pub(super) trait Forms {
+    fn has(&self, form: &str) -> bool;
+    /// Returns whether a file uses a global without testing for it.
+    fn requires(&self, name: &str) -> bool;
+}
+
+impl Entry {
+    fn read(path: &'static str, text: &'static str) -> Entry {
+        let mut entry = Entry {
+            path,
+            ..Entry::default()
+        };
+        for line in text.lines().take_while(|line| line.starts_with("//")) {
+            let mut words = line.split_whitespace().skip(1);
+            match words.next() {
+                Some("@globals") => entry.globals.extend(words),
+                Some("@node-globals") => entry.node_globals.extend(words),
+                Some("@triggers") => entry.triggers.extend(words),
+                Some("@replaces") => entry.replaced.extend(words),
+                _ => {}
+            }
+        }
+        entry
+    }
+
+    pub(super) fn all_globals(&self) -> impl Iterator<Item = &'static str> {
+        self.globals.iter().chain(&self.node_globals).copied()
+    }
+
+    pub(super) fn replaces(&self, path: &str) -> bool {
+        self.replaced.contains(&path)
+    }
+
+    pub(super) fn is_used(&self, forms: &impl Forms, is_first_edition: bool, uses_node: bool) -> bool {
+        let is_released = |name: &str| {
+            is_first_edition && (self.replaced.iter()).any(|path| released::file_defines(path, name))
+        };
+        (self.globals.iter()).any(|name| forms.has(name) && !is_released(name))
+            || (self.node_globals.iter()).any(|name| forms.requires(name) || uses_node && forms.has(name))
+            || self.triggers.iter().any(|form| forms.has(form))
+    }
+}

@@ -1,0 +1,52 @@
+//! Adds the APIs that are written in TypeScript (`vm/compiler/runtime`) to the programs that use them.
+//!
+//! They are compiled into each such program, so a running instance keeps their behaviour when the node is upgraded.
+
+mod catalog;
+mod generated;
+mod loader;
+mod mentions;
+mod released;
+
+use vm::Edition;
+use vm::limits::BuildLimits;
+use vm::source::diagnostic::Diagnostic;
+
+use crate::modules::Graph;
+use catalog::CATALOG;
+use loader::Loader;
+use mentions::Mentions;
+pub(crate) use released::{defines, mentions};
+
+/// The files whose exports compiled code calls.
+pub(crate) const DECORATORS: &str = "language/decorators.ts";
+pub(crate) const FUNCTION: &str = "language/function.ts";
+
+/// Adds the files that a program needs, to run before its own. Returns an error for each that this binary lacks.
+pub(crate) fn add_to(graph: &mut Graph, limits: &BuildLimits) -> Vec<Diagnostic> {
+    let mentions = match graph.has_platform {
+        true => Mentions::of(graph, limits),
+        false => Mentions::default(),
+    };
+    let (is_first, uses_node) = (graph.edition == Edition::First, !graph.built_ins.is_empty());
+    let is_replaced = |path: &&str| !is_first && CATALOG.iter().any(|entry| entry.replaces(path));
+    let released = released::needed(graph).filter(|path| !is_replaced(path));
+    let used = CATALOG
+        .iter()
+        .filter(|entry| entry.is_used(&mentions, is_first, uses_node));
+    let paths: Vec<&str> = released.chain(used.map(|entry| entry.path)).collect();
+    if graph.has_platform {
+        let globals = CATALOG.iter().flat_map(catalog::Entry::all_globals);
+        let is_reserved = |name: &&str| !is_first || !mentions.may_be_address(name);
+        graph.globals = globals.filter(is_reserved).collect();
+    }
+    let built_ins = graph.built_ins.clone();
+    let mut loader = Loader::new(graph, &mentions, limits);
+    for path in paths {
+        loader.include(path);
+    }
+    for (file, specifier) in built_ins {
+        loader.link(file, "", &specifier);
+    }
+    loader.finish()
+}
