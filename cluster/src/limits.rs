@@ -113,6 +113,9 @@ impl Default for ShardLimits {
 /// The upper bound for the adaptive limit on concurrent requests to one service.
 pub const SERVICE_CONCURRENCY_MAX: u64 = 256;
 
+/// The maximum number of a shard's long `Http` requests in flight to one host. A node's setting can lower it.
+pub const LONG_REQUESTS_PER_HOST_MAX: u64 = 4_096;
+
 /// The maximum size of an encoded entry (20 MiB), which fits a start with the largest configuration and message.
 /// Proposers use much smaller batches, and store large payloads beside the log.
 pub const ENTRY_BYTES_MAX: usize = 20 * 1024 * 1024;

@@ -50,14 +50,14 @@ fn check_timeout_options(program: &vm::Program, semantics: u32) -> Result<(), Re
     if vm::semantics::has_timeout_options(semantics)
         || program
             .workers()
-            .all(|worker| worker.timeout_options().is_none())
+            .all(|worker| worker.timeout_options().is_none() && worker.budget().is_none())
     {
         return Ok(());
     }
     Err(Rejection::new(
         codes::SEMANTICS,
         format!(
-            "the options `onIdle` and `onChildTimeout` need semantics version 5, but version {semantics} is active; \
+            "the options `budget`, `onIdle` and `onChildTimeout` need semantics version 5, but version {semantics} is active; \
              finish the upgrade of all nodes and deploy again"
         ),
     ))

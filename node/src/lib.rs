@@ -12,3 +12,4 @@ mod script_errors;
 mod sources;
 pub mod testing;
 pub mod timestamps;
+mod variables;

@@ -19,6 +19,8 @@ use server::deployment::Scripts;
 use vm::BuildLimits;
 
 pub(crate) use project::{manifest_of, project_entries};
+use crate::arguments::ProjectArguments;
+use crate::variables::Variables;
 
 /// The size above which a file is not read. It far exceeds every limit on scripts.
 const FILE_BYTES_MAX: u64 = 64 << 20;
@@ -32,13 +34,15 @@ pub(crate) struct ScriptRoot {
     packages: RefCell<BTreeMap<String, PathBuf>>,
     /// The selected environment of the project manifest.
     environment: Option<String>,
+    /// The variables from the command line.
+    pub(crate) variables: Variables,
 }
 
 impl ScriptRoot {
     /// Like [`ScriptRoot::of`], with an environment. Without files, selects the entry files of the current project.
     pub(crate) fn select(
         files: &[PathBuf],
-        environment: Option<&str>,
+        project: &ProjectArguments,
     ) -> anyhow::Result<(ScriptRoot, Vec<String>)> {
         let (mut root, names) = if files.is_empty() {
             ScriptRoot::of(&project_entries()?)?
@@ -49,9 +53,8 @@ impl ScriptRoot {
             !names.is_empty(),
             "`troupe.project.json` has no `entries`; add them, or name the scripts"
         );
-        root.environment = environment
-            .filter(|name| !name.is_empty())
-            .map(str::to_owned);
+        root.environment = project.environment.clone().filter(|name| !name.is_empty());
+        root.variables = Variables::read(project)?;
         Ok((root, names))
     }
 
@@ -96,6 +99,7 @@ impl ScriptRoot {
                 named,
                 packages,
                 environment: None,
+variables: Variables::default(),
             },
             names,
         ))
@@ -108,6 +112,7 @@ impl ScriptRoot {
             named: BTreeSet::new(),
             packages: RefCell::default(),
             environment: None,
+variables: Variables::default(),
         }
     }
 
@@ -255,6 +260,10 @@ impl Files for ScriptRoot {
 
     fn environment(&self) -> Option<&str> {
         self.environment.as_deref()
+    }
+
+    fn variables(&self) -> BTreeMap<String, String> {
+        self.variables.public()
     }
 }
 

@@ -209,6 +209,8 @@ pub struct DriverLimits {
     /// The maximum size of an `Http` response body. Default 512 KiB, because the decoded value may be larger and must
     /// fit in a message.
     pub http_response_bytes: usize,
+    /// The number of a shard's long `Http` requests in flight to one host. Default 512.
+    pub http_long_requests_per_host: usize,
     /// The maximum number of redirects. Default 5.
     pub http_redirects_max: u32,
     /// The maximum number of concurrent service calls per shard. Default 256.
@@ -256,6 +258,7 @@ impl Default for DriverLimits {
             http_deadline_ms: 10_000,
             http_deadline_ms_max: 120_000,
             http_response_bytes: 512 << 10,
+            http_long_requests_per_host: 512,
             http_redirects_max: 5,
             service_calls_max: 256,
             #[cfg(feature = "mutants")]

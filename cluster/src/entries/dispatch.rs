@@ -48,6 +48,12 @@ impl Dispatch {
     }
 }
 
+/// Returns whether a request to `Http` may stay open for minutes, as a call to a language model does.
+#[must_use]
+pub fn is_long_request(request: &Data) -> bool {
+    request.property("idleTimeout").is_some() || request.property("stream") == Some(&Data::Boolean(true))
+}
+
 /// Returns whether a deadline is that of a call with `retry` or `otherwise` but no `timeout`: one day per attempt, plus
 /// backoff. The request does not record this, so any deadline of about a day per attempt counts.
 pub(crate) fn is_default_deadline(deadline_ms: u64, sent: &Stamp, attempts: Option<u32>) -> bool {

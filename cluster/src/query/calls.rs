@@ -101,3 +101,8 @@ fn read<T: serde::de::DeserializeOwned>(
     let bytes = reader.get(key)?;
     bytes.map(|bytes| decode(key, &bytes)).transpose()
 }
+
+/// Returns whether a part of the response to a call has been committed.
+pub fn has_stream(reader: &dyn StateRead, call: &vm::CallId) -> Result<bool, QueryError> {
+    Ok(reader.get(&keys::call_stream(call))?.is_some())
+}

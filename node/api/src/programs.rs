@@ -24,6 +24,9 @@ pub struct DeployRequest {
     /// The environment of the manifest whose variables apply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub environment: Option<String>,
+    /// Variables of `process.env` that add to or replace those of the manifest. They become part of the programs.
+    #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub variables: std::collections::BTreeMap<String, String>,
     /// Whether `files` are all entry files of their project, so that its other workers are obsolete. Default: false.
     #[serde(default, skip_serializing_if = "is_false")]
     pub whole_project: bool,

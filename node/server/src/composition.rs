@@ -54,6 +54,8 @@ pub struct Node {
     pub http: SocketAddr,
     /// The URL of the HTTP server, with `https` if it has a certificate.
     pub url: String,
+    /// The rules and the secrets of outgoing requests.
+    pub egress: Arc<EgressPolicy>,
     groups: Groups,
     server: Server,
     /// The background tasks: the bus gateway, subscriptions, quota balancing, jobs, the collection of programs, the
@@ -133,6 +135,7 @@ impl Node {
                 run_backups(backups, &gateway),
             ],
             components,
+            egress,
             http,
             url: format!("{}://{http}", scheme(config)),
             groups,
@@ -312,6 +315,7 @@ fn groups_config(config: &Config, http: SocketAddr) -> anyhow::Result<GroupsConf
     groups.timing.network.snapshot_bytes_per_second = config.snapshot_mib_per_second << 20;
     groups.memory_limits.worker_bytes_max = usize::try_from(config.worker_memory_mib << 20)?;
     groups.driver_limits.history_bytes_max = config.history_mib << 20;
+    groups.driver_limits.http_long_requests_per_host = config.http_requests_per_host as usize;
     groups.driver_limits.turn = config.turn_limits()?;
     Ok(groups)
 }
@@ -339,6 +343,7 @@ fn gateway_limits(config: &Config) -> GatewayLimits {
     GatewayLimits {
         requests_max: config.requests_max as usize,
         waiting_max: config.requests_waiting_max as usize,
+        budget_max: config.budget_max,
         message_bytes_max: (config.message_kib_max as usize) << 10,
     }
 }

@@ -17,6 +17,7 @@ use vm::{BuildLimits, Source, codes};
 
 use super::discovery::{modules_below, plain};
 use super::language::{LANGUAGE, language_names};
+use crate::arguments::ProjectArguments;
 use crate::output;
 use crate::sources::{ScriptRoot, is_test, manifest_of};
 
@@ -74,7 +75,7 @@ pub(super) struct LoadError {
 
 impl Bundle {
     /// Reads a test file and its imports, and compiles the scripts under test.
-    pub(super) fn load(path: &Path, environment: Option<&str>) -> Result<Bundle, LoadError> {
+    pub(super) fn load(path: &Path, project: &ProjectArguments) -> Result<Bundle, LoadError> {
         let (root, limits) = (ScriptRoot::file_system(), BuildLimits::default());
         let mut loading = Loader {
             linker: Linker::new(&root, &limits),
@@ -86,7 +87,7 @@ impl Bundle {
                 discovered_scripts: false,
                 variables: None,
             },
-            environment,
+            project,
             errors: Vec::new(),
             waiting: VecDeque::from([(path.to_path_buf(), Role::Named)]),
         };
@@ -98,7 +99,7 @@ impl Bundle {
             loading.discover_scripts(path.parent().unwrap_or(Path::new("")));
         }
         if loading.bundle.variables.is_none() {
-            loading.bundle.variables = variables_of(path, environment);
+            loading.bundle.variables = variables_of(path, project);
         }
         if loading.errors.is_empty() {
             match packages(loading.linker) {
@@ -173,7 +174,7 @@ impl Bundle {
 
 struct Loader<'f> {
     linker: Linker<'f>,
-    environment: Option<&'f str>,
+    project: &'f ProjectArguments,
     bundle: Bundle,
     errors: Vec<String>,
     waiting: VecDeque<(PathBuf, Role)>,
@@ -339,7 +340,7 @@ impl Loader<'_> {
 
     /// Compiles a script and returns its index or its errors.
     fn compile(&mut self, path: &Path) -> Result<usize, Vec<String>> {
-        let read = ScriptRoot::select(&[path.to_path_buf()], self.environment);
+        let read = ScriptRoot::select(&[path.to_path_buf()], self.project);
         let (directory, names) = read.map_err(|error| vec![format!("error: {error:#}")])?;
         let compiled = compiler::compile_files(&names[0], &directory, &BuildLimits::default());
         let rendered = |rejected: Box<Rejected>| rejected.rendered(output::colours()).collect();
@@ -391,10 +392,15 @@ impl Loader<'_> {
 }
 
 /// Returns the variables of a file's project. An invalid manifest is reported when one of its scripts is compiled.
-fn variables_of(path: &Path, environment: Option<&str>) -> Option<Variables> {
-    let manifest = manifest_of(path)?;
-    let (root, names) = ScriptRoot::select(&[manifest], environment).ok()?;
-    Some(Project::of(&names[0], &root).ok()??.variables)
+fn variables_of(path: &Path, project: &ProjectArguments) -> Option<Variables> {
+    let given = crate::variables::Variables::read(project).ok()?.public();
+    let Some(manifest) = manifest_of(path) else {
+        return (!given.is_empty()).then_some(given);
+    };
+    let (root, names) = ScriptRoot::select(&[manifest], project).ok()?;
+    let mut variables = Project::of(&names[0], &root).ok()??.variables;
+    compiler::modules::add_variables(&mut variables, given);
+    Some(variables)
 }
 
 /// Returns the linked files by name, with their types erased, or the rendered errors.

@@ -49,7 +49,7 @@ pub fn run(files: &[PathBuf], settings: &Settings, mut done: impl FnMut(FileOutc
 }
 
 fn one(file: &Path, settings: &Settings) -> FileOutcome {
-    match Bundle::load(file, settings.environment.as_deref()) {
+    match Bundle::load(file, &settings.project) {
         Ok(bundle) => engine::run(bundle, settings),
         Err(broken) => {
             settings.note_failure();

@@ -1,5 +1,6 @@
 //! The settings that all files of a test run share.
 
+use crate::arguments::ProjectArguments;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -12,8 +13,8 @@ pub struct Settings {
     pub bail: bool,
     /// The time limit of each test.
     pub timeout: Duration,
-    /// The selected environment of the project manifest.
-    pub environment: Option<String>,
+    /// The selected environment and variables.
+    pub project: ProjectArguments,
     failed: AtomicBool,
 }
 
@@ -25,7 +26,7 @@ impl Settings {
             filter,
             bail,
             timeout,
-            environment: None,
+            project: ProjectArguments::default(),
             failed: AtomicBool::new(false),
         }
     }

@@ -164,6 +164,7 @@ impl Instruction {
             | I::Query { .. }
             | I::Labels { .. }
             | I::Timeouts(_)
+            | I::Budget(_)
             | I::UsualConfig { .. } => [None; 3],
         };
         operands.into_iter().flatten()

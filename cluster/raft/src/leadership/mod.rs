@@ -49,6 +49,7 @@ use crate::state_machine::shard::DriverEvent;
 use channels::Announced;
 use pause::{HeldActions, Phase};
 use requests::Requests;
+pub use services::OpenStreams;
 
 /// The dependencies of the driver, which performs a shard's side effects on its leader.
 #[derive(Clone)]
@@ -75,6 +76,8 @@ pub struct DriverParts {
     pub limits: Arc<DriverLimits>,
     /// The clock for spans.
     pub clock: Arc<dyn Clock>,
+    /// The `Http` responses that are being forwarded in parts.
+    pub streams: Arc<OpenStreams>,
     /// The client for `Http` requests.
     pub http: Arc<dyn HttpClient>,
     /// The permissions of workers on the bus.

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use futures::stream::BoxStream;
 use transport::Namespace;
 
 /// The error code for a malformed request to a built-in service.
@@ -61,6 +62,18 @@ pub struct HttpResponse {
     pub body: Bytes,
 }
 
+/// How a response that may take minutes is read.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ReadOptions {
+    /// The longest wait for the next byte.
+    pub idle: Option<Duration>,
+    /// Whether an event stream, or a body above the size limit, is returned in parts.
+    pub may_stream: bool,
+}
+
+/// The parts of a body. The deadline of the request does not apply to them.
+pub type BodyStream = BoxStream<'static, Result<Bytes, HttpError>>;
+
 /// Parses a `Retry-After` value (seconds or an HTTP date) into milliseconds from `now_ms`.
 pub(crate) fn retry_after_ms(text: &str, now_ms: u64) -> Option<u64> {
     let text = text.trim();
@@ -109,7 +122,7 @@ pub enum HttpError {
     /// The namespace has no secret with that name.
     #[error(
         "the namespace `{namespace}` has no secret `{secret}`; add a file with that name to the node's secrets \
-         directory, and a host to `secrets` in [namespace.{namespace}]"
+         directory, and a host to `secrets` in [namespace.{namespace}]; `troupe dev` reads it from `.env`"
     )]
     SecretUnknown {
         /// The namespace.
@@ -126,6 +139,16 @@ pub enum HttpError {
         host: String,
         /// The reason.
         why: &'static str,
+    },
+    /// The secret is in a part of the request that its rule does not name.
+    #[error("the secret `{secret}` may not be used {place}; an administrator can allow it with `{setting}` in its rule in access.toml")]
+    SecretPlace {
+        /// The name.
+        secret: String,
+        /// The part of the request.
+        place: String,
+        /// The field of the rule that would allow it.
+        setting: String,
     },
     /// The connection could not be established, so the server received nothing.
     #[error("{0}")]
@@ -155,6 +178,7 @@ impl HttpError {
             Self::Request(_) => BAD_REQUEST,
             Self::SecretUnknown { .. } => "E-secret-unknown",
             Self::SecretHost { .. } => "E-secret-host",
+            Self::SecretPlace { .. } => "E-secret-place",
             Self::NotAllowed { .. }
             | Self::NotAllowedInNamespace { .. }
             | Self::PrivateAddress { .. } => "E-http-not-allowed",
@@ -185,6 +209,11 @@ pub trait HttpClient: Send + Sync + 'static {
 
     /// Sends one request. Dropping the future cancels it.
     fn send(&self, request: HttpRequest) -> BoxFuture<'_, Result<HttpResponse, HttpError>>;
+
+    /// Like `send`. If it also returns a stream, the response's own `body` is empty.
+    fn open(&self, request: HttpRequest, _: ReadOptions) -> BoxFuture<'_, Result<(HttpResponse, Option<BodyStream>), HttpError>> {
+        Box::pin(async move { Ok((self.send(request).await?, None)) })
+    }
 }
 
 /// A client that allows no host: for tests and simulations without a network.

@@ -80,6 +80,7 @@ impl ReplicaOpener {
             shard: identity.shard,
             incarnation: identity.incarnation,
             group: group.clone(),
+            streams: Arc::default(),
             proposer: proposer.clone(),
             extent: Arc::clone(&machine.extent),
             load: Arc::clone(&machine.load),

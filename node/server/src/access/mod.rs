@@ -12,6 +12,7 @@ mod namespaces;
 mod one_or_more;
 mod refusals;
 mod rules;
+mod secret_rules;
 pub mod text_file;
 pub mod tokens;
 pub mod webhooks;
@@ -24,6 +25,7 @@ use std::time::Duration;
 use anyhow::Context;
 use tokio::sync::watch;
 
+pub use secret_rules::SecretRule;
 pub use bus::BusUser;
 pub use grants::{AccessRequest, Permission};
 pub use hosts::{AddressScope, AllowList, BadHost};

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use transport::{Namespace, Pattern, Subject};
 
 use super::hosts::AllowList;
-use super::one_or_more::OneOrMore;
+use super::secret_rules::{SecretRule, Written};
 
 /// The prefix that marks an entry of the `bus` list as a JetStream stream instead of a subject.
 const STREAM: &str = "jetstream:";
@@ -21,7 +21,7 @@ const STREAM: &str = "jetstream:";
 pub(super) struct Table {
     http: Vec<String>,
     bus: Vec<String>,
-    secrets: BTreeMap<String, OneOrMore>,
+    secrets: BTreeMap<String, Written>,
     requests: Option<u32>,
 }
 
@@ -34,8 +34,8 @@ pub struct NamespacePolicy {
     pub subjects: Vec<Pattern>,
     /// The allowed JetStream streams.
     streams: Vec<String>,
-    /// The allowed secrets, each with the hosts to which it may be sent.
-    pub secrets: BTreeMap<String, AllowList>,
+    /// The allowed secrets, each with its rule.
+    pub secrets: BTreeMap<String, SecretRule>,
     /// The maximum number of concurrent client requests per node.
     pub requests: Option<u32>,
 }
@@ -54,10 +54,9 @@ impl Table {
             );
             Pattern::new(subject).with_context(|| format!("`{subject}`"))
         });
-        let secrets = self.secrets.into_iter().map(|(name, hosts)| {
+        let secrets = self.secrets.into_iter().map(|(name, rule)| {
             check_secret_name(&name)?;
-            let hosts = AllowList::new(&Vec::from(hosts))?;
-            Ok((name, hosts))
+            Ok((name, rule.read()?))
         });
         Ok(NamespacePolicy {
             http: AllowList::new(&self.http).with_context(section)?,
@@ -78,9 +77,8 @@ impl Table {
 
 /// Rejects a name that could refer to a file outside the secrets directory, or to one of the node's own.
 pub(super) fn check_secret_name(name: &str) -> anyhow::Result<()> {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     ensure!(
-        !name.is_empty() && name.bytes().all(plain),
+        vm::placeholder::is_valid_name(name),
         "invalid secret name `{name}`; use only letters, digits, `-` and `_`"
     );
     Ok(())

@@ -119,6 +119,10 @@ pub struct Config {
     /// The hosts that workers may send HTTP requests to: `api.example.com`, `api.example.com:8443`, `*.example.com`, or
     /// `*` for all. Default: none.
     pub http_allow: Vec<String>,
+    /// The number of a shard's long `fetch` requests, such as calls to a model, that may be open to one host.
+    pub http_requests_per_host: u32,
+    /// The largest `budget` that a deployed worker may have.
+    pub budget_max: u32,
     /// The free disk space below which new work is rejected, in MiB.
     pub disk_reserve_mib: u64,
     /// The size of unflushed state changes above which clients must retry later, in MiB.
@@ -181,6 +185,8 @@ impl Default for Config {
             worker_memory_mib: 256,
             history_mib: 8192,
             http_allow: Vec::new(),
+            http_requests_per_host: 512,
+            budget_max: 100,
             disk_reserve_mib: 256,
             unflushed_mib: 64,
             message_kib_max: MESSAGE_KIB_MAX,
@@ -262,6 +268,11 @@ impl Config {
             );
         }
         AllowList::new(&self.http_allow).context("http_allow")?;
+        let per_host_max = cluster::limits::LONG_REQUESTS_PER_HOST_MAX;
+        anyhow::ensure!(
+            (1..=per_host_max).contains(&self.http_requests_per_host.into()),
+            "`http_requests_per_host` must be between 1 and {per_host_max}"
+        );
         self.check_trace_url()?;
         self.check_zone()?;
         self.check_groups()?;

@@ -114,10 +114,10 @@ impl Deployment {
     ) -> Result<Deploy, GatewayError> {
         let span = operation!("deploy", troupe.namespace = namespace.as_str());
         traced(span, async {
-            let programs = compile(scripts).await?;
+            let upgraded = self.gateway.await_upgrade().await;
+            let programs = compile(&self.for_active_semantics(scripts)).await?;
             let names = names(&programs)?;
             let replaced = self.replaced(namespace, &names, &programs).await;
-            let upgraded = self.gateway.await_upgrade().await;
             // The general error suggests a node of the earlier release, which would ignore the edition.
             self.check_editions(&programs)?;
             upgraded?;
@@ -143,6 +143,15 @@ impl Deployment {
         .await
     }
 
+    /// Returns a copy of scripts that compiles to programs which every node can run, also during a held upgrade.
+    #[must_use]
+    pub fn for_active_semantics(&self, scripts: &Scripts) -> Scripts {
+        let mut scripts = scripts.clone();
+        let system = self.gateway.system();
+        scripts.files.semantics = system.is_upgrade_held().then_some(system.semantics);
+        scripts
+    }
+
     /// Checks that every node can run the editions and the options of the programs.
     ///
     /// # Errors
@@ -155,10 +164,18 @@ impl Deployment {
                 let subject = format!("`{file}` has edition {}, which", edition.number());
                 return Err(gateway.needs_upgrade(&subject));
             }
-            if program.workers().any(|one| one.timeout_options().is_some())
+            let budget = program.workers().filter_map(vm::WorkerDefinition::budget).max();
+            if let Some(budget) = budget.filter(|budget| *budget > gateway.budget_max) {
+                return Err(GatewayError::BadRequest(format!(
+                    "`{file}` has a worker with `budget: {budget}`, but this node allows at most {}; lower it, or ask \
+                     an operator to raise the setting `budget_max`",
+                    gateway.budget_max
+                )));
+            }
+            if (budget.is_some() || program.workers().any(|one| one.timeout_options().is_some()))
                 && !gateway.supports(vm::semantics::has_timeout_options)
             {
-                let subject = format!("`{file}` uses `onIdle` or `onChildTimeout`, which");
+                let subject = format!("`{file}` uses `budget`, `onIdle` or `onChildTimeout`, which");
                 return Err(gateway.needs_upgrade(&subject));
             }
         }

@@ -21,6 +21,8 @@ pub struct GatewayLimits {
     pub waiting_max: usize,
     /// The maximum message size in bytes. The shard's limit applies too.
     pub message_bytes_max: usize,
+    /// The largest `budget` of a deployed worker.
+    pub budget_max: u32,
 }
 
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -103,6 +105,7 @@ mod tests {
 
     fn admission(requests_max: usize, waiting_max: usize, timeout: Duration) -> Admission {
         let limits = GatewayLimits {
+            budget_max: 1,
             requests_max,
             waiting_max,
             message_bytes_max: usize::MAX,

@@ -3,23 +3,24 @@
 //! It connects only to allowed hosts, including after redirects. One deadline covers the whole exchange, and the
 //! response size is bounded. Scripts can see its error messages.
 
+mod body;
 mod connect;
 mod encoding;
 mod policy;
 mod pool;
+mod redaction;
 mod redirect;
 mod secrets;
+mod signing;
 mod stream;
 
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
-use cluster_raft::ports::http::{HttpClient, HttpError, HttpRequest, HttpResponse};
+use bytes::Bytes;
+use cluster_raft::ports::http::{BodyStream, HttpClient, HttpError, HttpRequest, HttpResponse, ReadOptions};
 use futures::future::BoxFuture;
-use http_body_util::{BodyExt, Full};
-use hyper::body::Incoming;
-use hyper::header::{HeaderName, HeaderValue};
-use hyper::{Method, Request, Response};
+use http_body_util::Full;
+use hyper::{Method, Request};
 use url::Url;
 
 use crate::access::AddressScope;
@@ -27,6 +28,8 @@ use crate::proxy::Proxies;
 use connect::{Connector, Tls};
 pub use policy::EgressPolicy;
 pub(crate) use pool::PooledClient;
+use redaction::Redactor;
+use secrets::Substitution;
 
 const USER_AGENT: &str = concat!("troupe/", env!("CARGO_PKG_VERSION"));
 
@@ -72,10 +75,15 @@ impl OutgoingClient {
     }
 
     /// Sends a request and follows its redirects.
-    async fn exchange(&self, request: &HttpRequest) -> Result<HttpResponse, HttpError> {
+    async fn exchange(&self, request: &HttpRequest, options: ReadOptions, redactor: &mut Redactor) -> Result<(HttpResponse, Option<body::Reader>), HttpError> {
+        let egress = &*self.egress;
+        if request.url.starts_with(signing::SCHEME) {
+            return Ok((signing::answer_hmac(egress, request)?, None));
+        }
         let mut url = redirect::parse(&request.url)?;
         let mut hop = redirect::Hop::first(request)?;
-        let secrets = self.secrets(request, &url, &mut hop)?;
+        Substitution { egress, request, redactor }.apply(&mut url, &mut hop)?;
+        signing::sign_for_aws(egress, request, &url, &mut hop)?;
         let mut redirects = 0;
         loop {
             let pool = match self.egress.check(&request.namespace, &url)? {
@@ -83,15 +91,13 @@ impl OutgoingClient {
                 AddressScope::Private => &self.private,
                 AddressScope::Any => &self.any,
             };
-            let response = pool.send_repeatable(message(&url, &hop)?).await?;
+            let response = body::within(options, pool.send_repeatable(message(&url, &hop)?)).await?;
             let next = match request.redirects_max {
                 Some(max) => redirect::next(&url, &response)?.map(|next| (next, max)),
                 None => None,
             };
             let Some((next, max)) = next else {
-                let response = read(&url, response, request.response_bytes_max).await?;
-                let response = encoding::decode(response, request.response_bytes_max)?;
-                return Ok(secrets::redact(response, &secrets));
+                return body::read(&url, response, request.response_bytes_max, options).await;
             };
             redirects += 1;
             if redirects > max {
@@ -99,26 +105,9 @@ impl OutgoingClient {
                     "the server redirects more than {max} times, last to {next}"
                 )));
             }
-            hop = hop.redirected(&url, &next, response.status());
+            hop = hop.redirected(&url, &next, response.status())?;
             url = next;
         }
-    }
-
-    /// Adds the secret headers and returns the secret values, for redaction.
-    fn secrets(
-        &self,
-        request: &HttpRequest,
-        url: &Url,
-        hop: &mut redirect::Hop,
-    ) -> Result<Vec<String>, HttpError> {
-        let mut texts = Vec::new();
-        for header in &request.secrets {
-            let name = header_name(&header.name)?;
-            let secret = self.egress.secret(&request.namespace, url, header)?;
-            hop.headers.push((name, secret.value));
-            texts.push(secret.text);
-        }
-        Ok(texts)
     }
 }
 
@@ -128,9 +117,17 @@ impl HttpClient for OutgoingClient {
     }
 
     fn send(&self, request: HttpRequest) -> BoxFuture<'_, Result<HttpResponse, HttpError>> {
+        Box::pin(async move { Ok(self.open(request, ReadOptions::default()).await?.0) })
+    }
+
+    fn open(&self, request: HttpRequest, options: ReadOptions) -> BoxFuture<'_, Result<(HttpResponse, Option<BodyStream>), HttpError>> {
         Box::pin(async move {
-            let done = tokio::time::timeout(request.deadline, self.exchange(&request)).await;
-            done.unwrap_or(Err(HttpError::Deadline(request.deadline)))
+            let mut redactor = Redactor::default();
+            let done = tokio::time::timeout(request.deadline, self.exchange(&request, options, &mut redactor)).await;
+            let done = done.unwrap_or(Err(HttpError::Deadline(request.deadline)));
+            let (response, rest) = done.map_err(|error| redactor.error(error))?;
+            let response = redactor.response(response);
+            Ok((response, rest.map(|rest| rest.into_stream(redactor))))
         })
     }
 }
@@ -161,62 +158,6 @@ fn message(url: &Url, hop: &redirect::Hop) -> Result<Request<Full<Bytes>>, HttpE
     builder
         .body(Full::new(hop.body.clone()))
         .map_err(|error| unusable(&error))
-}
-
-/// Reads a response whose body has at most `max` bytes.
-async fn read(
-    url: &Url,
-    response: Response<Incoming>,
-    max: usize,
-) -> Result<HttpResponse, HttpError> {
-    let (head, mut body) = response.into_parts();
-    let mut bytes = BytesMut::new();
-    while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| pool::broken(url.host_str().unwrap_or(""), &error))?;
-        let Ok(data) = frame.into_data() else {
-            continue;
-        };
-        if bytes.len() + data.len() > max {
-            return Err(HttpError::TooLarge { max });
-        }
-        bytes.extend_from_slice(&data);
-    }
-    let mut headers: Vec<(String, String)> = Vec::new();
-    for (name, value) in &head.headers {
-        let value = String::from_utf8_lossy(value.as_bytes()).into_owned();
-        match headers.iter_mut().find(|(known, _)| known == name.as_str()) {
-            Some((_, before)) => *before = format!("{before}, {value}"),
-            None => headers.push((name.as_str().to_owned(), value)),
-        }
-    }
-    Ok(HttpResponse {
-        status: head.status.as_u16(),
-        url: url.to_string(),
-        headers,
-        body: bytes.freeze(),
-    })
-}
-
-fn header_name(name: &str) -> Result<HeaderName, HttpError> {
-    HeaderName::from_bytes(name.as_bytes())
-        .map_err(|_| HttpError::Request(format!("`{name}` is not a valid header name")))
-}
-
-/// Validates and converts the method and headers.
-fn typed(request: &HttpRequest) -> Result<(Method, Vec<(HeaderName, HeaderValue)>), HttpError> {
-    let method = Method::from_bytes(request.method.as_bytes());
-    let method = method
-        .ok()
-        .filter(|method| *method != Method::CONNECT)
-        .ok_or_else(|| HttpError::Request(format!("`{}` is not an HTTP method", request.method)))?;
-    let mut headers = Vec::with_capacity(request.headers.len());
-    for (name, value) in &request.headers {
-        let named = header_name(name)?;
-        let value = HeaderValue::from_str(value)
-            .map_err(|_| HttpError::Request(format!("invalid value for the header `{name}`")))?;
-        headers.push((named, value));
-    }
-    Ok((method, headers))
 }
 
 #[cfg(test)]

@@ -2,30 +2,32 @@
 //!
 //! A secret is sent only to the hosts listed for it in `access.toml`, and only over HTTPS or to the local machine.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use cluster_raft::ports::bus_permissions::BusPermissions;
-use cluster_raft::ports::http::{HttpError, SecretHeader};
-use hyper::header::HeaderValue;
+use cluster_raft::ports::http::HttpError;
 use transport::{Namespace, Subject};
 use url::Url;
 use vm::options::Subscription;
 
 use crate::access::hosts::host_and_port;
-use crate::access::{Access, AddressScope, AllowList, NamespacePolicy};
+use crate::access::{Access, AddressScope, AllowList, NamespacePolicy, SecretRule};
 
 /// The node's rules for outgoing traffic.
 pub struct EgressPolicy {
     /// The hosts from the `http_allow` setting. They apply if `access.toml` has no `[namespace.NAME]` table.
     hosts: AllowList,
     access: Option<Arc<Access>>,
+    /// The secrets that `troupe dev` has read from `.env`. They have no rules.
+    development: RwLock<BTreeMap<String, String>>,
 }
 
 impl EgressPolicy {
     /// Creates a policy from the `http_allow` setting and the access rules.
     #[must_use]
     pub fn new(hosts: AllowList, access: Option<Arc<Access>>) -> EgressPolicy {
-        EgressPolicy { hosts, access }
+        EgressPolicy { hosts, access, development: RwLock::default() }
     }
 
     /// Checks that a URL's host is allowed, and returns the addresses to which it may resolve.
@@ -48,37 +50,42 @@ impl EgressPolicy {
         }
     }
 
-    /// Resolves a secret header for a request to `url`.
-    pub(super) fn secret(
-        &self,
-        namespace: &Namespace,
-        url: &Url,
-        header: &SecretHeader,
-    ) -> Result<Secret, HttpError> {
+    /// Replaces the secrets of `troupe dev`. A secret that `access.toml` names takes precedence.
+    pub fn set_development_secrets(&self, secrets: BTreeMap<String, String>) {
+        *self.development.write().unwrap_or_else(PoisonError::into_inner) = secrets;
+    }
+
+    /// Returns a secret of a namespace.
+    pub(super) fn secret(&self, namespace: &Namespace, name: &str) -> Result<Secret, HttpError> {
+        let rule = self.with_policy(namespace, |policy| policy.secrets.get(name).cloned()).flatten();
+        let text = match (&rule, &self.access) {
+            (Some(_), Some(access)) => access.secret(name),
+            _ => self.development_secrets().get(name).cloned(),
+        };
         let unknown = || HttpError::SecretUnknown {
             namespace: namespace.to_string(),
-            secret: header.secret.clone(),
+            secret: name.to_owned(),
         };
-        let refused = |why| HttpError::SecretHost {
-            secret: header.secret.clone(),
-            host: host_and_port(url),
-            why,
-        };
-        let access = self.access.as_ref().ok_or_else(unknown)?;
-        let rules = access.rules();
-        let policy = rules.policy(namespace.as_str()).ok_or_else(unknown)?;
-        let hosts = policy.secrets.get(&header.secret).ok_or_else(unknown)?;
-        if hosts.allows(url).is_none() {
-            return Err(refused("it is restricted to other hosts"));
-        }
-        if url.scheme() != "https" && !is_this_machine(url) {
-            return Err(refused("the connection is not encrypted"));
-        }
-        let text = access.secret(&header.secret).ok_or_else(unknown)?;
-        let value = HeaderValue::from_str(&format!("{}{text}", header.prefix));
-        let mut value = value.map_err(|_| refused("its value is not valid in a header"))?;
-        value.set_sensitive(true);
-        Ok(Secret { text, value })
+        Ok(Secret {
+            name: name.to_owned(),
+            text: text.ok_or_else(unknown)?,
+            rule,
+        })
+    }
+
+    /// Returns the name of the secret with which AWS requests to a URL are signed.
+    pub(super) fn aws_secret(&self, namespace: &Namespace, url: &Url) -> Option<String> {
+        let signs = |rule: &SecretRule| rule.aws && rule.hosts.allows(url).is_some();
+        let configured = self.with_policy(namespace, |policy| {
+            let found = policy.secrets.iter().find(|(_, rule)| signs(rule));
+            found.map(|(name, _)| name.clone())
+        });
+        let name = "AWS_SECRET_ACCESS_KEY";
+        (configured.flatten()).or_else(|| self.development_secrets().contains_key(name).then(|| name.to_owned()))
+    }
+
+    fn development_secrets(&self) -> RwLockReadGuard<'_, BTreeMap<String, String>> {
+        self.development.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns whether a namespace's workers may use a subscription.
@@ -103,9 +110,43 @@ impl EgressPolicy {
 }
 
 pub(super) struct Secret {
-    /// The raw value, for redacting the response.
+    pub(super) name: String,
     pub(super) text: String,
-    pub(super) value: HeaderValue,
+    /// `None` for a secret of `troupe dev`.
+    pub(super) rule: Option<SecretRule>,
+}
+
+impl Secret {
+    /// Checks that the secret may be sent to a URL.
+    pub(super) fn check_host(&self, url: &Url) -> Result<(), HttpError> {
+        if self.rule.as_ref().is_some_and(|rule| rule.hosts.allows(url).is_none()) {
+            return Err(self.refused(url, "it is restricted to other hosts"));
+        }
+        if url.scheme() != "https" && !is_this_machine(url) {
+            return Err(self.refused(url, "the connection is not encrypted"));
+        }
+        Ok(())
+    }
+
+    pub(super) fn refused(&self, url: &Url, why: &'static str) -> HttpError {
+        HttpError::SecretHost {
+            secret: self.name.clone(),
+            host: host_and_port(url),
+            why,
+        }
+    }
+
+    /// Checks that its rule allows a use. The error names the place, and the setting that would allow it.
+    pub(super) fn check_use(&self, allows: impl FnOnce(&SecretRule) -> bool, place: &str, setting: &str) -> Result<(), HttpError> {
+        if self.rule.as_ref().is_none_or(allows) {
+            return Ok(());
+        }
+        Err(HttpError::SecretPlace {
+            secret: self.name.clone(),
+            place: place.to_owned(),
+            setting: setting.to_owned(),
+        })
+    }
 }
 
 fn is_this_machine(url: &Url) -> bool {

@@ -29,21 +29,24 @@ pub(super) struct Hop {
     pub(super) method: Method,
     pub(super) headers: Vec<(HeaderName, HeaderValue)>,
     pub(super) body: Bytes,
+    /// The name of a secret whose value is in the body.
+    pub(super) secret_in_body: Option<String>,
 }
 
 impl Hop {
     /// Returns the original request.
     pub(super) fn first(request: &HttpRequest) -> Result<Hop, HttpError> {
-        let (method, headers) = super::typed(request)?;
+        let (method, headers) = typed(request)?;
         Ok(Hop {
             method,
             headers,
             body: request.body.clone(),
+            secret_in_body: None,
         })
     }
 
     /// Returns the request that follows a redirect with this status.
-    pub(super) fn redirected(mut self, from: &Url, to: &Url, status: StatusCode) -> Hop {
+    pub(super) fn redirected(mut self, from: &Url, to: &Url, status: StatusCode) -> Result<Hop, HttpError> {
         let is_post = self.method == Method::POST;
         let is_read = matches!(self.method, Method::GET | Method::HEAD);
         let becomes_get = match status {
@@ -53,15 +56,22 @@ impl Hop {
         };
         if becomes_get {
             self.method = Method::GET;
-            self.body = Bytes::new();
+            (self.body, self.secret_in_body) = (Bytes::new(), None);
             self.headers
                 .retain(|(name, _)| !name.as_str().starts_with("content-"));
         }
         if from.origin() != to.origin() {
+            if let Some(secret) = self.secret_in_body {
+                return Err(HttpError::SecretHost {
+                    secret,
+                    host: crate::access::hosts::host_and_port(to),
+                    why: "a redirect would send the body that contains it to another origin",
+                });
+            }
             self.headers
                 .retain(|(name, value)| PUBLIC.contains(&name.as_str()) && !value.is_sensitive());
         }
-        self
+        Ok(self)
     }
 }
 
@@ -95,7 +105,30 @@ pub(super) fn next(from: &Url, response: &Response<Incoming>) -> Result<Option<U
     };
     let bad =
         |why: String| HttpError::Redirect(format!("{from} returned an invalid redirect: {why}"));
-    let text = location.to_str().map_err(|error| bad(error.to_string()))?;
-    let url = from.join(text).map_err(|error| bad(error.to_string()))?;
+    // Servers do not always percent-encode a path, and browsers accept that.
+    let text = String::from_utf8_lossy(location.as_bytes());
+    let url = from.join(&text).map_err(|error| bad(error.to_string()))?;
     usable(url).map(Some).map_err(bad)
+}
+
+pub(super) fn header_name(name: &str) -> Result<HeaderName, HttpError> {
+    HeaderName::from_bytes(name.as_bytes())
+        .map_err(|_| HttpError::Request(format!("`{name}` is not a valid header name")))
+}
+
+/// Validates and converts the method and headers.
+fn typed(request: &HttpRequest) -> Result<(Method, Vec<(HeaderName, HeaderValue)>), HttpError> {
+    let method = Method::from_bytes(request.method.as_bytes());
+    let method = method
+        .ok()
+        .filter(|method| *method != Method::CONNECT)
+        .ok_or_else(|| HttpError::Request(format!("`{}` is not an HTTP method", request.method)))?;
+    let mut headers = Vec::with_capacity(request.headers.len());
+    for (name, value) in &request.headers {
+        let named = header_name(name)?;
+        let value = HeaderValue::from_str(value)
+            .map_err(|_| HttpError::Request(format!("invalid value for the header `{name}`")))?;
+        headers.push((named, value));
+    }
+    Ok((method, headers))
 }

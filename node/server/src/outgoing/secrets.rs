@@ -1,34 +1,171 @@
-//! Redacts secrets that a response echoes, so that they never enter state, history or logs.
+//! Puts the values of secrets into a request, in place of their placeholders.
+//!
+//! Only authentication headers and the places that a secret's rule names are replaced. A placeholder in other text is
+//! sent as it is, because a customer or a model may have supplied that text.
 
-use bytes::Bytes;
-use cluster_raft::ports::http::HttpResponse;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use cluster_raft::ports::http::{HttpError, HttpRequest};
+use hyper::header::{HeaderName, HeaderValue};
+use serde_json::{Map, Value};
+use url::{Url, form_urlencoded};
+use vm::placeholder::{self, MARKER};
 
-const REDACTED: &str = "[secret]";
+use super::policy::{EgressPolicy, Secret};
+use super::redaction::Redactor;
+use super::redirect::{self, Hop};
 
-/// Replaces every occurrence of `secrets` in a response.
-pub(super) fn redact(mut response: HttpResponse, secrets: &[String]) -> HttpResponse {
-    for secret in secrets.iter().filter(|secret| !secret.is_empty()) {
-        response.url = response.url.replace(secret, REDACTED);
-        for (_, value) in &mut response.headers {
-            *value = value.replace(secret, REDACTED);
-        }
-        response.body = redact_body(&response.body, secret.as_bytes());
-    }
-    response
+/// A header or a field carries credentials if its name ends with one of these.
+const CREDENTIAL_ENDINGS: [&str; 6] = ["auth", "authorization", "key", "password", "secret", "token"];
+
+fn names_credential(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    CREDENTIAL_ENDINGS.iter().any(|end| name.ends_with(end)) && !name.contains("idempoten")
 }
 
-fn redact_body(body: &Bytes, secret: &[u8]) -> Bytes {
-    let mut found = memchr::memmem::find_iter(body, secret).peekable();
-    if found.peek().is_none() {
-        return body.clone();
+fn has_marker(bytes: &[u8]) -> bool {
+    memchr::memmem::find(bytes, MARKER.as_bytes()).is_some()
+}
+
+/// The secrets of one request.
+pub(super) struct Substitution<'r> {
+    pub(super) egress: &'r EgressPolicy,
+    pub(super) request: &'r HttpRequest,
+    pub(super) redactor: &'r mut Redactor,
+}
+
+impl Substitution<'_> {
+    pub(super) fn apply(&mut self, url: &mut Url, hop: &mut Hop) -> Result<(), HttpError> {
+        for (name, value) in &mut hop.headers {
+            self.header(url, name.as_str(), value)?;
+        }
+        for header in &self.request.secrets {
+            let secret = self.secret(url, &header.secret)?;
+            let value = sensitive(&format!("{}{}", header.prefix, secret.text));
+            let value = value.ok_or_else(|| secret.refused(url, "its value is not valid in a header"))?;
+            let name: HeaderName = redirect::header_name(&header.name)?;
+            hop.headers.push((name, value));
+        }
+        if has_marker(&hop.body) {
+            self.body(url, hop)?;
+        }
+        if has_marker(url.as_str().as_bytes()) {
+            self.url(url)?;
+        }
+        Ok(())
     }
-    let mut kept = Vec::with_capacity(body.len());
-    let mut from = 0;
-    for at in found {
-        kept.extend_from_slice(&body[from..at]);
-        kept.extend_from_slice(REDACTED.as_bytes());
-        from = at + secret.len();
+
+    fn secret(&mut self, url: &Url, name: &str) -> Result<Secret, HttpError> {
+        let secret = self.egress.secret(&self.request.namespace, name)?;
+        secret.check_host(url)?;
+        self.redactor.add(&secret.text);
+        let encoded: String = form_urlencoded::byte_serialize(secret.text.as_bytes()).collect();
+        if encoded != secret.text {
+            self.redactor.add(&encoded);
+        }
+        Ok(secret)
     }
-    kept.extend_from_slice(&body[from..]);
-    Bytes::from(kept)
+
+    /// Replaces each placeholder in a text, if `check` accepts its secret. Returns `None` if there is none.
+    fn replace(&mut self, url: &Url, text: &str, check: impl Fn(&Secret) -> Result<(), HttpError>) -> Result<Option<String>, HttpError> {
+        let (mut replaced, mut rest) = (String::new(), text);
+        while let Some((range, name)) = placeholder::find(rest) {
+            let secret = self.secret(url, name)?;
+            check(&secret)?;
+            replaced.extend([&rest[..range.start], &secret.text]);
+            rest = &rest[range.end..];
+        }
+        Ok((rest.len() < text.len()).then(|| replaced + rest))
+    }
+
+    fn header(&mut self, url: &Url, name: &str, value: &mut HeaderValue) -> Result<(), HttpError> {
+        let text = String::from_utf8_lossy(value.as_bytes());
+        let basic = text.split_once(' ').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("basic"));
+        let basic = basic.and_then(|(_, encoded)| String::from_utf8(BASE64.decode(encoded).ok()?).ok());
+        let check = |secret: &Secret| {
+            secret.check_use(
+                |rule| names_credential(name) || rule.headers.iter().any(|known| known == name),
+                &format!("in the header `{name}`"),
+                &format!("headers = [\"{name}\"]"),
+            )
+        };
+        let Some(mut replaced) = self.replace(url, basic.as_deref().unwrap_or(&text), check)? else {
+            return Ok(());
+        };
+        if basic.is_some() {
+            let encoded = BASE64.encode(replaced);
+            self.redactor.add(&encoded);
+            replaced = format!("Basic {encoded}");
+        }
+        let invalid = || HttpError::Request(format!("the value of a secret is not valid in the header `{name}`"));
+        *value = sensitive(&replaced).ok_or_else(invalid)?;
+        Ok(())
+    }
+
+    /// Replaces the value of a field if it is exactly a placeholder. Returns the secret's name if it has.
+    fn field(&mut self, url: &Url, name: &str, value: &mut String) -> Result<Option<String>, HttpError> {
+        let Some((_, secret)) = placeholder::find(value).filter(|(range, _)| range.len() == value.len()) else {
+            return Ok(None);
+        };
+        let is_named = |rule: &crate::access::SecretRule| rule.fields.iter().any(|known| known == name);
+        let rule = self.egress.secret(&self.request.namespace, secret).ok().and_then(|it| it.rule);
+        if !names_credential(name) && !rule.as_ref().is_some_and(is_named) {
+            return Ok(None);
+        }
+        let secret = self.secret(url, secret)?;
+        secret.check_use(is_named, &format!("in the field `{name}`"), &format!("fields = [\"{name}\"]"))?;
+        *value = secret.text;
+        Ok(Some(secret.name))
+    }
+
+    /// Replaces the fields of a form or a query. Returns it with the name of a secret in it, or `None` if it has none.
+    fn form(&mut self, url: &Url, form: &[u8]) -> Result<Option<(String, String)>, HttpError> {
+        let mut pairs: Vec<(String, String)> = form_urlencoded::parse(form).into_owned().collect();
+        let mut used = None;
+        for (name, value) in &mut pairs {
+            used = self.field(url, name, value)?.or(used);
+        }
+        let mut encoder = form_urlencoded::Serializer::new(String::new());
+        Ok(used.map(|used| (encoder.extend_pairs(pairs).finish(), used)))
+    }
+
+    fn url(&mut self, url: &mut Url) -> Result<(), HttpError> {
+        let check = |secret: &Secret| secret.check_use(|rule| rule.path, "in the path of a URL", "path = true");
+        if let Some(path) = self.replace(url, url.path(), check)? {
+            url.set_path(&path);
+        }
+        if let Some((query, _)) = self.form(url, url.query().unwrap_or_default().as_bytes())? {
+            url.set_query(Some(&query));
+        }
+        Ok(())
+    }
+
+    fn body(&mut self, url: &Url, hop: &mut Hop) -> Result<(), HttpError> {
+        let is_form = |(name, value): &(HeaderName, HeaderValue)| {
+            name == "content-type" && value.as_bytes().starts_with(b"application/x-www-form-urlencoded")
+        };
+        let replaced = if hop.headers.iter().any(is_form) {
+            self.form(url, &hop.body)?
+        } else if let Ok(mut object) = serde_json::from_slice::<Map<String, Value>>(&hop.body) {
+            let mut used = None;
+            for (name, value) in &mut object {
+                if let Value::String(value) = value {
+                    used = self.field(url, name, value)?.or(used);
+                }
+            }
+            used.map(|used| (Value::Object(object).to_string(), used))
+        } else {
+            None
+        };
+        if let Some((body, secret)) = replaced {
+            (hop.body, hop.secret_in_body) = (body.into(), Some(secret));
+        }
+        Ok(())
+    }
+}
+
+fn sensitive(text: &str) -> Option<HeaderValue> {
+    let mut value = HeaderValue::from_str(text).ok()?;
+    value.set_sensitive(true);
+    Some(value)
 }

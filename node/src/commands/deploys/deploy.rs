@@ -11,6 +11,7 @@ use api::{
 use server::deployment::{Scripts, is_same_file};
 
 use super::migration_report;
+use crate::arguments::ProjectArguments;
 use crate::arguments::{DeployArguments, Output};
 use crate::client::Client;
 use crate::output;
@@ -18,7 +19,7 @@ use crate::sources::ScriptRoot;
 
 /// Deploys the scripts. If any of them does not compile, none is deployed.
 pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<ExitCode> {
-    let mut scripts = read(&arguments.files, arguments.project.environment.as_deref())?;
+    let mut scripts = read(&arguments.files, &arguments.project)?;
     scripts.whole_project = arguments.files.is_empty();
     scripts.prune = arguments.prune;
     let wanted = arguments.migrate || arguments.dry_run || !arguments.migration.is_empty();
@@ -91,9 +92,9 @@ fn omit_unknown_services(response: &mut DeployResponse) {
 /// Reads scripts and their imports into a deploy request.
 pub(in crate::commands) fn read(
     files: &[PathBuf],
-    environment: Option<&str>,
+    project: &ProjectArguments,
 ) -> anyhow::Result<DeployRequest> {
-    let (directory, entries) = ScriptRoot::select(files, environment)?;
+    let (directory, entries) = ScriptRoot::select(files, project)?;
     match directory.gather(&directory.programs(&entries)) {
         Ok(scripts) => Ok(request(scripts)),
         Err(rejected) => {
@@ -252,6 +253,7 @@ fn request(scripts: Scripts) -> DeployRequest {
         modules: files.texts.into_iter().map(file).collect(),
         packages: files.packages.into_iter().map(link).collect(),
         environment: files.environment,
+        variables: files.variables,
         requires_edition: files.edition.map(vm::Edition::number),
         ..DeployRequest::default()
     }

@@ -7,6 +7,7 @@ use anyhow::Context;
 use api::{JsonText, Problem, RecordRequest};
 
 use super::when::parse_when;
+use crate::arguments::ProjectArguments;
 use crate::arguments::{Output, RecordArguments};
 use crate::client::{Client, instance, instance_path};
 use crate::output;
@@ -39,7 +40,7 @@ pub(in crate::commands) fn run(arguments: &RecordArguments) -> anyhow::Result<()
              permission to read it; its messages are replayed as inputs"
         );
     }
-    let outcome = trial_run(&test, arguments.project.environment.clone());
+    let outcome = trial_run(&test, arguments.project.clone());
     match arguments.client.output {
         Output::Json => output::json(&serde_json::json!({
             "test": test,
@@ -140,9 +141,9 @@ fn text(arguments: &RecordArguments, name: &Path) -> String {
 }
 
 /// Runs the new test against the scripts in its directory.
-fn trial_run(test: &Path, environment: Option<String>) -> Option<FileOutcome> {
+fn trial_run(test: &Path, project: ProjectArguments) -> Option<FileOutcome> {
     let mut settings = Settings::new(None, false, TIMEOUT);
-    settings.environment = environment;
+    settings.project = project;
     let mut outcome = None;
     testing::run(&[test.to_path_buf()], &settings, |done| {
         outcome = Some(done);

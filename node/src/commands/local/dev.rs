@@ -20,6 +20,8 @@ use server::test_clock::TestClockMode;
 use tokio::sync::mpsc;
 use transport::Namespace;
 
+use compiler::modules::Project;
+use crate::arguments::ProjectArguments;
 use crate::arguments::{DevArguments, DevClock, Output};
 use crate::output;
 use crate::sources::{ScriptRoot, manifest_of, project_entries};
@@ -104,7 +106,7 @@ async fn deploy(
         return None;
     }
     let (directory, entries) =
-        match ScriptRoot::select(files, arguments.project.environment.as_deref()) {
+        match ScriptRoot::select(files, &with_env_file(arguments, watched)) {
             Ok(found) => found,
             Err(error) => {
                 // Keep watching, because a file is briefly missing while an editor replaces it.
@@ -114,6 +116,9 @@ async fn deploy(
                 return None;
             }
         };
+    let project = entries.first().and_then(|entry| Project::of(entry, &directory).ok()?);
+    let declared = project.map(|project| project.variables).unwrap_or_default();
+    node.egress.set_development_secrets(directory.variables.secrets(&declared));
     let gathered = directory.gather(&directory.programs(&entries));
     // This is not a whole project, so that scripts which the user has deployed by hand stay.
     let gathered = gathered.map(|scripts| Scripts {
@@ -148,6 +153,15 @@ async fn deploy(
             None
         }
     }
+}
+
+/// Returns the project's options, with the `.env` of the project or the current directory as the default file.
+fn with_env_file(arguments: &DevArguments, watched: &mut ScriptWatcher) -> ProjectArguments {
+    let mut project = arguments.project.clone();
+    let default = manifest_of(".").map_or_else(|| ".env".into(), |manifest| manifest.with_file_name(".env"));
+    watched.watch(&[project.env_file.clone().unwrap_or_else(|| default.clone())]);
+    project.env_file = project.env_file.or(default.is_file().then_some(default));
+    project
 }
 
 async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool) {

@@ -28,7 +28,7 @@ const USAGE: u8 = 2;
 pub(in crate::commands) fn run(arguments: &RunArguments) -> anyhow::Result<ExitCode> {
     let (directory, entries) = ScriptRoot::select(
         std::slice::from_ref(&arguments.file),
-        arguments.project.environment.as_deref(),
+        &arguments.project,
     )?;
     let compiled = match compiler::compile_files(&entries[0], &directory, &BuildLimits::default()) {
         Ok(compiled) => compiled,

@@ -60,8 +60,8 @@ fn once(arguments: &TestArguments, files: &[PathBuf]) -> anyhow::Result<Vec<File
         Duration::from_millis(arguments.timeout),
     );
     settings
-        .environment
-        .clone_from(&arguments.project.environment);
+        .project
+        .clone_from(&arguments.project);
     let started = Instant::now();
     let is_text = arguments.output == Output::Table;
     let progress = progress(files.len());

@@ -13,7 +13,7 @@ use vm::source::{PACKAGE_PREFIX, RUNTIME_PREFIX, Source, Sources, Span};
 use vm::{Edition, codes};
 
 use super::files::{FileError, Files, Variables};
-use super::project::Project;
+use super::project::{Project, add_variables};
 use super::resolve::{Location, Resolver, Unresolved};
 use super::tsconfig::ClassSettings;
 use super::{Rejected, built_ins, errors, path};
@@ -130,13 +130,7 @@ impl Graph {
             loader.graph.variables.clone_from(&project.variables);
             loader.graph.project = Some(project);
         }
-        for (name, value) in files.variables() {
-            // A value from a developer's `.env` file must not replace what the manifest declares to be a secret.
-            let variable = loader.graph.variables.entry(name).or_default();
-            if vm::placeholder::find(variable).is_none() {
-                *variable = value;
-            }
-        }
+        add_variables(&mut loader.graph.variables, files.variables());
         loader.graph.has_platform = vm::semantics::has_platform(files.semantics());
         let location = Location {
             package: None,

@@ -28,7 +28,7 @@ pub use graph::FileFormat;
 pub(crate) use graph::{FileKind, Graph, with_relative_names};
 pub use linker::{LinkTarget, LinkedFile, Linker};
 pub use path::{normalize, package_name};
-pub use project::{MANIFEST, Project};
+pub use project::{MANIFEST, Project, add_variables};
 pub(crate) use tsconfig::ClassSettings;
 
 /// The error message for a program that never calls `act`.

@@ -239,6 +239,17 @@ impl Manifest {
     }
 }
 
+/// Adds the variables of the command line to those of a manifest. A value from a developer's `.env` file must not
+/// replace what the manifest declares to be a secret.
+pub fn add_variables(declared: &mut Variables, given: Variables) {
+    for (name, value) in given {
+        let variable = declared.entry(name).or_default();
+        if vm::placeholder::find(variable).is_none() {
+            *variable = value;
+        }
+    }
+}
+
 fn is_valid_entry(entry: &str) -> bool {
     let is_outside = entry.starts_with('/') || entry.split(['/', '\\']).any(|part| part == "..");
     !is_outside && entry.matches('*').count() <= 1 && !path::directory(entry).contains('*')

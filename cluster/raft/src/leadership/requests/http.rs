@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cluster::BuiltIn;
-use cluster::dispatch::{Dispatch, RequestEvent};
+use cluster::dispatch::{Dispatch, RequestEvent, is_long_request};
 use tokio::sync::{Semaphore, watch};
 use transport::MessageId;
 
@@ -13,6 +13,8 @@ use super::{DriverParts, admission, note_attempt, perform_once, record};
 /// The requests that have an attempt queued or in flight.
 pub(super) struct Attempts {
     slots: Arc<Semaphore>,
+    /// The slots of long requests, by origin.
+    long_slots: BTreeMap<String, Arc<Semaphore>>,
     /// Counts the attempts of each request. Dropping the sender aborts them.
     started: BTreeMap<MessageId, watch::Sender<u64>>,
 }
@@ -21,8 +23,21 @@ impl Attempts {
     pub(super) fn new(slots: usize) -> Self {
         Self {
             slots: Arc::new(Semaphore::new(slots)),
+            long_slots: BTreeMap::new(),
             started: BTreeMap::new(),
         }
+    }
+
+    fn slots_for(&mut self, parts: &DriverParts, request: &Dispatch) -> Arc<Semaphore> {
+        let Some(body) = request.body.data().ok().filter(is_long_request) else {
+            return Arc::clone(&self.slots);
+        };
+        self.long_slots.retain(|_, slots| Arc::strong_count(slots) > 1);
+        let url = body.property("url").and_then(vm::Data::as_text);
+        let url = url.map(ToString::to_string).unwrap_or_default();
+        let origin = url.split(['/', '?']).nth(2).unwrap_or_default();
+        let create = || Arc::new(Semaphore::new(parts.limits.http_long_requests_per_host));
+        Arc::clone(self.long_slots.entry(origin.to_owned()).or_insert_with(create))
     }
 
     /// Returns the task that runs one attempt.
@@ -39,7 +54,7 @@ impl Attempts {
             number: *started.borrow(),
             started: started.subscribe(),
         };
-        let slots = Arc::clone(&self.slots);
+        let slots = self.slots_for(&parts, &request);
         async move {
             if let Some(report) = attempt.run(&parts, &slots, &request).await {
                 record(&parts, request.stamp.id, report).await;

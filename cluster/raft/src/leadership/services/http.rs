@@ -6,6 +6,7 @@
 
 mod form;
 mod outcome;
+mod stream;
 mod webhook;
 
 use std::time::Duration;
@@ -24,10 +25,11 @@ use crate::leadership::DriverParts;
 use crate::limits::DriverLimits;
 use crate::ports::http::{HttpError, HttpRequest, HttpResponse, charset};
 use outcome::AcceptedStatuses;
+pub use stream::OpenStreams;
 
-const FIELDS: [&str; 11] = [
+const FIELDS: [&str; 13] = [
     "method", "url", "headers", "body", "base64", "timeout", "ok", "webhook", "interim", "raw",
-    "redirect",
+    "redirect", "stream", "idleTimeout",
 ];
 
 /// Headers that scripts may not set, because the HTTP client or tracing sets them.
@@ -74,6 +76,9 @@ pub(super) async fn perform(
     call: &Dispatch,
     body: &Data,
 ) -> Result<Performed, ServiceFault> {
+    if parts.streams.acknowledge(body) {
+        return Ok(Performed::Done);
+    }
     let done = send_request(parts, call, body).await;
     match done {
         Err(fault) if webhook::is_wanted(body) => {
@@ -103,6 +108,10 @@ async fn send_request(
     }
     let fields = Fields::read("Http", body, &FIELDS)?;
     let format = BodyFormat::read(&fields)?;
+    let options = stream::configure(parts, call, &fields, &mut request)?;
+    if options.may_stream && stream::has_begun(parts, call) {
+        return Ok(stream::fail_lost(parts, call).await);
+    }
     // Without `attempts`, the shard cannot raise errors in the caller, so every HTTP status counts as a reply.
     let wanted = match call.attempts {
         Some(_) => AcceptedStatuses::read(&fields)?,
@@ -112,20 +121,11 @@ async fn send_request(
         (Some(_), AcceptedStatuses::Any) => AcceptedStatuses::Success(Vec::new()),
         (_, wanted) => wanted,
     };
-    if is_key_expired(call, &request.method, parts.time.now_ms()) {
-        return Err(ServiceFault {
-            code: codes::OUTCOME_UNKNOWN,
-            message: format!(
-                "{} {} may have been sent more than a day ago, so the server may no longer recognise its \
-                 idempotency key",
-                request.method, request.url
-            ),
-            is_retryable: false,
-        });
-    }
+    check_key_age(call, &request, parts.time.now_ms())?;
     let is_last = call.attempts.is_none_or(|most| call.attempt >= most);
-    match parts.http.send(request).await {
-        Ok(response) => {
+    match parts.http.open(request, options).await {
+        Ok((head, Some(body))) => Ok(Box::pin(stream::forward(parts, call, &head, body, options)).await),
+        Ok((response, None)) => {
             let now_ms = parts.time.now_ms();
             let performed = outcome::performed(call, &wanted, &response, format, now_ms);
             Ok(match (hooked, performed) {
@@ -155,6 +155,21 @@ fn time_of_attempt_ms(call: &Dispatch, now_ms: u64) -> u64 {
     let later = call.attempts.unwrap_or(1).saturating_sub(call.attempt);
     let share_ms = deadline_ms.saturating_sub(now_ms) / (u64::from(later) + 1);
     share_ms.saturating_add(MARGIN_MS)
+}
+
+fn check_key_age(call: &Dispatch, request: &HttpRequest, now_ms: u64) -> Result<(), ServiceFault> {
+    if is_key_expired(call, &request.method, now_ms) {
+        return Err(ServiceFault {
+            code: codes::OUTCOME_UNKNOWN,
+            message: format!(
+                "{} {} may have been sent more than a day ago, so the server may no longer recognise its \
+                 idempotency key",
+                request.method, request.url
+            ),
+            is_retryable: false,
+        });
+    }
+    Ok(())
 }
 
 /// Returns whether a retry is unsafe because the server may have expired the idempotency key.

@@ -15,6 +15,7 @@ use vm::Data;
 
 use super::DriverParts;
 use crate::ports::http::BAD_REQUEST;
+pub use http::OpenStreams;
 
 /// An error from a built-in service.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,6 +48,8 @@ enum Performed {
     Failed(Box<ServiceError>, Option<Vec<(&'static str, Data)>>),
     /// The service is temporarily unavailable, and the request is retried.
     Unavailable(String),
+    /// The request has ended already, for this reason.
+    Ended(String),
 }
 
 /// Returns whether a service's requests are performed sequentially, in send order.
@@ -79,6 +82,10 @@ pub(super) async fn perform(
     let tag = body.property("tag");
     match performed {
         Ok(Performed::Done) => (RequestEvent::Answer(None), None),
+        Ok(Performed::Ended(reason)) => {
+            let error = ServiceError::new("E-http-connection", reason.as_str(), true);
+            (RequestEvent::Error(error), Some(reason))
+        }
         Ok(Performed::Unavailable(reason)) => {
             let attempt = request.attempt;
             let span_error = Some(reason.clone());

@@ -10,6 +10,8 @@ use super::hosts::HostQueues;
 use super::{ShardError, send_action};
 use crate::builtin::BuiltIn;
 use crate::entries::action::Action;
+use crate::entries::dispatch::is_long_request;
+use crate::limits::{LONG_REQUESTS_PER_HOST_MAX, SERVICE_CONCURRENCY_MAX};
 use crate::keys::{self, decode, number_of};
 use crate::query;
 use crate::record::DispatcherRecord;
@@ -24,8 +26,8 @@ pub(super) struct Dispatcher {
     pub(super) record: DispatcherRecord,
     /// The requests in flight, by number.
     pub(super) window: BTreeMap<u64, MessageId>,
-    /// The per-host queues of the `Http` service, whose concurrency limit applies to each host separately.
-    hosts: Option<HostQueues>,
+    /// The per-host queues of the `Http` service: for ordinary requests, and for those that may take minutes.
+    hosts: Option<[HostQueues; 2]>,
     /// All ready requests outside the window, if they are known to be few. This saves a scan of the store per request.
     queued: Option<BTreeMap<u64, MessageId>>,
     pub(super) changed: bool,
@@ -67,6 +69,9 @@ impl Dispatchers {
                 outstanding.extend(send_action(records, &request, true)?);
             }
         }
+        for dispatcher in self.all.values().filter(|it| it.hosts.is_some()) {
+            outstanding.extend(dispatcher.open_streams(records)?);
+        }
         Ok(outstanding)
     }
 
@@ -88,10 +93,28 @@ impl Dispatcher {
         Dispatcher {
             record,
             window: BTreeMap::new(),
-            hosts: is_http.then(HostQueues::default),
+            hosts: is_http.then(Default::default),
             queued: None,
             changed,
         }
+    }
+
+    /// Returns the requests of `Http` whose responses have begun. Their connections were those of an earlier leader, so
+    /// the new one ends them.
+    fn open_streams(&self, records: &Records) -> Result<Vec<Action>, ShardError> {
+        let (store, slot) = (&*records.store, self.record.slot);
+        let from = keys::requests(slot, keys::RequestSection::Timed);
+        let until = keys::requests_end(slot, keys::RequestSection::Timed);
+        let mut actions = Vec::new();
+        for (key, bytes) in crate::shard::scan_range(store, from, &until)? {
+            if let Some(request) = query::calls::request(store, decode(&key, &bytes)?)?
+                && let Some(call) = request.message.intent.call_id()
+                && query::calls::has_stream(store, &call)?
+            {
+                actions.extend(send_action(records, &request, true)?);
+            }
+        }
+        Ok(actions)
     }
 
     /// Notes a request that has become ready.
@@ -108,7 +131,7 @@ impl Dispatcher {
         if let Some(queued) = &mut self.queued {
             queued.remove(&number);
         }
-        if let Some(hosts) = &mut self.hosts {
+        for hosts in self.hosts.iter_mut().flatten() {
             hosts.remove(number);
         }
     }
@@ -123,19 +146,21 @@ impl Dispatcher {
 
     fn fill_by_host(&mut self, store: &dyn StateRead) -> Result<Vec<MessageId>, ShardError> {
         let mut fresh = Vec::new();
-        let Some(hosts) = &mut self.hosts else {
+        let Some([short, long]) = &mut self.hosts else {
             return Ok(fresh);
         };
-        let from = keys::request_ready(self.record.slot, hosts.next_number());
+        let from = keys::request_ready(self.record.slot, short.next_number().max(long.next_number()));
         let until = keys::request_ready(self.record.slot, u64::MAX);
         for (key, bytes) in crate::shard::scan_range(store, from, &until)? {
             let id: MessageId = decode(&key, &bytes)?;
             if let Some(request) = query::calls::request(store, id)? {
-                hosts.add(number_of(&key)?, id, &request.message.body);
+                let request = request.message.body.data().unwrap_or_default();
+                let hosts = if is_long_request(&request) { &mut *long } else { &mut *short };
+                hosts.add(number_of(&key)?, id, &request);
             }
         }
-        while let Some((number, id)) =
-            hosts.open_next(self.window.len() as u64, self.record.concurrency)
+        while let Some((number, id)) = (short.open_next(SERVICE_CONCURRENCY_MAX, self.record.concurrency))
+            .or_else(|| long.open_next(4 * LONG_REQUESTS_PER_HOST_MAX, LONG_REQUESTS_PER_HOST_MAX))
         {
             self.window.insert(number, id);
             fresh.push(id);

@@ -9,12 +9,6 @@ use std::sync::Arc;
 use transport::MessageId;
 use vm::Data;
 
-use crate::limits::SERVICE_CONCURRENCY_MAX;
-use crate::message::Body;
-
-/// Once this many requests are in flight, only hosts with none in flight get another. This reserves capacity that a few
-/// slow hosts would otherwise use up.
-const SHARED_MAX: u64 = SERVICE_CONCURRENCY_MAX / 2;
 
 /// Scheme, host and port.
 type Origin = Arc<str>;
@@ -40,6 +34,8 @@ impl Host {
 pub(super) struct HostQueues {
     /// The highest number that was added.
     last: u64,
+    /// The requests in flight to all hosts.
+    open: u64,
     origins: BTreeMap<u64, Origin>,
     hosts: BTreeMap<Origin, Host>,
     ranks: BTreeSet<Rank>,
@@ -51,7 +47,7 @@ impl HostQueues {
         self.last + 1
     }
 
-    pub(super) fn add(&mut self, number: u64, id: MessageId, request: &Body) {
+    pub(super) fn add(&mut self, number: u64, id: MessageId, request: &Data) {
         let origin = origin_of(request);
         self.last = number;
         self.update(&origin, |host| host.queued.insert(number, id));
@@ -61,24 +57,24 @@ impl HostQueues {
     /// Removes a request, whether it is open or queued.
     pub(super) fn remove(&mut self, number: u64) {
         if let Some(origin) = self.origins.remove(&number) {
-            self.update(&origin, |host| {
-                if host.queued.remove(&number).is_none() {
-                    host.open -= 1;
-                }
+            let closed = self.update(&origin, |host| {
+                let closed = u64::from(host.queued.remove(&number).is_none());
+                host.open -= closed;
+                closed
             });
+            self.open -= closed;
         }
     }
 
-    /// Marks the next request that the limits allow as in flight. `open` counts the requests in flight to all hosts.
-    pub(super) fn open_next(&mut self, open: u64, per_host: u64) -> Option<(u64, MessageId)> {
+    /// Marks the next request that the limits allow as in flight. Half of `total` is only for hosts that have none in
+    /// flight, because a few slow hosts would otherwise use it up.
+    pub(super) fn open_next(&mut self, total: u64, per_host: u64) -> Option<(u64, MessageId)> {
         let (open_here, _, origin) = self.ranks.first()?.clone();
-        let limit = match open_here {
-            0 => SERVICE_CONCURRENCY_MAX,
-            _ => SHARED_MAX,
-        };
-        if open_here >= per_host || open >= limit {
+        let limit = if open_here == 0 { total } else { total / 2 };
+        if open_here >= per_host || self.open >= limit {
             return None;
         }
+        self.open += 1;
         self.update(&origin, |host| {
             host.open += 1;
             host.queued.pop_first()
@@ -101,8 +97,7 @@ impl HostQueues {
 }
 
 /// Returns the origin of a request's `url`. Invalid requests share one queue; the leader rejects them immediately.
-fn origin_of(request: &Body) -> Origin {
-    let request = request.data().unwrap_or_default();
+fn origin_of(request: &Data) -> Origin {
     let url = request.property("url").and_then(Data::as_text);
     let url = url.map(vm::text::Text::to_string_lossy).unwrap_or_default();
     let (scheme, rest) = url.trim().split_once("://").unwrap_or_default();
@@ -115,16 +110,17 @@ fn origin_of(request: &Body) -> Origin {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::limits::SERVICE_CONCURRENCY_MAX;
 
     fn add(queues: &mut HostQueues, url: &str) -> u64 {
         let request = Data::object_from([("url", Data::text(url))]).unwrap();
         let number = queues.next_number();
-        queues.add(number, MessageId([0; 16]), &Body::from_data(request));
+        queues.add(number, MessageId([0; 16]), &request);
         number
     }
 
     fn open_all(queues: &mut HostQueues, open: &mut Vec<u64>) {
-        while let Some((number, _)) = queues.open_next(open.len() as u64, 16) {
+        while let Some((number, _)) = queues.open_next(SERVICE_CONCURRENCY_MAX, 16) {
             open.push(number);
         }
     }

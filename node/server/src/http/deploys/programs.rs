@@ -78,7 +78,7 @@ async fn dry_run(
     scripts: &Scripts,
     migrate: &MigrateRequest,
 ) -> Result<Json<DeployResponse>, GatewayError> {
-    let programs = Deployed::compiled(scripts).await?;
+    let programs = Deployed::compiled(&context.deployment()?.for_active_semantics(scripts)).await?;
     context.deployment()?.check_editions(&programs)?;
     let obsolete = context
         .deployment()?
@@ -236,6 +236,7 @@ pub(in crate::http) fn scripts(request: DeployRequest) -> Result<Scripts, Gatewa
         ..Scripts::default()
     };
     scripts.files.environment = request.environment;
+    scripts.files.variables = request.variables;
     let entries = request.files.len();
     for (at, file) in request.files.into_iter().chain(request.modules).enumerate() {
         let name = normalize(&file.name);

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use vm::migration::{AcceptedRisks, Blocker, Plan, text_of};
 use vm::{BuildLimits, Program};
 
+use crate::arguments::ProjectArguments;
 use crate::commands::deploys::remedies::remedies;
 use crate::output;
 use crate::sources::ScriptRoot;
@@ -32,10 +33,10 @@ struct Obstacle {
 /// Compares each worker of the script `old` with the worker of the same name in `programs`.
 pub(super) fn waits(
     old: &Path,
-    environment: Option<&str>,
+    project: &ProjectArguments,
     programs: &[Program],
 ) -> anyhow::Result<Vec<WaitOutcome>> {
-    let (directory, entries) = ScriptRoot::select(&[PathBuf::from(old)], environment)?;
+    let (directory, entries) = ScriptRoot::select(&[PathBuf::from(old)], project)?;
     let mut waits = Vec::new();
     for entry in &entries {
         let compiled = compiler::compile_files(entry, &directory, &BuildLimits::default());

@@ -46,6 +46,10 @@ impl Files for Overlay<'_> {
     fn environment(&self) -> Option<&str> {
         self.directory.environment()
     }
+
+    fn variables(&self) -> compiler::modules::Variables {
+        self.directory.variables()
+    }
 }
 
 /// Fixes the scripts and their imports. Returns the remaining diagnostics and the compiled programs.

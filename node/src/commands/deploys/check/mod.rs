@@ -21,14 +21,14 @@ const COMPILE_ERROR: u8 = 2;
 
 pub(in crate::commands) fn run(arguments: &CheckArguments) -> anyhow::Result<ExitCode> {
     let (directory, entries) =
-        ScriptRoot::select(&arguments.files, arguments.project.environment.as_deref())?;
+        ScriptRoot::select(&arguments.files, &arguments.project)?;
     let (found, programs) = if arguments.fix {
         fixing::run(&directory, &entries, arguments)?
     } else {
         compile_all(&directory, &entries)
     };
     let waits = match &arguments.against {
-        Some(old) => Some(against::waits(old, directory.environment(), &programs)?),
+        Some(old) => Some(against::waits(old, &arguments.project, &programs)?),
         None => None,
     };
     match arguments.output {

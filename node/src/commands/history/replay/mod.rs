@@ -25,7 +25,7 @@ pub(in crate::commands) fn run(arguments: &ReplayArguments) -> anyhow::Result<()
     if !arguments.with.is_empty() {
         let scripts = crate::commands::deploys::deploy::read(
             &arguments.with,
-            arguments.project.environment.as_deref(),
+            &arguments.project,
         )?;
         let other = read(arguments, instance, Some(&scripts))?;
         match is_json {

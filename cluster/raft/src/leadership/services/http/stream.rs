@@ -1,0 +1,217 @@
+//! Forwards a response to its caller in parts, as the chunks of a call.
+//!
+//! The first chunk is the head, and the reply ends the body. Once the head is committed, the request is never sent again:
+//! a server answers differently each time, so a second response cannot continue the first.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use bytes::BytesMut;
+use cluster::dispatch::{Dispatch, HostEvent, HostReport, ServiceError};
+use cluster::{Body, Command, Outcome, query};
+use futures::StreamExt;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout, timeout_at};
+use vm::Data;
+
+use super::super::request::Fields;
+use super::super::{Performed, ServiceFault};
+use super::{BodyFormat, response_fields};
+use crate::leadership::DriverParts;
+use crate::ports::http::{BodyStream, HttpError, HttpRequest, HttpResponse, ReadOptions};
+
+/// A batch is committed once it has this size, or this long after the previous one.
+const BATCH_BYTES: usize = 64 << 10;
+const BATCH_INTERVAL: Duration = Duration::from_millis(50);
+/// The bytes that a caller may have to store without having read them.
+const UNREAD_BYTES_MAX: u64 = 1 << 20;
+/// The limits of one response. Every byte of it enters the log.
+const STREAM_BYTES_MAX: usize = 256 << 20;
+const DURATION_MAX: Duration = Duration::from_secs(3_600);
+const IDLE_DEFAULT: Duration = Duration::from_secs(600);
+/// The size of a whole `raw` body, and the size above which a body is streamed, at which it still fits as Base64.
+const RAW_BYTES_MAX: usize = 8 << 20;
+const WHOLE_BYTES_MAX: usize = 6_000_000;
+
+/// The responses that a shard's leader is forwarding, each with the number of bytes that its caller has read.
+#[derive(Default)]
+pub struct OpenStreams {
+    read: Mutex<BTreeMap<String, watch::Sender<u64>>>,
+    count: AtomicU64,
+}
+
+impl OpenStreams {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, watch::Sender<u64>>> {
+        self.read.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Applies a message `{ stream, read }`. Returns false for any other message.
+    pub(super) fn acknowledge(&self, message: &Data) -> bool {
+        let (Some(Data::Text(stream)), Some(Data::Number(read))) = (message.property("stream"), message.property("read")) else {
+            return false;
+        };
+        if let Some(known) = self.lock().get(&stream.to_string_lossy()) {
+            known.send_modify(|known| *known = (*known).max(*read as u64));
+        }
+        true
+    }
+}
+
+/// Removes a stream from the open ones when its task ends or is aborted.
+struct Registration<'s>(&'s OpenStreams, String);
+
+impl Drop for Registration<'_> {
+    fn drop(&mut self) {
+        self.0.lock().remove(&self.1);
+    }
+}
+
+/// Reads the fields `stream` and `idleTimeout`, and adjusts the limits of the request.
+pub(super) fn configure(parts: &DriverParts, call: &Dispatch, fields: &Fields<'_>, request: &mut HttpRequest) -> Result<ReadOptions, ServiceFault> {
+    let idle = match fields.number("idleTimeout")? {
+        None => None,
+        Some(ms) if ms >= 1.0 && ms <= DURATION_MAX.as_millis() as f64 => Some(Duration::from_millis(ms as u64)),
+        Some(_) => return Err(fields.invalid("idleTimeout", "a number of milliseconds from 1 to 3600000")),
+    };
+    if idle.is_some() && fields.get("timeout").is_none() && call.own_deadline_ms().is_none() {
+        request.deadline = DURATION_MAX;
+    }
+    let is_active = vm::semantics::has_platform(parts.router.states.borrow().semantics);
+    let may_stream = match fields.get("stream") {
+        None | Some(Data::Boolean(false)) => false,
+        Some(Data::Boolean(true)) => is_active && call.call.is_some() && fields.get("webhook").is_none(),
+        Some(_) => return Err(fields.invalid("stream", "`true` or `false`")),
+    };
+    if may_stream {
+        request.response_bytes_max = WHOLE_BYTES_MAX;
+    } else if fields.get("raw") == Some(&Data::Boolean(true)) {
+        request.response_bytes_max = RAW_BYTES_MAX;
+    }
+    Ok(ReadOptions { idle, may_stream })
+}
+
+/// Returns whether the head of an earlier response to the call is committed, or may be.
+pub(super) fn has_begun(parts: &DriverParts, call: &Dispatch) -> bool {
+    (call.call).is_some_and(|id| query::calls::has_stream(&*parts.reader, &id).unwrap_or(true))
+}
+
+/// Ends a call whose connection was that of an earlier leader or attempt.
+pub(super) async fn fail_lost(parts: &DriverParts, call: &Dispatch) -> Performed {
+    let reason = "the node that was receiving the response has stopped, or no longer leads the shard";
+    fail(parts, call, None, &HttpError::Connection(reason.to_owned())).await
+}
+
+async fn fail(parts: &DriverParts, call: &Dispatch, stream: Option<u64>, error: &HttpError) -> Performed {
+    let error = ServiceError::new(error.code(), error.to_string(), error.is_retryable());
+    commit(parts, call, stream, HostEvent::FinalError(error.clone())).await;
+    Performed::Ended(error.message)
+}
+
+/// Commits an event, and returns whether the caller still wants the response.
+async fn commit(parts: &DriverParts, call: &Dispatch, stream: Option<u64>, event: HostEvent) -> bool {
+    let command = Command::HostReport(HostReport {
+        service: call.service.clone(),
+        request: call.stamp.id,
+        stream,
+        event,
+    });
+    // The shard skips a repeated batch, and a loss of leadership aborts this task.
+    loop {
+        match parts.try_propose(command.clone()).await {
+            Ok(outcomes) => {
+                return (outcomes.iter()).any(|it| matches!(it, Outcome::Accepted(_) | Outcome::Wanted(true)));
+            }
+            Err(_) => tokio::time::sleep(Duration::from_millis(parts.limits.propose_retry_ms)).await,
+        }
+    }
+}
+
+/// Commits the head and the body of a response, and returns what ends the call.
+pub(super) async fn forward(parts: &DriverParts, call: &Dispatch, head: &HttpResponse, body: BodyStream, options: ReadOptions) -> Performed {
+    let stream = parts.streams.count.fetch_add(1, Ordering::Relaxed);
+    let registration = Registration(&parts.streams, format!("{}-{stream}", call.stamp.id));
+    let (sender, read) = watch::channel(0);
+    parts.streams.lock().insert(registration.1.clone(), sender);
+    let mut fields = response_fields(head, BodyFormat::Raw);
+    fields.retain(|(name, _)| *name != "body");
+    let first = fields.iter().cloned().chain([("stream", Data::text(registration.1.as_str()))]);
+    let mut chunk = Data::object(first.map(|(name, value)| (name.into(), value)).collect()).unwrap_or_default();
+    let mut reader = BatchReader {
+        body: Some(body),
+        error: None,
+        read,
+        idle: options.idle.unwrap_or(IDLE_DEFAULT),
+        end: Instant::now() + DURATION_MAX,
+        received: 0,
+    };
+    for offset in 0.. {
+        let due = Instant::now() + if offset == 0 { Duration::ZERO } else { BATCH_INTERVAL };
+        let event = HostEvent::Chunks {
+            offset,
+            chunks: Body::from_data(Data::array(vec![chunk]).unwrap_or_default()),
+            // This task reports a stall itself, after waiting for the caller and for the server.
+            for_ms: 3 * reader.idle.as_millis() as u64 + 60_000,
+        };
+        if !commit(parts, call, Some(stream), event).await {
+            return Performed::Ended("the caller no longer reads the response".to_owned());
+        }
+        chunk = match reader.next(due).await {
+            Ok(Some(batch)) => match std::str::from_utf8(&batch) {
+                Ok(text) => Data::text(text),
+                Err(_) => Data::object_from([("base64", Data::text(BASE64.encode(&batch)))]).unwrap_or_default(),
+            },
+            Ok(None) => break,
+            Err(error) => return fail(parts, call, Some(stream), &error).await,
+        };
+    }
+    Performed::Replied(fields)
+}
+
+struct BatchReader {
+    /// `None` once it has ended. `error` is then reported after the bytes that came before it.
+    body: Option<BodyStream>,
+    error: Option<HttpError>,
+    read: watch::Receiver<u64>,
+    idle: Duration,
+    end: Instant,
+    received: usize,
+}
+
+impl BatchReader {
+    /// Waits for bytes, and returns all that have arrived by `due`. Returns `None` at the end of the body.
+    async fn next(&mut self, due: Instant) -> Result<Option<BytesMut>, HttpError> {
+        let unread_from = (self.received as u64).saturating_sub(UNREAD_BYTES_MAX);
+        let has_room = timeout(self.idle, self.read.wait_for(|read| *read >= unread_from)).await.is_ok();
+        if !has_room {
+            let reason = format!("the worker has not read the response for {} ms", self.idle.as_millis());
+            return Err(HttpError::Connection(reason));
+        }
+        let (mut batch, silence) = (BytesMut::new(), Instant::now() + self.idle);
+        while batch.len() < BATCH_BYTES
+            && let Some(body) = &mut self.body
+        {
+            let until = if batch.is_empty() { silence.min(self.end) } else { due };
+            match timeout_at(until, body.next()).await {
+                Ok(Some(Ok(bytes))) => batch.extend_from_slice(&bytes),
+                Ok(end) => (self.body, self.error) = (None, end.and_then(Result::err)),
+                Err(_) if batch.is_empty() && silence < self.end => return Err(HttpError::Deadline(self.idle)),
+                Err(_) => break,
+            }
+        }
+        self.received += batch.len();
+        if self.received > STREAM_BYTES_MAX {
+            return Err(HttpError::TooLarge { max: STREAM_BYTES_MAX });
+        }
+        if Instant::now() >= self.end {
+            return Err(HttpError::Deadline(DURATION_MAX));
+        }
+        match self.error.take_if(|_| batch.is_empty()) {
+            Some(error) => Err(error),
+            None => Ok((!batch.is_empty()).then_some(batch)),
+        }
+    }
+}
