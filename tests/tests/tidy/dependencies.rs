@@ -9,15 +9,17 @@ use serde::Deserialize;
 use crate::sources::{report, root};
 
 /// Each product crate, with the workspace crates that it may depend on.
-const EDGES: [(&str, &[&str]); 18] = [
+const EDGES: [(&str, &[&str]); 20] = [
     ("base2histogram", &[]),
     ("api", &[]),
     ("console", &[]),
     ("namespaces", &[]),
     ("bench", &["api", "namespaces"]),
-    ("js", &[]),
+    ("crypto", &[]),
+    ("runtime-files", &[]),
+    ("js", &["crypto"]),
     ("vm", &["js"]),
-    ("compiler", &["vm"]),
+    ("compiler", &["runtime-files", "vm"]),
     ("transport", &[]),
     ("transport-memory", &["transport"]),
     ("transport-nats", &["transport"]),
@@ -82,7 +84,8 @@ const TEST_EDGES: [(&str, &[&str]); 7] = [
 ];
 
 /// The deterministic crates and their directories. A `clippy.toml` applies to everything below it.
-const PURE: [(&str, &str); 6] = [
+const PURE: [(&str, &str); 7] = [
+    ("crypto", "vm/crypto"),
     ("js", "vm/js"),
     ("vm", "vm"),
     ("compiler", "vm/compiler"),

@@ -11,6 +11,8 @@ mod context;
 mod crypto;
 mod encoding;
 mod locales;
+mod primitive_calls;
+mod primitives;
 mod urls;
 
 use super::Library;
@@ -22,7 +24,7 @@ use crate::machine::natives::Family;
 use crate::machine::standard::{Completion, Descriptor};
 
 pub(super) static LIBRARY: Library = Library {
-    families: &[&FAMILY, &charsets::FAMILY, &compression::FAMILY, &context::FAMILY, &crypto::FAMILY, &encoding::FAMILY, &locales::FAMILY, &urls::FAMILY],
+    families: &[&FAMILY, &charsets::FAMILY, &compression::FAMILY, &context::FAMILY, &crypto::FAMILY, &encoding::FAMILY, &locales::FAMILY, &primitives::FAMILY, &urls::FAMILY],
     setup: |_| {},
 };
 
