@@ -1,0 +1,2 @@
+export const METHODS: string[];
+export const STATUS_CODES: Record<number, string>;

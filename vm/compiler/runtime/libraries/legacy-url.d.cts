@@ -1,0 +1,1 @@
+export const url: Record<string, unknown>;

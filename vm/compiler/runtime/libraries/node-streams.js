@@ -1,0 +1,1 @@
+export { default as stream } from "readable-stream/lib/stream.js";

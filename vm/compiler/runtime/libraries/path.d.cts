@@ -1,0 +1,2 @@
+export const posix: object;
+export const win32: object;

@@ -1,0 +1,1 @@
+export const punycode: { toUnicode(domain: string): string };

@@ -1,0 +1,5 @@
+// `node:punycode`.
+
+import { punycode } from "../libraries/punycode.cjs";
+
+export default punycode;

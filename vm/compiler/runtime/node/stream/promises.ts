@@ -1,0 +1,5 @@
+// `node:stream/promises`.
+
+import stream from "../stream.ts";
+
+export default stream.promises;
