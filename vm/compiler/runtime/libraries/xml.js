@@ -1,0 +1,1 @@
+export { DOMImplementation, DOMParser, XMLSerializer } from "@xmldom/xmldom";

@@ -1,0 +1,38 @@
+// The replies of the `Http` service, and the errors that `fetch` makes of them.
+
+/** A reply or an error of `Http`. A mock may leave out any field, and its `body` may be any JSON value. */
+export interface Outcome {
+  type?: string;
+  status?: number;
+  statusText?: string;
+  url?: string;
+  headers?: Record<string, unknown>;
+  body?: unknown;
+  base64?: string;
+  /** In the head of a response that arrives in parts, the identifier for acknowledgements. */
+  stream?: unknown;
+  code?: string;
+  message?: string;
+  passing?: boolean;
+}
+
+export type Chunk = string | { base64: string };
+
+/** A progress report. The first item of a response is its head, and `offset` is the index of the first of `chunks`. */
+export interface Batch {
+  type?: string;
+  offset: number;
+  chunks: (Outcome | Chunk)[];
+}
+
+/** Retry libraries compare the message with that of Node.js, so the details are in `cause`. */
+export function networkError(text: "fetch failed" | "terminated", { code, message, passing = false }: Outcome): TypeError {
+  const cause = Object.assign(new Error(message), { code });
+  return Object.assign(new TypeError(text, { cause }), { code, passing });
+}
+
+export function decodeBase64(text: string): ArrayBuffer {
+  const bytes = runtime.decodeBase64(text);
+  if (!bytes) throw new TypeError("`base64` in the reply of Http is not valid Base64");
+  return bytes;
+}
