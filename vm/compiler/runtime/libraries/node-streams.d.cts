@@ -7,6 +7,7 @@ interface Stream {
   on(name: string, listener: Callback): this;
   once(name: string, listener: Callback): this;
   emit(name: string, ...args: unknown[]): boolean;
+  listenerCount(name: string): number;
   destroy(error?: unknown): this;
 }
 

@@ -3,6 +3,7 @@
 // @globals CompressionStream DecompressionStream
 
 import { Compressor, Decompressor, type Format } from "../node/internal/deflate.ts";
+import { defineInterfaces, isBufferSource } from "./idl.ts";
 import { TransformStream } from "./streams.ts";
 
 interface Controller {
@@ -34,8 +35,7 @@ function pairOf(codec: Compressor | Decompressor): Pair {
   }
   return new TransformStream({
     transform(chunk: unknown, controller: Controller): void {
-      const isBytes = chunk instanceof ArrayBuffer || ArrayBuffer.isView(chunk);
-      if (!isBytes) throw new TypeError("a chunk must be an ArrayBuffer or a view of one");
+      if (!isBufferSource(chunk)) throw new TypeError("a chunk must be an ArrayBuffer or a view of one");
       emit(controller, () => codec.write(chunk));
     },
     flush: (controller: Controller): void => emit(controller, () => codec.end()),
@@ -74,4 +74,4 @@ export class DecompressionStream {
   }
 }
 
-runtime.defineGlobals({ CompressionStream, DecompressionStream });
+defineInterfaces({ CompressionStream, DecompressionStream });

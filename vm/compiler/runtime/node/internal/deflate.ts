@@ -3,6 +3,8 @@
 // The built-in functions keep no state, so that nothing native must be stored between turns. A compressor therefore
 // collects its input, and a decompressor starts again from the first byte.
 
+import { joinAll } from "../../web/bytes.ts";
+
 const deflate = native("deflate");
 const inflate = native("inflate");
 const crc32 = native("crc32");
@@ -15,16 +17,7 @@ const STORED_BLOCK_MAX = 0xffff;
 const EAGER_BYTES_MAX = 32 * 1024;
 const GZIP_FLAGS = { checksum: 2, extra: 4, name: 8, comment: 16 };
 
-function join(parts: BufferSource[]): Uint8Array<ArrayBuffer> {
-  const joined = new Uint8Array(parts.reduce((sum, part) => sum + part.byteLength, 0));
-  let offset = 0;
-  for (const part of parts) {
-    joined.set(ArrayBuffer.isView(part) ? (part as Uint8Array) : new Uint8Array(part), offset);
-    offset += part.byteLength;
-  }
-  return joined;
-}
-
+const join = (parts: BufferSource[]): Uint8Array => new Uint8Array(joinAll(parts));
 const littleEndian = (value: number): Uint8Array => Uint8Array.of(value, value >>> 8, value >>> 16, value >>> 24);
 
 function dataError(message: string): Error {
