@@ -18,9 +18,9 @@ use compiler::{Compiled, FileError, Files, Rejected};
 use server::deployment::Scripts;
 use vm::BuildLimits;
 
-pub(crate) use project::{manifest_of, project_entries};
 use crate::arguments::ProjectArguments;
 use crate::variables::Variables;
+pub(crate) use project::{manifest_of, project_entries};
 
 /// The size above which a file is not read. It far exceeds every limit on scripts.
 const FILE_BYTES_MAX: u64 = 64 << 20;
@@ -99,7 +99,7 @@ impl ScriptRoot {
                 named,
                 packages,
                 environment: None,
-variables: Variables::default(),
+                variables: Variables::default(),
             },
             names,
         ))
@@ -112,7 +112,7 @@ variables: Variables::default(),
             named: BTreeSet::new(),
             packages: RefCell::default(),
             environment: None,
-variables: Variables::default(),
+            variables: Variables::default(),
         }
     }
 

@@ -7,7 +7,18 @@ use anyhow::{Context, bail, ensure};
 use crate::arguments::ProjectArguments;
 
 /// A variable is a secret if a part of its name ends with one of these.
-const SECRET_ENDINGS: [&str; 10] = ["KEY", "TOKEN", "SECRET", "PASSWORD", "PASSWD", "PASSPHRASE", "CREDENTIAL", "CREDENTIALS", "DSN", "AUTH"];
+const SECRET_ENDINGS: [&str; 10] = [
+    "KEY",
+    "TOKEN",
+    "SECRET",
+    "PASSWORD",
+    "PASSWD",
+    "PASSPHRASE",
+    "CREDENTIAL",
+    "CREDENTIALS",
+    "DSN",
+    "AUTH",
+];
 /// The length from which a key can show its vendor's prefix, such as `sk_test_`, without helping to guess the rest.
 const PREFIXED_BYTES_MIN: usize = 24;
 
@@ -37,7 +48,10 @@ impl Variables {
     /// Returns the values for a program, with a placeholder for each secret.
     pub(crate) fn public(&self) -> BTreeMap<String, String> {
         let public = |(name, value): (&String, &String)| match is_secret(name, value) {
-            true => (name.clone(), vm::placeholder::new(name, public_prefix(name, value))),
+            true => (
+                name.clone(),
+                vm::placeholder::new(name, public_prefix(name, value)),
+            ),
             false => (name.clone(), value.clone()),
         };
         self.values.iter().map(public).collect()
@@ -46,8 +60,12 @@ impl Variables {
     /// Returns the values of the secrets, by their names. `declared` has the variables of the manifest.
     pub(crate) fn secrets(&self, declared: &BTreeMap<String, String>) -> BTreeMap<String, String> {
         let secret = |(name, value): (&String, &String)| {
-            let secret = declared.get(name).and_then(|text| vm::placeholder::find(text));
-            let secret = secret.map(|(_, secret)| secret).or(is_secret(name, value).then_some(name))?;
+            let secret = declared
+                .get(name)
+                .and_then(|text| vm::placeholder::find(text));
+            let secret = secret
+                .map(|(_, secret)| secret)
+                .or(is_secret(name, value).then_some(name))?;
             Some((secret.to_owned(), value.clone()))
         };
         self.values.iter().filter_map(secret).collect()
@@ -55,26 +73,50 @@ impl Variables {
 }
 
 fn is_name(name: &str) -> bool {
-    !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+    !name.is_empty()
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
 fn is_secret(name: &str, value: &str) -> bool {
     let name = name.to_ascii_uppercase();
-    let is_secret_part = |part: &str| SECRET_ENDINGS.iter().any(|end| part.ends_with(end)) || matches!(part, "PASS" | "PAT");
+    let is_secret_part = |part: &str| {
+        SECRET_ENDINGS.iter().any(|end| part.ends_with(end)) || matches!(part, "PASS" | "PAT")
+    };
     // `AUTH_URL` and `TOKEN_LIMIT` only describe a secret.
-    let is_description = ["_URL", "_URI", "_HOST", "_ENDPOINT", "_DOMAIN", "_LIMIT", "_NAME"].iter().any(|end| name.ends_with(end));
-    let authority = value.split_once("://").and_then(|(_, rest)| rest.split('/').next());
-    let has_password = authority.and_then(|it| it.rsplit_once('@')).is_some_and(|(user, _)| user.contains(':'));
+    let is_description = [
+        "_URL",
+        "_URI",
+        "_HOST",
+        "_ENDPOINT",
+        "_DOMAIN",
+        "_LIMIT",
+        "_NAME",
+    ]
+    .iter()
+    .any(|end| name.ends_with(end));
+    let authority = value
+        .split_once("://")
+        .and_then(|(_, rest)| rest.split('/').next());
+    let has_password = authority
+        .and_then(|it| it.rsplit_once('@'))
+        .is_some_and(|(user, _)| user.contains(':'));
     !value.is_empty() && (has_password || !is_description && name.split('_').any(is_secret_part))
 }
 
 fn public_prefix<'v>(name: &str, value: &'v str) -> &'v str {
     let word = value.bytes().take_while(u8::is_ascii_lowercase).count();
     let is_prefixed = (2..=5).contains(&word) && value[word..].starts_with(['-', '_']);
-    if !is_prefixed || value.len() < PREFIXED_BYTES_MIN || name.to_ascii_uppercase().contains("PASS") {
+    if !is_prefixed
+        || value.len() < PREFIXED_BYTES_MIN
+        || name.to_ascii_uppercase().contains("PASS")
+    {
         return "";
     }
-    let mode = ["test_", "live_"].into_iter().find(|mode| value[word + 1..].starts_with(mode));
+    let mode = ["test_", "live_"]
+        .into_iter()
+        .find(|mode| value[word + 1..].starts_with(mode));
     &value[..word + 1 + mode.map_or(0, str::len)]
 }
 
@@ -87,12 +129,24 @@ fn parse(text: &str) -> anyhow::Result<BTreeMap<String, String>> {
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
-        let (name, value) = line.strip_prefix("export ").unwrap_or(line).split_once('=').unwrap_or_default();
+        let (name, value) = line
+            .strip_prefix("export ")
+            .unwrap_or(line)
+            .split_once('=')
+            .unwrap_or_default();
         // The message must not quote the line, which may be a secret.
-        ensure!(is_name(name.trim()), "line {number} is not of the form NAME=VALUE");
+        ensure!(
+            is_name(name.trim()),
+            "line {number} is not of the form NAME=VALUE"
+        );
         let value = value.trim_start();
         let value = match value.chars().next().filter(|first| "\"'`".contains(*first)) {
-            None => value.split('#').next().unwrap_or_default().trim_end().to_owned(),
+            None => value
+                .split('#')
+                .next()
+                .unwrap_or_default()
+                .trim_end()
+                .to_owned(),
             Some(quote) => {
                 let mut quoted = value[1..].to_owned();
                 while !quoted.contains(quote) {
@@ -102,7 +156,11 @@ fn parse(text: &str) -> anyhow::Result<BTreeMap<String, String>> {
                     quoted.extend(["\n", next]);
                 }
                 let inside = quoted.split(quote).next().unwrap_or_default();
-                if quote == '"' { inside.replace("\\n", "\n") } else { inside.to_owned() }
+                if quote == '"' {
+                    inside.replace("\\n", "\n")
+                } else {
+                    inside.to_owned()
+                }
             }
         };
         values.insert(name.trim().to_owned(), value);
@@ -116,10 +174,14 @@ mod tests {
 
     #[test]
     fn a_file_is_read_as_node_reads_it() {
-        let text = "\u{feff}# note\r\nexport A = one two # note\r\nB='p$a#s'\nC=\"x\\ny\nz\" # note\nD=\n";
+        let text =
+            "\u{feff}# note\r\nexport A = one two # note\r\nB='p$a#s'\nC=\"x\\ny\nz\" # note\nD=\n";
         let values: Vec<String> = parse(text).unwrap().into_values().collect();
         assert_eq!(values, ["one two", "p$a#s", "x\ny\nz", ""]);
-        assert_eq!(parse("A=1\nsk-123").unwrap_err().to_string(), "line 2 is not of the form NAME=VALUE");
+        assert_eq!(
+            parse("A=1\nsk-123").unwrap_err().to_string(),
+            "line 2 is not of the form NAME=VALUE"
+        );
         assert!(parse("A=\"open").is_err());
     }
 
@@ -127,12 +189,20 @@ mod tests {
     fn no_secret_reaches_the_program() {
         let text = "STRIPE_KEY=sk_test_hidden0123456789abcd\nDB_PASSWORD=my-hidden-password-of-some-length\nAPIKEY=hidden\n\
                     DB_URL=postgres://app:hidden@db/shop\nMODEL=small\nAUTH_URL=https://example.com\nMAX_TOKENS=5";
-        let variables = Variables { values: parse(text).unwrap() };
+        let variables = Variables {
+            values: parse(text).unwrap(),
+        };
         let public = variables.public();
         assert!(!format!("{public:?}").contains("hidden"));
-        assert!(public["STRIPE_KEY"].starts_with("sk_test_troupe") && public["DB_PASSWORD"].starts_with("troupe"));
+        assert!(
+            public["STRIPE_KEY"].starts_with("sk_test_troupe")
+                && public["DB_PASSWORD"].starts_with("troupe")
+        );
         let declared = BTreeMap::from([("MODEL".to_owned(), vm::placeholder::new("model", ""))]);
         let names: Vec<String> = variables.secrets(&declared).into_keys().collect();
-        assert_eq!(names, ["APIKEY", "DB_PASSWORD", "DB_URL", "STRIPE_KEY", "model"]);
+        assert_eq!(
+            names,
+            ["APIKEY", "DB_PASSWORD", "DB_URL", "STRIPE_KEY", "model"]
+        );
     }
 }

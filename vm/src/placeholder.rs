@@ -44,7 +44,12 @@ mod tests {
         let text = format!("troupe_secret_ {placeholder}_more");
         let (range, name) = find(&text).unwrap();
         assert_eq!((&text[range], name), (placeholder.as_str(), "API_KEY_2"));
-        for broken in ["troupe_secret_9_1_a", "troupe_secret_0_9_a", "étroupe_secret_1_1_a", "troupe_secret_0_2_.."] {
+        for broken in [
+            "troupe_secret_9_1_a",
+            "troupe_secret_0_9_a",
+            "étroupe_secret_1_1_a",
+            "troupe_secret_0_2_..",
+        ] {
             assert_eq!(find(broken), None, "{broken}");
         }
     }

@@ -51,7 +51,8 @@ impl Dispatch {
 /// Returns whether a request to `Http` may stay open for minutes, as a call to a language model does.
 #[must_use]
 pub fn is_long_request(request: &Data) -> bool {
-    request.property("idleTimeout").is_some() || request.property("stream") == Some(&Data::Boolean(true))
+    request.property("idleTimeout").is_some()
+        || request.property("stream") == Some(&Data::Boolean(true))
 }
 
 /// Returns whether a deadline is that of a call with `retry` or `otherwise` but no `timeout`: one day per attempt, plus

@@ -5,6 +5,9 @@ interface Natives {
   currentContext(): unknown;
   runInContext<T>(context: object, run: () => T): T;
 
+  /** Returns whether the modules are being evaluated, as opposed to a worker running. */
+  isDeploying(): boolean;
+
   /** Sends a message to the target of an open call, without a key or a record. */
   acknowledgeStream(call: Promise<unknown>, message: object): void;
   /** Withdraws a call whose response has begun, and resolves its promise with `null`. */

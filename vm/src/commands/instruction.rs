@@ -231,7 +231,7 @@ impl Instruction {
                 | Instruction::Query { .. }
                 | Instruction::Labels { .. }
                 | Instruction::Timeouts(_)
-| Instruction::Budget(_)
+                | Instruction::Budget(_)
                 | Instruction::UsualConfig { .. }
         )
     }

@@ -141,7 +141,9 @@ pub enum HttpError {
         why: &'static str,
     },
     /// The secret is in a part of the request that its rule does not name.
-    #[error("the secret `{secret}` may not be used {place}; an administrator can allow it with `{setting}` in its rule in access.toml")]
+    #[error(
+        "the secret `{secret}` may not be used {place}; an administrator can allow it with `{setting}` in its rule in access.toml"
+    )]
     SecretPlace {
         /// The name.
         secret: String,
@@ -211,7 +213,11 @@ pub trait HttpClient: Send + Sync + 'static {
     fn send(&self, request: HttpRequest) -> BoxFuture<'_, Result<HttpResponse, HttpError>>;
 
     /// Like `send`. If it also returns a stream, the response's own `body` is empty.
-    fn open(&self, request: HttpRequest, _: ReadOptions) -> BoxFuture<'_, Result<(HttpResponse, Option<BodyStream>), HttpError>> {
+    fn open(
+        &self,
+        request: HttpRequest,
+        _: ReadOptions,
+    ) -> BoxFuture<'_, Result<(HttpResponse, Option<BodyStream>), HttpError>> {
         Box::pin(async move { Ok((self.send(request).await?, None)) })
     }
 }

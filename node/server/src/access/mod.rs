@@ -25,7 +25,6 @@ use std::time::Duration;
 use anyhow::Context;
 use tokio::sync::watch;
 
-pub use secret_rules::SecretRule;
 pub use bus::BusUser;
 pub use grants::{AccessRequest, Permission};
 pub use hosts::{AddressScope, AllowList, BadHost};
@@ -33,6 +32,7 @@ pub use in_flight::InFlight;
 pub use jwt::{ExchangeError, TokenResponse};
 pub use namespaces::NamespacePolicy;
 pub use rules::{Client, Rules};
+pub use secret_rules::SecretRule;
 
 /// The name of the rules file in the secrets directory.
 pub const FILE: &str = "access.toml";

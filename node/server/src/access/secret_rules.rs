@@ -7,7 +7,10 @@ use super::one_or_more::OneOrMore;
 
 /// A rule as it is written: only its hosts, or a table.
 #[derive(Deserialize)]
-#[serde(untagged, expecting = "expected hosts, or a table with `hosts`, `headers`, `fields`, `path`, `hmac` and `aws`")]
+#[serde(
+    untagged,
+    expecting = "expected hosts, or a table with `hosts`, `headers`, `fields`, `path`, `hmac` and `aws`"
+)]
 pub(super) enum Written {
     Hosts(OneOrMore),
     Table(Table),
@@ -52,7 +55,11 @@ impl Written {
         };
         Ok(SecretRule {
             hosts: AllowList::new(&Vec::from(table.hosts))?,
-            headers: table.headers.iter().map(|name| name.to_ascii_lowercase()).collect(),
+            headers: table
+                .headers
+                .iter()
+                .map(|name| name.to_ascii_lowercase())
+                .collect(),
             fields: table.fields,
             path: table.path,
             hmac: table.hmac,

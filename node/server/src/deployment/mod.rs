@@ -164,7 +164,10 @@ impl Deployment {
                 let subject = format!("`{file}` has edition {}, which", edition.number());
                 return Err(gateway.needs_upgrade(&subject));
             }
-            let budget = program.workers().filter_map(vm::WorkerDefinition::budget).max();
+            let budget = program
+                .workers()
+                .filter_map(vm::WorkerDefinition::budget)
+                .max();
             if let Some(budget) = budget.filter(|budget| *budget > gateway.budget_max) {
                 return Err(GatewayError::BadRequest(format!(
                     "`{file}` has a worker with `budget: {budget}`, but this node allows at most {}; lower it, or ask \
@@ -175,7 +178,8 @@ impl Deployment {
             if (budget.is_some() || program.workers().any(|one| one.timeout_options().is_some()))
                 && !gateway.supports(vm::semantics::has_timeout_options)
             {
-                let subject = format!("`{file}` uses `budget`, `onIdle` or `onChildTimeout`, which");
+                let subject =
+                    format!("`{file}` uses `budget`, `onIdle` or `onChildTimeout`, which");
                 return Err(gateway.needs_upgrade(&subject));
             }
         }

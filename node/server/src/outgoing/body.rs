@@ -29,9 +29,14 @@ const PART_BYTES: usize = 64 << 10;
 const COMPRESSED_PART_BYTES: usize = 1 << 10;
 
 /// Waits for something from the server, within the idle timeout if there is one.
-pub(super) async fn within<T>(options: ReadOptions, work: impl Future<Output = Result<T, HttpError>>) -> Result<T, HttpError> {
+pub(super) async fn within<T>(
+    options: ReadOptions,
+    work: impl Future<Output = Result<T, HttpError>>,
+) -> Result<T, HttpError> {
     match options.idle {
-        Some(idle) => (tokio::time::timeout(idle, work).await).unwrap_or(Err(HttpError::Deadline(idle))),
+        Some(idle) => {
+            (tokio::time::timeout(idle, work).await).unwrap_or(Err(HttpError::Deadline(idle)))
+        }
         None => work.await,
     }
 }
@@ -50,10 +55,23 @@ pub(super) async fn read(
         headers: joined(&parts.headers),
         body: Bytes::new(),
     };
-    let header = |name: &str| parts.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let media_type = header("content-type").split(';').next().unwrap_or_default().trim();
+    let header = |name: &str| {
+        parts
+            .headers
+            .get(name)
+            .and_then(|value| value.to_str().ok())
+            .unwrap_or_default()
+    };
+    let media_type = header("content-type")
+        .split(';')
+        .next()
+        .unwrap_or_default()
+        .trim();
     let may_stream = options.may_stream && parts.status.is_success();
-    let is_incremental = may_stream && INCREMENTAL_TYPES.iter().any(|it| it.eq_ignore_ascii_case(media_type));
+    let is_incremental = may_stream
+        && INCREMENTAL_TYPES
+            .iter()
+            .any(|it| it.eq_ignore_ascii_case(media_type));
     let mut reader = Reader {
         host: url.host_str().unwrap_or_default().to_owned(),
         body: Some(body),
@@ -69,7 +87,10 @@ pub(super) async fn read(
     }
     reader.pending = bytes.freeze();
     if !is_incremental {
-        let whole = HttpResponse { body: reader.pending.clone(), ..head.clone() };
+        let whole = HttpResponse {
+            body: reader.pending.clone(),
+            ..head.clone()
+        };
         let whole = match reader.body {
             None => encoding::decode(whole, max),
             Some(_) => Err(HttpError::TooLarge { max }),
@@ -83,7 +104,8 @@ pub(super) async fn read(
         "deflate" => Decoder::Zlib(Box::new(ZlibDecoder::new(Vec::new()))),
         _ => return Ok((head, Some(reader))),
     };
-    head.headers.retain(|(name, _)| name != "content-encoding" && name != "content-length");
+    head.headers
+        .retain(|(name, _)| name != "content-encoding" && name != "content-length");
     Ok((head, Some(reader)))
 }
 
@@ -136,14 +158,25 @@ impl Reader {
             }
         }
         let is_plain = matches!(self.decoder, Decoder::Identity);
-        let size = if is_plain { PART_BYTES } else { COMPRESSED_PART_BYTES };
+        let size = if is_plain {
+            PART_BYTES
+        } else {
+            COMPRESSED_PART_BYTES
+        };
         let part = self.pending.split_to(size.min(self.pending.len()));
         let decoded = match &mut self.decoder {
             Decoder::Identity => return Ok(Some(part)),
-            Decoder::Gzip(it) => (it.write_all(&part).and_then(|()| it.flush())).map(|()| std::mem::take(it.get_mut())),
-            Decoder::Zlib(it) => (it.write_all(&part).and_then(|()| it.flush())).map(|()| std::mem::take(it.get_mut())),
+            Decoder::Gzip(it) => (it.write_all(&part).and_then(|()| it.flush()))
+                .map(|()| std::mem::take(it.get_mut())),
+            Decoder::Zlib(it) => (it.write_all(&part).and_then(|()| it.flush()))
+                .map(|()| std::mem::take(it.get_mut())),
         };
-        let invalid = |error| HttpError::Connection(format!("cannot decompress the response of {}: {error}", self.host));
+        let invalid = |error| {
+            HttpError::Connection(format!(
+                "cannot decompress the response of {}: {error}",
+                self.host
+            ))
+        };
         decoded.map(|bytes| Some(bytes.into())).map_err(invalid)
     }
 

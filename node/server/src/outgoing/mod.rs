@@ -17,7 +17,9 @@ mod stream;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cluster_raft::ports::http::{BodyStream, HttpClient, HttpError, HttpRequest, HttpResponse, ReadOptions};
+use cluster_raft::ports::http::{
+    BodyStream, HttpClient, HttpError, HttpRequest, HttpResponse, ReadOptions,
+};
 use futures::future::BoxFuture;
 use http_body_util::Full;
 use hyper::{Method, Request};
@@ -75,14 +77,24 @@ impl OutgoingClient {
     }
 
     /// Sends a request and follows its redirects.
-    async fn exchange(&self, request: &HttpRequest, options: ReadOptions, redactor: &mut Redactor) -> Result<(HttpResponse, Option<body::Reader>), HttpError> {
+    async fn exchange(
+        &self,
+        request: &HttpRequest,
+        options: ReadOptions,
+        redactor: &mut Redactor,
+    ) -> Result<(HttpResponse, Option<body::Reader>), HttpError> {
         let egress = &*self.egress;
         if request.url.starts_with(signing::SCHEME) {
             return Ok((signing::answer_hmac(egress, request)?, None));
         }
         let mut url = redirect::parse(&request.url)?;
         let mut hop = redirect::Hop::first(request)?;
-        Substitution { egress, request, redactor }.apply(&mut url, &mut hop)?;
+        Substitution {
+            egress,
+            request,
+            redactor,
+        }
+        .apply(&mut url, &mut hop)?;
         signing::sign_for_aws(egress, request, &url, &mut hop)?;
         let mut redirects = 0;
         loop {
@@ -91,7 +103,8 @@ impl OutgoingClient {
                 AddressScope::Private => &self.private,
                 AddressScope::Any => &self.any,
             };
-            let response = body::within(options, pool.send_repeatable(message(&url, &hop)?)).await?;
+            let response =
+                body::within(options, pool.send_repeatable(message(&url, &hop)?)).await?;
             let next = match request.redirects_max {
                 Some(max) => redirect::next(&url, &response)?.map(|next| (next, max)),
                 None => None,
@@ -120,10 +133,18 @@ impl HttpClient for OutgoingClient {
         Box::pin(async move { Ok(self.open(request, ReadOptions::default()).await?.0) })
     }
 
-    fn open(&self, request: HttpRequest, options: ReadOptions) -> BoxFuture<'_, Result<(HttpResponse, Option<BodyStream>), HttpError>> {
+    fn open(
+        &self,
+        request: HttpRequest,
+        options: ReadOptions,
+    ) -> BoxFuture<'_, Result<(HttpResponse, Option<BodyStream>), HttpError>> {
         Box::pin(async move {
             let mut redactor = Redactor::default();
-            let done = tokio::time::timeout(request.deadline, self.exchange(&request, options, &mut redactor)).await;
+            let done = tokio::time::timeout(
+                request.deadline,
+                self.exchange(&request, options, &mut redactor),
+            )
+            .await;
             let done = done.unwrap_or(Err(HttpError::Deadline(request.deadline)));
             let (response, rest) = done.map_err(|error| redactor.error(error))?;
             let response = redactor.response(response);

@@ -27,7 +27,11 @@ impl EgressPolicy {
     /// Creates a policy from the `http_allow` setting and the access rules.
     #[must_use]
     pub fn new(hosts: AllowList, access: Option<Arc<Access>>) -> EgressPolicy {
-        EgressPolicy { hosts, access, development: RwLock::default() }
+        EgressPolicy {
+            hosts,
+            access,
+            development: RwLock::default(),
+        }
     }
 
     /// Checks that a URL's host is allowed, and returns the addresses to which it may resolve.
@@ -52,12 +56,17 @@ impl EgressPolicy {
 
     /// Replaces the secrets of `troupe dev`. A secret that `access.toml` names takes precedence.
     pub fn set_development_secrets(&self, secrets: BTreeMap<String, String>) {
-        *self.development.write().unwrap_or_else(PoisonError::into_inner) = secrets;
+        *self
+            .development
+            .write()
+            .unwrap_or_else(PoisonError::into_inner) = secrets;
     }
 
     /// Returns a secret of a namespace.
     pub(super) fn secret(&self, namespace: &Namespace, name: &str) -> Result<Secret, HttpError> {
-        let rule = self.with_policy(namespace, |policy| policy.secrets.get(name).cloned()).flatten();
+        let rule = self
+            .with_policy(namespace, |policy| policy.secrets.get(name).cloned())
+            .flatten();
         let text = match (&rule, &self.access) {
             (Some(_), Some(access)) => access.secret(name),
             _ => self.development_secrets().get(name).cloned(),
@@ -81,11 +90,17 @@ impl EgressPolicy {
             found.map(|(name, _)| name.clone())
         });
         let name = "AWS_SECRET_ACCESS_KEY";
-        (configured.flatten()).or_else(|| self.development_secrets().contains_key(name).then(|| name.to_owned()))
+        (configured.flatten()).or_else(|| {
+            self.development_secrets()
+                .contains_key(name)
+                .then(|| name.to_owned())
+        })
     }
 
     fn development_secrets(&self) -> RwLockReadGuard<'_, BTreeMap<String, String>> {
-        self.development.read().unwrap_or_else(PoisonError::into_inner)
+        self.development
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns whether a namespace's workers may use a subscription.
@@ -119,7 +134,11 @@ pub(super) struct Secret {
 impl Secret {
     /// Checks that the secret may be sent to a URL.
     pub(super) fn check_host(&self, url: &Url) -> Result<(), HttpError> {
-        if self.rule.as_ref().is_some_and(|rule| rule.hosts.allows(url).is_none()) {
+        if self
+            .rule
+            .as_ref()
+            .is_some_and(|rule| rule.hosts.allows(url).is_none())
+        {
             return Err(self.refused(url, "it is restricted to other hosts"));
         }
         if url.scheme() != "https" && !is_this_machine(url) {
@@ -137,7 +156,12 @@ impl Secret {
     }
 
     /// Checks that its rule allows a use. The error names the place, and the setting that would allow it.
-    pub(super) fn check_use(&self, allows: impl FnOnce(&SecretRule) -> bool, place: &str, setting: &str) -> Result<(), HttpError> {
+    pub(super) fn check_use(
+        &self,
+        allows: impl FnOnce(&SecretRule) -> bool,
+        place: &str,
+        setting: &str,
+    ) -> Result<(), HttpError> {
         if self.rule.as_ref().is_none_or(allows) {
             return Ok(());
         }

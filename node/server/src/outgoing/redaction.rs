@@ -37,7 +37,11 @@ impl Redactor {
 
     /// Redacts the errors that can quote a URL.
     pub(super) fn error(&self, mut error: HttpError) -> HttpError {
-        if let HttpError::Request(text) | HttpError::Redirect(text) | HttpError::Unreachable(text) | HttpError::Connection(text) = &mut error {
+        if let HttpError::Request(text)
+        | HttpError::Redirect(text)
+        | HttpError::Unreachable(text)
+        | HttpError::Connection(text) = &mut error
+        {
             self.text(text);
         }
         error
@@ -54,7 +58,9 @@ impl Redactor {
             false => [&std::mem::take(&mut self.held), &part[..]].concat().into(),
         };
         let mut redacted = self.body(joined);
-        let overlap = |secret: &String| (1..secret.len()).rfind(|length| redacted.ends_with(&secret.as_bytes()[..*length]));
+        let overlap = |secret: &String| {
+            (1..secret.len()).rfind(|length| redacted.ends_with(&secret.as_bytes()[..*length]))
+        };
         let held = self.secrets.iter().filter_map(overlap).max().unwrap_or(0);
         self.held = redacted.split_off(redacted.len() - held).into();
         redacted
@@ -93,7 +99,9 @@ mod tests {
             let mut redactor = Redactor::default();
             redactor.add("sk-sk-1");
             let parts = body.as_bytes().chunks(size);
-            let mut all: Vec<u8> = parts.flat_map(|part| redactor.part(Bytes::copy_from_slice(part))).collect();
+            let mut all: Vec<u8> = parts
+                .flat_map(|part| redactor.part(Bytes::copy_from_slice(part)))
+                .collect();
             all.extend(redactor.rest());
             assert_eq!(all, b"a [secret] b sk-[secret][secret] sk-s", "{size}");
         }

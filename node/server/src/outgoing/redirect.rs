@@ -46,7 +46,12 @@ impl Hop {
     }
 
     /// Returns the request that follows a redirect with this status.
-    pub(super) fn redirected(mut self, from: &Url, to: &Url, status: StatusCode) -> Result<Hop, HttpError> {
+    pub(super) fn redirected(
+        mut self,
+        from: &Url,
+        to: &Url,
+        status: StatusCode,
+    ) -> Result<Hop, HttpError> {
         let is_post = self.method == Method::POST;
         let is_read = matches!(self.method, Method::GET | Method::HEAD);
         let becomes_get = match status {

@@ -16,7 +16,14 @@ use super::redaction::Redactor;
 use super::redirect::{self, Hop};
 
 /// A header or a field carries credentials if its name ends with one of these.
-const CREDENTIAL_ENDINGS: [&str; 6] = ["auth", "authorization", "key", "password", "secret", "token"];
+const CREDENTIAL_ENDINGS: [&str; 6] = [
+    "auth",
+    "authorization",
+    "key",
+    "password",
+    "secret",
+    "token",
+];
 
 fn names_credential(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
@@ -42,7 +49,8 @@ impl Substitution<'_> {
         for header in &self.request.secrets {
             let secret = self.secret(url, &header.secret)?;
             let value = sensitive(&format!("{}{}", header.prefix, secret.text));
-            let value = value.ok_or_else(|| secret.refused(url, "its value is not valid in a header"))?;
+            let value =
+                value.ok_or_else(|| secret.refused(url, "its value is not valid in a header"))?;
             let name: HeaderName = redirect::header_name(&header.name)?;
             hop.headers.push((name, value));
         }
@@ -67,7 +75,12 @@ impl Substitution<'_> {
     }
 
     /// Replaces each placeholder in a text, if `check` accepts its secret. Returns `None` if there is none.
-    fn replace(&mut self, url: &Url, text: &str, check: impl Fn(&Secret) -> Result<(), HttpError>) -> Result<Option<String>, HttpError> {
+    fn replace(
+        &mut self,
+        url: &Url,
+        text: &str,
+        check: impl Fn(&Secret) -> Result<(), HttpError>,
+    ) -> Result<Option<String>, HttpError> {
         let (mut replaced, mut rest) = (String::new(), text);
         while let Some((range, name)) = placeholder::find(rest) {
             let secret = self.secret(url, name)?;
@@ -80,8 +93,11 @@ impl Substitution<'_> {
 
     fn header(&mut self, url: &Url, name: &str, value: &mut HeaderValue) -> Result<(), HttpError> {
         let text = String::from_utf8_lossy(value.as_bytes());
-        let basic = text.split_once(' ').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("basic"));
-        let basic = basic.and_then(|(_, encoded)| String::from_utf8(BASE64.decode(encoded).ok()?).ok());
+        let basic = text
+            .split_once(' ')
+            .filter(|(scheme, _)| scheme.eq_ignore_ascii_case("basic"));
+        let basic =
+            basic.and_then(|(_, encoded)| String::from_utf8(BASE64.decode(encoded).ok()?).ok());
         let check = |secret: &Secret| {
             secret.check_use(
                 |rule| names_credential(name) || rule.headers.iter().any(|known| known == name),
@@ -89,7 +105,8 @@ impl Substitution<'_> {
                 &format!("headers = [\"{name}\"]"),
             )
         };
-        let Some(mut replaced) = self.replace(url, basic.as_deref().unwrap_or(&text), check)? else {
+        let Some(mut replaced) = self.replace(url, basic.as_deref().unwrap_or(&text), check)?
+        else {
             return Ok(());
         };
         if basic.is_some() {
@@ -97,23 +114,43 @@ impl Substitution<'_> {
             self.redactor.add(&encoded);
             replaced = format!("Basic {encoded}");
         }
-        let invalid = || HttpError::Request(format!("the value of a secret is not valid in the header `{name}`"));
+        let invalid = || {
+            HttpError::Request(format!(
+                "the value of a secret is not valid in the header `{name}`"
+            ))
+        };
         *value = sensitive(&replaced).ok_or_else(invalid)?;
         Ok(())
     }
 
     /// Replaces the value of a field if it is exactly a placeholder. Returns the secret's name if it has.
-    fn field(&mut self, url: &Url, name: &str, value: &mut String) -> Result<Option<String>, HttpError> {
-        let Some((_, secret)) = placeholder::find(value).filter(|(range, _)| range.len() == value.len()) else {
+    fn field(
+        &mut self,
+        url: &Url,
+        name: &str,
+        value: &mut String,
+    ) -> Result<Option<String>, HttpError> {
+        let Some((_, secret)) =
+            placeholder::find(value).filter(|(range, _)| range.len() == value.len())
+        else {
             return Ok(None);
         };
-        let is_named = |rule: &crate::access::SecretRule| rule.fields.iter().any(|known| known == name);
-        let rule = self.egress.secret(&self.request.namespace, secret).ok().and_then(|it| it.rule);
+        let is_named =
+            |rule: &crate::access::SecretRule| rule.fields.iter().any(|known| known == name);
+        let rule = self
+            .egress
+            .secret(&self.request.namespace, secret)
+            .ok()
+            .and_then(|it| it.rule);
         if !names_credential(name) && !rule.as_ref().is_some_and(is_named) {
             return Ok(None);
         }
         let secret = self.secret(url, secret)?;
-        secret.check_use(is_named, &format!("in the field `{name}`"), &format!("fields = [\"{name}\"]"))?;
+        secret.check_use(
+            is_named,
+            &format!("in the field `{name}`"),
+            &format!("fields = [\"{name}\"]"),
+        )?;
         *value = secret.text;
         Ok(Some(secret.name))
     }
@@ -130,7 +167,9 @@ impl Substitution<'_> {
     }
 
     fn url(&mut self, url: &mut Url) -> Result<(), HttpError> {
-        let check = |secret: &Secret| secret.check_use(|rule| rule.path, "in the path of a URL", "path = true");
+        let check = |secret: &Secret| {
+            secret.check_use(|rule| rule.path, "in the path of a URL", "path = true")
+        };
         if let Some(path) = self.replace(url, url.path(), check)? {
             url.set_path(&path);
         }
@@ -142,7 +181,10 @@ impl Substitution<'_> {
 
     fn body(&mut self, url: &Url, hop: &mut Hop) -> Result<(), HttpError> {
         let is_form = |(name, value): &(HeaderName, HeaderValue)| {
-            name == "content-type" && value.as_bytes().starts_with(b"application/x-www-form-urlencoded")
+            name == "content-type"
+                && value
+                    .as_bytes()
+                    .starts_with(b"application/x-www-form-urlencoded")
         };
         let replaced = if hop.headers.iter().any(is_form) {
             self.form(url, &hop.body)?

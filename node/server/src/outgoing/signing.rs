@@ -15,9 +15,17 @@ use super::redirect::Hop;
 pub(super) const SCHEME: &str = "secret:";
 
 /// Answers `secret:NAME/HASH/DATA` with the HMAC of the Base64url data, in hexadecimal.
-pub(super) fn answer_hmac(egress: &EgressPolicy, request: &HttpRequest) -> Result<HttpResponse, HttpError> {
-    let invalid = || HttpError::Request("expected `secret:NAME/HASH/DATA`, with Base64url data".to_owned());
-    let parts: Vec<&str> = request.url.trim_start_matches(SCHEME).splitn(3, '/').collect();
+pub(super) fn answer_hmac(
+    egress: &EgressPolicy,
+    request: &HttpRequest,
+) -> Result<HttpResponse, HttpError> {
+    let invalid =
+        || HttpError::Request("expected `secret:NAME/HASH/DATA`, with Base64url data".to_owned());
+    let parts: Vec<&str> = request
+        .url
+        .trim_start_matches(SCHEME)
+        .splitn(3, '/')
+        .collect();
     let [name, hash, data] = parts[..] else {
         return Err(invalid());
     };
@@ -32,7 +40,10 @@ pub(super) fn answer_hmac(egress: &EgressPolicy, request: &HttpRequest) -> Resul
     let secret = egress.secret(&request.namespace, name)?;
     secret.check_use(|rule| rule.hmac, "as the key of an HMAC", "hmac = true")?;
     let tag = hmac::sign(&hmac::Key::new(algorithm, secret.text.as_bytes()), &data);
-    let digits = tag.as_ref().iter().flat_map(|byte| format!("{byte:02x}").into_bytes());
+    let digits = tag
+        .as_ref()
+        .iter()
+        .flat_map(|byte| format!("{byte:02x}").into_bytes());
     Ok(HttpResponse {
         status: 200,
         url: format!("{SCHEME}{name}"),
@@ -43,9 +54,19 @@ pub(super) fn answer_hmac(egress: &EgressPolicy, request: &HttpRequest) -> Resul
 
 /// Signs a request again if an SDK has signed it for AWS, and a rule names the real key for its host. The new signature
 /// also has the current time, so a request that is resent after a failover has not expired.
-pub(super) fn sign_for_aws(egress: &EgressPolicy, request: &HttpRequest, url: &Url, hop: &mut Hop) -> Result<(), HttpError> {
+pub(super) fn sign_for_aws(
+    egress: &EgressPolicy,
+    request: &HttpRequest,
+    url: &Url,
+    hop: &mut Hop,
+) -> Result<(), HttpError> {
     let authorization = hop.headers.iter().find(|(name, _)| name == "authorization");
-    let scope = authorization.and_then(|(_, value)| value.to_str().ok()?.strip_prefix("AWS4-HMAC-SHA256 Credential="));
+    let scope = authorization.and_then(|(_, value)| {
+        value
+            .to_str()
+            .ok()?
+            .strip_prefix("AWS4-HMAC-SHA256 Credential=")
+    });
     let scope: Vec<&str> = scope.unwrap_or_default().splitn(5, '/').collect();
     let [key_id, _, region, service, _] = scope[..] else {
         return Ok(());
@@ -60,19 +81,33 @@ pub(super) fn sign_for_aws(egress: &EgressPolicy, request: &HttpRequest, url: &U
         secret_key: secret.text,
         token: None,
     };
-    let failed = |error: &dyn std::fmt::Display| HttpError::Request(format!("cannot sign the request: {error}"));
-    let builder = hyper::Request::builder().method(&hop.method).uri(url.as_str());
-    let mut signed = (builder.body(HttpRequestBody::from(hop.body.clone()))).map_err(|error| failed(&error))?;
+    let failed = |error: &dyn std::fmt::Display| {
+        HttpError::Request(format!("cannot sign the request: {error}"))
+    };
+    let builder = hyper::Request::builder()
+        .method(&hop.method)
+        .uri(url.as_str());
+    let mut signed =
+        (builder.body(HttpRequestBody::from(hop.body.clone()))).map_err(|error| failed(&error))?;
     // Proxies may change other headers, and the signer accepts only ASCII.
-    let is_signed = |name: &str| name.starts_with("x-amz-") || matches!(name, "content-type" | "content-md5");
-    for (name, value) in hop.headers.iter().filter(|(name, _)| is_signed(name.as_str())) {
+    let is_signed =
+        |name: &str| name.starts_with("x-amz-") || matches!(name, "content-type" | "content-md5");
+    for (name, value) in hop
+        .headers
+        .iter()
+        .filter(|(name, _)| is_signed(name.as_str()))
+    {
         value.to_str().map_err(|error| failed(&error))?;
         signed.headers_mut().append(name, value.clone());
     }
     let authorizer = AwsAuthorizer::new(&credential, service, region);
-    authorizer.try_authorize(&mut signed, None).map_err(|error| failed(&error))?;
-    hop.headers.retain(|(name, _)| !signed.headers().contains_key(name));
+    authorizer
+        .try_authorize(&mut signed, None)
+        .map_err(|error| failed(&error))?;
+    hop.headers
+        .retain(|(name, _)| !signed.headers().contains_key(name));
     let headers = signed.headers().iter().filter(|(name, _)| *name != "host");
-    hop.headers.extend(headers.map(|(name, value)| (name.clone(), value.clone())));
+    hop.headers
+        .extend(headers.map(|(name, value)| (name.clone(), value.clone())));
     Ok(())
 }

@@ -20,11 +20,11 @@ use server::test_clock::TestClockMode;
 use tokio::sync::mpsc;
 use transport::Namespace;
 
-use compiler::modules::Project;
 use crate::arguments::ProjectArguments;
 use crate::arguments::{DevArguments, DevClock, Output};
 use crate::output;
 use crate::sources::{ScriptRoot, manifest_of, project_entries};
+use compiler::modules::Project;
 
 /// The debounce time for file changes. Editors write a file in several steps.
 const DEBOUNCE: Duration = Duration::from_millis(80);
@@ -105,20 +105,22 @@ async fn deploy(
         announce(node, Some(&[]));
         return None;
     }
-    let (directory, entries) =
-        match ScriptRoot::select(files, &with_env_file(arguments, watched)) {
-            Ok(found) => found,
-            Err(error) => {
-                // Keep watching, because a file is briefly missing while an editor replaces it.
-                watched.watch(files);
-                output::error(&error);
-                announce(node, None);
-                return None;
-            }
-        };
-    let project = entries.first().and_then(|entry| Project::of(entry, &directory).ok()?);
+    let (directory, entries) = match ScriptRoot::select(files, &with_env_file(arguments, watched)) {
+        Ok(found) => found,
+        Err(error) => {
+            // Keep watching, because a file is briefly missing while an editor replaces it.
+            watched.watch(files);
+            output::error(&error);
+            announce(node, None);
+            return None;
+        }
+    };
+    let project = entries
+        .first()
+        .and_then(|entry| Project::of(entry, &directory).ok()?);
     let declared = project.map(|project| project.variables).unwrap_or_default();
-    node.egress.set_development_secrets(directory.variables.secrets(&declared));
+    node.egress
+        .set_development_secrets(directory.variables.secrets(&declared));
     let gathered = directory.gather(&directory.programs(&entries));
     // This is not a whole project, so that scripts which the user has deployed by hand stay.
     let gathered = gathered.map(|scripts| Scripts {
@@ -158,7 +160,8 @@ async fn deploy(
 /// Returns the project's options, with the `.env` of the project or the current directory as the default file.
 fn with_env_file(arguments: &DevArguments, watched: &mut ScriptWatcher) -> ProjectArguments {
     let mut project = arguments.project.clone();
-    let default = manifest_of(".").map_or_else(|| ".env".into(), |manifest| manifest.with_file_name(".env"));
+    let default =
+        manifest_of(".").map_or_else(|| ".env".into(), |manifest| manifest.with_file_name(".env"));
     watched.watch(&[project.env_file.clone().unwrap_or_else(|| default.clone())]);
     project.env_file = project.env_file.or(default.is_file().then_some(default));
     project

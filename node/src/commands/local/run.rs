@@ -26,10 +26,8 @@ const USAGE: u8 = 2;
 
 /// Runs the instance. The exit code is 1 if the worker fails or any run is suspended.
 pub(in crate::commands) fn run(arguments: &RunArguments) -> anyhow::Result<ExitCode> {
-    let (directory, entries) = ScriptRoot::select(
-        std::slice::from_ref(&arguments.file),
-        &arguments.project,
-    )?;
+    let (directory, entries) =
+        ScriptRoot::select(std::slice::from_ref(&arguments.file), &arguments.project)?;
     let compiled = match compiler::compile_files(&entries[0], &directory, &BuildLimits::default()) {
         Ok(compiled) => compiled,
         Err(rejected) => {

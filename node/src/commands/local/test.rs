@@ -59,9 +59,7 @@ fn once(arguments: &TestArguments, files: &[PathBuf]) -> anyhow::Result<Vec<File
         arguments.bail,
         Duration::from_millis(arguments.timeout),
     );
-    settings
-        .project
-        .clone_from(&arguments.project);
+    settings.project.clone_from(&arguments.project);
     let started = Instant::now();
     let is_text = arguments.output == Output::Table;
     let progress = progress(files.len());

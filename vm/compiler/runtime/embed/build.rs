@@ -36,9 +36,15 @@ fn main() -> io::Result<()> {
         match bundle(&runtime.join("libraries"), &project) {
             Ok(()) => list(&project.join("dist"), &mut libraries)?,
             Err(error) => {
-                let level = if mode == "require" { "error" } else { "warning" };
+                let level = if mode == "require" {
+                    "error"
+                } else {
+                    "warning"
+                };
                 let advice = "Programs cannot use streams, `Intl` or the modules of Node.js.";
-                for line in format!("cannot build the runtime's libraries: {error}\n{advice}").lines() {
+                for line in
+                    format!("cannot build the runtime's libraries: {error}\n{advice}").lines()
+                {
                     println!("cargo::{level}={line}");
                 }
             }

@@ -10,7 +10,17 @@ use vm::source::diagnostic::Diagnostic;
 use super::linker::Linker;
 
 /// The prefixes that vendors give their live keys, so that scanners can find them.
-const KEY_PREFIXES: [&str; 9] = ["sk-", "sk_live_", "rk_live_", "ghp_", "github_pat_", "xoxb-", "xoxp-", "AKIA", "AIza"];
+const KEY_PREFIXES: [&str; 9] = [
+    "sk-",
+    "sk_live_",
+    "rk_live_",
+    "ghp_",
+    "github_pat_",
+    "xoxb-",
+    "xoxp-",
+    "AKIA",
+    "AIza",
+];
 const KEY_BYTES_MIN: usize = 20;
 /// The number of reports per file, so that other errors still fit within their limit.
 const REPORTS_MAX: usize = 20;
@@ -49,7 +59,11 @@ fn is_environment(expression: &Expression<'_>, semantic: &Semantic<'_>) -> bool 
 }
 
 /// Returns an error if the code needs the value, nothing if it tests for it, and otherwise a warning.
-fn missing(read: &StaticMemberExpression<'_>, node: NodeId, semantic: &Semantic<'_>) -> Option<Diagnostic> {
+fn missing(
+    read: &StaticMemberExpression<'_>,
+    node: NodeId,
+    semantic: &Semantic<'_>,
+) -> Option<Diagnostic> {
     let nodes = semantic.nodes();
     let is_needed = match nodes.parent_kind(node) {
         AstKind::TSNonNullExpression(_) | AstKind::TemplateLiteral(_) => true,
@@ -65,7 +79,12 @@ fn missing(read: &StaticMemberExpression<'_>, node: NodeId, semantic: &Semantic<
     };
     // An enclosing test may make sure that the code does not run.
     let is_test = |kind| {
-        matches!(kind, AstKind::IfStatement(_) | AstKind::ConditionalExpression(_) | AstKind::LogicalExpression(_))
+        matches!(
+            kind,
+            AstKind::IfStatement(_)
+                | AstKind::ConditionalExpression(_)
+                | AstKind::LogicalExpression(_)
+        )
     };
     let name = read.property.name;
     let message = format!("the variable `{name}` is not defined");

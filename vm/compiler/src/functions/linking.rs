@@ -15,7 +15,8 @@ pub(super) struct Linking {
     pub(super) has_process: bool,
     /// The names of the variables in `process.env`.
     pub(super) environment: BTreeSet<String>,
-    /// These three are as in `Graph`.
+    /// These four are as in `Graph`.
+    pub(super) dynamic_roots: BTreeMap<usize, usize>,
     pub(super) has_platform: bool,
     pub(super) globals: BTreeSet<&'static str>,
     pub(super) runtime_files: BTreeMap<String, usize>,

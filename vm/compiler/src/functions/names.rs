@@ -37,8 +37,8 @@ impl<'a> Compiler<'a> {
     pub(super) fn read(&mut self, identifier: &IdentifierReference<'_>) {
         self.set_span(identifier.span);
         match self.symbol_of(identifier) {
+            _ if self.read_function_constructor(identifier) => {}
             Some(symbol) => self.read_symbol(symbol, identifier.span.start),
-            None if self.read_function_constructor(identifier) => {}
             None => self.read_free(identifier.name.as_str(), identifier.span.into()),
         }
     }

@@ -77,7 +77,11 @@ const TEXTS: &[(Construct, &str, &str)] = &[
         "a decorator on a parameter",
         "set `experimentalDecorators` in `tsconfig.json`",
     ),
-    (Construct::Accessor, "`accessor`", "write a getter and a setter"),
+    (
+        Construct::Accessor,
+        "`accessor`",
+        "write a getter and a setter",
+    ),
     (Construct::Jsx, "JSX", "use plain objects"),
     (
         Construct::Using,
@@ -139,10 +143,7 @@ impl Construct {
 
     pub(super) fn diagnostic(self, span: vm::source::Span) -> Diagnostic {
         let (name, hint) = self.texts();
-        let is_plural = matches!(
-            self,
-            Construct::Intrinsic | Construct::Locale
-        );
+        let is_plural = matches!(self, Construct::Intrinsic | Construct::Locale);
         let verb = if is_plural { "are" } else { "is" };
         let message = format!("{name} {verb} not supported");
         Diagnostic::error(codes::REFUSED, span, message).with_hint(hint)

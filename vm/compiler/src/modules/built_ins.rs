@@ -14,5 +14,8 @@ pub(super) fn exists(name: &str) -> bool {
 pub(crate) fn is_supported(specifier: &str) -> bool {
     let name = specifier.strip_prefix("node:").unwrap_or(specifier);
     let path = format!("node/{name}.ts");
-    !name.starts_with("internal/") && runtime_files::SOURCES.iter().any(|(known, _)| *known == path)
+    !name.starts_with("internal/")
+        && runtime_files::SOURCES
+            .iter()
+            .any(|(known, _)| *known == path)
 }

@@ -47,6 +47,8 @@ pub(crate) struct Graph {
     pub(crate) built_ins: Vec<(usize, String)>,
     /// The settings of the files whose classes are not compiled by the defaults.
     pub(crate) classes: BTreeMap<usize, ClassSettings>,
+    /// For each file that only `import(…)` leads to, the file which that import names. Their errors reject it.
+    pub(crate) dynamic_roots: BTreeMap<usize, usize>,
     /// The index of each runtime file that has been added, by its path.
     pub(crate) runtime_files: BTreeMap<String, usize>,
     /// The globals of the newer runtime files that the script's own files can name.
@@ -265,7 +267,13 @@ impl<'f> Loader<'f> {
     }
 
     /// Applies `tsconfig.json` to a file. Edition 1 ignored it, so there it affects only what could not run before.
-    fn apply_config(&mut self, file: usize, location: &Location, requests: &mut Vec<ModuleRequest>, has_decorators: bool) {
+    fn apply_config(
+        &mut self,
+        file: usize,
+        location: &Location,
+        requests: &mut Vec<ModuleRequest>,
+        has_decorators: bool,
+    ) {
         let config = self.resolver.config(location);
         let directive = self.directives.first().filter(|(file, _)| *file == 0);
         let named = directive.and_then(|(_, directive)| directive.edition().ok());
@@ -275,9 +283,13 @@ impl<'f> Loader<'f> {
             self.graph.classes.insert(file, classes);
         }
         if config.keeps_imports() {
-            requests.iter_mut().for_each(|request| request.is_only_type = false);
+            requests
+                .iter_mut()
+                .for_each(|request| request.is_only_type = false);
         } else if !(has_decorators && classes.emits_metadata) {
-            requests.retain(|request| !request.is_only_type || is_first && request.specifier.starts_with('.'));
+            requests.retain(|request| {
+                !request.is_only_type || is_first && request.specifier.starts_with('.')
+            });
         }
     }
 
@@ -290,9 +302,13 @@ impl<'f> Loader<'f> {
         while let Some(open) = self.open.get_mut(depth..).and_then(<[_]>::last_mut) {
             let (file, from) = (open.file, open.location.clone());
             match open.requests.next() {
-                Some(request) if request.is_deferred => self.deferred.push_back((file, from, request)),
+                Some(request) if request.is_deferred => {
+                    self.deferred.push_back((file, from, request))
+                }
                 Some(request) => self.import(file, &from, &request),
-                None if file == 0 && let Some((file, from, request)) = self.deferred.pop_front() => {
+                None if file == 0
+                    && let Some((file, from, request)) = self.deferred.pop_front() =>
+                {
                     self.import(file, &from, &request);
                 }
                 None => {
@@ -304,11 +320,19 @@ impl<'f> Loader<'f> {
     }
 
     fn import(&mut self, file: usize, from: &Location, request: &ModuleRequest) {
-        let is_import = request.kind == RequestKind::Import;
+        let (is_import, first) = (request.kind == RequestKind::Import, self.graph.imports.len());
         if request.is_only_type || is_import && request.is_optional && from.package.is_some() {
             self.import_if_possible(file, from, request);
         } else {
+            let depth = self.open.len();
             self.add_import(file, from, request);
+            if request.is_deferred {
+                self.follow_above(depth);
+            }
+        }
+        if request.is_deferred {
+            let added = first..self.graph.imports.len();
+            self.graph.dynamic_roots.extend(added.map(|file| (file, first)));
         }
     }
 
@@ -316,7 +340,8 @@ impl<'f> Loader<'f> {
     fn add_import(&mut self, file: usize, from: &Location, request: &ModuleRequest) {
         // A package often imports a module for code that a worker never runs. Using it throws.
         let is_provided = self.graph.has_platform
-            && (from.package.is_some() && !request.is_optional || built_ins::is_supported(&request.specifier));
+            && (from.package.is_some() && !request.is_optional
+                || built_ins::is_supported(&request.specifier));
         match self.load(from, request) {
             Ok(Some(target)) => {
                 self.graph.imports[file].insert(request.specifier.clone(), target);
@@ -325,7 +350,9 @@ impl<'f> Loader<'f> {
                 self.graph.needs_standard = true;
                 self.graph.built_ins.push((file, request.specifier.clone()));
             }
-            Err(reason) if request.kind == RequestKind::Import => self.report(from, request, reason),
+            Err(reason) if request.kind == RequestKind::Import => {
+                self.report(from, request, reason)
+            }
             Ok(None) | Err(_) => {}
         }
     }
@@ -364,10 +391,12 @@ impl<'f> Loader<'f> {
             reason,
             Unresolved::File(..) | Unresolved::Outside | Unresolved::NotScript
         );
-        let is_too_new = matches!(reason, Unresolved::NodeModule) && built_ins::is_supported(&request.specifier);
+        let is_too_new =
+            matches!(reason, Unresolved::NodeModule) && built_ins::is_supported(&request.specifier);
         let mut diagnostic = errors::unresolved(request, reason, from, &self.resolver);
         if is_too_new {
-            diagnostic = diagnostic.with_hint("only workers can import it, and only under semantics version 5");
+            diagnostic = diagnostic
+                .with_hint("only workers can import it, and only under semantics version 5");
         }
         if from.package.is_some() || (is_about_package && self.open.len() > 1) {
             let files = self.open.iter();

@@ -87,7 +87,9 @@ impl Manifest {
         let module = path::normalize(module);
         let directory = format!("{}/", path::directory(&module));
         let is_beside = |file: &String| path::normalize(file).starts_with(&directory);
-        !self.files.is_empty() && self.files.keys().all(is_beside) && !self.entries.iter().any(is_beside)
+        !self.files.is_empty()
+            && self.files.keys().all(is_beside)
+            && !self.entries.iter().any(is_beside)
     }
 
     fn add_replacements(&mut self, map: Map<String, Value>) {

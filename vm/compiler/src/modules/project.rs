@@ -25,7 +25,11 @@ const NAME_BYTES_MAX: usize = 255;
 
 /// The value of a variable, or the secret that it stands for.
 #[derive(Deserialize)]
-#[serde(untagged, deny_unknown_fields, expecting = "expected a string, or a secret such as { \"secret\": \"stripe\" }")]
+#[serde(
+    untagged,
+    deny_unknown_fields,
+    expecting = "expected a string, or a secret such as { \"secret\": \"stripe\" }"
+)]
 enum Variable {
     Plain(String),
     Secret {

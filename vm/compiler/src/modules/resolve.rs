@@ -107,10 +107,17 @@ impl<'f> Resolver<'f> {
 
     /// Resolves a specifier that is not relative in one of the script's own files: as an alias, as a package, and then
     /// below `baseUrl`.
-    fn aliased(&mut self, from: &Location, specifier: &str, kind: RequestKind) -> Result<Location, Unresolved> {
+    fn aliased(
+        &mut self,
+        from: &Location,
+        specifier: &str,
+        kind: RequestKind,
+    ) -> Result<Location, Unresolved> {
         let config = self.config(from);
         let aliases = config.aliases(specifier);
-        let find = |resolver: &mut Self, target: &String| resolver.file(&from.with_path(target), kind).ok();
+        let find = |resolver: &mut Self, target: &String| {
+            resolver.file(&from.with_path(target), kind).ok()
+        };
         if let Some(found) = aliases.iter().find_map(|target| find(self, target)) {
             return Ok(found);
         }
@@ -121,7 +128,9 @@ impl<'f> Resolver<'f> {
         let Err(reason @ (Unresolved::NotInstalled(_) | Unresolved::InvalidName)) = resolved else {
             return resolved;
         };
-        let found = config.in_base(specifier).and_then(|target| find(self, &target));
+        let found = config
+            .in_base(specifier)
+            .and_then(|target| find(self, &target));
         found.ok_or_else(|| match (&config.error, aliases.first()) {
             (Some((name, error)), _) => Unresolved::Manifest(name.clone(), error.clone()),
             (None, Some(target)) => Unresolved::Alias(target.clone()),
@@ -171,7 +180,9 @@ impl<'f> Resolver<'f> {
             .and_then(|(at, manifest)| Some((at, manifest.module_replacement(specifier)?)));
         let mut file = match replaced {
             Some((at, replacement)) => self.replace(at, replacement, kind)?,
-            None if from.package.is_none() && !is_relative(specifier) => self.aliased(from, specifier, kind)?,
+            None if from.package.is_none() && !is_relative(specifier) => {
+                self.aliased(from, specifier, kind)?
+            }
             None if specifier.starts_with('#') => self.mapped(from, specifier, kind)?,
             None => self.path_or_package(from, specifier, kind)?,
         };

@@ -34,8 +34,12 @@ impl TsConfig {
     /// Reads the nearest configuration in or above a directory.
     pub(super) fn of(directory: &str, files: &dyn Files) -> TsConfig {
         let mut config = TsConfig::default();
-        let mut names = path::ancestors(directory).map(|parent| path::child(parent, "tsconfig.json"));
-        let mut open: Vec<String> = names.find(|name| files.read(name).is_ok()).into_iter().collect();
+        let mut names =
+            path::ancestors(directory).map(|parent| path::child(parent, "tsconfig.json"));
+        let mut open: Vec<String> = names
+            .find(|name| files.read(name).is_ok())
+            .into_iter()
+            .collect();
         for _ in 0..=EXTENDED_MAX {
             let Some(name) = open.pop() else { break };
             match parse(files.read(&name).unwrap_or_default()) {
@@ -97,13 +101,19 @@ impl TsConfig {
     /// Returns the targets of the most specific pattern in `paths` that matches a specifier.
     pub(super) fn aliases(&self, specifier: &str) -> Vec<String> {
         let patterns = self.options.get("paths").and_then(Value::as_object);
-        let matches = patterns.into_iter().flatten().filter_map(|(pattern, targets)| {
-            let (rank, matched) = match pattern.split_once('*') {
-                Some((before, after)) => (before.len(), specifier.strip_prefix(before)?.strip_suffix(after)?),
-                None => (pattern == specifier).then_some((usize::MAX, ""))?,
-            };
-            Some((rank, matched, targets.as_array()?))
-        });
+        let matches = patterns
+            .into_iter()
+            .flatten()
+            .filter_map(|(pattern, targets)| {
+                let (rank, matched) = match pattern.split_once('*') {
+                    Some((before, after)) => (
+                        before.len(),
+                        specifier.strip_prefix(before)?.strip_suffix(after)?,
+                    ),
+                    None => (pattern == specifier).then_some((usize::MAX, ""))?,
+                };
+                Some((rank, matched, targets.as_array()?))
+            });
         let Some((_, matched, targets)) = matches.max_by_key(|(rank, ..)| *rank) else {
             return Vec::new();
         };
@@ -112,12 +122,17 @@ impl TsConfig {
         let resolve = |target: String| {
             (self.in_base(&target)).or_else(|| path::join(&self.paths_file, &format!("./{target}")))
         };
-        targets.filter_map(|target| resolve(target.replace('*', matched))).collect()
+        targets
+            .filter_map(|target| resolve(target.replace('*', matched)))
+            .collect()
     }
 }
 
 fn parse(text: String) -> Result<Value, String> {
-    let mut text = text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text);
+    let mut text = text
+        .strip_prefix('\u{feff}')
+        .map(str::to_owned)
+        .unwrap_or(text);
     json_strip_comments::strip(&mut text).map_err(|error| error.to_string())?;
     serde_json::from_str(&text).map_err(|error| error.to_string())
 }

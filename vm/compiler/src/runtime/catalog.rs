@@ -4,7 +4,8 @@
 //! | --- | --- |
 //! | `// @globals A B` | the program mentions one of these globals, which the file defines |
 //! | `// @node-globals A B` | the same, but a mere test for the global counts only if the program imports a module of Node.js |
-//! | `// @triggers X Y` | the program has one of these forms, which `mentions` lists |
+//! | `// @triggers X Y` | the program has one of these forms, which `mentions` lists; `X+Y` needs both |
+//! | `// @later-triggers X Y` | the same, but not in edition 1 |
 //! | `// @replaces url.ts` | not a condition: in edition 1, the globals of that released file do not count for `@globals` |
 
 use std::collections::BTreeSet;
@@ -19,20 +20,27 @@ pub(super) struct Entry {
     globals: Vec<&'static str>,
     node_globals: Vec<&'static str>,
     triggers: Vec<&'static str>,
+    later_triggers: Vec<&'static str>,
     replaced: Vec<&'static str>,
 }
 
 pub(super) static CATALOG: LazyLock<Vec<Entry>> = LazyLock::new(|| {
     let sources = runtime_files::SOURCES.iter();
-    sources.map(|(path, text)| Entry::read(path, text)).collect()
+    sources
+        .map(|(path, text)| Entry::read(path, text))
+        .collect()
 });
 
 /// The identifiers that occur in any condition. A program's other names need not be recorded.
 pub(super) static WORDS: LazyLock<BTreeSet<&str>> = LazyLock::new(|| {
-    let forms = CATALOG
-        .iter()
-        .flat_map(|entry| entry.all_globals().chain(entry.triggers.iter().copied()));
-    forms.flat_map(|form| form.split(['.', '/', '(', ')'])).collect()
+    let forms = CATALOG.iter().flat_map(|entry| {
+        entry
+            .all_globals()
+            .chain(entry.triggers.iter().chain(&entry.later_triggers).copied())
+    });
+    forms
+        .flat_map(|form| form.split(['.', '/', '(', ')', '+']))
+        .collect()
 });
 
 /// The forms that a program has.
@@ -54,6 +62,7 @@ impl Entry {
                 Some("@globals") => entry.globals.extend(words),
                 Some("@node-globals") => entry.node_globals.extend(words),
                 Some("@triggers") => entry.triggers.extend(words),
+                Some("@later-triggers") => entry.later_triggers.extend(words),
                 Some("@replaces") => entry.replaced.extend(words),
                 _ => {}
             }
@@ -69,12 +78,21 @@ impl Entry {
         self.replaced.contains(&path)
     }
 
-    pub(super) fn is_used(&self, forms: &impl Forms, is_first_edition: bool, uses_node: bool) -> bool {
+    pub(super) fn is_used(
+        &self,
+        forms: &impl Forms,
+        is_first_edition: bool,
+        uses_node: bool,
+    ) -> bool {
         let is_released = |name: &str| {
-            is_first_edition && (self.replaced.iter()).any(|path| released::file_defines(path, name))
+            is_first_edition
+                && (self.replaced.iter()).any(|path| released::file_defines(path, name))
         };
+        let holds = |trigger: &&str| trigger.split('+').all(|form| forms.has(form));
         (self.globals.iter()).any(|name| forms.has(name) && !is_released(name))
-            || (self.node_globals.iter()).any(|name| forms.requires(name) || uses_node && forms.has(name))
-            || self.triggers.iter().any(|form| forms.has(form))
+            || (self.node_globals.iter())
+                .any(|name| forms.requires(name) || uses_node && forms.has(name))
+            || self.triggers.iter().any(holds)
+            || !is_first_edition && self.later_triggers.iter().any(holds)
     }
 }

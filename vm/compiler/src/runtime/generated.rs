@@ -10,7 +10,13 @@ use super::mentions::Mentions;
 use crate::modules::Graph;
 
 /// Only a program that uses streams has one of these.
-const STREAM_FORMS: [&str; 5] = ["ReadableStream", ".getReader", ".pipeThrough", ".pipeTo", ".tee"];
+const STREAM_FORMS: [&str; 5] = [
+    "ReadableStream",
+    ".getReader",
+    ".pipeThrough",
+    ".pipeTo",
+    ".tee",
+];
 
 /// Returns the text of the generated file at a path, if there is one.
 pub(super) fn text(path: &str, graph: &Graph, mentions: &Mentions) -> Option<String> {
@@ -27,7 +33,10 @@ pub(super) fn text(path: &str, graph: &Graph, mentions: &Mentions) -> Option<Str
             name if crate::modules::is_supported_built_in(name) => {
                 format!("require(\"/node/{name}.ts\").default")
             }
-            name => format!("require(\"/node/internal/unsupported.ts\").unsupportedModule({})", json!(name)),
+            name => format!(
+                "require(\"/node/internal/unsupported.ts\").unsupportedModule({})",
+                json!(name)
+            ),
         },
     };
     Some(format!("module.exports = {exports};\n"))
@@ -37,12 +46,19 @@ pub(super) fn text(path: &str, graph: &Graph, mentions: &Mentions) -> Option<Str
 fn locales(mentions: &Mentions) -> String {
     let tags = mentions.tags.iter().map(String::as_str).chain(["en"]);
     let with_parents: BTreeSet<&str> = tags
-        .flat_map(|tag| tag.match_indices('-').map(|(at, _)| &tag[..at]).chain([tag]))
+        .flat_map(|tag| {
+            tag.match_indices('-')
+                .map(|(at, _)| &tag[..at])
+                .chain([tag])
+        })
         .collect();
     let mut object = "{\n".to_owned();
     for tag in with_parents {
         if runtime_files::library(&format!("locales/{tag}.cjs")).is_some() {
-            let _ = writeln!(object, "  \"{tag}\": require(\"/libraries/locales/{tag}.cjs\"),");
+            let _ = writeln!(
+                object,
+                "  \"{tag}\": require(\"/libraries/locales/{tag}.cjs\"),"
+            );
         }
     }
     object + "}"

@@ -22,7 +22,11 @@ pub(super) struct Loader<'g> {
 }
 
 impl<'g> Loader<'g> {
-    pub(super) fn new(graph: &'g mut Graph, mentions: &'g Mentions, limits: &'g BuildLimits) -> Self {
+    pub(super) fn new(
+        graph: &'g mut Graph,
+        mentions: &'g Mentions,
+        limits: &'g BuildLimits,
+    ) -> Self {
         Loader {
             graph,
             mentions,
@@ -44,22 +48,31 @@ impl<'g> Loader<'g> {
         };
         let text = match library {
             Some(name) => runtime_files::library(name),
-            None => (own().map(str::to_owned)).or_else(|| generated::text(path, self.graph, self.mentions)),
+            None => (own().map(str::to_owned))
+                .or_else(|| generated::text(path, self.graph, self.mentions)),
         };
         let Some(text) = text else {
-            let message = format!("the program needs `{RUNTIME_PREFIX}{path}`, which this binary lacks");
+            let message =
+                format!("the program needs `{RUNTIME_PREFIX}{path}`, which this binary lacks");
             let error = Diagnostic::error(codes::UNSUPPORTED_BUILT_IN, Span::default(), message);
-            self.errors.push(error.with_hint("build Troupe on a machine that has Node.js and npm"));
+            self.errors
+                .push(error.with_hint("build Troupe on a machine that has Node.js and npm"));
             return None;
         };
         let source = Source::new(format!("{RUNTIME_PREFIX}{path}"), text);
-        let found = released::text(path).is_none().then(|| requests(&source, self.limits));
+        let found = released::text(path)
+            .is_none()
+            .then(|| requests(&source, self.limits));
         let found = found.unwrap_or_default();
         let file = self.graph.sources.len();
         self.graph.sources.add(source);
         self.graph.imports.push(BTreeMap::new());
         self.graph.kinds.push(FileKind {
-            format: if path.ends_with(".cjs") { FileFormat::CommonJs } else { FileFormat::Module },
+            format: if path.ends_with(".cjs") {
+                FileFormat::CommonJs
+            } else {
+                FileFormat::Module
+            },
             origin: library.map_or(FileOrigin::Runtime, |_| FileOrigin::Package),
         });
         self.graph.runtime_files.insert(path.to_owned(), file);

@@ -2,11 +2,12 @@
 //!
 //! | Form | Source text |
 //! | --- | --- |
-//! | `A` | `A`, `x.A`, `"A"`, `const { A } = x` |
+//! | `A` | `A`, `x.A`, `"A"`, `const { A } = x`, `import { A } from …` |
 //! | `.a` | `x.a`, `x["a"]`, `const { a } = x` |
 //! | `x.a` | `x.a` |
 //! | `.a/2` | `x.a(…)` with at least two arguments |
-//! | `.a().b` | `x.a().b`, with at most one argument |
+//! | `.a().b` | `x.a().b`, or `x.matchAll(…).b` |
+//! | `*().b` | `f(…).b`, if the file declares a generator `f` |
 //! | `Function()` | `Function(…)`, `new Function(…)` or `Function.apply(…)`, unless it only fetches the global object |
 //! | `@` | a decorator |
 
@@ -62,17 +63,20 @@ impl Mentions {
         for (source, kind) in graph.sources.iter().zip(&graph.kinds) {
             let allocator = Allocator::default();
             let is_script = kind.format != FileFormat::Json;
-            if let Some(parsed) = is_script.then(|| parse_leniently(&allocator, source, limits)).flatten() {
+            if let Some(parsed) = is_script
+                .then(|| parse_leniently(&allocator, source, limits))
+                .flatten()
+            {
                 let mut scanner = Scanner {
                     mentions: &mut mentions,
                     is_own: kind.origin == FileOrigin::Script,
                     used: BTreeSet::new(),
                     excused: BTreeSet::new(),
+                    generators: BTreeSet::new(),
+                    results: BTreeSet::new(),
                 };
                 scanner.visit_program(&parsed.program);
-                let required = scanner.used.difference(&scanner.excused);
-                let required: Vec<String> = required.map(ToString::to_string).collect();
-                mentions.required.extend(required);
+                scanner.finish();
             }
         }
         let listed = graph.project.iter().flat_map(|project| &project.locales);
@@ -95,7 +99,9 @@ impl Mentions {
         if matches!(language.len(), 2 | 3)
             && text.len() <= TAG_BYTES_MAX
             && language.bytes().all(|byte| byte.is_ascii_lowercase())
-            && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+            && text
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
         {
             self.tags.insert(text.to_owned());
         }
@@ -108,6 +114,9 @@ struct Scanner<'m, 'a> {
     used: BTreeSet<&'a str>,
     /// The names that the file declares or tests for.
     excused: BTreeSet<&'a str>,
+    generators: BTreeSet<&'a str>,
+    /// The functions of whose results a member is read, with that member.
+    results: BTreeSet<(&'a str, &'a str)>,
 }
 
 fn name_of<'a>(expression: &Expression<'a>) -> Option<&'a str> {
@@ -123,20 +132,45 @@ impl<'a> Scanner<'_, 'a> {
         self.mentions.forms.insert(form.into());
     }
 
+    fn finish(self) {
+        let required = self.used.difference(&self.excused);
+        self.mentions
+            .required
+            .extend(required.map(ToString::to_string));
+        let results = self
+            .results
+            .iter()
+            .filter(|(function, _)| self.generators.contains(function));
+        self.mentions
+            .forms
+            .extend(results.map(|(_, member)| format!("*().{member}")));
+    }
+
     fn member(&mut self, object: Option<&Expression<'a>>, name: &'a str) {
         if !WORDS.contains(name) {
             return;
         }
         self.add(name);
         self.add(format!(".{name}"));
-        self.excused.insert(name);
+        if object
+            .and_then(name_of)
+            .is_some_and(|it| matches!(it, "globalThis" | "global" | "self" | "window"))
+        {
+            self.excused.insert(name);
+        }
         if let Some(object) = object.and_then(name_of) {
             self.add(format!("{object}.{name}"));
         }
-        if let Some(Expression::CallExpression(call)) = object
-            && let Some(method) = method_of(&call.callee).filter(|_| call.arguments.len() <= 1)
-        {
-            self.add(format!(".{method}().{name}"));
+        let Some(Expression::CallExpression(call)) = object else {
+            return;
+        };
+        match method_of(&call.callee) {
+            Some(method) if call.arguments.is_empty() || method == "matchAll" => {
+                self.add(format!(".{method}().{name}"))
+            }
+            _ => self
+                .results
+                .extend(name_of(&call.callee).map(|function| (function, name))),
         }
     }
 
@@ -153,13 +187,16 @@ impl<'a> Scanner<'_, 'a> {
             match method_of(callee) {
                 Some("apply" | "call") => function = member.object(),
                 Some(method) if WORDS.contains(method) => {
-                    (1..=arguments.len().min(2)).for_each(|count| self.add(format!(".{method}/{count}")));
+                    (1..=arguments.len().min(2))
+                        .for_each(|count| self.add(format!(".{method}/{count}")));
                 }
                 _ => {}
             }
         }
         let is_trivial = match arguments {
-            [Argument::StringLiteral(text)] => matches!(text.value.trim_end_matches(';'), "" | "return this"),
+            [Argument::StringLiteral(text)] => {
+                matches!(text.value.trim_end_matches(';'), "" | "return this")
+            }
             other => other.is_empty(),
         };
         if name_of(function) == Some("Function") && !is_trivial {
@@ -189,7 +226,9 @@ impl<'a> Visit<'a> for Scanner<'_, 'a> {
                     self.mentions.add_tag(&it.value);
                 }
             }
-            AstKind::StaticMemberExpression(it) => self.member(Some(&it.object), it.property.name.as_str()),
+            AstKind::StaticMemberExpression(it) => {
+                self.member(Some(&it.object), it.property.name.as_str())
+            }
             AstKind::ComputedMemberExpression(it) => {
                 if let Expression::StringLiteral(name) = &it.expression {
                     self.member(Some(&it.object), name.value.as_str());
@@ -205,8 +244,18 @@ impl<'a> Visit<'a> for Scanner<'_, 'a> {
                 self.class(&it.callee);
                 self.call(&it.callee, &it.arguments);
             }
-            AstKind::BinaryExpression(it) if it.operator == BinaryOperator::Instanceof => self.class(&it.right),
-            AstKind::Class(it) => it.heritage_expression().into_iter().for_each(|parent| self.class(parent)),
+            AstKind::BinaryExpression(it) if it.operator == BinaryOperator::Instanceof => {
+                self.class(&it.right)
+            }
+            AstKind::Class(it) => it
+                .heritage_expression()
+                .into_iter()
+                .for_each(|parent| self.class(parent)),
+            AstKind::ImportSpecifier(it) => self.member(None, it.imported.name().as_str()),
+            AstKind::ExportSpecifier(it) => self.member(None, it.local.name().as_str()),
+            AstKind::Function(it) if it.generator => self
+                .generators
+                .extend(it.id.as_ref().map(|id| id.name.as_str())),
             AstKind::Decorator(_) => self.add("@"),
             _ => {}
         }

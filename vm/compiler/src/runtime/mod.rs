@@ -10,6 +10,7 @@ mod released;
 
 use vm::Edition;
 use vm::limits::BuildLimits;
+use vm::source::Source;
 use vm::source::diagnostic::Diagnostic;
 
 use crate::modules::Graph;
@@ -21,6 +22,17 @@ pub(crate) use released::{defines, mentions};
 /// The files whose exports compiled code calls.
 pub(crate) const DECORATORS: &str = "language/decorators.ts";
 pub(crate) const FUNCTION: &str = "language/function.ts";
+
+/// Returns the globals that a program can lose if its reachable code does not name them.
+pub(crate) fn optional_globals() -> Vec<&'static str> {
+    let globals = CATALOG.iter().flat_map(catalog::Entry::all_globals);
+    globals.filter(|name| !defines(name)).collect()
+}
+
+/// Returns whether a program stores the text of a file even if no worker can reach its functions.
+pub(crate) fn is_always_stored(source: &Source) -> bool {
+    source.is_own() || source.is_runtime() && !source.name.contains('/')
+}
 
 /// Adds the files that a program needs, to run before its own. Returns an error for each that this binary lacks.
 pub(crate) fn add_to(graph: &mut Graph, limits: &BuildLimits) -> Vec<Diagnostic> {

@@ -151,7 +151,11 @@ pub fn compile_files(
     let mut limits = limits.clone();
     let module = restricted.filter(Result::is_ok).unwrap_or_else(|| {
         import_errors.extend(crate::runtime::add_to(&mut graph, &limits));
-        if graph.kinds.iter().any(|kind| kind.origin == FileOrigin::Package) {
+        if graph
+            .kinds
+            .iter()
+            .any(|kind| kind.origin == FileOrigin::Package)
+        {
             limits = limits.for_packages();
         }
         crate::variables::add_to(&mut graph);
@@ -205,7 +209,7 @@ fn build(
     code.cells = cells;
     code.sources = with_relative_names(code.sources);
     if let Some(deployed) = deployed {
-        deployed.store(&mut code, &mut workers, &graph.kinds);
+        deployed.store(&mut code, &mut workers);
     }
     let everything = Span::new(
         0,
@@ -272,8 +276,7 @@ fn evaluate<'p>(
     if errors.is_empty() {
         let deployed = machine
             .is_standard()
-            .then(|| machine.to_base())
-            .map(|(base, is_used)| pruning::Deployed { base, is_used });
+            .then(|| pruning::Deployed::of(&mut machine, &crate::runtime::optional_globals()));
         Ok((workers, machine.take_cells(), deployed))
     } else {
         Err(errors)

@@ -18,7 +18,10 @@ use vm::source::{Source, Span};
 
 pub(crate) use directives::EditionDirective;
 pub(crate) use parameters::{HELPERS, parameter_for};
-pub(crate) use requests::{ModuleRequest, RequestKind, Requests, literal_text, parse_leniently, requests, required_specifier};
+pub(crate) use requests::{
+    ModuleRequest, RequestKind, Requests, literal_text, parse_leniently, requests,
+    required_specifier,
+};
 
 /// The prefix of a comment that suppresses a lint.
 pub(crate) const IGNORE: &str = "troupe-ignore";

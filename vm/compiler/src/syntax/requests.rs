@@ -93,7 +93,10 @@ pub(crate) fn requests(source: &Source, limits: &BuildLimits) -> Requests {
         functions: 0,
         tries: 0,
     };
-    if scanner.is_commonjs || scanner.values.is_some() || !parsed.module_record.dynamic_imports.is_empty() {
+    if scanner.is_commonjs
+        || scanner.values.is_some()
+        || !parsed.module_record.dynamic_imports.is_empty()
+    {
         scanner.visit_program(&parsed.program);
     }
     let values = scanner.values;
@@ -102,7 +105,8 @@ pub(crate) fn requests(source: &Source, limits: &BuildLimits) -> Requests {
             requests.imports.push(ModuleRequest {
                 specifier: specifier.value.to_string(),
                 span: specifier.span.into(),
-                is_only_type: (values.as_ref()).is_some_and(|values| imports_only_types(statement, values)),
+                is_only_type: (values.as_ref())
+                    .is_some_and(|values| imports_only_types(statement, values)),
                 ..ModuleRequest::default()
             });
         }
@@ -115,7 +119,10 @@ fn imports_only_types(statement: &Statement<'_>, values: &BTreeSet<&str>) -> boo
         return false;
     };
     import.specifiers.as_ref().is_some_and(|names| {
-        !names.is_empty() && !names.iter().any(|name| values.contains(name.local().name.as_str()))
+        !names.is_empty()
+            && !names
+                .iter()
+                .any(|name| values.contains(name.local().name.as_str()))
     })
 }
 

@@ -112,7 +112,11 @@ mod tests {
 
     #[test]
     fn prefixes_equal_the_plain_strings() {
-        for (start, part) in [("a long start", "x"), ("a long start", "é"), ("größer", "plain")] {
+        for (start, part) in [
+            ("a long start", "x"),
+            ("a long start", "é"),
+            ("größer", "plain"),
+        ] {
             let owner = Owner::default();
             let mut texts = vec![Text::from(start).start_builder(&part.into(), &owner)];
             for at in 0..5 {

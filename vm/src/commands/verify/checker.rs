@@ -71,7 +71,7 @@ impl Checker<'_> {
             | Instruction::Query { .. }
             | Instruction::Labels { .. }
             | Instruction::Timeouts(_)
-| Instruction::Budget(_)
+            | Instruction::Budget(_)
             | Instruction::UsualConfig { .. }
             | Instruction::ItemsEnter { .. }
             | Instruction::ItemsJoin { .. }
@@ -276,7 +276,7 @@ impl Checker<'_> {
                 | Instruction::Query { .. }
                 | Instruction::Labels { .. }
                 | Instruction::Timeouts(_)
-| Instruction::Budget(_)
+                | Instruction::Budget(_)
                 | Instruction::UsualConfig { .. }
         );
         let next = self.layout.innermost.get(self.at as usize + 1);

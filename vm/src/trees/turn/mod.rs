@@ -341,7 +341,7 @@ impl<'a> Run<'a> {
             | Instruction::Query { .. }
             | Instruction::Labels { .. }
             | Instruction::Timeouts(_)
-| Instruction::Budget(_)
+            | Instruction::Budget(_)
             | Instruction::UsualConfig { .. } => self.advance(),
             Instruction::BlockEnter { block } | Instruction::LoopEnter { block } => {
                 self.enter(*block, None)

@@ -32,12 +32,17 @@ impl Attempts {
         let Some(body) = request.body.data().ok().filter(is_long_request) else {
             return Arc::clone(&self.slots);
         };
-        self.long_slots.retain(|_, slots| Arc::strong_count(slots) > 1);
+        self.long_slots
+            .retain(|_, slots| Arc::strong_count(slots) > 1);
         let url = body.property("url").and_then(vm::Data::as_text);
         let url = url.map(ToString::to_string).unwrap_or_default();
         let origin = url.split(['/', '?']).nth(2).unwrap_or_default();
         let create = || Arc::new(Semaphore::new(parts.limits.http_long_requests_per_host));
-        Arc::clone(self.long_slots.entry(origin.to_owned()).or_insert_with(create))
+        Arc::clone(
+            self.long_slots
+                .entry(origin.to_owned())
+                .or_insert_with(create),
+        )
     }
 
     /// Returns the task that runs one attempt.

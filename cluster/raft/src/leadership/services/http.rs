@@ -28,8 +28,19 @@ use outcome::AcceptedStatuses;
 pub use stream::OpenStreams;
 
 const FIELDS: [&str; 13] = [
-    "method", "url", "headers", "body", "base64", "timeout", "ok", "webhook", "interim", "raw",
-    "redirect", "stream", "idleTimeout",
+    "method",
+    "url",
+    "headers",
+    "body",
+    "base64",
+    "timeout",
+    "ok",
+    "webhook",
+    "interim",
+    "raw",
+    "redirect",
+    "stream",
+    "idleTimeout",
 ];
 
 /// Headers that scripts may not set, because the HTTP client or tracing sets them.
@@ -124,7 +135,9 @@ async fn send_request(
     check_key_age(call, &request, parts.time.now_ms())?;
     let is_last = call.attempts.is_none_or(|most| call.attempt >= most);
     match parts.http.open(request, options).await {
-        Ok((head, Some(body))) => Ok(Box::pin(stream::forward(parts, call, &head, body, options)).await),
+        Ok((head, Some(body))) => {
+            Ok(Box::pin(stream::forward(parts, call, &head, body, options)).await)
+        }
         Ok((response, None)) => {
             let now_ms = parts.time.now_ms();
             let performed = outcome::performed(call, &wanted, &response, format, now_ms);

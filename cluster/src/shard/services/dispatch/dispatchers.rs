@@ -11,8 +11,8 @@ use super::{ShardError, send_action};
 use crate::builtin::BuiltIn;
 use crate::entries::action::Action;
 use crate::entries::dispatch::is_long_request;
-use crate::limits::{LONG_REQUESTS_PER_HOST_MAX, SERVICE_CONCURRENCY_MAX};
 use crate::keys::{self, decode, number_of};
+use crate::limits::{LONG_REQUESTS_PER_HOST_MAX, SERVICE_CONCURRENCY_MAX};
 use crate::query;
 use crate::record::DispatcherRecord;
 use crate::shard::{Records, Workers};
@@ -149,18 +149,26 @@ impl Dispatcher {
         let Some([short, long]) = &mut self.hosts else {
             return Ok(fresh);
         };
-        let from = keys::request_ready(self.record.slot, short.next_number().max(long.next_number()));
+        let from = keys::request_ready(
+            self.record.slot,
+            short.next_number().max(long.next_number()),
+        );
         let until = keys::request_ready(self.record.slot, u64::MAX);
         for (key, bytes) in crate::shard::scan_range(store, from, &until)? {
             let id: MessageId = decode(&key, &bytes)?;
             if let Some(request) = query::calls::request(store, id)? {
                 let request = request.message.body.data().unwrap_or_default();
-                let hosts = if is_long_request(&request) { &mut *long } else { &mut *short };
+                let hosts = if is_long_request(&request) {
+                    &mut *long
+                } else {
+                    &mut *short
+                };
                 hosts.add(number_of(&key)?, id, &request);
             }
         }
-        while let Some((number, id)) = (short.open_next(SERVICE_CONCURRENCY_MAX, self.record.concurrency))
-            .or_else(|| long.open_next(4 * LONG_REQUESTS_PER_HOST_MAX, LONG_REQUESTS_PER_HOST_MAX))
+        while let Some((number, id)) = (short
+            .open_next(SERVICE_CONCURRENCY_MAX, self.record.concurrency))
+        .or_else(|| long.open_next(4 * LONG_REQUESTS_PER_HOST_MAX, LONG_REQUESTS_PER_HOST_MAX))
         {
             self.window.insert(number, id);
             fresh.push(id);

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use transport::MessageId;
 use vm::Data;
 
-
 /// Scheme, host and port.
 type Origin = Arc<str>;
 

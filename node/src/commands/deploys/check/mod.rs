@@ -20,8 +20,7 @@ use report::DiagnosticReport;
 const COMPILE_ERROR: u8 = 2;
 
 pub(in crate::commands) fn run(arguments: &CheckArguments) -> anyhow::Result<ExitCode> {
-    let (directory, entries) =
-        ScriptRoot::select(&arguments.files, &arguments.project)?;
+    let (directory, entries) = ScriptRoot::select(&arguments.files, &arguments.project)?;
     let (found, programs) = if arguments.fix {
         fixing::run(&directory, &entries, arguments)?
     } else {

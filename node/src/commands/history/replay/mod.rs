@@ -23,10 +23,7 @@ pub(in crate::commands) fn run(arguments: &ReplayArguments) -> anyhow::Result<()
     let page = read(arguments, instance, None)?;
     let is_json = arguments.client.output == Output::Json;
     if !arguments.with.is_empty() {
-        let scripts = crate::commands::deploys::deploy::read(
-            &arguments.with,
-            &arguments.project,
-        )?;
+        let scripts = crate::commands::deploys::deploy::read(&arguments.with, &arguments.project)?;
         let other = read(arguments, instance, Some(&scripts))?;
         match is_json {
             true => output::json(&other)?,

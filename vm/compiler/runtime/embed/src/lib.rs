@@ -12,7 +12,9 @@ static LIBRARIES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/librari
 
 static DIRECTORY: LazyLock<Option<PathBuf>> = LazyLock::new(|| {
     let directory = std::env::var_os("TROUPE_RUNTIME_DIR");
-    directory.filter(|_| cfg!(debug_assertions)).map(PathBuf::from)
+    directory
+        .filter(|_| cfg!(debug_assertions))
+        .map(PathBuf::from)
 });
 
 /// The runtime's own files in its subdirectories, each with its path, sorted.
@@ -27,7 +29,11 @@ pub static SOURCES: LazyLock<Vec<(&str, &str)>> = LazyLock::new(|| {
 });
 
 fn read_sources(root: &Path, prefix: &str, sources: &mut Vec<(&'static str, &'static str)>) {
-    for entry in std::fs::read_dir(root.join(prefix)).into_iter().flatten().flatten() {
+    for entry in std::fs::read_dir(root.join(prefix))
+        .into_iter()
+        .flatten()
+        .flatten()
+    {
         let path = format!("{prefix}{}", entry.file_name().to_string_lossy());
         match std::fs::read_to_string(entry.path()) {
             Ok(_) if prefix.is_empty() || path.ends_with(".d.ts") => {}
@@ -44,7 +50,11 @@ pub fn library(name: &str) -> Option<String> {
     let name = format!("{name}.gz");
     let compressed = match &*DIRECTORY {
         Some(root) => std::fs::read(root.join("libraries/dist").join(name)).ok()?,
-        None => LIBRARIES.iter().find(|(known, _)| *known == name)?.1.to_vec(),
+        None => LIBRARIES
+            .iter()
+            .find(|(known, _)| *known == name)?
+            .1
+            .to_vec(),
     };
     let mut text = String::new();
     let mut decoder = flate2::read::GzDecoder::new(compressed.as_slice());

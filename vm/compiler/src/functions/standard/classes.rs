@@ -68,7 +68,10 @@ impl<'a> Compiler<'a> {
                 compiler.pop_temporary()
             });
             compiler.set_span(class.span);
-            let sides = [false, true].map(|is_static| Side { decorations, ..compiler.declare_side(class, is_static) });
+            let sides = [false, true].map(|is_static| Side {
+                decorations,
+                ..compiler.declare_side(class, is_static)
+            });
             compiler.constructor(class, name, sides);
             compiler.emit(Instruction::Duplicate);
             compiler.initialise(Some(sides[1].holder));
@@ -153,7 +156,9 @@ impl<'a> Compiler<'a> {
         if let Some(method) =
             methods(class).find(|method| method.kind == MethodDefinitionKind::Constructor)
         {
-            return self.function_as(&method.value, &spec);
+            // `declare_parameter_properties` then initialises the fields.
+            let has_fields = spec.has_fields && !self.file.classes.assigns_fields;
+            return self.function_as(&method.value, &FunctionSpec { has_fields, ..spec });
         }
         self.start_function(&spec, class.span, class.scope_id.get());
         let arguments = is_derived.then(|| self.new_slot());
@@ -377,10 +382,18 @@ impl<'a> Compiler<'a> {
 
     /// Returns whether a field exists at run time. One that is assigned instead of defined needs a value for that.
     fn defines_field(&self, field: &PropertyDefinition<'a>) -> bool {
-        is_field(field) && (field.value.is_some() || !self.assigns_field(field) || self.has_standard_decorators(field))
+        is_field(field)
+            && (field.value.is_some()
+                || !self.assigns_field(field)
+                || self.has_standard_decorators(field))
     }
 
-    fn field(&mut self, field: &PropertyDefinition<'a>, computed_key: Option<SymbolId>, decorations: Option<SymbolId>) {
+    fn field(
+        &mut self,
+        field: &PropertyDefinition<'a>,
+        computed_key: Option<SymbolId>,
+        decorations: Option<SymbolId>,
+    ) {
         self.begin_statement(field.span);
         self.this();
         let name = match computed_key {

@@ -66,7 +66,8 @@ impl<'a> Compiler<'a> {
     }
 
     pub(in super::super) fn can_await(&mut self) -> bool {
-        self.current().coroutine.is_some() || self.open.len() == 1 && self.linker.linking.has_platform
+        self.current().coroutine.is_some()
+            || self.open.len() == 1 && self.linker.linking.has_platform
     }
 
     pub(in super::super) fn await_expression(&mut self, expression: &AwaitExpression<'a>) {

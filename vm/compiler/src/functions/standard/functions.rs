@@ -116,6 +116,12 @@ impl<'a> Compiler<'a> {
         self.lexical.parameter_properties = symbols.collect();
         if self.lexical.derived_class.is_none() {
             self.assign_parameter_properties();
+            if self.file.classes.assigns_fields {
+                self.this();
+                self.emit(Instruction::Callee);
+                self.operation("#initialise", 2);
+                self.emit(Instruction::Pop);
+            }
         }
     }
 
@@ -182,9 +188,16 @@ impl<'a> Compiler<'a> {
         self.patch_jump(is_first);
         self.emit(Instruction::Duplicate);
         self.write_hidden(self.lexical.this);
+        // Fields that are assigned instead of defined can read the parameter properties.
+        let has_properties_first = self.file.classes.assigns_fields;
+        if has_properties_first {
+            self.assign_parameter_properties();
+        }
         self.read_hidden(self.lexical.derived_class);
         self.operation("#initialise", 2);
-        self.assign_parameter_properties();
+        if !has_properties_first {
+            self.assign_parameter_properties();
+        }
     }
 
     /// Returns the value on the stack from the current function, after all its `finally` blocks have run.

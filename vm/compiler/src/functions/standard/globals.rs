@@ -45,7 +45,8 @@ impl<'a> Compiler<'a> {
         if self.read_special(name) {
             return true;
         }
-        let is_global = self.is_foreign() || is_global(name) || self.linker.linking.globals.contains(name);
+        let is_global =
+            self.is_foreign() || is_global(name) || self.linker.linking.globals.contains(name);
         if is_global {
             let key = self.key(name);
             self.emit(Instruction::GetGlobal(key));
@@ -91,19 +92,40 @@ impl<'a> Compiler<'a> {
 
     /// Emits code that pushes the interpreter if this is a direct call of `Function`. An indirect call keeps throwing:
     /// libraries test for it to choose generated code over a fallback, which here is the faster of the two.
-    pub(in super::super) fn read_function_constructor(&mut self, name: &IdentifierReference<'_>) -> bool {
+    pub(in super::super) fn read_function_constructor(
+        &mut self,
+        name: &IdentifierReference<'_>,
+    ) -> bool {
         if name.name != "Function" || self.file.source.is_runtime() {
             return false;
         }
         let semantic = self.variables.semantic;
-        let reference = name.reference_id.get().map(|id| semantic.scoping().get_reference(id));
+        let reference = name
+            .reference_id
+            .get()
+            .map(|id| semantic.scoping().get_reference(id));
         let is_called = match reference.map(|it| semantic.nodes().parent_kind(it.node_id())) {
             Some(AstKind::CallExpression(call)) => call.callee.span() == name.span,
             Some(AstKind::NewExpression(new)) => new.callee.span() == name.span,
-            Some(AstKind::StaticMemberExpression(member)) => matches!(member.property.name.as_str(), "apply" | "call"),
+            Some(AstKind::StaticMemberExpression(member)) => {
+                matches!(member.property.name.as_str(), "apply" | "call")
+            }
             _ => false,
         };
-        is_called && self.read_helper(crate::runtime::FUNCTION, "compile")
+        let symbol = self.symbol_of(name);
+        if !is_called
+            || !self.read_helper(
+                crate::runtime::FUNCTION,
+                symbol.map_or("compile", |_| "select"),
+            )
+        {
+            return false;
+        }
+        if let Some(symbol) = symbol {
+            self.read_symbol(symbol, name.span.start);
+            self.emit(Instruction::Call(1));
+        }
+        true
     }
 
     fn read_runtime(&mut self, name: &str) {
@@ -211,10 +233,10 @@ impl<'a> Compiler<'a> {
         }
         // A package or a runtime file that mentions the name may be a polyfill for it.
         let sources = &self.linker.code.sources;
-        if sources
-            .iter()
-            .any(|source| (source.is_package() || source.name.starts_with("troupe:language/")) && crate::runtime::mentions(&source.text, name))
-        {
+        if sources.iter().any(|source| {
+            (source.is_package() || source.name.starts_with("troupe:language/"))
+                && crate::runtime::mentions(&source.text, name)
+        }) {
             return;
         }
         let known: Vec<String> = node

@@ -9,11 +9,11 @@ use vm::bytecode::Instruction;
 use vm::text::Text;
 
 use super::super::Compiler;
-use crate::syntax::literal_text;
 use super::super::linking::Template;
 use super::super::literals::{source_text, static_key};
 use super::FunctionSpec;
 use super::modules::META;
+use crate::syntax::literal_text;
 
 fn sets_prototype(property: &ObjectProperty<'_>) -> bool {
     let is_plain = !property.computed
@@ -60,12 +60,12 @@ impl<'a> Compiler<'a> {
                 self.emit(Instruction::GetModule(variable));
             }
             Expression::ImportExpression(import)
-                if let Some(file) = literal_text(&import.source).and_then(|name| self.file.imports.get(name))
+                if let Some(file) =
+                    literal_text(&import.source).and_then(|name| self.file.imports.get(name))
                     && self.linker.linking.has_platform =>
             {
                 self.set_span(import.span);
-                self.read_namespace(*file);
-                self.operation("#imported", 1);
+                self.dynamic_import(*file);
             }
             Expression::ImportExpression(import) if self.is_foreign() => {
                 self.expression(&import.source);

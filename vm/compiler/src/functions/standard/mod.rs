@@ -6,6 +6,7 @@
 mod classes;
 mod coroutines;
 mod decorators;
+mod dynamic_imports;
 mod functions;
 mod globals;
 mod interfaces;

@@ -65,7 +65,7 @@ impl<'a> Compiler<'a> {
             );
             self.linker.linking.first_statement.get_or_insert(start);
             pending.into_iter().for_each(|jump| self.patch_jump(jump));
-            self.module_statements(program, whole);
+            self.keeping_failure(|compiler| compiler.module_statements(program, whole));
             self.linker.linking.next_statements =
                 (!self.is_entry()).then(|| self.jump(Instruction::Jump));
         }
@@ -98,6 +98,7 @@ impl<'a> Compiler<'a> {
     }
 
     fn module_declarations(&mut self, program: &Program<'a>) {
+        self.declare_failure();
         let scoping = self.variables.semantic.scoping();
         let mut symbols: Vec<_> = scoping
             .get_bindings(scoping.root_scope_id())

@@ -6,9 +6,18 @@ use super::{Loader, Location, ModuleRequest};
 
 impl Loader<'_> {
     /// Loads an import with all that it leads to, or nothing if any part of that fails.
-    pub(super) fn import_if_possible(&mut self, file: usize, from: &Location, request: &ModuleRequest) {
+    pub(super) fn import_if_possible(
+        &mut self,
+        file: usize,
+        from: &Location,
+        request: &ModuleRequest,
+    ) {
         let graph = &self.graph;
-        let (files, ordered, built_ins) = (graph.imports.len(), graph.order.len(), graph.built_ins.len());
+        let (files, ordered, built_ins) = (
+            graph.imports.len(),
+            graph.order.len(),
+            graph.built_ins.len(),
+        );
         let (errors, depth) = (self.diagnostics.len(), self.open.len());
         let before = (self.own, self.packages, graph.needs_standard);
         // An earlier error of a package must not hide one here.
@@ -16,7 +25,9 @@ impl Loader<'_> {
         self.add_import(file, from, request);
         self.follow_above(depth);
         self.reported = reported;
-        let is_for_node = request.is_only_type && self.graph.built_ins.len() > built_ins && !self.graph.classes.contains_key(&file);
+        let is_for_node = request.is_only_type
+            && self.graph.built_ins.len() > built_ins
+            && !self.graph.classes.contains_key(&file);
         if self.diagnostics.len() == errors && !is_for_node {
             return;
         }

@@ -172,9 +172,12 @@ fn option<'p>(
             timeout_option(arguments, (name, value), &mut parsed.prologue)
         }
         "budget" => {
-            let factor = value.as_index().filter(|factor| (1..=BUDGET_MAX).contains(factor));
+            let factor = value
+                .as_index()
+                .filter(|factor| (1..=BUDGET_MAX).contains(factor));
             let expected = || format!("an integer from 1 to {BUDGET_MAX}");
-            let factor = factor.ok_or_else(|| arguments.bad_option("budget", &expected(), value))?;
+            let factor =
+                factor.ok_or_else(|| arguments.bad_option("budget", &expected(), value))?;
             parsed.prologue.budget = (factor > 1).then_some(factor as u32);
             Ok(())
         }

@@ -33,7 +33,7 @@ pub(super) static LIBRARY: Library = Library {
             "#export" / 3 => export;
             "#require" / 1 => require;
             "#import" / 1 => import;
-            "#imported" / 1 => imported;
+            "#imported" / 2 => imported;
             "#awaitAtTopLevel" / 1 => await_at_top_level;
             "#statement" / 1 => statement;
         },
@@ -253,10 +253,18 @@ fn require<'p>(
     machine.get(module, "exports")
 }
 
-/// Implements `import(…)` of a file that is part of the program.
-fn imported<'p>(machine: &mut Machine<'p>, _: &Value<'p>, arguments: &[Value<'p>]) -> Completion<'p> {
+/// Implements `import(…)` of a file that is part of the program, given its namespace and, if it has thrown while it was
+/// loaded, an array with the error.
+fn imported<'p>(
+    machine: &mut Machine<'p>,
+    _: &Value<'p>,
+    arguments: &[Value<'p>],
+) -> Completion<'p> {
     let promise = machine.new_promise()?;
-    machine.resolve_promise(promise, *argument(arguments, 0))?;
+    match argument(arguments, 1).as_node() {
+        Some(failure) => machine.settle(promise, Err(machine.field(failure, 0)))?,
+        None => machine.resolve_promise(promise, *argument(arguments, 0))?,
+    }
     Ok(Value::Node(promise))
 }
 

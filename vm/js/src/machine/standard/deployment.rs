@@ -28,7 +28,7 @@ impl<'p> Machine<'p> {
 
     /// Returns whether a package is running at deployment. It then sees fixed values for the time and for randomness,
     /// because many packages read them when they load.
-    fn is_deploying_package(&self) -> bool {
+    pub(crate) fn is_deploying_package(&self) -> bool {
         let (Some(standard), true) = (
             &self.code.standard,
             self.heap.nodes.base().origins.is_empty(),

@@ -51,7 +51,9 @@ impl OpenStreams {
 
     /// Applies a message `{ stream, read }`. Returns false for any other message.
     pub(super) fn acknowledge(&self, message: &Data) -> bool {
-        let (Some(Data::Text(stream)), Some(Data::Number(read))) = (message.property("stream"), message.property("read")) else {
+        let (Some(Data::Text(stream)), Some(Data::Number(read))) =
+            (message.property("stream"), message.property("read"))
+        else {
             return false;
         };
         if let Some(known) = self.lock().get(&stream.to_string_lossy()) {
@@ -71,11 +73,20 @@ impl Drop for Registration<'_> {
 }
 
 /// Reads the fields `stream` and `idleTimeout`, and adjusts the limits of the request.
-pub(super) fn configure(parts: &DriverParts, call: &Dispatch, fields: &Fields<'_>, request: &mut HttpRequest) -> Result<ReadOptions, ServiceFault> {
+pub(super) fn configure(
+    parts: &DriverParts,
+    call: &Dispatch,
+    fields: &Fields<'_>,
+    request: &mut HttpRequest,
+) -> Result<ReadOptions, ServiceFault> {
     let idle = match fields.number("idleTimeout")? {
         None => None,
-        Some(ms) if ms >= 1.0 && ms <= DURATION_MAX.as_millis() as f64 => Some(Duration::from_millis(ms as u64)),
-        Some(_) => return Err(fields.invalid("idleTimeout", "a number of milliseconds from 1 to 3600000")),
+        Some(ms) if ms >= 1.0 && ms <= DURATION_MAX.as_millis() as f64 => {
+            Some(Duration::from_millis(ms as u64))
+        }
+        Some(_) => {
+            return Err(fields.invalid("idleTimeout", "a number of milliseconds from 1 to 3600000"));
+        }
     };
     if idle.is_some() && fields.get("timeout").is_none() && call.own_deadline_ms().is_none() {
         request.deadline = DURATION_MAX;
@@ -83,7 +94,9 @@ pub(super) fn configure(parts: &DriverParts, call: &Dispatch, fields: &Fields<'_
     let is_active = vm::semantics::has_platform(parts.router.states.borrow().semantics);
     let may_stream = match fields.get("stream") {
         None | Some(Data::Boolean(false)) => false,
-        Some(Data::Boolean(true)) => is_active && call.call.is_some() && fields.get("webhook").is_none(),
+        Some(Data::Boolean(true)) => {
+            is_active && call.call.is_some() && fields.get("webhook").is_none()
+        }
         Some(_) => return Err(fields.invalid("stream", "`true` or `false`")),
     };
     if may_stream {
@@ -101,18 +114,29 @@ pub(super) fn has_begun(parts: &DriverParts, call: &Dispatch) -> bool {
 
 /// Ends a call whose connection was that of an earlier leader or attempt.
 pub(super) async fn fail_lost(parts: &DriverParts, call: &Dispatch) -> Performed {
-    let reason = "the node that was receiving the response has stopped, or no longer leads the shard";
+    let reason =
+        "the node that was receiving the response has stopped, or no longer leads the shard";
     fail(parts, call, None, &HttpError::Connection(reason.to_owned())).await
 }
 
-async fn fail(parts: &DriverParts, call: &Dispatch, stream: Option<u64>, error: &HttpError) -> Performed {
+async fn fail(
+    parts: &DriverParts,
+    call: &Dispatch,
+    stream: Option<u64>,
+    error: &HttpError,
+) -> Performed {
     let error = ServiceError::new(error.code(), error.to_string(), error.is_retryable());
     commit(parts, call, stream, HostEvent::FinalError(error.clone())).await;
     Performed::Ended(error.message)
 }
 
 /// Commits an event, and returns whether the caller still wants the response.
-async fn commit(parts: &DriverParts, call: &Dispatch, stream: Option<u64>, event: HostEvent) -> bool {
+async fn commit(
+    parts: &DriverParts,
+    call: &Dispatch,
+    stream: Option<u64>,
+    event: HostEvent,
+) -> bool {
     let command = Command::HostReport(HostReport {
         service: call.service.clone(),
         request: call.stamp.id,
@@ -123,23 +147,36 @@ async fn commit(parts: &DriverParts, call: &Dispatch, stream: Option<u64>, event
     loop {
         match parts.try_propose(command.clone()).await {
             Ok(outcomes) => {
-                return (outcomes.iter()).any(|it| matches!(it, Outcome::Accepted(_) | Outcome::Wanted(true)));
+                return (outcomes.iter())
+                    .any(|it| matches!(it, Outcome::Accepted(_) | Outcome::Wanted(true)));
             }
-            Err(_) => tokio::time::sleep(Duration::from_millis(parts.limits.propose_retry_ms)).await,
+            Err(_) => {
+                tokio::time::sleep(Duration::from_millis(parts.limits.propose_retry_ms)).await
+            }
         }
     }
 }
 
 /// Commits the head and the body of a response, and returns what ends the call.
-pub(super) async fn forward(parts: &DriverParts, call: &Dispatch, head: &HttpResponse, body: BodyStream, options: ReadOptions) -> Performed {
+pub(super) async fn forward(
+    parts: &DriverParts,
+    call: &Dispatch,
+    head: &HttpResponse,
+    body: BodyStream,
+    options: ReadOptions,
+) -> Performed {
     let stream = parts.streams.count.fetch_add(1, Ordering::Relaxed);
     let registration = Registration(&parts.streams, format!("{}-{stream}", call.stamp.id));
     let (sender, read) = watch::channel(0);
     parts.streams.lock().insert(registration.1.clone(), sender);
     let mut fields = response_fields(head, BodyFormat::Raw);
     fields.retain(|(name, _)| *name != "body");
-    let first = fields.iter().cloned().chain([("stream", Data::text(registration.1.as_str()))]);
-    let mut chunk = Data::object(first.map(|(name, value)| (name.into(), value)).collect()).unwrap_or_default();
+    let first = fields
+        .iter()
+        .cloned()
+        .chain([("stream", Data::text(registration.1.as_str()))]);
+    let mut chunk =
+        Data::object(first.map(|(name, value)| (name.into(), value)).collect()).unwrap_or_default();
     let mut reader = BatchReader {
         body: Some(body),
         error: None,
@@ -149,7 +186,12 @@ pub(super) async fn forward(parts: &DriverParts, call: &Dispatch, head: &HttpRes
         received: 0,
     };
     for offset in 0.. {
-        let due = Instant::now() + if offset == 0 { Duration::ZERO } else { BATCH_INTERVAL };
+        let due = Instant::now()
+            + if offset == 0 {
+                Duration::ZERO
+            } else {
+                BATCH_INTERVAL
+            };
         let event = HostEvent::Chunks {
             offset,
             chunks: Body::from_data(Data::array(vec![chunk]).unwrap_or_default()),
@@ -162,7 +204,8 @@ pub(super) async fn forward(parts: &DriverParts, call: &Dispatch, head: &HttpRes
         chunk = match reader.next(due).await {
             Ok(Some(batch)) => match std::str::from_utf8(&batch) {
                 Ok(text) => Data::text(text),
-                Err(_) => Data::object_from([("base64", Data::text(BASE64.encode(&batch)))]).unwrap_or_default(),
+                Err(_) => Data::object_from([("base64", Data::text(BASE64.encode(&batch)))])
+                    .unwrap_or_default(),
             },
             Ok(None) => break,
             Err(error) => return fail(parts, call, Some(stream), &error).await,
@@ -185,26 +228,39 @@ impl BatchReader {
     /// Waits for bytes, and returns all that have arrived by `due`. Returns `None` at the end of the body.
     async fn next(&mut self, due: Instant) -> Result<Option<BytesMut>, HttpError> {
         let unread_from = (self.received as u64).saturating_sub(UNREAD_BYTES_MAX);
-        let has_room = timeout(self.idle, self.read.wait_for(|read| *read >= unread_from)).await.is_ok();
+        let has_room = timeout(self.idle, self.read.wait_for(|read| *read >= unread_from))
+            .await
+            .is_ok();
         if !has_room {
-            let reason = format!("the worker has not read the response for {} ms", self.idle.as_millis());
+            let reason = format!(
+                "the worker has not read the response for {} ms",
+                self.idle.as_millis()
+            );
             return Err(HttpError::Connection(reason));
         }
         let (mut batch, silence) = (BytesMut::new(), Instant::now() + self.idle);
         while batch.len() < BATCH_BYTES
             && let Some(body) = &mut self.body
         {
-            let until = if batch.is_empty() { silence.min(self.end) } else { due };
+            let until = if batch.is_empty() {
+                silence.min(self.end)
+            } else {
+                due
+            };
             match timeout_at(until, body.next()).await {
                 Ok(Some(Ok(bytes))) => batch.extend_from_slice(&bytes),
                 Ok(end) => (self.body, self.error) = (None, end.and_then(Result::err)),
-                Err(_) if batch.is_empty() && silence < self.end => return Err(HttpError::Deadline(self.idle)),
+                Err(_) if batch.is_empty() && silence < self.end => {
+                    return Err(HttpError::Deadline(self.idle));
+                }
                 Err(_) => break,
             }
         }
         self.received += batch.len();
         if self.received > STREAM_BYTES_MAX {
-            return Err(HttpError::TooLarge { max: STREAM_BYTES_MAX });
+            return Err(HttpError::TooLarge {
+                max: STREAM_BYTES_MAX,
+            });
         }
         if Instant::now() >= self.end {
             return Err(HttpError::Deadline(DURATION_MAX));

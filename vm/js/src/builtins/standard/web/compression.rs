@@ -43,12 +43,19 @@ fn checksum_input<'p>(
     Ok((bytes, machine.to_number(argument(arguments, 1))? as u32))
 }
 
-fn deflate<'p>(machine: &mut Machine<'p>, _: &Value<'p>, arguments: &[Value<'p>]) -> Completion<'p> {
+fn deflate<'p>(
+    machine: &mut Machine<'p>,
+    _: &Value<'p>,
+    arguments: &[Value<'p>],
+) -> Completion<'p> {
     let bytes = source_of(machine, argument(arguments, 0))?;
     let level = machine.to_index(argument(arguments, 1))?.min(9) as u8;
     let per_byte = if level > 6 { 16 } else { 4 };
     machine.spend(DEFLATE_INSTRUCTIONS + bytes.len() as u64 * per_byte)?;
-    buffer(machine, miniz_oxide::deflate::compress_to_vec(&bytes, level))
+    buffer(
+        machine,
+        miniz_oxide::deflate::compress_to_vec(&bytes, level),
+    )
 }
 
 fn inflate_prefix<'p>(

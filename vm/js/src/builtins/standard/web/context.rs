@@ -16,7 +16,11 @@ pub(super) static FAMILY: Family = Family {
     constants: &[],
 };
 
-fn current_context<'p>(machine: &mut Machine<'p>, _: &Value<'p>, _: &[Value<'p>]) -> Completion<'p> {
+fn current_context<'p>(
+    machine: &mut Machine<'p>,
+    _: &Value<'p>,
+    _: &[Value<'p>],
+) -> Completion<'p> {
     let context = machine
         .scopes_from(machine.state.scope)
         .map(|id| machine.field(id, scope::CONTEXT))

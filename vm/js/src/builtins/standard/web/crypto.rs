@@ -71,6 +71,11 @@ fn random_bytes<'p>(
     machine.spend(HASH_INSTRUCTIONS / 4)?;
     pay(machine, count, 1)?;
     let mut bytes = vec![0; count];
+    if machine.is_deploying_package() {
+        // A fixed value could become a key. A package that only tests for a generator can catch this.
+        let message = "`crypto` gives random values only in a running worker";
+        return Err(machine.coded_error(crate::codes::STAGE, message));
+    }
     machine.host.secure_bytes(&mut bytes)?;
     machine.host.draw(machine, &mut bytes, true);
     buffer(machine, bytes)
@@ -80,7 +85,12 @@ fn random_bytes<'p>(
 fn random_uuid<'p>(machine: &mut Machine<'p>, _: &Value<'p>, _: &[Value<'p>]) -> Completion<'p> {
     machine.spend(HASH_INSTRUCTIONS / 4)?;
     let mut bytes = [0; 16];
-    machine.host.secure_bytes(&mut bytes)?;
+    if machine.is_deploying_package() {
+        // Packages name their singletons like this, which all instances share anyway.
+        bytes.copy_from_slice(&Sha256::digest(machine.random_bits()?.to_be_bytes())[..16]);
+    } else {
+        machine.host.secure_bytes(&mut bytes)?;
+    }
     machine.host.draw(machine, &mut bytes, true);
     bytes[6] = bytes[6] & 0x0f | 0x40;
     bytes[8] = bytes[8] & 0x3f | 0x80;

@@ -61,7 +61,11 @@ fn time_zone_offset<'p>(
     machine.new_array(parts)
 }
 
-fn collate<'p>(machine: &mut Machine<'p>, _: &Value<'p>, arguments: &[Value<'p>]) -> Completion<'p> {
+fn collate<'p>(
+    machine: &mut Machine<'p>,
+    _: &Value<'p>,
+    arguments: &[Value<'p>],
+) -> Completion<'p> {
     let left = machine.to_text(argument(arguments, 0))?;
     let right = machine.to_text(argument(arguments, 1))?;
     machine.spend(LOOKUP_INSTRUCTIONS + 4 * (left.len() + right.len()) as u64)?;
@@ -79,7 +83,10 @@ fn collate<'p>(machine: &mut Machine<'p>, _: &Value<'p>, arguments: &[Value<'p>]
         false => AlternateHandling::NonIgnorable,
     });
     let preferences = locale.parse::<Locale>().map(CollatorPreferences::from);
-    let Some(Ok(collator)) = preferences.ok().map(|found| Collator::try_new(found, options)) else {
+    let Some(Ok(collator)) = preferences
+        .ok()
+        .map(|found| Collator::try_new(found, options))
+    else {
         return Err(machine.range_error(format!("no collation for the locale `{locale}`")));
     };
     let order = collator.compare_utf16(&left.to_units(), &right.to_units());

@@ -24,7 +24,17 @@ use crate::machine::natives::Family;
 use crate::machine::standard::{Completion, Descriptor};
 
 pub(super) static LIBRARY: Library = Library {
-    families: &[&FAMILY, &charsets::FAMILY, &compression::FAMILY, &context::FAMILY, &crypto::FAMILY, &encoding::FAMILY, &locales::FAMILY, &primitives::FAMILY, &urls::FAMILY],
+    families: &[
+        &FAMILY,
+        &charsets::FAMILY,
+        &compression::FAMILY,
+        &context::FAMILY,
+        &crypto::FAMILY,
+        &encoding::FAMILY,
+        &locales::FAMILY,
+        &primitives::FAMILY,
+        &urls::FAMILY,
+    ],
     setup: |_| {},
 };
 
@@ -36,6 +46,7 @@ static FAMILY: Family = Family {
             let name = machine.to_text(argument(arguments, 0))?;
             machine.new_native(&format!("#native.{name}"), [])
         };
+        "#native.isDeploying" / 0 => |machine, _, _| Ok(machine.heap.nodes.base().origins.is_empty().into());
         "#native.acknowledgeStream" / 2 => |machine, _, arguments| machine.host.api(machine, &"acknowledgeStream".into(), arguments);
         "#native.closeStream" / 1 => |machine, _, arguments| machine.host.api(machine, &"closeStream".into(), arguments);
     },
