@@ -1,0 +1,149 @@
+// Formats a time with a pattern.
+
+import { localDigits } from "../negotiation.ts";
+import type { Part } from "../parts.ts";
+import { type DateLocale, DATES } from "./locales.ts";
+import { FIELD_OF, type Pattern } from "./patterns.ts";
+import type { DateSettings } from "./settings.ts";
+import { zoneName } from "./zone-names.ts";
+import { offsetAt } from "./zones.ts";
+
+/** The type of a part, by the index of its field. */
+export const PART_TYPES = [
+  "era",
+  "year",
+  "month",
+  "weekday",
+  "day",
+  "dayPeriod",
+  "hour",
+  "minute",
+  "second",
+  "fractionalSecond",
+  "timeZoneName",
+];
+
+const TIME_MAX = 8.64e15;
+/** The calendar repeats after 400 years. */
+const CYCLE_MS = 146_097 * 86_400_000;
+
+export interface LocalTime {
+  time: number;
+  /** Its UTC fields are the local ones, apart from the year. */
+  date: Date;
+  year: number;
+}
+
+export function clipTime(value: unknown): number {
+  const time = +(value as number);
+  if (!(Math.abs(time) <= TIME_MAX)) throw new RangeError("Invalid time value");
+  return Math.trunc(time);
+}
+
+export function localTime(settings: DateSettings, time: number): LocalTime {
+  const local = time + offsetAt(settings.zone, time) * 1000;
+  // An offset can lead beyond the range of `Date`.
+  const cycles = Math.trunc(local / (TIME_MAX - CYCLE_MS));
+  const date = new Date(local - cycles * CYCLE_MS);
+  return { time, date, year: date.getUTCFullYear() + cycles * 400 };
+}
+
+function nameOf(data: DateLocale, letter: string, length: number, key: number | string): string {
+  return data.names[letter + Math.max(3, length)][key];
+}
+
+function dayPeriod(data: DateLocale, token: string, date: Date, pattern: Pattern): string {
+  const hour = date.getUTCHours();
+  const plain = nameOf(data, "B", token.length, hour < 12 ? "am" : "pm");
+  if (token[0] === "a") return plain;
+  const shows = (letter: string): boolean => pattern.some(other => other[0] === letter);
+  const isPast = (shows("m") && date.getUTCMinutes() > 0) || (shows("s") && date.getUTCSeconds() > 0);
+  const noon = data.hasNoon && hour === 12 && !isPast && nameOf(data, "B", token.length, "noon");
+  if (noon || token[0] === "b") return noon || plain;
+  const period = Object.entries(data.periods).find(([, [from, before]]) =>
+    from < before ? hour >= from && hour < before : hour >= from || hour < before,
+  );
+  return (period && nameOf(data, "B", token.length, period[0])) ?? plain;
+}
+
+function fieldText(
+  settings: DateSettings,
+  data: DateLocale,
+  local: LocalTime,
+  token: string,
+  pattern: Pattern,
+): string {
+  const { date, year } = local;
+  const { length } = token;
+  let number: number;
+  switch (token[0]) {
+    case "y":
+    case "Y":
+      number = year > 0 ? year : 1 - year;
+      if (length === 2) number %= 100;
+      break;
+    case "M":
+    case "L":
+      if (length > 2) return nameOf(data, token[0], length, date.getUTCMonth());
+      number = date.getUTCMonth() + 1;
+      break;
+    case "d":
+      number = date.getUTCDate();
+      break;
+    case "H":
+      number = date.getUTCHours();
+      break;
+    case "h":
+      number = date.getUTCHours() % 12 || 12;
+      break;
+    case "k":
+      number = date.getUTCHours() || 24;
+      break;
+    case "K":
+      number = date.getUTCHours() % 12;
+      break;
+    case "m":
+      number = date.getUTCMinutes();
+      break;
+    case "s":
+      number = date.getUTCSeconds();
+      break;
+    case "S":
+      number = Math.floor(date.getUTCMilliseconds() / 10 ** (3 - length));
+      break;
+    case "G":
+      return nameOf(data, "G", length, year > 0 ? 1 : 0);
+    case "E":
+    case "e":
+      return nameOf(data, "E", length, date.getUTCDay());
+    case "c":
+      return nameOf(data, "c", length, date.getUTCDay());
+    case "a":
+    case "b":
+    case "B":
+      return dayPeriod(data, token, date, pattern);
+    default:
+      return zoneName(settings.owner, settings.numbering, settings.zone, local.time, token);
+  }
+  return localDigits(`${number}`.padStart(length, "0"), settings.numbering);
+}
+
+export function dateParts(settings: DateSettings, local: LocalTime, pattern: Pattern): Part[] {
+  const data = DATES.get(settings.owner)!;
+  return pattern.map(token =>
+    token[0] === "'"
+      ? { type: "literal", value: token.slice(1) }
+      : { type: PART_TYPES[FIELD_OF[token[0]]], value: fieldText(settings, data, local, token, pattern) },
+  );
+}
+
+/** Like V8, this replaces the narrow space before "AM", which breaks code that parses the text. */
+export function dateText(settings: DateSettings, time: number): string {
+  const data = DATES.get(settings.owner)!;
+  const local = localTime(settings, time);
+  let text = "";
+  for (const token of settings.pattern) {
+    text += token[0] === "'" ? token.slice(1) : fieldText(settings, data, local, token, settings.pattern);
+  }
+  return text.replaceAll("\u202f", " ");
+}

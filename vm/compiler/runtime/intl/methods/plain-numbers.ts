@@ -1,0 +1,32 @@
+// @later-triggers .toLocaleString
+// `toLocaleString` of numbers without arguments, which needs no locale data. In edition 1, it equals `toString`.
+
+import { edition } from "troupe:settings";
+import { defineMembers } from "../members.ts";
+import { digitOptions, fromValue, round } from "../numbers/decimal.ts";
+import { unsupported } from "../options.ts";
+
+const DIGITS = digitOptions({}, 0, 3, false);
+
+function english(input: unknown): string {
+  const { value, whole, fraction } = round(fromValue(input), DIGITS);
+  const sign = value.isNegative ? "-" : "";
+  if (value.special) return value.special === "nan" ? "NaN" : `${sign}∞`;
+  let end = whole.length % 3 || 3;
+  let text = sign + whole.slice(0, end);
+  for (; end < whole.length; end += 3) text += `,${whole.slice(end, end + 3)}`;
+  return fraction ? `${text}.${fraction}` : text;
+}
+
+for (const { prototype } of edition > 1 ? [Number, BigInt] : []) {
+  const valueOf: () => unknown = prototype.valueOf;
+  defineMembers(prototype, {
+    toLocaleString(locales: unknown = undefined, options: unknown = undefined): string {
+      if (locales === undefined && options === undefined) return english(valueOf.call(this));
+      throw unsupported(
+        "passing a locale indirectly",
+        "write a call such as value.toLocaleString(locale) in the script",
+      );
+    },
+  });
+}

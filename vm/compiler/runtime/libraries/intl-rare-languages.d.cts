@@ -1,0 +1,2 @@
+declare const languages: { likely: string };
+export = languages;

@@ -1,0 +1,2 @@
+declare const zones: { links: Record<string, string | undefined>; metazones: string };
+export = zones;
