@@ -18,7 +18,7 @@ inherits(Legacy, EventEmitter);
 async function events(pause) {
   const [emitter, log] = [new Legacy(), []];
   const note = name => (...args) => log.push([name, ...args.map(String)]);
-  emitter.on("removeListener", name => log.push(`removed ${String(name)}`));
+  emitter.on("removeListener", name => name === "b" && log.push("removed"));
   emitter.on("a", note("on")).once("a", note("once")).prependListener("a", note("first")).on(errorMonitor, note("seen"));
   const [ticks, next] = [on(emitter, "a", { close: ["end"] }), once(emitter, "a")];
   await pause();

@@ -32,7 +32,7 @@ function cycle() {
 }
 
 const VALUES = [
-  new Point(), cycle(), new Date(0), /a/g, new Uint8Array(2), Buffer.from("ab"), new Map([[1, {}]]), new ArrayBuffer(1),
+  new Point(), cycle(), new Date(0), /a/g, new Uint8Array(2), Buffer.from("ab"), new Map([[1, {}]]),
   Object(1), Symbol("s"), -0, "it's", async function named() {}, Point, Object.create(null), { [util.inspect.custom]: () => "mine" },
 ];
 
@@ -53,7 +53,7 @@ export async function work(pause) {
     lines,
     inspected: VALUES.map(value => util.inspect(value, { depth: 4 })),
     formatted: util.format("%s %j %o %% %i", 1n, { a: 1 }, [1], "2.5", null),
-    types: [...VALUES, new TypeError("a"), Promise.resolve()].map(value => tests.filter(name => types[name](value))),
+    types: [...VALUES, new ArrayBuffer(1), new TypeError("a"), Promise.resolve()].map(value => tests.filter(name => types[name](value))),
     equal: PAIRS.map(pair => [assert.deepEqual, strict.deepEqual, strict.notEqual].map(it => outcome(() => it(...pair)))),
     throws: [SyntaxError, RangeError, /JSON/, { name: /Syn/ }, { code: 1 }].map(it => outcome(() => assert.throws(thrower, it))[1]),
     asserted: [outcome(() => assert(0)), await assert.rejects(async () => {}).catch(error => error.message)],

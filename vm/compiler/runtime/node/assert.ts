@@ -1,6 +1,6 @@
 // `node:assert`. A generated message shows both values, but neither a diff nor the source text.
 
-import { inspect } from "../libraries/inspect.cjs";
+import { inspect } from "./internal/inspect.ts";
 import { isDeepEqual } from "./internal/deep_equal.ts";
 import { invalidType, refusals, requireFunction } from "./internal/errors.ts";
 import type { Callback } from "./internal/host.ts";

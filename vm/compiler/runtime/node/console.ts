@@ -1,6 +1,6 @@
 // `node:console`: the methods of the global `console`, and the class that writes to streams.
 
-import { format, inspect } from "../libraries/inspect.cjs";
+import { format, inspect } from "./internal/inspect.ts";
 import { invalidType, refusals } from "./internal/errors.ts";
 import { type Callback, host } from "./internal/host.ts";
 

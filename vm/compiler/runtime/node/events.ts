@@ -1,8 +1,9 @@
 // `node:events`.
 
+import { DISPOSE } from "./internal/dispose.ts";
 import { EventEmitter, type EventName } from "./internal/emitter.ts";
 import { abortError, invalidType, refusals } from "./internal/errors.ts";
-import { type Callback, DISPOSE } from "./internal/host.ts";
+import type { Callback } from "./internal/host.ts";
 
 export { EventEmitter };
 

@@ -1,7 +1,8 @@
 // `node:stream`.
 
-// The library reads `AbortController` and `process.nextTick` as globals.
+// The library reads `AbortController`, `Symbol.dispose` and `process.nextTick` from the globals.
 import "../web/events.ts";
+import "./internal/dispose.ts";
 import "./internal/process_basics.ts";
 import { stream } from "../libraries/node-streams.cjs";
 import { duplexAdapters, readableAdapters, writableAdapters } from "./internal/web_adapters.ts";

@@ -1,6 +1,6 @@
 // `node:util`.
 
-import { format, formatWithOptions, inspect, stripVTControlCharacters } from "../libraries/inspect.cjs";
+import { format, formatWithOptions, inspect, stripVTControlCharacters } from "./internal/inspect.ts";
 import { isDeepEqual } from "./internal/deep_equal.ts";
 import { coded, invalidType, refusals, requireFunction } from "./internal/errors.ts";
 import { type Callback, host, PROMISIFY, withGlobals } from "./internal/host.ts";

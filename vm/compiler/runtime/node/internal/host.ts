@@ -33,7 +33,5 @@ export function legacyClass<Class extends { prototype: object }>(methods: Class,
   return constructor as unknown as Class;
 }
 
-/** The keys of the explicit resource management proposal, with the fallback that compilers use. */
-export const DISPOSE: symbol = (Symbol as { dispose?: symbol }).dispose ?? Symbol.for("Symbol.dispose");
 export const INSPECT: symbol = Symbol.for("nodejs.util.inspect.custom");
 export const PROMISIFY: symbol = Symbol.for("nodejs.util.promisify.custom");

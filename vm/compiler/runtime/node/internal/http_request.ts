@@ -7,7 +7,7 @@ import { fetch, type Response } from "../../web/fetch.ts";
 import stream from "../stream.ts";
 import { Buffer } from "./buffer.ts";
 import { EventEmitter } from "./emitter.ts";
-import { coded, invalidType } from "./errors.ts";
+import { abortError, coded, invalidType } from "./errors.ts";
 import type { Callback } from "./host.ts";
 import { checkConnection } from "./http_agent.ts";
 import { IncomingMessage } from "./http_response.ts";
@@ -79,7 +79,7 @@ export class ClientRequest extends stream.Writable {
   #timer: number | undefined;
 
   constructor(options: RequestOptions, onResponse?: Callback) {
-    super({ autoDestroy: false, signal: options.signal });
+    super({ autoDestroy: false });
     checkConnection(options);
     const { protocol, port = options.defaultPort, headers = {}, auth, timeout } = options;
     this.protocol = protocol;
@@ -99,6 +99,7 @@ export class ClientRequest extends stream.Writable {
     }
     if (onResponse) this.once("response", onResponse);
     if (timeout) this.setTimeout(timeout);
+    if (options.signal) this.#obey(options.signal);
     queueMicrotask(() => this.destroyed || this.emit("socket", this.socket));
   }
 
@@ -198,6 +199,14 @@ export class ClientRequest extends stream.Writable {
       res?.destroy(coded(new Error("aborted"), "ECONNRESET"));
     }
     done(error ?? (res ? null : coded(new Error("socket hang up"), "ECONNRESET")));
+  }
+
+  /** The option `signal` of `Writable` would lose its effect once the body is written. */
+  #obey(signal: AbortSignal): void {
+    const abort = (): void => void this.destroy(abortError(signal));
+    if (signal.aborted) return abort();
+    signal.addEventListener("abort", abort);
+    this.once("close", () => signal.removeEventListener("abort", abort));
   }
 
   /** Returns text if it can, which history shows. Without a type, `fetch` would add one for text. */

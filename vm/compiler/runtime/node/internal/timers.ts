@@ -1,7 +1,8 @@
 // Timers as Node.js returns them: objects around the durable timers, which are numbers.
 
+import { DISPOSE } from "./dispose.ts";
 import { requireFunction } from "./errors.ts";
-import { type Callback, DISPOSE, host, PROMISIFY } from "./host.ts";
+import { type Callback, host, PROMISIFY } from "./host.ts";
 
 type Start = (callback: Callback, delay: unknown) => number;
 
