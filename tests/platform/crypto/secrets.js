@@ -1,0 +1,44 @@
+import { Buffer } from "node:buffer";
+import nodeCrypto from "node:crypto";
+
+const text = "sk_troupe_secret_3_7_API_KEY";
+const placeholder = Buffer.from(text);
+const { subtle } = crypto;
+const hmac = { name: "HMAC", hash: "SHA-256" };
+
+const refused = {
+  digest: () => subtle.digest("SHA-256", placeholder),
+  prefixed: () => subtle.importKey("raw", Buffer.from(`v1:${text}`), hmac, false, ["sign"]),
+  decoded: () => subtle.importKey("raw", Buffer.from(text, "base64"), hmac, false, ["sign"]),
+  exported: async () => subtle.exportKey("raw", await subtle.importKey("raw", placeholder, hmac, true, ["sign"])),
+  password: () => subtle.importKey("raw", placeholder, "PBKDF2", false, ["deriveBits"]),
+  createHash: () => nodeCrypto.createHash("md5").update(text).digest(),
+  createHmac: () => nodeCrypto.createHmac("sha256", nodeCrypto.createSecretKey(text)),
+  cipher: () => nodeCrypto.createCipheriv("aes-256-cbc", text, Buffer.alloc(16)),
+  pem: () => nodeCrypto.createPrivateKey(text),
+  scrypt: () => nodeCrypto.scryptSync(text, "salt", 16),
+  comparison: () => nodeCrypto.timingSafeEqual(placeholder, placeholder),
+};
+
+export const expected = {
+  ...Object.fromEntries(Object.keys(refused).map(name => [name, "E-secret-value"])),
+  handle: ["secret", false],
+  allowed: [32, 32],
+  unsupported: ["E-unsupported", "E-unsupported"],
+};
+
+const codeOf = run => Promise.resolve().then(run).then(() => "no error", error => error.code);
+
+export async function work() {
+  const result = {};
+  for (const [name, run] of Object.entries(refused)) result[name] = await codeOf(run);
+  const handle = await subtle.importKey("raw", placeholder, hmac, true, ["sign"]);
+  const aws = await subtle.importKey("raw", Buffer.from(`AWS4${text}`), hmac, false, ["sign"]);
+  const allowed = [await subtle.sign("HMAC", aws, placeholder), await subtle.digest("SHA-256", Buffer.from(`Bearer ${text}`))];
+  return {
+    ...result,
+    handle: [handle.type, handle.extractable],
+    allowed: allowed.map(bytes => bytes.byteLength),
+    unsupported: [await codeOf(() => nodeCrypto.createHash("sha3-256")), await codeOf(() => nodeCrypto.generatePrimeSync(8))],
+  };
+}

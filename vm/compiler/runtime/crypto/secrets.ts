@@ -1,0 +1,46 @@
+// Recognises the placeholders of secrets. A result computed from one would be wrong without any sign of it.
+
+import { toBase64Url } from "./bytes.ts";
+
+const PLACEHOLDER = /troupe_secret_(\d+)_(\d+)_([\w-]+)/;
+/** Longer data is not examined for being a placeholder, so that hashing stays cheap. */
+const PLACEHOLDER_BYTES_MAX = 1024;
+
+export function secretError(name: string, use: string): Error {
+  const message =
+    `the secret \`${name}\` cannot be used ${use}, because a worker has only its placeholder; ` +
+    "import it as a raw HMAC key with `crypto.subtle.importKey`, or move that code into a service";
+  return Object.assign(new Error(message), { code: "E-secret-value" });
+}
+
+/** Returns the name of a secret if the data is its placeholder and nothing else. */
+export function secretNameOf(data: BufferSource): string | undefined {
+  const match = data.byteLength > PLACEHOLDER_BYTES_MAX ? null : PLACEHOLDER.exec(runtime.decodeLatin1(data));
+  if (!match || match.index !== Number(match[1]) || match[3].length !== Number(match[2])) return undefined;
+  return match.input.endsWith(match[0]) ? match[3] : undefined;
+}
+
+/** Throws if the data is a placeholder. */
+export function refuseSecret(data: BufferSource, use: string): void {
+  const name = secretNameOf(data);
+  if (name !== undefined) throw secretError(name, use);
+}
+
+/** Throws if a key contains a placeholder, or was decoded from one as if it were base64. */
+export function checkKey<Key extends BufferSource>(key: Key): Key {
+  const match = PLACEHOLDER.exec(runtime.decodeLatin1(key)) ?? PLACEHOLDER.exec(toBase64Url(key));
+  if (match) throw secretError(match[3].slice(0, Number(match[2])), "as a key or password here");
+  return key;
+}
+
+/** Like `checkKey`, but accepts the key of AWS Signature Version 4: the node signs such requests again. */
+export function checkMacKey(key: ArrayBuffer): ArrayBuffer {
+  return runtime.decodeLatin1(key).startsWith("AWS4") ? key : checkKey(key);
+}
+
+/** Asks the node for the HMAC under a secret's real value. */
+export async function signWithSecret(name: string, hash: string, data: BufferSource): Promise<ArrayBuffer> {
+  const request = { url: `secret:${name}/${hash}/${toBase64Url(data)}`, method: "GET", ok: true };
+  const { body } = (await runtime.api.call(runtime.api.worker("Http"), request)) as { body: string };
+  return Uint8Array.from(body.match(/../g) ?? [], digits => parseInt(digits, 16)).buffer;
+}
