@@ -8,7 +8,7 @@ const OPTIONS = [
   { weekday: "short", month: "long", day: "numeric", hour: "numeric", minute: "2-digit", hour12: true },
   { era: "short", year: "2-digit", month: "2-digit", day: "2-digit", timeZoneName: "long", timeZone: "Europe/Dublin" },
   { minute: "2-digit", second: "2-digit", fractionalSecondDigits: 2, numberingSystem: "deva" },
-  { hour: "numeric", dayPeriod: "long", timeZoneName: "longOffset", timeZone: "Australia/Adelaide" },
+  { hour: "numeric", minute: "numeric", dayPeriod: "long", timeZoneName: "longOffset", timeZone: "Australia/Adelaide" },
 ];
 
 function errorOf(run) {
@@ -29,6 +29,7 @@ export async function work(pause) {
   const hours = new Intl.DateTimeFormat("de", { dateStyle: "medium", timeStyle: "short" });
   const date = new Date(TIME);
   const berlin = { timeZone: "Europe/Berlin", timeZoneName: "short" };
+  const ancient = { timeZone: "America/Phoenix", era: "short" };
   return {
     texts: formats.map(format => format.format(TIME)),
     parts: formats.slice(0, OPTIONS.length).map(format => [format.formatToParts(date), format.resolvedOptions()]),
@@ -36,7 +37,7 @@ export async function work(pause) {
     ranges: [0, 1, 30, 1000, 9000].flatMap(span => [days, hours].map(it => it.formatRange(TIME, TIME + span * HOUR))),
     rangeParts: days.formatRangeToParts(TIME, TIME + 48 * HOUR),
     transition: [0, 1].map(ms => new Date(Date.UTC(2026, 2, 29, 1) - ms).toLocaleTimeString("de", berlin)),
-    extremes: [-8.64e15, -62_198_755_200_000, 8.64e15].map(time => formats[4].format(time)),
+    extremes: [-8.64e15, -62_198_755_200_000, 8.64e15].map(time => new Date(time).toLocaleString("en", ancient)),
     methods: [
       date.toLocaleString(),
       date.toLocaleDateString(),

@@ -14,3 +14,9 @@ export function thisString(value: unknown, method: string): string {
   if (value === undefined || value === null) throw new TypeError(`String.prototype.${method} called on ${value}`);
   return `${value}`;
 }
+
+/** The compiler adds the locale data only for a call that visibly passes a locale. */
+export function indirectLocale(example: string): RangeError {
+  const message = `this program has no locale data; write a direct call such as ${example} in the script`;
+  return Object.assign(new RangeError(message), { code: "E-unsupported" });
+}

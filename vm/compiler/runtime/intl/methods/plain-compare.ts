@@ -2,8 +2,7 @@
 // `localeCompare` without a locale. In edition 1, it compares code units.
 
 import { edition } from "troupe:settings";
-import { defineMembers, thisString } from "../members.ts";
-import { unsupported } from "../options.ts";
+import { defineMembers, indirectLocale, thisString } from "../members.ts";
 
 const collate = native("collate");
 
@@ -11,10 +10,7 @@ if (edition > 1) {
   defineMembers(String.prototype, {
     localeCompare(other: unknown, locales: unknown = undefined, options: unknown = undefined): number {
       if (locales !== undefined || options !== undefined) {
-        throw unsupported(
-          "passing a locale indirectly",
-          "write a call such as a.localeCompare(b, locale) in the script",
-        );
+        throw indirectLocale("a.localeCompare(b, locale)");
       }
       return collate(thisString(this, "localeCompare"), `${other}`, "en", "variant", false);
     },

@@ -2,9 +2,8 @@
 // `toLocaleString` of numbers without arguments, which needs no locale data. In edition 1, it equals `toString`.
 
 import { edition } from "troupe:settings";
-import { defineMembers } from "../members.ts";
+import { defineMembers, indirectLocale } from "../members.ts";
 import { digitOptions, fromValue, round } from "../numbers/decimal.ts";
-import { unsupported } from "../options.ts";
 
 const DIGITS = digitOptions({}, 0, 3, false);
 
@@ -23,10 +22,7 @@ for (const { prototype } of edition > 1 ? [Number, BigInt] : []) {
   defineMembers(prototype, {
     toLocaleString(locales: unknown = undefined, options: unknown = undefined): string {
       if (locales === undefined && options === undefined) return english(valueOf.call(this));
-      throw unsupported(
-        "passing a locale indirectly",
-        "write a call such as value.toLocaleString(locale) in the script",
-      );
+      throw indirectLocale("value.toLocaleString(locale)");
     },
   });
 }
