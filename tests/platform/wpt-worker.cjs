@@ -7,18 +7,35 @@ const FILE_TIMEOUT_MS = 60_000;
 /** Keeps the result within the size of a message. */
 const FAILURES_MAX = 100;
 
-const real = { fetch, Request };
+const real = { fetch, Request, redirect: Response.redirect };
+
+/** The tests of `Blob` check its contents with this part of `FileReader`. */
+globalThis.FileReader = class {
+  readAsText(blob) {
+    this.#load(blob.text());
+  }
+
+  readAsArrayBuffer(blob) {
+    this.#load(blob.arrayBuffer());
+  }
+
+  async #load(result) {
+    this.result = await result;
+    this.onload();
+  }
+};
 
 /** Gives the test a location, against which relative URLs resolve, and serves its JSON files. */
 function simulatePage({ path, resources }) {
   const page = new URL(`http://wpt.invalid/${path}`);
-  const absolute = input => (typeof input === "string" ? new URL(input, page).href : input);
+  const absolute = input => (input instanceof real.Request ? input : (URL.parse(input, page)?.href ?? input));
   globalThis.self = globalThis;
   globalThis.location = page;
   globalThis.GLOBAL = { isWindow: () => false, isWorker: () => true, isShadowRealm: () => false };
   globalThis.Request = new Proxy(real.Request, {
     construct: (type, args) => new type(...args.map((value, at) => (at === 0 ? absolute(value) : value))),
   });
+  Response.redirect = (url, status) => real.redirect(absolute(url), status);
   globalThis.fetch = async (input, options) => {
     const url = new URL(input?.url ?? input, page);
     if (url.protocol === "data:") return real.fetch(input, options);

@@ -16,6 +16,8 @@ import { promisify } from "node:util";
 const REQUIRED_RATE = 0.95;
 /** Files share a program, because compiling the harness and the runtime takes longer than most of them. */
 const BATCH_FILES_MAX = 20;
+/** These files leave the built-ins modified. */
+const ISOLATED = /patched-global/;
 
 const [binary, suite, ...words] = process.argv.slice(2);
 if (!binary || !suite || !existsSync(join(suite, "resources/testharness.js"))) {
@@ -83,18 +85,24 @@ async function run(paths) {
   if (outcome.status === "completed") return JSON.parse(outcome.result);
   if (paths.length === 1) {
     const message = outcome.error ? JSON.stringify(outcome.error) : stderr.slice(Math.max(0, stderr.search(/^error/m))) || last;
-    return [{ path: paths[0], passed: 0, failed: 1, excluded: 0, failures: [`the worker failed: ${message.slice(0, 600)}`] }];
+    return [{ path: paths[0], passed: 0, failed: 1, excluded: 0, failures: [`the worker failed: ${message.replace(/\s+/g, " ").slice(0, 400)}`] }];
   }
   const half = paths.length >> 1;
   return [...(await run(paths.slice(0, half))), ...(await run(paths.slice(half)))];
 }
 
+function batchesOf(paths) {
+  const shared = paths.filter(path => !ISOLATED.test(path));
+  const batches = paths.filter(path => ISOLATED.test(path)).map(path => [path]);
+  while (shared.length > 0) batches.push(shared.splice(0, BATCH_FILES_MAX));
+  return batches;
+}
+
 const areas = new Map();
 for (const area of new Set(files.map(path => path.split("/")[0]))) {
-  const paths = files.filter(path => path.startsWith(`${area}/`));
   const total = { passed: 0, failed: 0, excluded: 0 };
-  for (let at = 0; at < paths.length; at += BATCH_FILES_MAX) {
-    for (const result of await run(paths.slice(at, at + BATCH_FILES_MAX))) {
+  for (const batch of batchesOf(files.filter(path => path.startsWith(`${area}/`)))) {
+    for (const result of await run(batch)) {
       for (const count of Object.keys(total)) total[count] += result[count];
       if (result.failed > 0) console.log(`FAIL ${result.path}: ${result.failed} of ${result.passed + result.failed}`);
       for (const failure of result.failures.slice(0, process.env.VERBOSE ? Infinity : 4)) console.log(`     ${failure}`);

@@ -37,7 +37,8 @@ export class ReadableStream<Chunk = unknown> {
   constructor(source?: UnderlyingSource<Chunk>, strategy?: QueuingStrategy<Chunk>);
   readonly locked: boolean;
   /** The library's own record of whether the stream has been read or cancelled. */
-  readonly _disturbed: boolean;
+  _disturbed: boolean;
+  readonly _readableStreamController: { _queue: object };
   cancel(reason?: unknown): Promise<void>;
   getReader(): ReadableStreamDefaultReader<Chunk>;
   pipeThrough<Out>(pair: { readable: ReadableStream<Out>; writable: WritableStream<Chunk> }): ReadableStream<Out>;
@@ -95,5 +96,5 @@ export class TransformStream<In = unknown, Out = unknown> {
 
 export const ByteLengthQueuingStrategy: new (options: { highWaterMark: number }) => QueuingStrategy<ArrayBufferView>;
 export const CountQueuingStrategy: new (options: { highWaterMark: number }) => QueuingStrategy<unknown>;
-export const ReadableByteStreamController: object;
+export const ReadableByteStreamController: new () => object;
 export const ReadableStreamBYOBReader: object;

@@ -1,11 +1,14 @@
 // Converts between the content of a body and a stream. Only a program that has streams includes this file.
 
-import { ReadableStream } from "../../libraries/streams.cjs";
+import { ReadableByteStreamController, ReadableStream } from "../../libraries/streams.cjs";
+import type { UnderlyingSource } from "../../libraries/streams.cjs";
 import { joinAll } from "../bytes.ts";
 import type { AbortSignal } from "../events.ts";
 import type { Content } from "./payload.ts";
 
-/** Where a stream of the runtime gets its bytes. A module's `WeakMap` would keep every instance's copy of it changed. */
+declare function structuredClone<T>(value: T): T;
+
+/** Marks the streams that the runtime has made. A `WeakMap` would be module state that every instance changes. */
 const ORIGIN = Symbol();
 
 export type BodyStream = ReadableStream<Uint8Array> & {
@@ -57,6 +60,19 @@ function fromIterable(chunks: AsyncIterable<unknown>): BodyStream {
   return withOrigin(ReadableStream.from(encode()), {});
 }
 
+function relay(stream: BodyStream, convert: (chunk: Uint8Array) => Uint8Array): BodyStream {
+  const reader = stream.getReader();
+  const source: UnderlyingSource<Uint8Array> = {
+    async pull(controller) {
+      const next = await reader.read();
+      if (next.done) controller.close();
+      else controller.enqueue(convert(next.value));
+    },
+    cancel: reason => reader.cancel(reason),
+  };
+  return new ReadableStream(source, { highWaterMark: 0 });
+}
+
 function tooLarge(): TypeError {
   const message = "the response exceeds 12 MiB; read it in parts from `response.body`";
   return Object.assign(new TypeError(message), { code: "E-http-too-large", passing: false });
@@ -101,20 +117,16 @@ export const bodyStreams = {
   contentOf: (stream: BodyStream): Content | undefined => stream[ORIGIN]?.content,
 
   tee(stream: BodyStream): BodyStream[] {
-    return stream.tee().map(branch => withOrigin(branch, stream[ORIGIN]));
+    const [first, second] = stream.tee();
+    // A byte stream copies its chunks. Those of any other would be shared, and a reader may modify them.
+    const isCopied = stream._readableStreamController instanceof ReadableByteStreamController;
+    return [first, isCopied ? second : relay(second, structuredClone)].map(branch => withOrigin(branch, stream[ORIGIN]));
   },
 
   /** Moves the bytes to a new stream, and leaves this one locked and disturbed. */
   move(stream: BodyStream): BodyStream {
-    const reader = stream.getReader();
-    Object.assign(stream, { _disturbed: true });
-    const moved = new ReadableStream<Uint8Array>(
-      {
-        pull: controller => reader.read().then(next => (next.done ? controller.close() : controller.enqueue(next.value))),
-        cancel: reason => reader.cancel(reason),
-      },
-      { highWaterMark: 0 },
-    );
+    stream._disturbed = true;
+    const moved = relay(stream, chunk => chunk);
     return withOrigin(moved, stream[ORIGIN]);
   },
 };
