@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Compares `node:http` in a worker with Node.js, against a loopback server, and checks what a package sees of `node:fs`.
+// Compares `node:http` in a worker with Node.js, on loopback, and checks what a package sees of `node:fs`.
 //
 //   tests/platform/node/http.mjs BINARY
 

@@ -19,7 +19,8 @@ async function events(pause) {
   const [emitter, log] = [new Legacy(), []];
   const note = name => (...args) => log.push([name, ...args.map(String)]);
   emitter.on("removeListener", name => name === "b" && log.push("removed"));
-  emitter.on("a", note("on")).once("a", note("once")).prependListener("a", note("first")).on(errorMonitor, note("seen"));
+  emitter.on("a", note("on")).once("a", note("once")).prependListener("a", note("first"));
+  emitter.on(errorMonitor, note("seen"));
   const [ticks, next] = [on(emitter, "a", { close: ["end"] }), once(emitter, "a")];
   await pause();
   log.push(emitter.emit("a", 1), emitter.emit("a", 2, 3), emitter.emit("end"), emitter.listenerCount("a"), await next);
@@ -32,7 +33,8 @@ async function events(pause) {
 
 async function streams(pause) {
   const written = [];
-  const sink = () => new Writable({ write: (chunk, _, done) => pause().then(() => done(void written.push(`${chunk}`))) });
+  const sink = () =>
+    new Writable({ write: (chunk, _, done) => pause().then(() => done(void written.push(`${chunk}`))) });
   const upper = new Transform({ transform: (chunk, _, done) => done(null, `${chunk}`.toUpperCase()) });
   await pipeline(Readable.from(["a", "b"]), upper, sink());
   await Readable.toWeb(Readable.from([Buffer.from("c")])).pipeTo(Writable.toWeb(sink()));
@@ -60,7 +62,8 @@ async function compression(pause) {
   const rest = text(unzipped);
   await pause();
   gzip.end("rest");
-  const through = (input, ...stages) => buffer(stages.reduce((it, stage) => it.pipeThrough(stage), new Blob([input]).stream()));
+  const through = (input, ...stages) =>
+    buffer(stages.reduce((it, stage) => it.pipeThrough(stage), new Blob([input]).stream()));
   const damaged = Buffer.from(foreign).fill(0, foreign.length - 8, foreign.length - 4);
   return [
     `${early}|${await rest}`,

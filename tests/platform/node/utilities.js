@@ -33,13 +33,16 @@ function cycle() {
 
 const VALUES = [
   new Point(), cycle(), new Date(0), /a/g, new Uint8Array(2), Buffer.from("ab"), new Map([[1, {}]]),
-  Object(1), Symbol("s"), -0, "it's", async function named() {}, Point, Object.create(null), { [util.inspect.custom]: () => "mine" },
+  Object(1), Symbol("s"), -0, "it's", async function named() {}, Point, Object.create(null),
+  { [util.inspect.custom]: () => "mine" },
 ];
 
 const PAIRS = [
-  [cycle(), cycle()], [{ a: 1 }, { a: "1" }], [new Point(), { ...new Point() }], [NaN, NaN], [0, -0], [[1], [1, undefined]],
+  [cycle(), cycle()], [{ a: 1 }, { a: "1" }], [new Point(), { ...new Point() }], [NaN, NaN], [0, -0],
+  [[1], [1, undefined]],
   [new Set([{ a: 1 }, { a: 2 }]), new Set([{ a: 2 }, { a: 1 }])], [new Map([[1, 2]]), new Map([[1, 3]])], [/a/, /a/g],
-  [new Date(1), new Date(2)], [new Error("a"), new Error("b")], [Buffer.of(1), Buffer.of(2)], [{ a: undefined }, { b: undefined }],
+  [new Date(1), new Date(2)], [new Error("a"), new Error("b")], [Buffer.of(1), Buffer.of(2)],
+  [{ a: undefined }, { b: undefined }],
 ];
 
 export async function work(pause) {
@@ -47,15 +50,18 @@ export async function work(pause) {
   const logger = new Console(Object.assign(Object.create(process.stdout), { write: line => lines.push(line) }));
   await pause();
   logger.log("%s is %d", "x", 1, { y: [2] });
+  const comparisons = [assert.deepEqual, strict.deepEqual, strict.notEqual];
   const thrower = () => JSON.parse("{");
   const tests = Object.keys(types).filter(name => !/Proxy|Float16|EventTarget/.test(name)).sort();
   return {
     lines,
     inspected: VALUES.map(value => util.inspect(value, { depth: 4 })),
     formatted: util.format("%s %j %o %% %i", 1n, { a: 1 }, [1], "2.5", null),
-    types: [...VALUES, new ArrayBuffer(1), new TypeError("a"), Promise.resolve()].map(value => tests.filter(name => types[name](value))),
-    equal: PAIRS.map(pair => [assert.deepEqual, strict.deepEqual, strict.notEqual].map(it => outcome(() => it(...pair)))),
-    throws: [SyntaxError, RangeError, /JSON/, { name: /Syn/ }, { code: 1 }].map(it => outcome(() => assert.throws(thrower, it))[1]),
+    types: [...VALUES, new ArrayBuffer(1), new TypeError("a"), Promise.resolve()]
+      .map(value => tests.filter(name => types[name](value))),
+    equal: PAIRS.map(pair => comparisons.map(it => outcome(() => it(...pair)))),
+    throws: [SyntaxError, RangeError, /JSON/, { name: /Syn/ }, { code: 1 }]
+      .map(it => outcome(() => assert.throws(thrower, it))[1]),
     asserted: [outcome(() => assert(0)), await assert.rejects(async () => {}).catch(error => error.message)],
     callbacks: [
       await util.promisify(util.callbackify(async value => value + 1))(1),
@@ -63,7 +69,7 @@ export async function work(pause) {
       new util.TextDecoder().decode(Buffer.from("€")),
     ],
     paths: ["/a/b/../c.tar.gz", "a\\b//", "", "C:\\x\\..\\y.z"].map(it =>
-      [path, win32].map(({ normalize, parse, join, isAbsolute }) => [normalize(it), parse(it), join(it, ".."), isAbsolute(it)]),
+      [path, win32].map(api => [api.normalize(it), api.parse(it), api.join(it, ".."), api.isAbsolute(it)]),
     ),
     resolved: [path.resolve("/a", "../b"), path.relative("/a/b", "/a/c"), path.posix.sep, path.win32.sep, EOL],
     urls: [

@@ -12,7 +12,8 @@ export async function work(port) {
   const base = `http://127.0.0.1:${port}`;
   const agent = new http.Agent({ keepAlive: true });
   const headers = { "Content-Type": "text/plain", "X-Note": ["a", "b"] };
-  const upload = http.request({ host: "127.0.0.1", port, path: "/echo?q=1", method: "post", auth: "u:p", headers, agent });
+  const target = { host: "127.0.0.1", port, path: "/echo?q=1" };
+  const upload = http.request({ ...target, method: "post", auth: "u:p", headers, agent });
   upload.once("socket", () => Readable.from(["é", Buffer.of(255)]).pipe(upload));
   const echo = await responseTo(upload);
   const echoed = [echo.statusCode, echo.statusMessage, echo.headers["set-cookie"], await json(echo), echo.complete];
@@ -24,5 +25,6 @@ export async function work(port) {
   const timedOut = await failureOf(silent);
   const aborted = await failureOf(http.get(`${base}/silent`, { signal: AbortSignal.timeout(50) }));
   const [broken] = await failureOf(http.get(`${base}/broken`));
-  return { echoed, moved: [moved.statusCode, moved.headers.location, await text(moved)], lines, timedOut, aborted, broken };
+  const redirect = [moved.statusCode, moved.headers.location, await text(moved)];
+  return { echoed, redirect, lines, timedOut, aborted, broken };
 }

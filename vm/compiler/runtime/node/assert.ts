@@ -40,7 +40,7 @@ function ok(actual: unknown, message?: Message): void {
   if (!actual) raise(message, "The expression evaluated to a falsy value", { actual, expected: true, operator: "==" });
 }
 
-function comparison(operator: string, relation: string, holds: (actual: unknown, expected: unknown) => boolean): Callback {
+function comparison(operator: string, relation: string, holds: (left: unknown, right: unknown) => boolean): Callback {
   return (actual: unknown, expected: unknown, message?: Message): void => {
     if (holds(actual, expected)) return;
     const generated = `Expected values ${relation}:\n\n${show(actual)}\n\n${show(expected)}\n`;
@@ -81,7 +81,8 @@ function forbidError(operator: string, noun: string, thrown: Thrown, expected: u
   if (!thrown) return;
   const [actual] = thrown;
   if (!isExpected(actual, expected)) throw actual;
-  raise(message, `Got unwanted ${noun}.\nActual message: "${(actual as Error)?.message}"`, { actual, expected, operator });
+  const generated = `Got unwanted ${noun}.\nActual message: "${(actual as Error)?.message}"`;
+  raise(message, generated, { actual, expected, operator });
 }
 
 function exceptionOf(run: Callback): Thrown {

@@ -81,5 +81,5 @@ class AsyncLocalStorage {
 export default {
   AsyncLocalStorage,
   AsyncResource,
-  ...refusals("async_hooks", "createHook executionAsyncId executionAsyncResource triggerAsyncId", "use `AsyncLocalStorage`"),
+  ...refusals("async_hooks", "createHook executionAsyncId executionAsyncResource triggerAsyncId"),
 };

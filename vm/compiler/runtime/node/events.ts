@@ -114,7 +114,8 @@ function setMaxListeners(count: number = EventEmitter.defaultMaxListeners, ...so
 }
 
 function getMaxListeners(source: Source): number {
-  return isEmitter(source) ? source.getMaxListeners() : (Reflect.get(source, LIMIT) ?? EventEmitter.defaultMaxListeners);
+  if (isEmitter(source)) return source.getMaxListeners();
+  return Reflect.get(source, LIMIT) ?? EventEmitter.defaultMaxListeners;
 }
 
 function getEventListeners(source: Source, name: EventName): Callback[] {

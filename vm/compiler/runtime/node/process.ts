@@ -1,8 +1,9 @@
 // `node:process`, which is the same object as `process`.
 //
 // @triggers .emitWarning process.stdout process.stderr process.on process.once process.off process.emit
-// @triggers process.addListener process.removeListener process.listeners process.exit process.memoryUsage
+// @triggers process.addListener process.removeListener process.listeners process.exit
 
+import { usesNode } from "troupe:settings";
 import { EventEmitter } from "./internal/emitter.ts";
 import { refusals } from "./internal/errors.ts";
 import { type Callback, host } from "./internal/host.ts";
@@ -50,7 +51,8 @@ const process = Object.assign(
   Object.setPrototypeOf(basics, EventEmitter.prototype) as typeof basics & EventEmitter,
   { emitWarning, stdout: new Output(1), stderr: new Output(2), features: {} },
   refusals("process", "exit abort", "return from the worker, or throw"),
-  refusals("process", "chdir kill umask memoryUsage cpuUsage resourceUsage binding dlopen"),
+  // Portable packages test for these, and have a fallback.
+  usesNode && refusals("process", "chdir kill umask memoryUsage cpuUsage resourceUsage binding dlopen"),
 );
 
 export default process;

@@ -57,8 +57,8 @@ function deprecate(original: Callback, message: string, code?: string): Callback
 }
 
 function debuglog(section: string, onEnabled?: Callback): Callback {
-  const patterns = (environment.NODE_DEBUG ?? "").replace(/[^\w,*]/g, "\\$&").replaceAll("*", ".*").replaceAll(",", "|");
-  const enabled = new RegExp(`^(${patterns})$`, "i").test(section);
+  const patterns = (environment.NODE_DEBUG ?? "").replace(/[^\w,*]/g, "\\$&").replaceAll("*", ".*");
+  const enabled = new RegExp(`^(${patterns.replaceAll(",", "|")})$`, "i").test(section);
   const write = (...args: unknown[]): void => host.console.error(`${section.toUpperCase()} 1: ${format(...args)}`);
   const log = Object.assign(enabled ? write : (): void => {}, { enabled });
   if (!onEnabled) return log;

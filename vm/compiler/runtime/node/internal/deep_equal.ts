@@ -4,7 +4,8 @@ type Entry = [key: unknown, value: unknown];
 
 const isObject = (value: unknown): value is object => typeof value === "object" && value !== null;
 const tagOf = (value: object): string => Object.prototype.toString.call(value);
-const isEnumerable = (value: object, key: PropertyKey): boolean => Object.prototype.propertyIsEnumerable.call(value, key);
+const isEnumerable = (value: object, key: PropertyKey): boolean =>
+  Object.prototype.propertyIsEnumerable.call(value, key);
 const BOXES = [Number, String, Boolean, BigInt, Symbol, Date];
 
 class Comparison {

@@ -42,7 +42,8 @@ class Trailer {
   }
 
   add(data: BufferSource): this {
-    if (this.#format !== "deflate-raw") this.#checksum = (this.#format === "gzip" ? crc32 : adler32)(data, this.#checksum);
+    if (this.#format === "gzip") this.#checksum = crc32(data, this.#checksum);
+    if (this.#format === "deflate") this.#checksum = adler32(data, this.#checksum);
     this.#length += data.byteLength;
     return this;
   }

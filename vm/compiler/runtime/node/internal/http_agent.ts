@@ -5,7 +5,8 @@ import { unsupported } from "./errors.ts";
 import { legacyClass } from "./host.ts";
 
 /** The options that would change the peer or how it is authenticated. */
-const CONNECTION_OPTIONS = "ca cert key pfx checkServerIdentity socketPath localAddress lookup createConnection".split(" ");
+const CONNECTION_OPTIONS =
+  "ca cert key pfx checkServerIdentity socketPath localAddress lookup createConnection".split(" ");
 
 export interface Agent extends EventEmitter {
   options: Record<string, unknown>;
@@ -21,10 +22,10 @@ export function agentClass(protocol: string, defaultPort: number): new (options?
   return legacyClass(Methods, function Agent(this: unknown, options?: object): Agent {
     const agent = this instanceof Methods ? this : (Object.create(Methods.prototype) as Methods);
     Reflect.apply(EventEmitter, agent, []);
-    const limits = { keepAlive: false, maxSockets: Infinity, maxFreeSockets: 256 };
-    const given = Object.keys(limits).map(name => [name, Reflect.get(options ?? {}, name) ?? Reflect.get(limits, name)]);
+    const { keepAlive = false, maxSockets = Infinity, maxFreeSockets = 256 } = { ...options } as Agent["options"];
+    const limits = { keepAlive, maxSockets, maxFreeSockets };
     const pools = { requests: {}, sockets: {}, freeSockets: {} };
-    return Object.assign(agent, { protocol, defaultPort, options: { ...options } }, Object.fromEntries(given), pools);
+    return Object.assign(agent, { protocol, defaultPort, options: { ...options } }, limits, pools);
   });
 }
 

@@ -14,7 +14,9 @@ function optionsOf(address: string): object {
 }
 
 /** A result of `url.parse` also has `href`, but its other properties may have been changed. */
-const isUrl = (value: unknown): boolean => typeof value === "string" || "searchParams" in Object(value) && !("path" in Object(value));
+function isUrl(value: unknown): boolean {
+  return typeof value === "string" || ("href" in Object(value) && !("path" in Object(value)));
+}
 
 export function httpModule(name: string, defaultPort: number): object {
   const Agent = agentClass(`${name}:`, defaultPort);

@@ -182,7 +182,9 @@ export class ClientRequest extends stream.Writable {
 
   _final(done: Callback): void {
     this.headersSent = true;
-    const headers = [...this.#headers].map(([name, [, value]]) => [name, [value].flat().join(name === "cookie" ? "; " : ", ")]);
+    const headers = [...this.#headers].map(([name, [, value]]) => {
+      return [name, [value].flat().join(name === "cookie" ? "; " : ", ")];
+    });
     const options = { method: this.method, headers, body: this.#takeBody(), signal: this.#controller.signal };
     fetch(this.#origin + this.path, { ...options, redirect: "manual" }).then(
       response => queueMicrotask(() => this.#respond(response)),

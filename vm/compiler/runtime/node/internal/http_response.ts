@@ -1,5 +1,6 @@
 // The class `IncomingMessage`, which presents a `Response` as a readable stream.
 
+import { STATUS_CODES } from "../../libraries/http-constants.cjs";
 import type { Response } from "../../web/fetch.ts";
 import { toBuffer } from "./buffer.ts";
 import { coded } from "./errors.ts";
@@ -41,7 +42,7 @@ export class IncomingMessage extends stream.Readable {
   static of(response: Response, request: Exchange): IncomingMessage {
     const message = new IncomingMessage();
     message.statusCode = response.status;
-    message.statusMessage = response.statusText;
+    message.statusMessage = response.statusText || (STATUS_CODES[response.status] ?? "");
     message.req = request;
     message.socket = message.connection = request.socket;
     message.#reader = response.body?.getReader();

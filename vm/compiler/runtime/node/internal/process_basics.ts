@@ -1,7 +1,7 @@
 // The properties of `process` that are plain values or small functions.
 //
-// Packages choose their code for Node.js by `versions.node`, `release.name` or the tag `[object process]`, and that code
-// needs files and sockets. None of them is set. Packages read `version` to learn which APIs exist.
+// Packages choose their code for Node.js by `versions.node`, `release.name` or the tag `[object process]`, and that
+// code needs files and sockets, so none of them claims to be Node.js. `version` only tells them which APIs exist.
 //
 // @triggers .nextTick .hrtime process.cwd process.platform process.arch process.version process.versions
 // @triggers process.argv process.execArgv process.pid process.release process.title process.uptime
