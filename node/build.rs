@@ -1,16 +1,22 @@
-//! Lists the files that `troupe new --app` writes, so that the binary can embed them: the templates and the SDKs.
+//! Lists the files that `troupe new --app` and `--agent` write, so that the binary can embed them.
 
 use std::fmt::Write as _;
 use std::io;
 use std::path::{Path, PathBuf};
 
 /// For each constant, the sources relative to this crate, and their destinations in a new project.
-const SETS: [(&str, &[(&str, &str)]); 2] = [
+const SETS: [(&str, &[(&str, &str)]); 4] = [
+    ("AGENT", &[("src/templates/app/agent", "")]),
     (
         "TYPESCRIPT",
         &[
             ("src/templates/app/common", ""),
             ("src/templates/app/typescript", ""),
+        ],
+    ),
+    (
+        "TYPESCRIPT_SDK",
+        &[
             (
                 "../sdk/typescript/package.json",
                 "vendor/troupe-sdk/package.json",

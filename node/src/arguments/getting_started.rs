@@ -44,4 +44,7 @@ pub struct NewArguments {
     /// Write the application's service, backend and test in Python instead of TypeScript
     #[arg(long, requires = "app", conflicts_with = "typescript")]
     pub python: bool,
+    /// Create an AI agent with tools, human approval and a chat page
+    #[arg(long, conflicts_with = "app")]
+    pub agent: bool,
 }

@@ -1,4 +1,4 @@
-//! `troupe new`: creates a project with a worker, a test and type declarations, or a whole application.
+//! `troupe new`: creates a project with a worker, a test and type declarations, a whole application, or an agent.
 
 mod app;
 
@@ -62,19 +62,22 @@ pub(in crate::commands) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
     std::fs::create_dir_all(directory).with_context(|| format!("cannot create `{shown}`"))?;
     let name = std::path::absolute(directory)?;
     let name = name.file_name().unwrap_or_default().to_string_lossy();
-    let application = arguments.app.then_some(match arguments.python {
-        true => app::Language::Python,
-        false => app::Language::Typescript,
-    });
+    let application = match (arguments.agent, arguments.app, arguments.python) {
+        (true, _, _) => Some(app::Template::Agent),
+        (_, true, true) => Some(app::Template::Python),
+        (_, true, false) => Some(app::Template::Typescript),
+        _ => None,
+    };
     let mut files = match application {
-        Some(language) => app::files(language, &name),
+        Some(template) => app::files(template, &name),
         None => worker_files(&name, arguments.typescript),
     };
     let extension = if arguments.typescript { "ts" } else { "js" };
-    let entry = application.map_or_else(
-        || format!("counter.{extension}"),
-        |_| "workers/*.ts".to_owned(),
-    );
+    let entry = match application {
+        Some(app::Template::Agent) => "workers/agent.ts".to_owned(),
+        Some(_) => "workers/*.ts".to_owned(),
+        None => format!("counter.{extension}"),
+    };
     files.push((compiler::modules::MANIFEST, manifest(&name, &entry)));
     for (file, text) in files {
         let path = directory.join(file);
@@ -83,6 +86,7 @@ pub(in crate::commands) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
         written.with_context(|| format!("cannot write `{}`", path.display()))?;
     }
     let contents = match application {
+        Some(app::Template::Agent) => "an agent, its tools, a chat page and a test",
         Some(_) => "a worker, a service, a web backend and a test",
         None => "a worker, a test and type declarations",
     };
@@ -91,8 +95,8 @@ pub(in crate::commands) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
     let print = |command: &str, description: &str| {
         output::line(format!("  {command:<50}{description}").trim_end());
     };
-    if let Some(language) = application {
-        app::next_steps(language)
+    if let Some(template) = application {
+        app::next_steps(template)
             .iter()
             .for_each(|(command, description)| print(command, description));
         output::line("\nREADME.md explains how to run the application.");

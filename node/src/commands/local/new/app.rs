@@ -1,24 +1,26 @@
-//! The files of `troupe new --app`: a worker, a service, a web backend, a test, and a copy of the SDK.
+//! The files of `troupe new --app` and `--agent`: a worker, a service, a web backend, a test, and a copy of the SDK.
 //!
 //! The SDK is copied into the project because it is not published, and so that it matches this binary.
 
 use super::Files;
 
-/// A language that has an SDK.
+/// A kind of application: the shop in one of the SDKs' languages, or the agent.
 #[derive(Clone, Copy)]
-pub(super) enum Language {
+pub(super) enum Template {
     Typescript,
     Python,
+    Agent,
 }
 
-// `build.rs` generates `TYPESCRIPT` and `PYTHON`.
+// `build.rs` generates `AGENT`, `TYPESCRIPT`, `TYPESCRIPT_SDK` and `PYTHON`.
 include!(concat!(env!("OUT_DIR"), "/app_files.rs"));
 
 /// Returns the paths and contents of an application's files.
-pub(super) fn files(language: Language, name: &str) -> Vec<(&'static str, String)> {
-    let embedded = match language {
-        Language::Typescript => TYPESCRIPT,
-        Language::Python => PYTHON,
+pub(super) fn files(template: Template, name: &str) -> Vec<(&'static str, String)> {
+    let embedded = match template {
+        Template::Typescript => [TYPESCRIPT, TYPESCRIPT_SDK].concat(),
+        Template::Python => PYTHON.to_vec(),
+        Template::Agent => [AGENT, TYPESCRIPT_SDK].concat(),
     };
     let name = package_name(name);
     let mut files = vec![
@@ -40,14 +42,18 @@ pub(super) fn files(language: Language, name: &str) -> Vec<(&'static str, String
     files
 }
 
-/// Returns the commands that install and test an application, and their descriptions.
-pub(super) fn next_steps(language: Language) -> &'static [(&'static str, &'static str)] {
-    match language {
-        Language::Typescript => &[
+/// Returns the commands that install and try an application, and their descriptions.
+pub(super) fn next_steps(template: Template) -> &'static [(&'static str, &'static str)] {
+    match template {
+        Template::Agent => &[
+            ("npm install", ""),
+            ("npm start", "chat with a mock model; needs no key"),
+        ],
+        Template::Typescript => &[
             ("npm install", "install the SDK from vendor/"),
             ("npm test", "test it on a real node"),
         ],
-        Language::Python => &[
+        Template::Python => &[
             ("python3 -m venv .venv && . .venv/bin/activate", ""),
             (
                 "pip install -r requirements.txt",

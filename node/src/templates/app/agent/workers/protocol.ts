@@ -1,0 +1,20 @@
+// The messages between the agent and its page.
+
+export type Input =
+  | { type: "say"; text: string }
+  | { type: "decide"; id: string; approved: boolean };
+
+export type Update =
+  | { type: "user"; text: string }
+  | { type: "text"; text: string }
+  | { type: "tool"; name: string; result: unknown }
+  | { type: "approval"; id: string; question: string }
+  | { type: "decision"; id: string; approved: boolean }
+  /** A response and its tool calls are complete. */
+  | { type: "step" }
+  /** The response was interrupted, so everything since the last step is void. */
+  | { type: "discard" }
+  | { type: "done"; error?: string };
+
+export type Context = Troupe.Context<unknown, Update>;
+export type Outbox = Context["outbox"];
