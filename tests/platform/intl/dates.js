@@ -38,6 +38,11 @@ export async function work(pause) {
     rangeParts: days.formatRangeToParts(TIME, TIME + 48 * HOUR),
     transition: [0, 1].map(ms => new Date(Date.UTC(2026, 2, 29, 1) - ms).toLocaleTimeString("de", berlin)),
     extremes: [-8.64e15, -62_198_755_200_000, 8.64e15].map(time => new Date(time).toLocaleString("en", ancient)),
+    calendars: ["buddhist", "indian", "roc"].flatMap(calendar =>
+      [TIME, Date.UTC(2024, 2, 20), Date.UTC(1900, 2, 22)].map(time =>
+        new Date(time).toLocaleString("en", { calendar }),
+      ),
+    ),
     methods: [
       date.toLocaleString(),
       date.toLocaleDateString(),

@@ -25,7 +25,12 @@ export async function work(pause) {
   // The compiler includes the locales that string literals name.
   const [french, austrian, german] = ["_fr", "_de-AT", "_de-DE"].map(text => text.slice(1));
   const localeOf = locales => codeOf(() => new Intl.NumberFormat(locales).resolvedOptions().locale);
-  const offset = new Intl.DateTimeFormat("en", { timeZone: "-0330", hour: "numeric", minute: "numeric", timeZoneName: "short" });
+  const offset = new Intl.DateTimeFormat("en", {
+    timeZone: "-0330",
+    hour: "numeric",
+    minute: "numeric",
+    timeZoneName: "short",
+  });
   await pause();
   return {
     absent: localeOf(french),
@@ -39,7 +44,12 @@ export async function work(pause) {
     offset: [offset.resolvedOptions().timeZone, offset.format(0)],
     durations: [
       new Intl.DurationFormat("de", { style: "long" }).format({ hours: 1, minutes: 30 }),
-      new Intl.DurationFormat("en", { style: "digital" }).format({ hours: 1, minutes: 5, seconds: 9, milliseconds: 250 }),
+      new Intl.DurationFormat("en", { style: "digital" }).format({
+        hours: 1,
+        minutes: 5,
+        seconds: 9,
+        milliseconds: 250,
+      }),
     ],
   };
 }

@@ -20,10 +20,25 @@ export async function work(pause) {
       new Intl.ListFormat("en").format(["a", "b", "c", "d"]),
       new Intl.ListFormat("es", { type: "disjunction" }).formatToParts(["siete", "ocho"]),
     ],
-    cases: ["Iİ".toLocaleLowerCase("tr"), "iı".toLocaleUpperCase("az"), "Ì".toLocaleLowerCase("lt"), "άι".toLocaleUpperCase("el")],
-    locale: [`${locale}`, `${locale.maximize()}`, `${locale.minimize()}`, locale.region, locale.hourCycle, locale.numeric],
+    cases: [
+      "Iİ".toLocaleLowerCase("tr"),
+      "iı".toLocaleUpperCase("az"),
+      "Ì".toLocaleLowerCase("lt"),
+      "άι".toLocaleUpperCase("el"),
+    ],
+    locale: [
+      `${locale}`,
+      `${locale.maximize()}`,
+      `${locale.minimize()}`,
+      locale.region,
+      locale.hourCycle,
+      locale.numeric,
+    ],
     regions: [new Intl.Locale("he").weekInfo, new Intl.Locale("he").textInfo, `${new Intl.Locale("aaa").maximize()}`],
     canonical: Intl.getCanonicalLocales(["EN-us", "iw-DD", "sh", "de-u-kn-true-co-phonebk", "en-US", locale]),
-    values: [Intl.supportedValuesOf("unit"), Intl.supportedValuesOf("timeZone").filter(name => name.startsWith("Indian/"))],
+    values: [
+      Intl.supportedValuesOf("unit"),
+      Intl.supportedValuesOf("timeZone").filter(name => name.startsWith("Indian/")),
+    ],
   };
 }

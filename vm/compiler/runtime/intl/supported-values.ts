@@ -13,7 +13,7 @@ defineMembers(Intl, {
   supportedValuesOf(key: unknown): string[] {
     const name = `${key}`;
     switch (name) {
-      case "calendar": return ["gregory", "iso8601"];
+      case "calendar": return ["buddhist", "gregory", "indian", "iso8601", "roc"];
       case "collation": return [...COLLATIONS];
       case "currency": return numbers.currencies.split(" ");
       case "numberingSystem": return keysOf(numbers.digits).sort();

@@ -32,7 +32,7 @@ const VALUE_ALIASES =
   " ks-primary=level1 ks-tertiary=level3 m0-names=prprname ms-imperial=uksystem ";
 
 /** Set by `Intl.Locale`, if the program has it. Returns the tag of an instance. */
-let tagOfLocale = (_: unknown): string | undefined => undefined;
+let tagOfLocale: (value: unknown) => string | undefined = () => undefined;
 
 export function recognizeLocales(read: typeof tagOfLocale): void {
   tagOfLocale = read;
@@ -137,7 +137,7 @@ export function formatTag(tag: Tag): string {
 
 function canonicalTag(text: string): string {
   // The name of a locale is canonical, and much cheaper to find than to parse.
-  const isKnown = text === DEFAULT_LOCALE || (!text.includes(" ") && tables.existing.includes(` ${text}=f`));
+  const isKnown = text === DEFAULT_LOCALE || (text.length < 8 && lookUp(tables.existing, text) !== undefined);
   return isKnown ? text : formatTag(parseTag(text));
 }
 

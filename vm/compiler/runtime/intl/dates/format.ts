@@ -2,6 +2,7 @@
 
 import { localDigits } from "../negotiation.ts";
 import type { Part } from "../parts.ts";
+import { type CalendarDate, ENGLISH_CALENDARS, gregorian } from "./calendars.ts";
 import { type DateLocale, DATES } from "./locales.ts";
 import { FIELD_OF, type Pattern } from "./patterns.ts";
 import type { DateSettings } from "./settings.ts";
@@ -27,11 +28,10 @@ const TIME_MAX = 8.64e15;
 /** The calendar repeats after 400 years. */
 const CYCLE_MS = 146_097 * 86_400_000;
 
-export interface LocalTime {
+export interface LocalTime extends CalendarDate {
   time: number;
-  /** Its UTC fields are the local ones, apart from the year. */
+  /** Its UTC fields have the local weekday and time of day. */
   date: Date;
-  year: number;
 }
 
 export function clipTime(value: unknown): number {
@@ -45,11 +45,19 @@ export function localTime(settings: DateSettings, time: number): LocalTime {
   // An offset can lead beyond the range of `Date`.
   const cycles = Math.trunc(local / (TIME_MAX - CYCLE_MS));
   const date = new Date(local - cycles * CYCLE_MS);
-  return { time, date, year: date.getUTCFullYear() + cycles * 400 };
+  const convert = ENGLISH_CALENDARS[settings.calendar]?.convert ?? gregorian;
+  const { era, year, month, day } = convert(date, date.getUTCFullYear() + cycles * 400);
+  return { time, date, era, year, month, day };
 }
 
 function nameOf(data: DateLocale, letter: string, length: number, key: number | string): string {
   return data.names[letter + Math.max(3, length)][key];
+}
+
+function monthName({ calendar }: DateSettings, data: DateLocale, token: string, month: number): string {
+  const own = ENGLISH_CALENDARS[calendar]?.months;
+  if (!own) return nameOf(data, token[0], token.length, month);
+  return token.length === 5 ? `${month + 1}` : own[month];
 }
 
 function dayPeriod(data: DateLocale, token: string, date: Date, pattern: Pattern): string {
@@ -73,22 +81,21 @@ function fieldText(
   token: string,
   pattern: Pattern,
 ): string {
-  const { date, year } = local;
+  const { date } = local;
   const { length } = token;
   let number: number;
   switch (token[0]) {
     case "y":
     case "Y":
-      number = year > 0 ? year : 1 - year;
-      if (length === 2) number %= 100;
+      number = length === 2 ? local.year % 100 : local.year;
       break;
     case "M":
     case "L":
-      if (length > 2) return nameOf(data, token[0], length, date.getUTCMonth());
-      number = date.getUTCMonth() + 1;
+      if (length > 2) return monthName(settings, data, token, local.month);
+      number = local.month + 1;
       break;
     case "d":
-      number = date.getUTCDate();
+      number = local.day;
       break;
     case "H":
       number = date.getUTCHours();
@@ -112,7 +119,7 @@ function fieldText(
       number = Math.floor(date.getUTCMilliseconds() / 10 ** (3 - length));
       break;
     case "G":
-      return nameOf(data, "G", length, year > 0 ? 1 : 0);
+      return ENGLISH_CALENDARS[settings.calendar]?.eras[local.era] ?? nameOf(data, "G", length, local.era);
     case "E":
     case "e":
       return nameOf(data, "E", length, date.getUTCDay());

@@ -21,12 +21,12 @@ import { type DateSettings, patternFor, withHourCycle } from "./settings.ts";
 
 /** Returns the largest field in which two times differ. */
 function largestDifference(start: LocalTime, end: LocalTime): number | undefined {
-  const values = ({ date, year }: LocalTime): unknown[] => [
-    year > 0,
+  const values = ({ date, era, year, month, day }: LocalTime): unknown[] => [
+    era,
     year,
-    date.getUTCMonth(),
+    month,
     undefined,
-    date.getUTCDate(),
+    day,
     date.getUTCHours() < 12,
     date.getUTCHours(),
     date.getUTCMinutes(),

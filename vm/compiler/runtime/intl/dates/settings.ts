@@ -4,6 +4,7 @@ import { keyword, matchLocale, nameOf, numberingOf } from "../negotiation.ts";
 import { checkMatcher, choice, coerceOptions, flag, HOUR_CYCLES, type HourCycle, identifier } from "../options.ts";
 import { integer, oneOf, type Options, text, unsupported } from "../options.ts";
 import { canonicalLocales } from "../tags.ts";
+import { ENGLISH_CALENDARS } from "./calendars.ts";
 import { type DateLocale, DATES } from "./locales.ts";
 import { bestPattern } from "./matching.ts";
 import { combine, DAY, FIELD_OF, FRACTION, HOUR, MONTH, type Pattern, PERIOD, WEEKDAY, YEAR } from "./patterns.ts";
@@ -113,9 +114,10 @@ export function dateSettings(locales: unknown, input: unknown, required: Fields,
   const match = matchLocale(requested, DATES);
   const data = DATES.get(match.owner)!;
   const calendar = keyword(match, "ca", calendarOption, isCalendar) ?? data.calendar;
-  if (!CALENDARS.includes(calendar)) {
+  const needsEra = !CALENDARS.includes(calendar);
+  if (needsEra && !(ENGLISH_CALENDARS[calendar] && match.owner === "en")) {
     throw unsupported(
-      `the calendar "${calendar}"`,
+      `the calendar "${calendar}" in the locale "${match.base}"`,
       'set the option calendar to "gregory", or move this code into a service',
     );
   }
@@ -148,8 +150,10 @@ export function dateSettings(locales: unknown, input: unknown, required: Fields,
     if (required === "time" && dateStyle) throw new TypeError("Invalid option : dateStyle");
     if (!timeStyle) settings.hourCycle = undefined;
     settings.pattern = stylePattern(data, settings);
+    if (needsEra) settings.pattern = settings.pattern.flatMap(token => (token[0] === "y" ? ["y", "' ", "G"] : token));
   } else {
     if (!fields.some(token => REQUIRED[required] & (1 << FIELD_OF[token[0]]))) fields.push(...DEFAULTS[defaults]);
+    if (needsEra && fields.some(token => token[0] === "y")) fields.unshift("G");
     if (!fields.some(isHour)) settings.hourCycle = undefined;
     settings.pattern = patternFor(settings, fields);
   }
