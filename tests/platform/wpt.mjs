@@ -4,7 +4,7 @@
 //   tests/platform/wpt.mjs BINARY DIRECTORY [WORD…]     the words select files by their paths
 //
 // DIRECTORY is a checkout of https://github.com/web-platform-tests/wpt. wpt-exclusions.txt lists what does not apply.
-// With VERBOSE=1, every failed subtest is printed, and not only the first few of each file.
+// With VERBOSE=1, up to 100 failed subtests of each file are printed instead of four.
 // Exit code: 0 if every area passes at least 95%, 1 if not, 2 for invalid usage.
 
 import { execFile } from "node:child_process";
@@ -14,6 +14,7 @@ import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 
 const REQUIRED_RATE = 0.95;
+const PRINTED_MAX = process.env.VERBOSE ? 100 : 4;
 /** Files share a program, because compiling the harness and the runtime takes longer than most of them. */
 const BATCH_FILES_MAX = 20;
 /** These files leave the built-ins modified. */
@@ -47,7 +48,8 @@ function locate(path, reference) {
 /** Returns the source of an object that describes a test to wpt-worker.cjs. */
 function describe(path) {
   const text = read(path);
-  const scripts = [...text.matchAll(/^\/\/ META: ?script=(\S+)/gm)].map(match => locate(path, match[1]));
+  const references = [...text.matchAll(/^\/\/ META: ?script=(\S+)/gm)];
+  const scripts = [...new Set(references.map(match => locate(path, match[1])))];
   const source = [...scripts.filter(script => existsSync(join(suite, script))).map(read), text].join("\n;\n");
   const resources = [...source.matchAll(/["'`]([\w./-]+\.json)["'`]/g)]
     .map(match => locate(path, match[1]))
@@ -79,13 +81,15 @@ async function run(paths) {
   const tests = paths.map(describe).join(",\n");
   writeFileSync(join(packaged, "index.cjs"), `exports.runAll = () => require("./worker.cjs").runAll([${tests}]);`);
   const options = { cwd: directory, timeout: 600_000, maxBuffer: 1 << 26 };
-  const { stdout, stderr } = await promisify(execFile)(resolve(binary), ["run", "entry.js"], options).catch(error => error);
+  const running = promisify(execFile)(resolve(binary), ["run", "entry.js"], options);
+  const { stdout, stderr } = await running.catch(error => error);
   const last = stdout.trimEnd().split("\n").at(-1);
   const outcome = last.startsWith("{") ? JSON.parse(last) : {};
   if (outcome.status === "completed") return JSON.parse(outcome.result);
   if (paths.length === 1) {
-    const message = outcome.error ? JSON.stringify(outcome.error) : stderr.slice(Math.max(0, stderr.search(/^error/m))) || last;
-    return [{ path: paths[0], passed: 0, failed: 1, excluded: 0, failures: [`the worker failed: ${message.replace(/\s+/g, " ").slice(0, 400)}`] }];
+    const output = stderr.slice(Math.max(0, stderr.search(/^error/m))) || last;
+    const message = (outcome.error ? JSON.stringify(outcome.error) : output).replace(/\s+/g, " ").slice(0, 400);
+    return [{ path: paths[0], passed: 0, failed: 1, excluded: 0, failures: [`the worker failed: ${message}`] }];
   }
   const half = paths.length >> 1;
   return [...(await run(paths.slice(0, half))), ...(await run(paths.slice(half)))];
@@ -105,7 +109,7 @@ for (const area of new Set(files.map(path => path.split("/")[0]))) {
     for (const result of await run(batch)) {
       for (const count of Object.keys(total)) total[count] += result[count];
       if (result.failed > 0) console.log(`FAIL ${result.path}: ${result.failed} of ${result.passed + result.failed}`);
-      for (const failure of result.failures.slice(0, process.env.VERBOSE ? Infinity : 4)) console.log(`     ${failure}`);
+      for (const failure of result.failures.slice(0, PRINTED_MAX)) console.log(`     ${failure}`);
     }
   }
   areas.set(area, total);

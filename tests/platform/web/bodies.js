@@ -20,9 +20,11 @@ export async function work(pause) {
   await pause();
   results.form = [];
   for (const [name, value] of await new Request(request).formData()) {
-    results.form.push([name, value.name ? [value.name, value.type, [...new Uint8Array(await value.arrayBuffer())]] : value]);
+    const file = value.name && [value.name, value.type, [...new Uint8Array(await value.arrayBuffer())]];
+    results.form.push([name, file ?? value]);
   }
-  results.request = [request.bodyUsed, copy.bodyUsed, copy.method, copy.url, copy.credentials, await failure(request.text())];
+  results.request = [request.bodyUsed, copy.bodyUsed, copy.method, copy.url, copy.credentials];
+  results.reread = await failure(request.text());
   results.query = [...(await new Response(new URLSearchParams({ a: "1 2", b: "&" })).formData())];
 
   const { readable, writable } = new TransformStream();

@@ -45,10 +45,10 @@ export async function work(pause) {
 
   const stop = new AbortController();
   const sink = new WritableStream({ abort: reason => void (results.abortedWith = reason.name) });
-  const piped = new ReadableStream().pipeTo(sink, { signal: stop.signal }).catch(error => error instanceof DOMException);
+  const piped = new ReadableStream().pipeTo(sink, { signal: stop.signal }).catch(error => error);
   await pause();
   stop.abort();
-  results.piped = await piped;
+  results.piped = (await piped) instanceof DOMException;
 
   results.decoded = [
     decodeBytewise("utf-8", [0xef, 0xbb, 0xbf, 0xe2, 0x82, 0xac, 0xe2]),

@@ -26,3 +26,10 @@ export const Sender = act(async (self, { config }) => {
   const response = await fetch("https://example.com/", { method: "POST", body, duplex: "half", ...config.options });
   return response instanceof Response ? response.json() : response;
 });
+
+/** Repeats a request that has lost a race, through a wrapper such as libraries have. */
+export const Racer = act(async () => {
+  const charge = async () => (await fetch("https://example.com/charge", { method: "POST" })).body;
+  await Promise.race([charge(), sleep("1s")]);
+  await charge();
+});

@@ -1,6 +1,6 @@
 // The messages that `fetch` exchanges with `Http`. Run with `troupe test`.
 
-import { Reader, Sender } from "./client.js";
+import { Racer, Reader, Sender } from "./client.js";
 
 const HEAD = { status: 200, url: "https://example.com/events", headers: {}, stream: 7 };
 const batch = (offset, ...chunks) => working("1s", { type: "chunks", attempt: 1, offset, chunks });
@@ -65,7 +65,8 @@ test("a late reader gets the received parts before the error", async () => {
 });
 
 test("cancelling the body or aborting the signal ends the call", async () => {
-  expect(await read([batch(0, HEAD, "break"), batch(2, "x")])).toEqual({ texts: [200, "break"], result: "end", open: 0 });
+  const cancelled = await read([batch(0, HEAD, "break"), batch(2, "x")]);
+  expect(cancelled).toEqual({ texts: [200, "break"], result: "end", open: 0 });
   const { result, open } = await read([batch(0, HEAD, "abort"), batch(2, "x")]);
   expect([result[0], result[1], open]).toEqual(["RangeError", "enough", 0]);
 });
@@ -77,4 +78,11 @@ test("every 256 KiB that the script takes is acknowledged", async () => {
   await reader.advance(1);
   const acknowledgements = reader.emittedMessages.filter(message => message.read);
   expect(acknowledgements).toEqual([300, 600].map(kibibytes => ({ stream: 7, read: kibibytes << 10 })));
+});
+
+test("a request that has lost a race passes its idempotency key on", async () => {
+  const racer = new Racer();
+  await racer.advance(1000);
+  const keys = racer.emitted.filter(message => message.kind === "call").map(message => message.key);
+  expect(keys).toEqual([expect.any(String), keys[0]]);
 });

@@ -27,7 +27,9 @@ export function bytesOf(value: unknown): ArrayBuffer | undefined {
 function toParts(parts: unknown): (string | BufferSource)[] {
   if (!isObject(parts)) throw new TypeError("the parts of a blob must be a list");
   const converted: (string | BufferSource)[] = [];
-  for (const part of parts as Iterable<unknown>) converted.push(isBufferSource(part) ? part : (bytesOf(part) ?? `${part}`));
+  for (const part of parts as Iterable<unknown>) {
+    converted.push(isBufferSource(part) ? part : (bytesOf(part) ?? `${part}`));
+  }
   return converted;
 }
 

@@ -20,7 +20,8 @@ export class ErrorEvent extends Event {
     requireArguments(arguments.length, 1, "ErrorEvent");
     super(type, options);
     const { colno = 0, error, filename = "", lineno = 0, message = "" } = toOptions(options);
-    this.#details = { colno: colno >>> 0, error, filename: toText(filename), lineno: lineno >>> 0, message: `${message}` };
+    const position = { colno: colno >>> 0, filename: toText(filename), lineno: lineno >>> 0 };
+    this.#details = { ...position, error, message: `${message}` };
   }
 
   get message(): string {

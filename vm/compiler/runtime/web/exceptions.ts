@@ -18,17 +18,20 @@ const CONSTANTS =
   "INVALID_NODE_TYPE DATA_CLONE";
 
 export class DOMException extends Error {
+  #name: string;
+
   constructor(message: unknown = "", options: unknown = "Error") {
     const details = (typeof options === "object" && options ? options : { name: options }) as Error;
     super(`${message}`, details);
     // Failures and logs read errors without running getters, so the name is a data property.
     const name = details.name === undefined ? "Error" : `${details.name}`;
     Object.defineProperty(this, "name", { value: name, writable: true, configurable: true });
+    this.#name = name;
     Error.captureStackTrace(this);
   }
 
   get code(): number {
-    return NAMES.findIndex(name => name !== "" && `${name}Error` === this.name) + 1;
+    return NAMES.findIndex(name => name !== "" && `${name}Error` === this.#name) + 1;
   }
 }
 

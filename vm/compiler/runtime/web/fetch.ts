@@ -3,6 +3,7 @@
 // @triggers fetch
 // @replaces fetch.ts
 
+import type { Body } from "./fetch/body.ts";
 import { send } from "./fetch/exchange.ts";
 import { Headers } from "./fetch/headers.ts";
 import type { FetchOptions } from "./fetch/options.ts";
@@ -29,9 +30,9 @@ function start(input: unknown, options: FetchOptions): Promise<unknown> {
 }
 
 /** Resolves to a response, or to the option `otherwise` after a timeout. */
-export function fetch(input: unknown, options: FetchOptions | null = null): Promise<Response> {
+export function fetch(input: unknown, options: FetchOptions | null = null): Promise<Response & Body> {
   try {
-    return start(input, toOptions(options)) as Promise<Response>;
+    return start(input, toOptions(options)) as Promise<Response & Body>;
   } catch (error) {
     return Promise.reject(error);
   }

@@ -124,5 +124,6 @@ export function definePairIteration<Owner extends object, Value>(
     },
   };
   Object.assign(type.prototype, methods);
-  Object.defineProperty(type.prototype, Symbol.iterator, { value: methods.entries, writable: true, configurable: true });
+  const iterator = { value: methods.entries, writable: true, configurable: true };
+  Object.defineProperty(type.prototype, Symbol.iterator, iterator);
 }

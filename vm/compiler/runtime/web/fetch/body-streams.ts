@@ -51,10 +51,10 @@ function fromContent(given: Content): BodyStream {
 }
 
 /** Accepts what Node.js accepts as a body: its own streams, those of other libraries, and async generators. */
-function fromIterable(chunks: AsyncIterable<unknown>): BodyStream {
+function fromIterable(chunks: AsyncIterable<string | BufferSource>): BodyStream {
   async function* encode(): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
-      yield new Uint8Array(typeof chunk === "string" ? runtime.encodeUtf8(chunk) : runtime.joinBytes(chunk as Uint8Array));
+      yield new Uint8Array(typeof chunk === "string" ? runtime.encodeUtf8(chunk) : runtime.joinBytes(chunk));
     }
   }
   return withOrigin(ReadableStream.from(encode()), {});
@@ -120,7 +120,8 @@ export const bodyStreams = {
     const [first, second] = stream.tee();
     // A byte stream copies its chunks. Those of any other would be shared, and a reader may modify them.
     const isCopied = stream._readableStreamController instanceof ReadableByteStreamController;
-    return [first, isCopied ? second : relay(second, structuredClone)].map(branch => withOrigin(branch, stream[ORIGIN]));
+    const branches = [first, isCopied ? second : relay(second, structuredClone)];
+    return branches.map(branch => withOrigin(branch, stream[ORIGIN]));
   },
 
   /** Moves the bytes to a new stream, and leaves this one locked and disturbed. */

@@ -22,20 +22,22 @@ export interface CallOptions {
 
 type Shape = Record<string, (value: unknown) => boolean>;
 
-const isNumber = (value: unknown): boolean => Number.isFinite(value);
-const isDuration = (value: unknown): boolean => (typeof value === "string" ? /\d ?[a-z]+$/i.test(value) : isNumber(value));
-
-const BACKOFF: Shape = { first: isDuration, factor: isNumber, max: isDuration };
+const BACKOFF: Shape = { first: isDuration, factor: Number.isFinite, max: isDuration };
 const RETRY: Shape = {
-  attempts: isNumber,
+  attempts: Number.isFinite,
   backoff: value => value === "exponential" || isDuration(value) || hasShape(value, BACKOFF),
   most: isDuration,
   unless: value => typeof value === "function",
 };
 
+function isDuration(value: unknown): boolean {
+  return typeof value === "string" ? /\d ?[a-z]+$/i.test(value) : Number.isFinite(value);
+}
+
 function hasShape(value: unknown, shape: Shape): boolean {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
-  return Object.entries(value).every(([name, it]) => Object.hasOwn(shape, name) && (it === undefined || shape[name](it)));
+  const fields = Object.entries(value);
+  return fields.every(([name, field]) => Object.hasOwn(shape, name) && (field === undefined || shape[name](field)));
 }
 
 export function callOptions({ timeout, retry, key, as }: FetchOptions): CallOptions {

@@ -31,7 +31,7 @@ function convert(body: unknown): [Payload, string?] {
     if (form) return [payloadOf(form.bytes), form.type];
     if (optional.ReadableStream?.isStream(body)) return [requireUsable(payloadOf(undefined, body))];
     if (Symbol.asyncIterator in body!) {
-      return [payloadOf(undefined, required("ReadableStream").fromIterable(body as AsyncIterable<unknown>))];
+      return [payloadOf(undefined, required("ReadableStream").fromIterable(body as AsyncIterable<string>))];
     }
   }
   return [payloadOf(`${body}`.toWellFormed()), "text/plain;charset=UTF-8"];

@@ -26,7 +26,8 @@ export interface Batch {
 }
 
 /** Retry libraries compare the message with that of Node.js, so the details are in `cause`. */
-export function networkError(text: "fetch failed" | "terminated", { code, message, passing = false }: Outcome): TypeError {
+export function networkError(text: "fetch failed" | "terminated", failure: Outcome): TypeError {
+  const { code, message, passing = false } = failure;
   const cause = Object.assign(new Error(message), { code });
   return Object.assign(new TypeError(text, { cause }), { code, passing });
 }

@@ -2,7 +2,7 @@
 
 import { INTERNAL, toOptions } from "../idl.ts";
 import { defineBody } from "./body.ts";
-import type { Body, Message } from "./body.ts";
+import type { Message } from "./body.ts";
 import type { BodyStream } from "./body-streams.ts";
 import { headersOver, newTable } from "./headers.ts";
 import type { HeaderTable, Headers } from "./headers.ts";
@@ -44,7 +44,8 @@ function newState(options: ResponseOptions | null, hasBody: boolean): ResponseSt
   }
   if (/[^\t -~\x80-\xff]/.test(statusText)) throw new TypeError("`statusText` contains an invalid character");
   const headers = newTable(init);
-  return { status, statusText, type: "default", url: "", redirected: false, hasFrozenHeaders: false, headers, payload: null };
+  const type = "default";
+  return { status, statusText, type, url: "", redirected: false, hasFrozenHeaders: false, headers, payload: null };
 }
 
 /** Converts a reply of `Http`, or the head of a response whose body arrives through `stream`. */
@@ -74,8 +75,6 @@ export function receivedResponse(outcome: Outcome, request: Target, stream?: Bod
 function withState(state: ResponseState): Response {
   return new Response(INTERNAL, state);
 }
-
-export interface Response extends Body {}
 
 export class Response {
   #state: ResponseState;
