@@ -64,7 +64,8 @@ defineMethods(Uint8Array.prototype, {
   toBase64(this: Uint8Array, options: Options = undefined): string {
     checkKind(this);
     const usesUrl = isUrl(options), omitsPadding = options?.omitPadding, size = sizeOf(this);
-    const padded = runtime.encodeBase64(this), text = omitsPadding ? padded.slice(0, Math.ceil((size * 4) / 3)) : padded;
+    const padded = runtime.encodeBase64(this);
+    const text = omitsPadding ? padded.slice(0, Math.ceil((size * 4) / 3)) : padded;
     return usesUrl ? text.replaceAll("+", "-").replaceAll("/", "_") : text;
   },
   setFromBase64(this: Uint8Array, text: unknown, options: Options = undefined): object {

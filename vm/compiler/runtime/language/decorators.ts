@@ -43,7 +43,13 @@ export function decorateLegacy(original: Constructor, items: Item[], members: Me
 }
 
 /** Calls standard decorators from last to first. `replace` receives each result, and returns the next argument. */
-function apply(items: Item[], value: unknown, context: object, added: Callable[], replace: (result: Callable) => unknown): unknown {
+function apply(
+  items: Item[],
+  value: unknown,
+  context: object,
+  added: Callable[],
+  replace: (result: Callable) => unknown,
+): unknown {
   for (const decorator of items.toReversed() as Callable[]) {
     let isRunning = true;
     const addInitializer = (initializer: Callable): void => {
@@ -63,7 +69,9 @@ function accessTo(key: string | symbol, kind: Member[2]): object {
   return {
     has: (object: object) => key in object,
     ...(kind !== "setter" && { get: (object: object): unknown => Reflect.get(object, key) }),
-    ...((kind === "setter" || kind === "field") && { set: (object: object, value: unknown) => void Reflect.set(object, key, value) }),
+    ...((kind === "setter" || kind === "field") && {
+      set: (object: Record<PropertyKey, unknown>, value: unknown) => void (object[key] = value),
+    }),
   };
 }
 
@@ -85,13 +93,15 @@ export function decorate(original: Constructor, items: Item[], members: Member[]
     } else {
       const name = DESCRIPTOR_FIELD[kind];
       const value: unknown = Object.getOwnPropertyDescriptor(target, key)?.[name];
-      Object.defineProperty(target, key, { [name]: apply(decorators, value, context, side.initializers, result => result) });
+      const replaced = apply(decorators, value, context, side.initializers, result => result);
+      Object.defineProperty(target, key, { [name]: replaced });
     }
   }
   const last: Callable[] = [];
   const value = apply(items, original, { kind: "class", name: original.name, metadata }, last, result => result);
   Object.defineProperty(value, METADATA, { value: metadata, writable: true, enumerable: true, configurable: true });
-  const run = (initializers: Callable[], self: unknown): void => initializers.forEach(initializer => initializer.call(self));
+  const run = (initializers: Callable[], self: unknown): void =>
+    initializers.forEach(initializer => initializer.call(self));
   return {
     value,
     startInstance: (self: unknown) => run(instance.initializers, self),

@@ -6,22 +6,34 @@ import { classValue } from "./interpreter/classes.ts";
 import { expression } from "./interpreter/expressions.ts";
 import { functionValue } from "./interpreter/functions.ts";
 import { parse } from "./interpreter/syntax.ts";
-import { Unit } from "./interpreter/unit.ts";
+import { Unit, type Compilers } from "./interpreter/unit.ts";
 
-const compilers = { expression, functionValue, classValue };
-
-export function compile(...texts: unknown[]): unknown {
-  const parts = texts.map(text => `${text}`);
-  const body = parts.pop() ?? "";
-  const head = `function anonymous(${parts.join()}\n) `;
-  const source = `${head}{\n${body}\n}`;
-  const [node, extra] = parse(source).body;
-  if (extra || node.body.start !== head.length) {
-    throw new SyntaxError("the parameters and the body of a function must each be complete");
+/** Returns a replacement for the constructor of the kind of function that `keyword` declares. */
+function constructorFor(keyword: string, sample: object): FunctionConstructor {
+  const { name, prototype } = sample.constructor;
+  function construct(...texts: unknown[]): unknown {
+    const parts = texts.map(text => `${text}`), body = parts.pop() ?? "";
+    const head = `${keyword} anonymous(${parts.join()}\n) `, source = `${head}{\n${body}\n}`;
+    const [node, extra] = parse(source).body;
+    if (extra || node.body.start !== head.length) {
+      throw new SyntaxError("the parameters and the body of a function must each be complete");
+    }
+    const unit = new Unit(compilers, source);
+    return functionValue(unit, node)(unit.finish().blank);
   }
-  const unit = new Unit(compilers, source);
-  return functionValue(unit, node)(unit.finish().blank);
+  const properties = { name: { value: name }, prototype: { value: prototype } };
+  return Object.defineProperties(construct, properties) as FunctionConstructor;
 }
+
+export const compile = constructorFor("function", () => {});
+
+const constructors = [
+  compile,
+  constructorFor("async function", async () => {}),
+  constructorFor("function*", function* () {}),
+  constructorFor("async function*", async function* () {}),
+];
+const compilers: Compilers = { expression, functionValue, classValue, constructors };
 
 /** Returns the callee for a variable that is named `Function`. */
 export function select(value: unknown): unknown {

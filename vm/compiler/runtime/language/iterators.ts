@@ -220,8 +220,8 @@ for (const [key, value] of [["constructor", Iterator], [Symbol.toStringTag, "Ite
   Object.defineProperty(PROTOTYPE, key, {
     get: () => value,
     set(this: Record<PropertyKey, unknown>, own: unknown) {
-      if (checkObject(this) === PROTOTYPE) throw new TypeError(`cannot assign \`${String(key)}\` of Iterator.prototype`);
-      if (Object.hasOwn(this, key)) this[key] = own;
+      if (checkObject(this) === PROTOTYPE) throw new TypeError(`cannot assign \`${String(key)}\` here`);
+      if (Object.hasOwn(this, key)) this[key as symbol] = own;
       else Object.defineProperty(this, key, { value: own, writable: true, enumerable: true, configurable: true });
     },
     configurable: true,

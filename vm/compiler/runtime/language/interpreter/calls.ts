@@ -96,7 +96,11 @@ export function callee(unit: Unit, node: Node, isInChain: boolean): [Evaluate, r
   const { name } = node, { variable, owner } = resolve(unit, name), read = readVariable(unit, name, variable);
   if (!owner) return [read];
   const slot = unit.temporary();
-  return [frame => ((frame[slot] = owner(frame)) ? frame[slot][name] : read(frame)), slot];
+  const lookUp: Evaluate = frame => {
+    const object = (frame[slot] = owner(frame));
+    return object ? object[name] : read(frame);
+  };
+  return [lookUp, slot];
 }
 
 function notCallable(text: string): never {

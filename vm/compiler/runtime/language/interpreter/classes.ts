@@ -37,7 +37,7 @@ function baseClass(invoke: Invoke | undefined, captured: Frame[], fields: Initia
 function derivedClass(invoke: Invoke | undefined, captured: Frame[], fields: Initialiser[], parent: Value): Value {
   return class Derived extends parent {
     // @ts-expect-error: JavaScript allows the call of `super` in an arrow function.
-    constructor(...args: unknown[]) {
+    constructor(...args: unknown[]) { // oxlint-disable-line constructor-super
       const construct = (values: unknown[], bind?: Initialiser): Value => {
         // @ts-expect-error: as above.
         const self: Value = super(...values);

@@ -43,12 +43,12 @@ export interface Code {
 export function run({ steps, ifTrue, ifFalse, ifThrown }: Code, frame: Frame, at: number): Value {
   let value;
   if (ifThrown === undefined) {
-    while (at >= 0) at = (value = steps[at](frame)) ? ifTrue[at] : ifFalse[at];
+    for (; at >= 0; at = value ? ifTrue[at] : ifFalse[at]) value = steps[at](frame);
     return value;
   }
   while (at >= 0) {
     try {
-      while (at >= 0) at = (value = steps[at](frame)) ? ifTrue[at] : ifFalse[at];
+      for (; at >= 0; at = value ? ifTrue[at] : ifFalse[at]) value = steps[at](frame);
     } catch (error) {
       at = ifThrown[at];
       if (at < 0) throw error;

@@ -34,7 +34,8 @@ function isLexical(node: Node): boolean {
 
 export function declareLexical(unit: Unit, statements: Node[]): void {
   for (const node of statements) {
-    if (isLexical(node)) for (const name of boundNames(node)) unit.declare(name, node.kind === "const" ? "const" : "let");
+    if (!isLexical(node)) continue;
+    for (const name of boundNames(node)) unit.declare(name, node.kind === "const" ? "const" : "let");
   }
 }
 

@@ -13,17 +13,18 @@ import { END, Unit, type Instantiate } from "./unit.ts";
 import { readName, writeSlot } from "./variables.ts";
 
 /** Creates the frame of a call, and runs it. `extra` is the function itself, or what `super()` calls. */
-export type Invoke = (captured: Frame[], self: Value, args: Value[], newTarget: Value, home: Value, extra: Value) => Value;
+export type Invoke =
+  (captured: Frame[], self: Value, args: Value[], newTarget: Value, home: Value, extra: Value) => Value;
 
-function argumentsOf(..._: unknown[]): IArguments {
+const argumentsOf: (...values: unknown[]) => IArguments = function () {
   return arguments;
-}
+};
 
 /** Creates `arguments`. In sloppy code, its items are aliases of the parameters in the given slots. */
 function createArguments(frame: Frame, aliased: number[]): IArguments {
   const object = argumentsOf(...frame[ARGUMENTS]);
   for (const [at, slot] of aliased.slice(0, object.length).entries()) {
-    Object.defineProperty(object, at, { get: () => frame[slot], set: value => (frame[slot] = value) });
+    Object.defineProperty(object, at, { get: () => frame[slot], set: value => void (frame[slot] = value) });
   }
   return object;
 }
@@ -61,7 +62,8 @@ export function compileFunction(outer: Unit, node: Node, role?: "derived"): Invo
     unit.declare("super", "var", HOME);
   }
   unit.enter();
-  const slots = params.flatMap(param => boundNames(param)).map(name => unit.declare(name, isSimple ? "var" : "let").slot);
+  const slots = params.flatMap(param => boundNames(param))
+    .map(name => unit.declare(name, isSimple ? "var" : "let").slot);
   const implicit = isArrow || unit.scope.variables.has("arguments") ? undefined : unit.declare("arguments", "var");
   const destructure = isSimple ? undefined : arrayPattern(unit, params, true);
   compileBody(unit, node, statements, isSimple);
@@ -110,7 +112,10 @@ export function describe({ source }: Unit, { start, end }: Node, params: Node[],
 export function functionValue(unit: Unit, node: Node, name = ""): Instantiate {
   const invoke = compileFunction(unit, node), captures = unit.captures();
   const properties = describe(unit, node, node.params, node.id?.name ?? name);
-  const isConstructor = node.type !== "ArrowFunctionExpression" && !node.method && !node.async && !node.generator;
+  const kind = (node.async ? 1 : 0) + (node.generator ? 2 : 0), type = unit.compilers.constructors[kind];
+  const isConstructor = node.type !== "ArrowFunctionExpression" && !node.method && kind === 0;
+  // Template engines generate an async function only to get its constructor, and the inherited one would throw.
+  if (kind !== 0) Object.assign(properties, { constructor: { value: type, writable: true, configurable: true } });
   return (frame, home) => {
     const captured = captures(frame);
     const created: unknown = isConstructor
@@ -122,6 +127,7 @@ export function functionValue(unit: Unit, node: Node, name = ""): Instantiate {
           return invoke(captured, this, args, undefined, home, created);
         },
       }.method;
+    if (kind !== 0) Object.setPrototypeOf(created, type.prototype);
     return Object.defineProperties(created, properties);
   };
 }

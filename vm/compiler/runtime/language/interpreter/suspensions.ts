@@ -109,7 +109,8 @@ function splitProperty(unit: Unit, node: Node): Node {
     return { ...node, argument: compiled(unit.keep(frame => ({ ...source(frame) }))) };
   }
   const key = node.computed ? evaluated(unit, node.key) : node.key;
-  return { ...node, key, value: node.value.type.includes("Function") ? node.value : evaluated(unit, node.value) } as Node;
+  const value = node.value.type.includes("Function") ? node.value : evaluated(unit, node.value);
+  return { ...node, key, value } as Node;
 }
 
 /** Returns an equivalent of the rest of the expression, which does not suspend. */

@@ -11,6 +11,8 @@ export interface Compilers {
   expression(unit: Unit, node: Node, name?: string): Evaluate;
   functionValue(unit: Unit, node: Node, name?: string): Instantiate;
   classValue(unit: Unit, node: Node, name?: string): Evaluate;
+  /** The constructors of plain, async, generator and async generator functions. */
+  constructors: FunctionConstructor[];
 }
 
 /** An array of variables: a frame, or the record of a block that closures capture anew in each round of a loop. */
