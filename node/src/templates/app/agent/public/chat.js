@@ -50,13 +50,13 @@ function show(update) {
   const { type } = update;
   if (type === "user") add("user", update.text);
   if (type === "text") (log.lastChild?.className === "agent" ? log.lastChild : add("agent", "")).append(update.text);
-  if (type === "tool") add("tool", `${update.name} → ${JSON.stringify(update.result)}`);
+  if (type === "tool") add("tool", `${update.name} → ${JSON.stringify(update.result, null, 1)}`);
   if (type === "approval") askForApproval(update);
   if (type === "decision") showDecision(update);
   if (type === "done" && update.error) add("error", update.error);
   if (type === "user" || type === "step") settled = log.children.length;
   if (type === "discard") while (log.children.length > settled) log.lastChild.remove();
-  status.textContent = { approval: "Waiting for approval", discard: "Retrying…", done: "Ready" }[type] ?? "Working…";
+  status.textContent = { approval: "Waiting…", discard: "Retrying…", done: "Ready" }[type] ?? "Working…";
 }
 
 // `EventSource` gives up after an error status, so this reconnects by itself.

@@ -5,6 +5,9 @@ import { stepCountIs, streamText, type ModelMessage } from "ai";
 import type { Context, Input, Outbox } from "./protocol.ts";
 import { createTools } from "./tools.ts";
 
+// A response that a crash or a lost connection interrupts is requested again. A refused request is not.
+const retry: Troupe.Retry = { attempts: 5, backoff: "500ms", most: "10s", unless: error => error.statusCode >= 400 };
+
 export const Agent = act(async (_self: Troupe.Address<Input>, { outbox }: Context) => {
   const messages: ModelMessage[] = [];
   for (;;) {
@@ -12,8 +15,7 @@ export const Agent = act(async (_self: Troupe.Address<Input>, { outbox }: Contex
     messages.push({ role: "user", content: text });
     send(outbox, { type: "user", text });
     try {
-      // A response cannot be continued after a crash or a lost connection, so it is requested again.
-      await attempt(() => answer(messages, outbox), { retry: { attempts: 5, backoff: "500ms", most: "10s" } });
+      await attempt(() => answer(messages, outbox), { retry });
       send(outbox, { type: "done" });
     } catch (error) {
       send(outbox, { type: "done", error: String(error) });
@@ -30,9 +32,8 @@ async function answer(messages: ModelMessage[], outbox: Outbox): Promise<void> {
     messages: [...messages],
     tools: createTools(outbox),
     stopWhen: stepCountIs(10),
-    onStepFinish({ response }) {
-      messages.splice(known, Infinity, ...response.messages);
-      send(outbox, { type: "step" });
+    onStepFinish({ response, finishReason }) {
+      if (finishReason !== "error") messages.splice(known, Infinity, ...response.messages);
     },
   });
 
@@ -40,6 +41,8 @@ async function answer(messages: ModelMessage[], outbox: Outbox): Promise<void> {
     for await (const part of result.fullStream) {
       if (part.type === "text-delta") send(outbox, { type: "text", text: part.text });
       if (part.type === "tool-result") send(outbox, { type: "tool", name: part.toolName, result: part.output });
+      if (part.type === "tool-error") send(outbox, { type: "tool", name: part.toolName, result: String(part.error) });
+      if (part.type === "finish-step") send(outbox, { type: "step" });
       if (part.type === "error") throw part.error;
     }
   } catch (error) {
