@@ -1,8 +1,9 @@
 // `node:events`.
 
+import { DISPOSE } from "./internal/dispose.ts";
 import { EventEmitter, type EventName } from "./internal/emitter.ts";
 import { abortError, invalidType, refusals } from "./internal/errors.ts";
-import { type Callback, DISPOSE } from "./internal/host.ts";
+import type { Callback } from "./internal/host.ts";
 
 export { EventEmitter };
 
@@ -113,7 +114,8 @@ function setMaxListeners(count: number = EventEmitter.defaultMaxListeners, ...so
 }
 
 function getMaxListeners(source: Source): number {
-  return isEmitter(source) ? source.getMaxListeners() : (Reflect.get(source, LIMIT) ?? EventEmitter.defaultMaxListeners);
+  if (isEmitter(source)) return source.getMaxListeners();
+  return Reflect.get(source, LIMIT) ?? EventEmitter.defaultMaxListeners;
 }
 
 function getEventListeners(source: Source, name: EventName): Callback[] {

@@ -1,11 +1,14 @@
 // Converts between the content of a body and a stream. Only a program that has streams includes this file.
 
-import { ReadableStream } from "../../libraries/streams.cjs";
+import { ReadableByteStreamController, ReadableStream } from "../../libraries/streams.cjs";
+import type { UnderlyingSource } from "../../libraries/streams.cjs";
 import { joinAll } from "../bytes.ts";
 import type { AbortSignal } from "../events.ts";
 import type { Content } from "./payload.ts";
 
-/** Where a stream of the runtime gets its bytes. A module's `WeakMap` would keep every instance's copy of it changed. */
+declare function structuredClone<T>(value: T): T;
+
+/** Marks the streams that the runtime has made. A `WeakMap` would be module state that every instance changes. */
 const ORIGIN = Symbol();
 
 export type BodyStream = ReadableStream<Uint8Array> & {
@@ -48,13 +51,26 @@ function fromContent(given: Content): BodyStream {
 }
 
 /** Accepts what Node.js accepts as a body: its own streams, those of other libraries, and async generators. */
-function fromIterable(chunks: AsyncIterable<unknown>): BodyStream {
+function fromIterable(chunks: AsyncIterable<string | BufferSource>): BodyStream {
   async function* encode(): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
-      yield new Uint8Array(typeof chunk === "string" ? runtime.encodeUtf8(chunk) : runtime.joinBytes(chunk as Uint8Array));
+      yield new Uint8Array(typeof chunk === "string" ? runtime.encodeUtf8(chunk) : runtime.joinBytes(chunk));
     }
   }
   return withOrigin(ReadableStream.from(encode()), {});
+}
+
+function relay(stream: BodyStream, convert: (chunk: Uint8Array) => Uint8Array): BodyStream {
+  const reader = stream.getReader();
+  const source: UnderlyingSource<Uint8Array> = {
+    async pull(controller) {
+      const next = await reader.read();
+      if (next.done) controller.close();
+      else controller.enqueue(convert(next.value));
+    },
+    cancel: reason => reader.cancel(reason),
+  };
+  return new ReadableStream(source, { highWaterMark: 0 });
 }
 
 function tooLarge(): TypeError {
@@ -101,20 +117,17 @@ export const bodyStreams = {
   contentOf: (stream: BodyStream): Content | undefined => stream[ORIGIN]?.content,
 
   tee(stream: BodyStream): BodyStream[] {
-    return stream.tee().map(branch => withOrigin(branch, stream[ORIGIN]));
+    const [first, second] = stream.tee();
+    // A byte stream copies its chunks. Those of any other would be shared, and a reader may modify them.
+    const isCopied = stream._readableStreamController instanceof ReadableByteStreamController;
+    const branches = [first, isCopied ? second : relay(second, structuredClone)];
+    return branches.map(branch => withOrigin(branch, stream[ORIGIN]));
   },
 
   /** Moves the bytes to a new stream, and leaves this one locked and disturbed. */
   move(stream: BodyStream): BodyStream {
-    const reader = stream.getReader();
-    Object.assign(stream, { _disturbed: true });
-    const moved = new ReadableStream<Uint8Array>(
-      {
-        pull: controller => reader.read().then(next => (next.done ? controller.close() : controller.enqueue(next.value))),
-        cancel: reason => reader.cancel(reason),
-      },
-      { highWaterMark: 0 },
-    );
+    stream._disturbed = true;
+    const moved = relay(stream, chunk => chunk);
     return withOrigin(moved, stream[ORIGIN]);
   },
 };
