@@ -82,6 +82,16 @@ fn codes() -> BTreeMap<String, String> {
             }
         }
     }
+    for source in all()
+        .iter()
+        .filter(|source| source.path.starts_with("vm/compiler/runtime/"))
+    {
+        for code in source.text.split('"').filter(|text| is_code(text)) {
+            codes
+                .entry(code.to_owned())
+                .or_insert_with(|| source.path.clone());
+        }
+    }
     codes
 }
 

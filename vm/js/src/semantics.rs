@@ -187,7 +187,7 @@ predicates! {
         reads_labels_in_place,
         /// After a long turn, the worker's next job runs in the background even if it arrives a little later.
         remembers_long_turns,
-        /// Appending to a long string and `shift` cost time in proportion to the change, not to the whole value.
+        /// Appending, slicing, anchored searches, `shift` and `unshift` do not pay for the whole of a long value.
         appends_in_place,
         /// Programs can use the web platform, the built-in modules of Node.js and the option `budget`.
         has_platform,

@@ -13,11 +13,21 @@ use crate::gateway::queries::SharedProgram;
 use crate::gateway::{Consistency, GatewayError};
 
 impl Deployment {
+    /// Installs a program. That is idempotent, and decoding a large one can outlast a request on a busy node.
     pub(super) async fn install(
         &self,
         program: Bytes,
         is_standard: bool,
     ) -> Result<(), GatewayError> {
+        match self.install_once(program.clone(), is_standard).await {
+            Err(GatewayError::Unavailable { unknown: true, .. }) => {
+                self.install_once(program, is_standard).await
+            }
+            done => done,
+        }
+    }
+
+    async fn install_once(&self, program: Bytes, is_standard: bool) -> Result<(), GatewayError> {
         let version = self
             .record(SystemCommand::InstallProgram {
                 program: program.clone(),

@@ -1,6 +1,8 @@
 //! Tests of the HTTP client against local servers.
 
 mod conventions;
+mod placeholders;
+mod streams;
 
 use std::net::SocketAddr;
 use std::sync::Arc;

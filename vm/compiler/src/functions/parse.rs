@@ -35,7 +35,10 @@ pub(super) fn compile(
         linked.code.standard.get_or_insert_default().edition = graph.edition;
         linked.linking.has_platform = graph.has_platform;
         linked.linking.has_process = graph.has_platform || graph.project.is_some();
-        linked.linking.dynamic_roots.clone_from(&graph.dynamic_roots);
+        linked
+            .linking
+            .dynamic_roots
+            .clone_from(&graph.dynamic_roots);
         linked.linking.globals.clone_from(&graph.globals);
         linked
             .linking

@@ -303,7 +303,7 @@ impl<'f> Loader<'f> {
             let (file, from) = (open.file, open.location.clone());
             match open.requests.next() {
                 Some(request) if request.is_deferred => {
-                    self.deferred.push_back((file, from, request))
+                    self.deferred.push_back((file, from, request));
                 }
                 Some(request) => self.import(file, &from, &request),
                 None if file == 0
@@ -320,7 +320,10 @@ impl<'f> Loader<'f> {
     }
 
     fn import(&mut self, file: usize, from: &Location, request: &ModuleRequest) {
-        let (is_import, first) = (request.kind == RequestKind::Import, self.graph.imports.len());
+        let (is_import, first) = (
+            request.kind == RequestKind::Import,
+            self.graph.imports.len(),
+        );
         if request.is_only_type || is_import && request.is_optional && from.package.is_some() {
             self.import_if_possible(file, from, request);
         } else {
@@ -332,7 +335,9 @@ impl<'f> Loader<'f> {
         }
         if request.is_deferred {
             let added = first..self.graph.imports.len();
-            self.graph.dynamic_roots.extend(added.map(|file| (file, first)));
+            self.graph
+                .dynamic_roots
+                .extend(added.map(|file| (file, first)));
         }
     }
 
@@ -351,7 +356,7 @@ impl<'f> Loader<'f> {
                 self.graph.built_ins.push((file, request.specifier.clone()));
             }
             Err(reason) if request.kind == RequestKind::Import => {
-                self.report(from, request, reason)
+                self.report(from, request, reason);
             }
             Ok(None) | Err(_) => {}
         }

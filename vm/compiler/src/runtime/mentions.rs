@@ -166,7 +166,7 @@ impl<'a> Scanner<'_, 'a> {
         };
         match method_of(&call.callee) {
             Some(method) if call.arguments.is_empty() || method == "matchAll" => {
-                self.add(format!(".{method}().{name}"))
+                self.add(format!(".{method}().{name}"));
             }
             _ => self
                 .results
@@ -227,7 +227,7 @@ impl<'a> Visit<'a> for Scanner<'_, 'a> {
                 }
             }
             AstKind::StaticMemberExpression(it) => {
-                self.member(Some(&it.object), it.property.name.as_str())
+                self.member(Some(&it.object), it.property.name.as_str());
             }
             AstKind::ComputedMemberExpression(it) => {
                 if let Expression::StringLiteral(name) = &it.expression {
@@ -245,7 +245,7 @@ impl<'a> Visit<'a> for Scanner<'_, 'a> {
                 self.call(&it.callee, &it.arguments);
             }
             AstKind::BinaryExpression(it) if it.operator == BinaryOperator::Instanceof => {
-                self.class(&it.right)
+                self.class(&it.right);
             }
             AstKind::Class(it) => it
                 .heritage_expression()

@@ -43,6 +43,7 @@ impl Deployed {
                 unnamed.retain(|key| {
                     key.slot()
                         .as_text()
+                        .and_then(Text::as_ascii_bytes)
                         .is_none_or(|name| !names.contains(name))
                 });
             }
@@ -53,7 +54,7 @@ impl Deployed {
     }
 
     /// Returns the strings with which reachable code could read a property.
-    fn names<'d>(&'d self, code: &'d Code) -> BTreeSet<&'d Text> {
+    fn names<'d>(&'d self, code: &'d Code) -> BTreeSet<&'d [u8]> {
         let functions = code
             .functions
             .iter()
@@ -74,7 +75,10 @@ impl Deployed {
                 .iter()
                 .chain(node.properties.iter().map(|entry| &entry.value))
         });
-        in_code.chain(slots.filter_map(Slot::as_text)).collect()
+        in_code
+            .chain(slots.filter_map(Slot::as_text))
+            .filter_map(Text::as_ascii_bytes)
+            .collect()
     }
 
     pub(super) fn store(self, code: &mut Code, workers: &mut [WorkerDefinition]) {

@@ -283,6 +283,11 @@ pub(crate) fn slice_value<'p>(
 ) -> Result<Value<'p>, Trap> {
     let end = end.min(text.len());
     let count = end.saturating_sub(start);
+    if machine.shares_text(count)
+        && let Some(part) = machine.share_text(text, start, count)?
+    {
+        return Ok(part);
+    }
     machine.spend(count as u64 / 64)?;
     machine.charge(32 + count * 2)?;
     Ok(machine.text(text.slice(start, end.max(start))))

@@ -217,11 +217,15 @@ impl<'p> Nodes<'p> {
             node.visit_slots(true, &mut |slot| marker.mark_slot(slot));
         }
         let numbering = has_grown.then(|| marker.numbering());
-        let has_builders = self.has_builders;
-        let stored = |mut node: Node| {
-            if has_builders {
+        // Copies beyond the limit on the state would be wasted, and unbounded.
+        let mut room = if self.has_builders { bytes_max } else { 0 };
+        let mut stored = |mut node: Node| {
+            if room > 0 {
                 node.visit_slots_mut(false, &mut |slot| {
-                    if let Slot::Text(text) = slot {
+                    if let Slot::Text(text) = slot
+                        && room > 0
+                    {
+                        room = room.saturating_sub(text.byte_size() as u64);
                         text.detach();
                     }
                 });

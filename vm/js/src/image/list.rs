@@ -22,7 +22,7 @@ enum Storage<T> {
     Flat(Vec<T>),
     /// No chunk is empty, and all but the last are full.
     Chunked(Box<[Arc<Chunk<T>>]>),
-    /// A flat list whose first items have been removed.
+    /// A flat list with unused items at its front.
     Queue(Box<Queue<T>>),
 }
 
@@ -144,18 +144,38 @@ impl<T: Item> List<T> {
         }
     }
 
-    /// Removes the first item. The first call copies the list like `flat_mut`; further ones take amortized constant time.
-    pub fn remove_first(&mut self) {
+    /// Prepares the list for changes at its front. The first call copies it like `flat_mut`.
+    fn queue_mut(&mut self) -> &mut Queue<T> {
         if !matches!(self.0, Storage::Queue(_)) {
             let items = std::mem::take(self.flat_mut());
             self.0 = Storage::Queue(Box::new(Queue { items, start: 0 }));
         }
-        if let Storage::Queue(queue) = &mut self.0 {
-            queue.start = queue.items.len().min(queue.start + 1);
-            if queue.start > queue.items.len() / 2 {
-                queue.items.drain(..std::mem::take(&mut queue.start));
-            }
+        match &mut self.0 {
+            Storage::Queue(queue) => queue,
+            _ => unreachable!("the list was just made a queue"),
         }
+    }
+
+    /// Removes the first item, in amortized constant time.
+    pub fn remove_first(&mut self) {
+        let queue = self.queue_mut();
+        queue.start = queue.items.len().min(queue.start + 1);
+        if queue.start > 2 * (queue.items.len() - queue.start) {
+            queue.items.drain(..std::mem::take(&mut queue.start));
+        }
+    }
+
+    /// Inserts an item at the front, in amortized constant time.
+    pub fn push_first(&mut self, item: T) {
+        let queue = self.queue_mut();
+        if queue.start == 0 {
+            queue.start = queue.items.len() / 2 + 1;
+            queue
+                .items
+                .splice(..0, std::iter::repeat_n(item.clone(), queue.start));
+        }
+        queue.start -= 1;
+        queue.items[queue.start] = item;
     }
 
     /// Returns the items of a flat list, and the chunks of any other.
@@ -304,6 +324,10 @@ mod tests {
             for _ in 0..length / 3 {
                 list.remove_first();
                 model.remove(0);
+            }
+            for item in 0..900 {
+                list.push_first(item);
+                model.insert(0, item);
             }
             *list.get_mut(length).unwrap() = 7;
             model[length] = 7;

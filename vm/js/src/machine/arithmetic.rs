@@ -15,10 +15,7 @@ use crate::text::Text;
 use crate::text::number::{to_int32, to_uint32};
 
 /// The maximum string length in UTF-16 units, similar to other JavaScript engines.
-const TEXT_UNITS_MAX: usize = 1 << 29;
-/// The length from which appending to a string is cheaper than copying it, and the memory that each append takes.
-const BUILDER_UNITS_MIN: usize = 256;
-const PREFIX_BYTES: usize = 32;
+pub(super) const TEXT_UNITS_MAX: usize = 1 << 29;
 
 impl<'p> Machine<'p> {
     /// Applies a binary operator to values that are not both numbers.
@@ -122,7 +119,7 @@ impl<'p> Machine<'p> {
 
     /// Concatenates two strings, charging memory and instructions.
     pub fn concat(&mut self, left: &Text, right: &Text) -> Result<Value<'p>, Trap> {
-        if self.may_append_to(left) {
+        if self.shares_text(left.len()) {
             return self.append_text(left, right);
         }
         let bytes = left.byte_size() + right.byte_size();
@@ -130,35 +127,8 @@ impl<'p> Machine<'p> {
         Ok(self.text(left.concat(right)))
     }
 
-    #[inline]
-    fn may_append_to(&self, text: &Text) -> bool {
-        text.len() >= BUILDER_UNITS_MIN
-            && self.is_standard()
-            && crate::semantics::appends_in_place(self.semantics)
-    }
-
-    /// Concatenates without copying `left`. Only the start of a builder pays for that part.
-    #[cold]
-    fn append_text(&mut self, left: &Text, right: &Text) -> Result<Value<'p>, Trap> {
-        let units = left.len() + right.len();
-        if right.is_empty() {
-            return Ok(self.text(left.clone()));
-        }
-        if units > TEXT_UNITS_MAX {
-            return Err(self.range_error("Invalid string length"));
-        }
-        self.heap.nodes.has_builders = true;
-        let owner = self.state.builder_owner();
-        let (text, paid) = match left.append(right, owner) {
-            Some(text) => (text, right.len()),
-            None => (left.start_builder(right, owner), units),
-        };
-        self.charge_concat(paid, PREFIX_BYTES + (paid << u8::from(text.is_wide())))?;
-        Ok(self.text(text))
-    }
-
     /// Charges memory and instructions for a concatenation.
-    fn charge_concat(&mut self, units: usize, bytes: usize) -> Result<(), Trap> {
+    pub(super) fn charge_concat(&mut self, units: usize, bytes: usize) -> Result<(), Trap> {
         if units > TEXT_UNITS_MAX {
             return Err(self.range_error("Invalid string length"));
         }
@@ -192,7 +162,7 @@ impl<'p> Machine<'p> {
             let text = self.stack[at].as_text().filter(|text| !text.is_empty())?;
             Some((at, text))
         });
-        if let Some((start, first)) = first.filter(|(_, first)| self.may_append_to(first)) {
+        if let Some((start, first)) = first.filter(|(_, first)| self.shares_text(first.len())) {
             let mut joined = Value::Text(first);
             for at in start + 1..from + parts {
                 if let (Some(left), Some(right)) = (joined.as_text(), self.stack[at].as_text()) {

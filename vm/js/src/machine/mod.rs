@@ -14,6 +14,7 @@ mod frames;
 pub mod freeze;
 pub mod host;
 mod iteration;
+mod long_texts;
 pub mod memory;
 mod meter;
 pub mod natives;

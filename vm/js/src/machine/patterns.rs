@@ -64,7 +64,7 @@ impl<'p> Machine<'p> {
         &mut self,
         expression: &RegExpData,
         text: &Text,
-        from: SearchStart,
+        mut from: SearchStart,
     ) -> Result<Option<Captures>, Trap> {
         self.spend(SEARCH_INSTRUCTIONS + expression.source().len() as u64 / 16)?;
         let program = match expression.program() {
@@ -74,6 +74,7 @@ impl<'p> Machine<'p> {
                 return Err(self.error(ErrorKind::SyntaxError, message));
             }
         };
+        from.is_anchored |= program.starts_at_beginning && self.shares_text(text.len());
         let (limits, used) = (self.limits, self.used());
         let mut budget = Budget {
             steps: limits.turn_regex_steps.saturating_sub(used.regex_steps),

@@ -90,6 +90,7 @@ impl Emitter {
                 groups: count,
                 names,
                 first: None,
+                starts_at_beginning: false,
             },
             flags,
             back: false,

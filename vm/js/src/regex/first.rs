@@ -44,6 +44,27 @@ pub(super) fn first(program: &Program) -> Option<u128> {
     (bits != u128::MAX).then_some(bits)
 }
 
+/// Returns whether every alternative starts with a `^` that is not multiline. It may be false although that holds.
+pub(super) fn starts_at_beginning(program: &Program) -> bool {
+    let (mut seen, mut open) = (vec![false; program.ops.len()], vec![0u32]);
+    while let Some(at) = open.pop() {
+        if seen
+            .get_mut(at as usize)
+            .is_some_and(|seen| std::mem::replace(seen, true))
+        {
+            continue;
+        }
+        match program.ops.get(at as usize) {
+            Some(Op::Begin { multiline: false }) => {}
+            Some(Op::Save(_)) => open.push(at + 1),
+            Some(Op::Jump(target)) => open.push(*target),
+            Some(Op::Try(target)) => open.extend([*target, at + 1]),
+            _ => return false,
+        }
+    }
+    true
+}
+
 fn ascii(program: &Program, single: Single) -> u128 {
     match single {
         Single::Exactly(character) if character < 128 => 1 << character,

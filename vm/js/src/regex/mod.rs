@@ -125,6 +125,7 @@ impl Program {
         let pattern = parse::parse(&allocator, source, flags)?;
         let mut program = emit::emit(&pattern, flags)?;
         program.first = first::first(&program);
+        program.starts_at_beginning = first::starts_at_beginning(&program);
         Ok(program)
     }
 }

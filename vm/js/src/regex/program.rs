@@ -33,6 +33,8 @@ pub(crate) struct Program {
     pub(super) names: Vec<(Text, Vec<u32>)>,
     /// The ASCII units that can start a match, if known.
     pub(super) first: Option<u128>,
+    /// Whether every match starts at the beginning of the input.
+    pub(crate) starts_at_beginning: bool,
 }
 
 /// An instruction. `back` is set inside a lookbehind, which matches backwards.

@@ -4,9 +4,9 @@
 //! ASCII, otherwise 16-bit units. Hashes are the same on every platform. Short ASCII strings, such as most property
 //! names, are stored inline. Any other string uses one allocation.
 
-mod builder;
 pub mod date;
 pub mod number;
+mod parts;
 mod similar;
 pub(crate) mod unicode;
 
@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicU32, Ordering as MemoryOrdering};
 use smallvec::SmallVec;
 use triomphe::ThinArc;
 
-pub(crate) use builder::Owner;
+pub(crate) use parts::Owner;
 pub use similar::{closest, distance};
 
 /// An immutable JavaScript string.
@@ -31,8 +31,8 @@ enum Stored {
     Ascii(ThinArc<Hash, u8>),
     /// At least one unit is not ASCII.
     Wide(ThinArc<Hash, u16>),
-    /// A long result of appending.
-    Prefix(Arc<builder::Prefix>),
+    /// A long result of appending or slicing.
+    Part(Arc<parts::Part>),
 }
 
 /// The lazily computed hash of a heap string, or 0 if it is not computed yet.
@@ -121,7 +121,7 @@ impl Clone for Text {
             Stored::Short(short) => Stored::Short(*short),
             Stored::Ascii(ascii) => Stored::Ascii(ascii.clone()),
             Stored::Wide(wide) => Stored::Wide(wide.clone()),
-            Stored::Prefix(prefix) => Stored::Prefix(Arc::clone(prefix)),
+            Stored::Part(part) => Stored::Part(Arc::clone(part)),
         })
     }
 }
@@ -144,7 +144,7 @@ impl Text {
             Stored::Short(short) => short.word(),
             Stored::Ascii(ascii) => ascii.as_ptr().addr() as u64 | 1 << 63,
             Stored::Wide(wide) => wide.as_ptr().addr() as u64 | 1 << 63,
-            Stored::Prefix(prefix) => Arc::as_ptr(prefix).addr() as u64 | 1 << 63,
+            Stored::Part(part) => Arc::as_ptr(part).addr() as u64 | 1 << 63,
         }
     }
 
@@ -195,7 +195,7 @@ impl Text {
             Stored::Short(short) => Units::Ascii(short.as_bytes()),
             Stored::Ascii(ascii) => Units::Ascii(&ascii.slice),
             Stored::Wide(wide) => Units::Wide(&wide.slice),
-            Stored::Prefix(prefix) => prefix.units(),
+            Stored::Part(part) => part.units(),
         }
     }
 
@@ -206,7 +206,7 @@ impl Text {
             Stored::Short(short) => short.len(),
             Stored::Ascii(ascii) => ascii.slice.len(),
             Stored::Wide(wide) => wide.slice.len(),
-            Stored::Prefix(prefix) => prefix.length,
+            Stored::Part(part) => part.length,
         }
     }
 
@@ -216,7 +216,7 @@ impl Text {
         match &self.0 {
             Stored::Short(_) | Stored::Ascii(_) => false,
             Stored::Wide(_) => true,
-            Stored::Prefix(prefix) => prefix.is_wide(),
+            Stored::Part(part) => part.is_wide(),
         }
     }
 
@@ -384,7 +384,7 @@ impl Text {
                 ascii.header.header.get_or_of(units)
             }
             Stored::Wide(wide) => wide.header.header.get_or_of(wide.slice.iter().copied()),
-            Stored::Prefix(prefix) => prefix.hash.get_or_of(self.iter_units()),
+            Stored::Part(part) => part.hash.get_or_of(self.iter_units()),
         }
     }
 }
@@ -443,7 +443,7 @@ impl PartialEq for Text {
             (Stored::Wide(left), Stored::Wide(right)) => {
                 std::ptr::eq(left.as_ptr(), right.as_ptr()) || left.slice == right.slice
             }
-            (Stored::Prefix(_), _) | (_, Stored::Prefix(_)) => {
+            (Stored::Part(_), _) | (_, Stored::Part(_)) => {
                 self.len() == other.len() && self.units() == other.units()
             }
             _ => false,

@@ -67,7 +67,9 @@ fn built_in_class(of: &TSType<'_>) -> Option<&'static str> {
         TSType::TSArrayType(_) | TSType::TSTupleType(_) => "Array",
         TSType::TSFunctionType(_) | TSType::TSConstructorType(_) => "Function",
         TSType::TSParenthesizedType(inner) => built_in_class(&inner.type_annotation)?,
-        TSType::TSTypeOperatorType(inner) if inner.operator == TSTypeOperatorOperator::Readonly => "Array",
+        TSType::TSTypeOperatorType(inner) if inner.operator == TSTypeOperatorOperator::Readonly => {
+            "Array"
+        }
         TSType::TSLiteralType(literal) => match literal.literal {
             TSLiteral::StringLiteral(_) | TSLiteral::TemplateLiteral(_) => "String",
             TSLiteral::BooleanLiteral(_) => "Boolean",
@@ -92,10 +94,10 @@ impl<'a> Compiler<'a> {
                 .is_some_and(|key| key.is_private_identifier());
             match (element, decorators_of(element).first()) {
                 (ClassElement::AccessorProperty(field), _) => {
-                    self.reject(Construct::Accessor, field.span)
+                    self.reject(Construct::Accessor, field.span);
                 }
                 (_, Some(decorator)) if is_private => {
-                    self.reject(Construct::Decorator, decorator.span)
+                    self.reject(Construct::Decorator, decorator.span);
                 }
                 _ => {}
             }
@@ -225,7 +227,7 @@ impl<'a> Compiler<'a> {
                 };
                 self.metadata(name, |compiler| match annotation {
                     None if kind == "method" && method.value.r#async => {
-                        compiler.global_class("Promise")
+                        compiler.global_class("Promise");
                     }
                     None if kind == "method" => drop(compiler.emit(Instruction::Undefined)),
                     _ => compiler.type_value(annotation),
@@ -239,7 +241,7 @@ impl<'a> Compiler<'a> {
                 self.member_key(&field.key, field.computed);
                 self.decorator_list(&field.decorators, None);
                 self.metadata("design:type", |compiler| {
-                    compiler.type_value(field.type_annotation.as_deref())
+                    compiler.type_value(field.type_annotation.as_deref());
                 });
                 "field"
             }

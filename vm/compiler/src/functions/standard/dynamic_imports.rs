@@ -41,7 +41,9 @@ impl Compiler<'_> {
     /// Emits code that pushes the promise of a file's namespace.
     pub(super) fn dynamic_import(&mut self, file: usize) {
         self.read_namespace(file);
-        let failure = self.failure_variable(file).filter(|_| self.linker.linking.is_module(file));
+        let failure = self
+            .failure_variable(file)
+            .filter(|_| self.linker.linking.is_module(file));
         self.emit(failure.map_or(Instruction::Undefined, Instruction::GetModule));
         self.operation("#imported", 2);
     }

@@ -107,6 +107,10 @@ impl<'a> Compiler<'a> {
         let is_called = match reference.map(|it| semantic.nodes().parent_kind(it.node_id())) {
             Some(AstKind::CallExpression(call)) => call.callee.span() == name.span,
             Some(AstKind::NewExpression(new)) => new.callee.span() == name.span,
+            // The constructor is chosen first, and then called through a variable.
+            Some(AstKind::AssignmentExpression(write)) => {
+                write.left.get_identifier_name().is_some() && write.right.span() == name.span
+            }
             Some(AstKind::StaticMemberExpression(member)) => {
                 matches!(member.property.name.as_str(), "apply" | "call")
             }

@@ -134,6 +134,16 @@ impl<'a> Compiler<'a> {
             self.emit(Instruction::NewObject);
             self.emit(Instruction::Null);
             self.operation("#setPrototype", 2);
+            // Code for Node.js derives paths from it while it loads.
+            let mut runtime_files = self.linker.linking.runtime_files.keys();
+            if runtime_files.any(|path| path.starts_with("node:")) {
+                let (name, key) = (
+                    self.file.source.name.replace("npm:", "node_modules/"),
+                    self.key("url"),
+                );
+                self.emit_text(format!("file:///{name}").into());
+                self.emit(Instruction::DefineProperty(key));
+            }
             self.emit(Instruction::InitModule(variable));
         }
         for statement in &program.body {

@@ -24,6 +24,12 @@ fn concat<'p>(
     arguments: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     let text = receiver_text(machine, receiver, "concat")?;
+    if machine.shares_text(text.len()) {
+        return (0..arguments.len()).try_fold(Value::Text(text), |joined, at| {
+            let part = text_argument(machine, arguments, at)?;
+            machine.concat(joined.as_text().unwrap_or(text), &part)
+        });
+    }
     let mut builder = TextBuilder::default();
     builder.push_text(machine, text)?;
     for at in 0..arguments.len() {

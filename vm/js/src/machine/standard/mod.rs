@@ -86,7 +86,7 @@ struct Rare {
     /// The first node and the index of each top-level statement that has run.
     statements: Vec<(u32, u32)>,
     builder_owner: Option<Owner>,
-    /// The arrays that this turn has prepared for `shift`.
+    /// The arrays that this turn has prepared for changes at their front.
     queues: BTreeSet<u32>,
 }
 
@@ -117,8 +117,8 @@ impl State<'_> {
         self.rare().builder_owner.get_or_insert_default()
     }
 
-    /// Records a `shift` of an array, and returns whether it is the first in this turn.
-    pub(crate) fn note_shift(&mut self, array: NodeId) -> bool {
+    /// Records a change at the front of an array, and returns whether it is the first in this turn.
+    pub(crate) fn note_queue(&mut self, array: NodeId) -> bool {
         self.rare().queues.insert(array.index())
     }
 }

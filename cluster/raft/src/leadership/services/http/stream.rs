@@ -151,7 +151,7 @@ async fn commit(
                     .any(|it| matches!(it, Outcome::Accepted(_) | Outcome::Wanted(true)));
             }
             Err(_) => {
-                tokio::time::sleep(Duration::from_millis(parts.limits.propose_retry_ms)).await
+                tokio::time::sleep(Duration::from_millis(parts.limits.propose_retry_ms)).await;
             }
         }
     }

@@ -66,16 +66,6 @@ fn shift<'p>(machine: &mut Machine<'p>, this: &Value<'p>, _: &[Value<'p>]) -> Co
         return array.set_length(machine, 0).map(|()| Value::Undefined);
     }
     let item = array.get(machine, 0)?;
-    if array.length > MOVED_PER_INSTRUCTION
-        && crate::semantics::appends_in_place(machine.semantics)
-        && array.is_plain(machine)
-    {
-        if machine.state.note_shift(array.object) {
-            machine.spend(array.length / MOVED_PER_INSTRUCTION)?;
-        }
-        machine.node_mut(array.object).slots.remove_first();
-        return array.set_length(machine, array.length - 1).map(|()| item);
-    }
     replace(machine, array, 0..1, &[])?;
     Ok(item)
 }
@@ -150,6 +140,10 @@ fn replace<'p>(
         array.length - removed.end,
     );
     let length = inserted_end + following;
+    if removed.start == 0 && removed.end + inserted_end == 1 && is_queue(machine, array) {
+        return change_first(machine, array, items.first())
+            .and_then(|()| array.set_length(machine, length));
+    }
     let moved = if inserted_end == removed.end {
         0
     } else {
@@ -181,6 +175,31 @@ fn replace<'p>(
         array.set(machine, index, *item)?;
     }
     array.set_length(machine, length)
+}
+
+/// Returns whether changing the front of an array is cheaper than moving its elements.
+fn is_queue(machine: &Machine<'_>, array: Elements) -> bool {
+    array.length > MOVED_PER_INSTRUCTION
+        && crate::semantics::appends_in_place(machine.semantics)
+        && array.is_plain(machine)
+}
+
+/// Inserts an item at the front, or removes the first one. Only the first such change in a turn copies the array.
+fn change_first<'p>(
+    machine: &mut Machine<'p>,
+    array: Elements,
+    inserted: Option<&Value<'p>>,
+) -> Result<(), Trap> {
+    if machine.state.note_queue(array.object) {
+        machine.spend(array.length / MOVED_PER_INSTRUCTION)?;
+    }
+    machine.charge(inserted.map_or(0, |_| 32))?;
+    let slots = &mut machine.node_mut(array.object).slots;
+    match inserted {
+        Some(item) => slots.push_first(Slot::from(*item)),
+        None => slots.remove_first(),
+    }
+    Ok(())
 }
 
 /// Copies a range of elements and holes to the positions from `target`.

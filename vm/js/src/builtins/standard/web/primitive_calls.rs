@@ -64,7 +64,7 @@ pub(super) fn run<'p>(
 impl<'p> Call<'_, 'p> {
     fn next_argument(&mut self) -> Value<'p> {
         self.position += 1;
-        argument(self.arguments, self.position - 1).clone()
+        *argument(self.arguments, self.position - 1)
     }
 
     pub(super) fn bytes(&mut self) -> Result<Vec<u8>, CallError> {

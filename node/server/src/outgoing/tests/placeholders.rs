@@ -1,0 +1,167 @@
+//! Tests where a placeholder is replaced with its secret.
+
+use std::sync::Mutex;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+
+use super::*;
+
+/// A server that records what it receives, and redirects `/away` to another origin.
+struct Vendor {
+    address: SocketAddr,
+    received: Arc<Mutex<String>>,
+    client: OutgoingClient,
+    _directory: tempfile::TempDir,
+}
+
+impl Vendor {
+    async fn with_rule(rule: &str) -> Vendor {
+        let (received, other) = (Arc::new(Mutex::new(String::new())), server().await);
+        let record = Arc::clone(&received);
+        let router = Router::new()
+            .route(
+                "/away",
+                any(move || async move { Redirect::temporary(&format!("http://{other}/echo")) }),
+            )
+            .fallback(
+                move |uri: Uri, headers: HeaderMap, body: String| async move {
+                    let text = format!("{uri} {headers:?} {body}");
+                    record.lock().unwrap().clone_from(&text);
+                    text
+                },
+            );
+        let (address, directory) = (serve(router).await, tempfile::tempdir().unwrap());
+        let rules = format!(
+            "[namespace.default]\nhttp = [\"{address}\", \"{other}\"]\nsecrets.bank = {{ hosts = \"{address}\"{rule} }}\n"
+        );
+        Vendor {
+            address,
+            received,
+            client: client_with_rules(&directory, &rules),
+            _directory: directory,
+        }
+    }
+
+    /// Sends a request in which `$` stands for the placeholder. Returns what the server received, or the error's code.
+    async fn send(
+        &self,
+        path: &str,
+        header: (&str, &str),
+        body: &str,
+    ) -> Result<String, &'static str> {
+        let fill = |text: &str| text.replace('$', &vm::placeholder::new("bank", "s3"));
+        let request = HttpRequest {
+            method: "POST".to_owned(),
+            headers: vec![(header.0.to_owned(), fill(header.1))],
+            body: fill(body).into(),
+            ..request(format!("http://{}{}", self.address, fill(path)))
+        };
+        let response = self
+            .client
+            .send(request)
+            .await
+            .map_err(|error| error.code())?;
+        assert!(!format!("{response:?}").contains("s3cret-text"));
+        Ok(self.received.lock().unwrap().clone())
+    }
+}
+
+const JSON: (&str, &str) = ("content-type", "application/json");
+const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded");
+
+#[tokio::test]
+async fn by_default_only_authentication_headers_get_a_secret() {
+    let vendor = Vendor::with_rule("").await;
+    for header in [
+        ("authorization", "Bearer $"),
+        ("x-api-key", "$"),
+        ("apikey", "$"),
+    ] {
+        let received = vendor.send("/", header, "").await.unwrap();
+        assert!(
+            received.contains(&format!("\"{}\"", header.1.replace('$', "s3cret-text"))),
+            "{received}"
+        );
+    }
+    let basic = BASE64.encode(format!("user:{}", vm::placeholder::new("bank", "")));
+    let received = vendor
+        .send("/", ("authorization", &format!("Basic {basic}")), "")
+        .await
+        .unwrap();
+    assert!(received.contains(&BASE64.encode("user:s3cret-text")));
+    for (path, header, body) in [
+        ("/", ("x-note", "$"), ""),
+        ("/bot$/send", JSON, ""),
+        ("/?api_key=$", JSON, ""),
+        ("/", FORM, "client_secret=$"),
+        ("/", JSON, r#"{"token":"$"}"#),
+    ] {
+        assert_eq!(
+            vendor.send(path, header, body).await,
+            Err("E-secret-place"),
+            "{path} {body}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_rule_names_further_places_but_never_free_text() {
+    let vendor =
+        Vendor::with_rule(r#", headers = ["X-Note"], fields = ["pin"], path = true"#).await;
+    for (path, header, body, is_replaced) in [
+        ("/", ("x-note", "$"), "", true),
+        ("/bot$/send", JSON, "", true),
+        ("/?a=1&pin=$", JSON, "", true),
+        ("/", FORM, "a=1&pin=$", true),
+        ("/", JSON, r#"{"pin":"$"}"#, true),
+        (
+            "/?q=$",
+            JSON,
+            r#"{"prompt":"$","pin":"is $","inner":{"pin":"$"}}"#,
+            false,
+        ),
+        ("/", ("content-type", "text/plain"), "pin=$", false),
+    ] {
+        let received = vendor.send(path, header, body).await.unwrap();
+        assert_eq!(received.contains("s3cret-text"), is_replaced, "{received}");
+    }
+    assert_eq!(
+        vendor.send("/away", FORM, "pin=$").await,
+        Err("E-secret-host")
+    );
+}
+
+#[tokio::test]
+async fn the_node_signs_only_if_the_rule_says_so() {
+    let hmac = || request("secret:bank/SHA-256/YWJj".to_owned());
+    let signed = (
+        "authorization",
+        "AWS4-HMAC-SHA256 Credential=ID/20200101/eu-west-1/s3/aws4_request, Signature=old",
+    );
+    let vendor = Vendor::with_rule("").await;
+    assert_eq!(
+        vendor.client.send(hmac()).await.unwrap_err().code(),
+        "E-secret-place"
+    );
+    assert!(
+        vendor
+            .send("/", signed, "")
+            .await
+            .unwrap()
+            .contains("Signature=old")
+    );
+
+    let vendor = Vendor::with_rule(", hmac = true, aws = true").await;
+    // From `printf abc | openssl dgst -sha256 -hmac s3cret-text`.
+    assert_eq!(
+        text(&vendor.client.send(hmac()).await.unwrap()),
+        "30a911757abca06a3c1521d8bb580aac6dc70b200effb0481ddd3b0c3229f23c"
+    );
+    let received = vendor.send("/", signed, "").await.unwrap();
+    assert!(
+        received.contains("/eu-west-1/s3/aws4_request, SignedHeaders=host;"),
+        "{received}"
+    );
+    assert!(!received.contains("20200101") && !received.contains("Signature=old"));
+}

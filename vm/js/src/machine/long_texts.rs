@@ -1,0 +1,56 @@
+//! Appends to and slices long strings without copying them, and meters that.
+
+use super::Machine;
+use super::arithmetic::TEXT_UNITS_MAX;
+use crate::data::value::Value;
+use crate::error::Trap;
+use crate::text::Text;
+
+/// The length from which sharing a string is cheaper than copying it, and the memory that each shared part takes.
+const SHARED_UNITS_MIN: usize = 256;
+const PART_BYTES: usize = 32;
+
+impl<'p> Machine<'p> {
+    /// Returns whether a string of this length is shared instead of copied.
+    #[inline]
+    pub(crate) fn shares_text(&self, units: usize) -> bool {
+        units >= SHARED_UNITS_MIN
+            && self.is_standard()
+            && crate::semantics::appends_in_place(self.semantics)
+    }
+
+    /// Concatenates without copying `left`. Only the start of a builder pays for that part.
+    #[cold]
+    pub(super) fn append_text(&mut self, left: &Text, right: &Text) -> Result<Value<'p>, Trap> {
+        let units = left.len() + right.len();
+        if right.is_empty() {
+            return Ok(self.text(left.clone()));
+        }
+        if units > TEXT_UNITS_MAX {
+            return Err(self.range_error("Invalid string length"));
+        }
+        self.heap.nodes.has_builders = true;
+        let owner = self.state.builder_owner();
+        let (text, paid) = match left.append(right, owner) {
+            Some(text) => (text, right.len()),
+            None => (left.start_builder(right, owner), units),
+        };
+        self.charge_concat(paid, PART_BYTES + (paid << u8::from(text.is_wide())))?;
+        Ok(self.text(text))
+    }
+
+    /// Returns a range of a string without copying it, if that is possible.
+    #[cold]
+    pub(crate) fn share_text(
+        &mut self,
+        text: &Text,
+        start: usize,
+        length: usize,
+    ) -> Result<Option<Value<'p>>, Trap> {
+        self.heap.nodes.has_builders = true;
+        let (part, examined) = text.share(start, length, self.state.builder_owner());
+        self.spend(examined as u64 / 8)?;
+        self.charge(3 * PART_BYTES)?;
+        Ok(part.map(|part| self.text(part)))
+    }
+}
