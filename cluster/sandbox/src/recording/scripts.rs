@@ -71,7 +71,9 @@ impl Script {
             let bytes = STANDARD
                 .decode(encoded)
                 .map_err(|error| unreadable(&error))?;
-            return Program::decode(&bytes, &Limits::default()).map_err(|error| unreadable(&error));
+            let mut limits = Limits::default();
+            limits.program_bytes *= compiler::PACKAGE_PROGRAM_FACTOR;
+            return Program::decode(&bytes, &limits).map_err(|error| unreadable(&error));
         }
         let files = self.files.iter();
         let files: BTreeMap<String, String> = files

@@ -148,16 +148,21 @@ pub fn compile_standard(
     parse::compile(&graph, errors, &NoNames, limits, true)
 }
 
-/// Compiles a file and its imports by the rules for packages, with only the built-ins of ECMAScript.
+/// Compiles a file and its imports by the rules for packages. Without `has_runtime`, it has only the VM's built-ins.
 pub fn compile_as_package(
     entry: &str,
     files: &dyn Files,
     limits: &BuildLimits,
+    has_runtime: bool,
 ) -> Result<Module, Vec<Diagnostic>> {
-    let (mut graph, import_errors) =
+    let (mut graph, mut import_errors) =
         Graph::load(entry, files, limits).map_err(|rejected| rejected.diagnostics)?;
-    graph
-        .kinds
+    let own = graph.kinds.len();
+    if has_runtime {
+        graph.edition = vm::Edition::LATEST;
+        import_errors.extend(crate::runtime::add_to(&mut graph, limits));
+    }
+    graph.kinds[..own]
         .iter_mut()
         .for_each(|kind| kind.origin = FileOrigin::Package);
     parse::compile(&graph, import_errors, &NoNames, limits, true)

@@ -45,6 +45,9 @@ use build_errors::BuildErrors;
 use expand::Expander;
 use tables::{FunctionSpec, Tables, WorkerSpec};
 
+/// How much larger a program with packages may be. It must still fit in one log entry.
+pub const PACKAGE_PROGRAM_FACTOR: u64 = 2;
+
 /// A compiled program and its lints.
 #[derive(Clone, Debug)]
 pub struct Compiled {
@@ -157,6 +160,7 @@ pub fn compile_files(
             .any(|kind| kind.origin == FileOrigin::Package)
         {
             limits = limits.for_packages();
+            limits.program_bytes *= PACKAGE_PROGRAM_FACTOR;
         }
         crate::variables::add_to(&mut graph);
         compile_graph(

@@ -20,8 +20,16 @@ const REASONS: &[Reason] = &[
         ],
     ),
     (
-        "`import(…)` always rejects",
+        "`import(…)` needs a literal, and its module runs at deploy time",
         &["/dynamic-import", "`import(…)` is not supported"],
+    ),
+    (
+        "top-level `await` does not let other modules run",
+        &["/top-level-await/"],
+    ),
+    (
+        "`Intl` lacks what its page in the manual lists, and follows Node.js 20 where that differs from the standard",
+        &["intl402/"],
     ),
     (
         "they call `eval` or the `Function` constructor indirectly",

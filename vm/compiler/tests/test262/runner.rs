@@ -95,7 +95,8 @@ pub(crate) fn run(checkout: &Path, name: &str, harness: &mut Harness<'_>) -> Ver
 }
 
 fn check(test: &Test<'_>, files: &TestFiles<'_>, harness_lines: usize) -> Result<(), String> {
-    let compiled = compile_as_package(ENTRY, files, &BuildLimits::default());
+    let needs_intl = files.name.starts_with(suite::INTL);
+    let compiled = compile_as_package(ENTRY, files, &BuildLimits::default(), needs_intl);
     let module = match (compiled, test.expected) {
         (Ok(_), Expected::SyntaxError) => return Err("expected a syntax error".to_owned()),
         (Ok(module), _) => module,

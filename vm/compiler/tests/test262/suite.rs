@@ -11,9 +11,12 @@ const SHARED_MEMORY: &str = "need shared memory";
 const REALMS: &str = "need a second realm";
 const BROWSERS: &str = "cover the syntax of Annex B or `document.all`";
 
+/// The directory of the tests of `Intl`.
+pub(crate) const INTL: &str = "intl402/";
+
 /// The directories that are excluded, each with the reason.
 const EXCLUDED_DIRECTORIES: &[(&str, &str)] = &[
-    ("intl402/", "need `Intl`"),
+    ("intl402/Temporal/", LATER),
     ("staging/", "are staged, and not yet part of the suite"),
     ("harness/", "cover the suite's own harness"),
     ("annexB/language/", BROWSERS),
