@@ -1,12 +1,13 @@
-// `node:util`.
+// `node:util`. `internal/util_formatting.ts` adds `inspect` and `format` if the program mentions them.
 
-import { format, formatWithOptions, inspect, stripVTControlCharacters } from "./internal/inspect.ts";
 import { isDeepEqual } from "./internal/deep_equal.ts";
 import { coded, invalidType, refusals, requireFunction } from "./internal/errors.ts";
 import { type Callback, host, PROMISIFY, withGlobals } from "./internal/host.ts";
 import types from "./util/types.ts";
 
 const environment = (runtime.process as { env: Record<string, string | undefined> }).env;
+
+const BY_NAME = "write its name in the script, so that the compiler includes it";
 
 function inherits(child: Callback, parent: Callback): void {
   if (parent?.prototype === undefined) throw invalidType("superCtor.prototype", "of type object", undefined);
@@ -59,7 +60,7 @@ function deprecate(original: Callback, message: string, code?: string): Callback
 function debuglog(section: string, onEnabled?: Callback): Callback {
   const patterns = (environment.NODE_DEBUG ?? "").replace(/[^\w,*]/g, "\\$&").replaceAll("*", ".*");
   const enabled = new RegExp(`^(${patterns.replaceAll(",", "|")})$`, "i").test(section);
-  const write = (...args: unknown[]): void => host.console.error(`${section.toUpperCase()} 1: ${format(...args)}`);
+  const write = (...args: unknown[]): void => host.console.error(`${section.toUpperCase()} 1: ${util.format(...args)}`);
   const log = Object.assign(enabled ? write : (): void => {}, { enabled });
   if (!onEnabled) return log;
   // The callback typically assigns to the variable that receives this function's result, so it must run later.
@@ -68,16 +69,6 @@ function debuglog(section: string, onEnabled?: Callback): Callback {
     log(...args);
   };
   return Object.assign(first, { enabled });
-}
-
-function styleText(styles: string | string[], text: string, options?: { validateStream?: boolean }): string {
-  const codes = [styles].flat().map(style => {
-    if (inspect.colors[style]) return inspect.colors[style];
-    throw coded(new TypeError(`The argument 'format' is invalid. Received '${style}'`), "ERR_INVALID_ARG_VALUE");
-  });
-  // No stream of a worker is a terminal.
-  if (options?.validateStream !== false) return text;
-  return codes.reduceRight((inner, [start, end]) => `\x1b[${start}m${inner}\x1b[${end}m`, text);
 }
 
 async function aborted(signal: AbortSignal): Promise<void> {
@@ -106,14 +97,10 @@ const legacy = {
   isRegExp: types.isRegExp,
 };
 
-export default withGlobals(
+const util: Record<string, any> = withGlobals(
   {
     ...legacy,
-    inspect,
-    format,
-    formatWithOptions,
-    stripVTControlCharacters,
-    styleText,
+    ...refusals("util", "inspect format formatWithOptions styleText stripVTControlCharacters", BY_NAME),
     types,
     inherits,
     promisify,
@@ -128,3 +115,5 @@ export default withGlobals(
   },
   "TextEncoder TextDecoder",
 );
+
+export default util;
