@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the npm packages that tests/tests/packages runs in workers.
+# Installs the npm packages that tests/tests/packages, the streaming drill and its benchmark run in workers.
 #
 #   tests/services/packages.sh [--print-path]
 #
@@ -9,7 +9,10 @@
 . "$(dirname "$0")/lib.sh"
 read_options "$@"
 
-packages=(zod@4.6.7 valibot@1.6.0 date-fns@4.4.0 lodash-es@4.18.1 decimal.js@10.6.0 ms@2.1.3 uuid@14.0.3 immer@11.2.26)
+packages=(
+  zod@4.6.7 valibot@1.6.0 date-fns@4.4.0 lodash-es@4.18.1 decimal.js@10.6.0 ms@2.1.3 uuid@14.0.3 immer@11.2.26
+  openai@6.49.0
+)
 list="$cache_dir/packages/installed.txt"
 
 have node || unavailable "Node.js is not installed"

@@ -1,0 +1,26 @@
+// The worker of streaming_agents.py: a conversation of several streamed responses.
+// @ts-expect-error: streaming_agents.py installs the package beside a copy of this file.
+import OpenAI from "openai";
+
+const client = new OpenAI();
+const retry = { attempts: 20, backoff: 200, most: 2000 };
+
+async function complete(messages, progress) {
+  let text = "";
+  for await (const chunk of await client.chat.completions.create({ model: "mock", messages, stream: true })) {
+    text += chunk.choices[0].delta.content;
+    progress.draft = text;
+  }
+  return text;
+}
+
+export const Agent = act(async (self, { config }) => {
+  const progress = state({ draft: "" });
+  const messages = [];
+  for (let round = 0; round < config.steps; round++) {
+    messages.push({ role: "user", content: `${config.agent} ${round}` });
+    messages.push({ role: "assistant", content: await step("model", () => complete(messages, progress), { retry }) });
+  }
+  // streaming_agents.py edits this line.
+  return { version: 1, texts: messages.filter(message => message.role === "assistant").map(message => message.content) };
+});
