@@ -10,7 +10,11 @@ export const expected = {
   quota: ["QuotaExceededError", 22, 5],
   secret: "Bearer troupe_secret_0_6_vendor",
   boundaries: 2,
+  loaded: [true, 0],
 };
+
+// There is no clock at deploy time.
+const [aborted, file] = [AbortSignal.abort(), new File([], "empty")];
 
 function formType(value) {
   const form = new FormData();
@@ -44,5 +48,6 @@ export async function work(pause) {
     quota: [quota.name, quota.code, quota.quota],
     secret: [...new Headers({ authorization: { secret: "vendor", prefix: "Bearer " } }).values()][0],
     boundaries: new Set([firstType, formType("a"), formType("b")]).size,
+    loaded: [aborted.aborted, file.lastModified],
   };
 }

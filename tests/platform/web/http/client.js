@@ -7,7 +7,7 @@ export const Reader = act(async (self, { config, outbox }) => {
   const stop = new AbortController();
   try {
     const response = await fetch("https://example.com/events#end", { signal: stop.signal, ...config.options });
-    send(outbox, response.status);
+    send(outbox, response.statusText);
     await sleep(config.delay ?? 0);
     if (config.whole) return await response.text();
     for await (const text of response.body.pipeThrough(new TextDecoderStream())) {

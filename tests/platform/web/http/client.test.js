@@ -46,7 +46,7 @@ test("a failure has its details in the cause", async () => {
 
 test("parts arrive in order, and the reply ends them", async () => {
   const answers = () => [batch(0, HEAD, "a"), batch(2, { base64: "ww==" }, { base64: "qQ==" }), {}];
-  expect(await read(answers())).toEqual({ texts: [200, "a", "é"], result: "end", open: 0 });
+  expect(await read(answers())).toEqual({ texts: ["OK", "a", "é"], result: "end", open: 0 });
   expect((await read(answers(), { whole: true })).result).toBe("aé");
 });
 
@@ -55,18 +55,18 @@ test.each([
   ["a second head", batch(0, HEAD, "c")],
   ["a whole response", { status: 200, body: "c" }],
 ])("%s after the head terminates the body", async (_, answer) => {
-  expect(await read([batch(0, HEAD, "a"), answer])).toEqual({ texts: [200, "a"], result: INTERRUPTED, open: 0 });
+  expect(await read([batch(0, HEAD, "a"), answer])).toEqual({ texts: ["OK", "a"], result: INTERRUPTED, open: 0 });
 });
 
 test("a late reader gets the received parts before the error", async () => {
   const { texts, result } = await read([batch(0, HEAD, "a", "b"), refuse(400, "broken")], { delay: 10_000 });
-  expect(texts).toEqual([200, "a", "b"]);
+  expect(texts).toEqual(["OK", "a", "b"]);
   expect(result[1]).toBe("terminated");
 });
 
 test("cancelling the body or aborting the signal ends the call", async () => {
   const cancelled = await read([batch(0, HEAD, "break"), batch(2, "x")]);
-  expect(cancelled).toEqual({ texts: [200, "break"], result: "end", open: 0 });
+  expect(cancelled).toEqual({ texts: ["OK", "break"], result: "end", open: 0 });
   const { result, open } = await read([batch(0, HEAD, "abort"), batch(2, "x")]);
   expect([result[0], result[1], open]).toEqual(["RangeError", "enough", 0]);
 });

@@ -1,8 +1,9 @@
 // `Blob` and `File`. Their bytes are in the heap, and are never modified, so they may be shared.
 // @globals Blob File
-// @triggers .blob
+// @triggers fetch+.blob Request+.blob Response+.blob
 
 import { joinAll } from "./bytes.ts";
+import { timeStamp } from "./clock.ts";
 import { defineInterfaces, isBufferSource, isObject, requireArguments, toChoice, toOptions, toText } from "./idl.ts";
 import { optional, required } from "./optional.ts";
 import type { ReadableStream } from "./streams.ts";
@@ -99,7 +100,7 @@ export class File extends Blob {
     requireArguments(arguments.length, 2, "File");
     super(parts ?? null, options);
     this.#name = toText(name);
-    const { lastModified = Date.now() } = toOptions(options);
+    const { lastModified = timeStamp() } = toOptions(options);
     this.#lastModified = Number.isFinite(+lastModified) ? Math.trunc(lastModified) : 0;
   }
 

@@ -1,6 +1,7 @@
 // `Event` and `EventTarget`. Targets have no parents, so an event has only one phase.
 
 import type { AbortSignal } from "./abort.ts";
+import { timeStamp } from "./clock.ts";
 import { DOMException } from "./exceptions.ts";
 import { defineConstants, isObject, requireArguments, toOptions } from "./idl.ts";
 
@@ -55,7 +56,7 @@ export function fire(target: EventTarget, event: Event): void {
 
 export class Event {
   #state: ReturnType<typeof stateOf>;
-  #timeStamp = Date.now();
+  #timeStamp = timeStamp();
 
   static {
     stateOf = event => event.#state;

@@ -1,7 +1,12 @@
 // `fetch`, which calls the `Http` service, and its classes.
 // @globals fetch Headers Request Response
-// @triggers fetch
 // @replaces fetch.ts
+//
+// Edition 1 needs this file for `fetch` itself, and for the bodies that the released classes lack.
+// @triggers fetch Request+Blob Request+File Request+FormData Request+ReadableStream Request+TransformStream
+// @triggers Response+Blob Response+File Response+FormData Response+ReadableStream Response+TransformStream
+// @triggers Request+.blob Request+.formData Request+.getReader Request+.pipeThrough Request+.pipeTo
+// @triggers Response+.blob Response+.formData Response+.getReader Response+.pipeThrough Response+.pipeTo
 
 import type { Body } from "./fetch/body.ts";
 import { send } from "./fetch/exchange.ts";
@@ -14,6 +19,8 @@ import { defineInterfaces, toOptions } from "./idl.ts";
 import { required } from "./optional.ts";
 
 export { Headers, Request, Response };
+
+const isDeploying = native("isDeploying");
 
 function start(input: unknown, options: FetchOptions): Promise<unknown> {
   const request = newRequestState(input, options);
@@ -31,6 +38,11 @@ function start(input: unknown, options: FetchOptions): Promise<unknown> {
 
 /** Resolves to a response, or to the option `otherwise` after a timeout. */
 export function fetch(input: unknown, options: FetchOptions | null = null): Promise<Response & Body> {
+  if (isDeploying()) {
+    // Unlike a rejection, this fails the deploy at the caller's line.
+    const message = "fetch cannot be used while a script is deployed; call it in a worker";
+    throw Object.assign(new TypeError(message), { code: "E0304" });
+  }
   try {
     return start(input, toOptions(options)) as Promise<Response & Body>;
   } catch (error) {

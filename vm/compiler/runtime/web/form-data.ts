@@ -1,6 +1,6 @@
 // `FormData`.
 // @globals FormData
-// @triggers .formData
+// @triggers fetch+.formData Request+.formData Response+.formData
 
 import { Blob, File } from "./blob.ts";
 import { defineInterfaces, definePairIteration, isObject, requireArguments, toText } from "./idl.ts";

@@ -3,7 +3,8 @@
 // @globals ReadableStreamBYOBReader ReadableStreamBYOBRequest ReadableStreamDefaultController
 // @globals ReadableStreamDefaultReader TransformStream TransformStreamDefaultController WritableStream
 // @globals WritableStreamDefaultController WritableStreamDefaultWriter
-// @triggers .body .stream .getReader .pipeThrough .pipeTo
+// @triggers fetch+.body Request+.body Response+.body .getReader .pipeThrough .pipeTo
+// @triggers Blob+.stream File+.stream FormData+.stream .blob+.stream .formData+.stream
 
 // The library looks for `AbortController` and `DOMException` in the global object.
 import "./events.ts";

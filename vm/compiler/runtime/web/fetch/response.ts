@@ -1,5 +1,6 @@
 // `Response`.
 
+import { edition, usesStreams } from "troupe:settings";
 import { INTERNAL, toOptions } from "../idl.ts";
 import { defineBody } from "./body.ts";
 import type { Message } from "./body.ts";
@@ -9,6 +10,7 @@ import type { HeaderTable, Headers } from "./headers.ts";
 import { copy, extract, payloadOf } from "./payload.ts";
 import { decodeBase64 } from "./protocol.ts";
 import type { Outcome } from "./protocol.ts";
+import { REASONS } from "./reasons.ts";
 import { parseUrl } from "./request.ts";
 
 interface ResponseOptions {
@@ -32,6 +34,8 @@ export interface Target {
   method: string;
 }
 
+/** In edition 1, `statusText` has always been empty. */
+const HAS_REASONS = edition >= 2 || usesStreams;
 const NULL_BODY_STATUSES = [101, 103, 204, 205, 304];
 export const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
 
@@ -50,7 +54,8 @@ function newState(options: ResponseOptions | null, hasBody: boolean): ResponseSt
 
 /** Converts a reply of `Http`, or the head of a response whose body arrives through `stream`. */
 export function receivedResponse(outcome: Outcome, request: Target, stream?: BodyStream): Response {
-  const { status = 200, statusText = "", url = request.url, body, base64 } = outcome;
+  const { status = 200, url = request.url, body, base64 } = outcome;
+  const statusText = outcome.statusText ?? ((HAS_REASONS && REASONS[status]) || "");
   const received = outcome.headers ?? {};
   const headers: HeaderTable = new Map();
   for (const given of Object.keys(received)) {
