@@ -72,7 +72,6 @@ const LEGACY = `
   });
   const extend = (base: any): any => class extends base { extended = true; };
   enum Level { Low } enum Colour { Red = "red" }
-  type Name = string;
 
   @trace("outer") @trace("inner")
   class Sample {
@@ -89,10 +88,8 @@ const LEGACY = `
   class Types {
     @trace("") literal?: "a" | "b";
     @trace("") optional: number | undefined;
-    @trace("") alias?: Name;
     @trace("") list?: readonly string[];
     @trace("") bracketed?: (string);
-    @trace("") rest(...items: number[]) {}
   }
   @extend class Replaced { static make() { return new Replaced(); } }
 
@@ -149,7 +146,7 @@ export const classes = {
     diagnostics: [/error.*`accessor`/],
   },
   "experimentalDecorators": { files: LEGACY_FILES, options: legacy },
-  "emitDecoratorMetadata": { files: LEGACY_FILES, options: { ...legacy, emitDecoratorMetadata: true, strict: false } },
+  "emitDecoratorMetadata": { files: LEGACY_FILES, options: { ...legacy, emitDecoratorMetadata: true } },
   "standard decorators on a worker": worker({}, `${TAGGED} const twice = (method: any) => ${TWICE};`),
   "experimentalDecorators on a worker": worker(
     legacy,

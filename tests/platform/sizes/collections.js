@@ -13,10 +13,13 @@ export async function work(pause) {
     if (node === COUNT / 2) await pause();
   }
   await pause();
+  for (let n = 0; n < COUNT; n++) queue.unshift(n);
+  while (queue.length > 3) queue.splice(0, 1);
+  await pause();
   const numbers = shuffled().sort((a, b) => a - b).slice(500, 505);
   await pause();
   const texts = shuffled().map(String).sort().slice(500, 505);
   await pause();
   const rows = JSON.parse(`[${'{"id":1,"name":"Zoë"},'.repeat(COUNT / 2)}null]`);
-  return [visited, numbers, texts, rows.length, rows.at(-2)];
+  return [visited, queue, numbers, texts, rows.length, rows.at(-2)];
 }

@@ -15,6 +15,12 @@ const IDIOMS = [
   () => build((text, n) => (text += `line ${n}\n`)),
   () => build((text, n) => text + n + ","),
   () => build((text, n) => `${text}${n},`),
+  () => build((text, n) => text.concat("ab", n)),
+  () => {
+    let rest = MEGABYTE, lines = 0;
+    for (; rest; lines++) rest = rest.slice(/^.*\n/.exec(rest)[0].length);
+    return `${lines}`;
+  },
   () => {
     const page = { text: "" };
     for (let n = 0; n < COUNT; n++) page.text += n < COUNT / 2 ? n : "é漢😀";

@@ -1,6 +1,7 @@
 // `Iterator` and the iterator helpers. Most share their names with methods of arrays, so the triggers name the source.
 // @globals Iterator
 // @triggers .toArray .take/1 .drop/1
+// @triggers *().map *().filter *().flatMap *().reduce *().forEach *().some *().every *().find
 // @triggers .keys().map .keys().filter .keys().flatMap .keys().reduce
 // @triggers .keys().forEach .keys().some .keys().every .keys().find
 // @triggers .values().map .values().filter .values().flatMap .values().reduce

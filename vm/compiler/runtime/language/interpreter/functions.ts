@@ -24,7 +24,12 @@ const argumentsOf: (...values: unknown[]) => IArguments = function () {
 function createArguments(frame: Frame, aliased: number[]): IArguments {
   const object = argumentsOf(...frame[ARGUMENTS]);
   for (const [at, slot] of aliased.slice(0, object.length).entries()) {
-    Object.defineProperty(object, at, { get: () => frame[slot], set: value => void (frame[slot] = value) });
+    Object.defineProperty(object, at, {
+      get: () => frame[slot],
+      set(value) {
+        frame[slot] = value;
+      },
+    });
   }
   return object;
 }
