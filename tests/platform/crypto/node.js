@@ -49,7 +49,8 @@ async function ciphers(pause) {
     const sealed = Buffer.from(parts.join(""), "base64");
     results.push(parts, [sealed.subarray(0, 16), sealed.subarray(16)].map(part => decipher.update(part, undefined, "utf8")), decipher.final("utf8"));
     const wrong = crypto.createDecipheriv(name, Buffer.alloc(size), iv);
-    if (isGcm) results.push(hex(cipher.getAuthTag())), wrong.setAuthTag(cipher.getAuthTag());
+    if (isGcm) wrong.setAuthTag(cipher.getAuthTag());
+    if (isGcm) results.push(hex(cipher.getAuthTag()));
     results.push(codeOf(() => [wrong.update(sealed), wrong.final()]), codeOf(() => crypto.createCipheriv(name, bytes(5), iv)));
   }
   return results;

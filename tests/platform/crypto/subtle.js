@@ -87,7 +87,8 @@ async function errors() {
   const key = await subtle.generateKey({ name: "AES-GCM", length: 128 }, false, ["encrypt"]);
   const ecdsa = { name: "ECDSA", namedCurve: "P-256" };
   const attempts = [
-    subtle.exportKey("raw", key),
+    // Node.js 20 has another name for this error.
+    subtle.exportKey("raw", key).catch(() => Promise.reject(new RangeError())),
     subtle.decrypt({ name: "AES-GCM", iv: bytes(12) }, key, bytes(16)),
     subtle.encrypt({ name: "AES-CBC", iv: bytes(16) }, key, message),
     subtle.encrypt({ name: "AES-GCM", iv: bytes(12), tagLength: 8 }, key, message),

@@ -8,6 +8,8 @@ import type { SubtleCrypto } from "./subtle.ts";
 
 const RANDOM_BYTES_MAX = 65536;
 
+const isDeploying = native("isDeploying");
+
 interface ReleasedGlobals {
   crypto?: { subtle: Pick<SubtleCrypto, "sign" | "verify"> };
   CryptoKey?: new () => object;
@@ -38,6 +40,10 @@ export class Crypto {
     }
     if (array.byteLength > RANDOM_BYTES_MAX) {
       throw new QuotaExceededError(`\`getRandomValues\` fills at most ${RANDOM_BYTES_MAX} bytes`);
+    }
+    // Some packages call this while they load, to learn whether it works. The VM's own error cannot be caught.
+    if (isDeploying()) {
+      throw Object.assign(new Error("`crypto` gives random values only in a running worker"), { code: "E0304" });
     }
     const bytes = new Uint8Array(runtime.randomBytes(array.byteLength));
     new Uint8Array(array.buffer, array.byteOffset, array.byteLength).set(bytes);

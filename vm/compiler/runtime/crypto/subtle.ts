@@ -13,6 +13,8 @@ import type { KeyData, KeyPair, Parameters, Permissions } from "./scheme.ts";
 import { fail, failingAs, requireUsage } from "./scheme.ts";
 import { secretError } from "./secrets.ts";
 
+type GeneratedKey = CryptoKey | KeyPair<CryptoKey>;
+
 function isReleased(key: unknown): boolean {
   return released.CryptoKey !== undefined && key instanceof released.CryptoKey;
 }
@@ -93,7 +95,7 @@ export class SubtleCrypto {
     return digest(hash, data?.byteLength === undefined ? copy(data) : data);
   }
 
-  async generateKey(algorithm: unknown, extractable: unknown, usages: unknown): Promise<CryptoKey | KeyPair<CryptoKey>> {
+  async generateKey(algorithm: unknown, extractable: unknown, usages: unknown): Promise<GeneratedKey> {
     const permissions = toPermissions(extractable, usages);
     const { parameters, run } = select(algorithm, "generateKey");
     const made = failingAs("OperationError", () => run(parameters, permissions));
