@@ -2,6 +2,7 @@
 
 import { STATUS_CODES } from "../../libraries/http-constants.cjs";
 import type { Response } from "../../web/fetch.ts";
+import type { Body } from "../../web/fetch/body.ts";
 import { toBuffer } from "./buffer.ts";
 import { coded } from "./errors.ts";
 import type { Callback } from "./host.ts";
@@ -45,7 +46,7 @@ export class IncomingMessage extends stream.Readable {
     message.statusMessage = response.statusText || (STATUS_CODES[response.status] ?? "");
     message.req = request;
     message.socket = message.connection = request.socket;
-    message.#reader = response.body?.getReader();
+    message.#reader = (response as Response & Body).body?.getReader();
     for (const [name, value] of response.headers as Iterable<[string, string]>) {
       const values = (message.headersDistinct[name] ??= []);
       values.push(value);
