@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures what repeated deploys of a script with npm packages cost on three nodes: storage, and other workers' latency.
+"""Measures what repeated deploys of a script with npm packages cost on three nodes: storage and others' latency.
 
 Each deploy changes one constant. The test fails if the deploys add more than `--megabytes` to a backup, or if a request
 to another worker takes more than `--delay` longer than the slowest one without deploys.

@@ -161,6 +161,12 @@ pub enum HttpError {
     /// The request timed out. The server may have processed it.
     #[error("no response within {} ms", .0.as_millis())]
     Deadline(Duration),
+    /// A streamed response began, but then sent nothing for too long.
+    #[error("the response sent no data for {} ms", .0.as_millis())]
+    Stalled(Duration),
+    /// A streamed response did not end in time.
+    #[error("the response did not end within {} minutes", .0.as_secs() / 60)]
+    Endless(Duration),
     /// The response's body is too large.
     #[error("the response exceeds {max} bytes")]
     TooLarge {
@@ -185,7 +191,7 @@ impl HttpError {
             | Self::NotAllowedInNamespace { .. }
             | Self::PrivateAddress { .. } => "E-http-not-allowed",
             Self::Unreachable(_) | Self::Connection(_) => "E-http-connection",
-            Self::Deadline(_) => "E-http-deadline",
+            Self::Deadline(_) | Self::Stalled(_) | Self::Endless(_) => "E-http-deadline",
             Self::TooLarge { .. } => "E-http-too-large",
             Self::Redirect(_) => "E-http-redirect",
         }
@@ -200,7 +206,10 @@ impl HttpError {
     /// Returns whether the server may have processed the request.
     #[must_use]
     pub const fn is_outcome_unknown(&self) -> bool {
-        matches!(self, Self::Connection(_) | Self::Deadline(_))
+        matches!(
+            self,
+            Self::Connection(_) | Self::Deadline(_) | Self::Stalled(_) | Self::Endless(_)
+        )
     }
 }
 

@@ -57,6 +57,13 @@ fn main() -> io::Result<()> {
 /// Builds a copy of the project, so that the checkout stays unchanged. Repeats only the steps whose inputs have changed.
 fn bundle(original: &Path, project: &Path) -> io::Result<()> {
     fs::create_dir_all(project)?;
+    // The bundler would treat the copy of a deleted file as an entry point.
+    for entry in fs::read_dir(project)? {
+        let path = entry?.path();
+        if path.extension().is_some_and(|it| it == "js") {
+            fs::remove_file(path)?;
+        }
+    }
     let mut inputs = Vec::new();
     for entry in fs::read_dir(original)? {
         inputs.push(entry?.path());

@@ -25,11 +25,15 @@ export interface Batch {
   chunks: (Outcome | Chunk)[];
 }
 
-/** Retry libraries compare the message with that of Node.js, so the details are in `cause`. */
+/**
+ * Retry libraries compare the message with that of Node.js, so the details are in `cause`. A request that the node's
+ * settings refuse has no counterpart there and must not be retried, so its message names the reason.
+ */
 export function networkError(text: "fetch failed" | "terminated", failure: Outcome): TypeError {
   const { code, message, passing = false } = failure;
   const cause = Object.assign(new Error(message), { code });
-  return Object.assign(new TypeError(text, { cause }), { code, passing });
+  const isRefused = code === "E-http-not-allowed" || code?.startsWith("E-secret");
+  return Object.assign(new TypeError(isRefused ? `${text}: ${message}` : text, { cause }), { code, passing });
 }
 
 export function decodeBase64(text: string): ArrayBuffer {

@@ -251,7 +251,7 @@ impl BatchReader {
                 Ok(Some(Ok(bytes))) => batch.extend_from_slice(&bytes),
                 Ok(end) => (self.body, self.error) = (None, end.and_then(Result::err)),
                 Err(_) if batch.is_empty() && silence < self.end => {
-                    return Err(HttpError::Deadline(self.idle));
+                    return Err(HttpError::Stalled(self.idle));
                 }
                 Err(_) => break,
             }
@@ -263,7 +263,7 @@ impl BatchReader {
             });
         }
         if Instant::now() >= self.end {
-            return Err(HttpError::Deadline(DURATION_MAX));
+            return Err(HttpError::Endless(DURATION_MAX));
         }
         match self.error.take_if(|_| batch.is_empty()) {
             Some(error) => Err(error),
