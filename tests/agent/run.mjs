@@ -35,9 +35,9 @@ if (positionals.length !== 1) {
 /** Installs a tool with a script of tests/services, and returns its path. */
 function tool(script) {
   const path = fileURLToPath(new URL(`../services/${script}`, import.meta.url));
-  const { status, stdout } = spawnSync(path, ["--print-path"], { encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] });
+  const { status, stdout } = spawnSync(path, ["--print-path"], { stdio: ["ignore", "pipe", "inherit"] });
   if (status !== 0) process.exit(status ?? 1);
-  return stdout.trim();
+  return String(stdout).trim();
 }
 
 async function freePort() {

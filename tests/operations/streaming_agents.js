@@ -21,6 +21,7 @@ export const Agent = act(async (self, { config }) => {
     messages.push({ role: "user", content: `${config.agent} ${round}` });
     messages.push({ role: "assistant", content: await step("model", () => complete(messages, progress), { retry }) });
   }
+  const texts = messages.filter(message => message.role === "assistant").map(message => message.content);
   // streaming_agents.py edits this line.
-  return { version: 1, texts: messages.filter(message => message.role === "assistant").map(message => message.content) };
+  return { version: 1, texts };
 });

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Runs agents that stream with the unmodified `openai` package on three nodes, through leader kills and a migration.
 
-Each fault happens while every agent is in the middle of a response. Every agent must finish with the text of exactly one
-response per step. The API key is a secret that some responses echo, and must be in no data directory, history, backup,
-log or trace. Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
+Each fault happens while every agent is in the middle of a response. Every agent must finish with the text of exactly
+one response per step. The API key is a secret that some responses echo, and must be in no data directory, history,
+backup, log or trace. Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
 """
 
 from __future__ import annotations

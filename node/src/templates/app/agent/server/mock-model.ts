@@ -34,7 +34,7 @@ export const mockModel = new Hono().post("/chat/completions", async c => {
 });
 
 function chooseReply(order: string | undefined, last: Message | undefined): Reply {
-  if (!order) return { text: "I am only a mock model, and all I know is refunds. Ask me to refund order 1001 or 1002." };
+  if (!order) return { text: "I am a mock model, and all I know is refunds. Ask me to refund order 1001 or 1002." };
   if (last?.role !== "tool") return { text: `Sorry to hear that. Let me look up order ${order}.`, tool: "findOrder" };
   // A tool's result is JSON, and its error is plain text.
   if (!last.content?.startsWith("{")) return { text: `That did not work. ${last.content}` };

@@ -15,7 +15,8 @@ const model = serve({ fetch: mockModel.fetch, hostname: "127.0.0.1", port: 0 }).
 await once(model, "listening");
 const args = mockArguments(`http://127.0.0.1:${(model.address() as AddressInfo).port}`);
 // `duplicate` delivers each request to the service twice.
-const env = await startTroupe<typeof workers>({ scripts: ["workers/agent.ts"], services: [Shop], args, duplicate: true });
+const options = { scripts: ["workers/agent.ts"], services: [Shop], args, duplicate: true };
+const env = await startTroupe<typeof workers>(options);
 after(() => env.close());
 
 /** Starts a conversation. `next` skips to the next update of a type. */
@@ -25,7 +26,9 @@ async function ask(text: string) {
   const updates = run.output()[Symbol.asyncIterator]();
   async function next<Type extends Update["type"]>(type: Type) {
     for (;;) {
-      const update: Update = (await updates.next()).value.value;
+      const { done, value: event } = await updates.next();
+      assert.ok(!done, "the conversation has ended");
+      const update: Update = event.value;
       if (update.type === type) return update as Extract<Update, { type: Type }>;
       assert.notEqual(update.type, "done", `expected "${type}" before ${JSON.stringify(update)}`);
     }
