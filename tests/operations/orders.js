@@ -2,7 +2,7 @@
 // @ts-expect-error: payments.py installs the package beside a copy of this file.
 import Stripe from "stripe";
 
-// @ts-expect-error: payments.py also writes the manifest that defines this variable.
+// payments.py also writes the manifest that defines this variable.
 const stripe = new Stripe("sk_test_mock", { host: "127.0.0.1", port: process.env.MOCK_PORT, protocol: "http" });
 const retry = { attempts: 20, backoff: 200, most: 2000 };
 

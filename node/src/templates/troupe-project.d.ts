@@ -4,12 +4,3 @@
 declare namespace Troupe {
   interface Project { edition: 2 }
 }
-
-// These declarations merge with those of `@types/node`, if the project has them.
-declare namespace NodeJS {
-  interface ProcessEnv { [name: string]: string | undefined }
-  interface Process { env: ProcessEnv }
-}
-
-/** In a worker, `process.env` holds the variables of the manifest. */
-declare var process: NodeJS.Process;

@@ -101,7 +101,9 @@ export function listsOf(tag) {
 
 /** Translates a relation such as `n % 10 = 2..4,9` into JavaScript. */
 function relation(source) {
-  const [, operand, negation, list] = /^(.+?) (!?)= (.+)$/.exec(source.trim());
+  const parts = /^(.+?) (!?)= (.+)$/.exec(source.trim());
+  if (!parts) throw new Error(`cannot parse the plural rule "${source}"`);
+  const [, operand, negation, list] = parts;
   const value = operand.replace("c", "e").replaceAll(" ", "");
   const tests = list.split(",").map(range => {
     const [low, high] = range.split("..");

@@ -71,6 +71,7 @@ function regions(numberings) {
 /** `existing` has a pair of each locale and its kind, and `numberings` of locales and their numbering systems. */
 export function sharedTables(existing, numberings) {
   const languages = new Set(existing.map(([tag]) => tag.split("-")[0]));
+  /** @param {[string, unknown]} entry */
   const isCommon = ([tag]) => /^(..|und)(-|$)/.test(tag) || languages.has(tag.split("-")[0]);
   const likely = Object.entries(likelySubtags);
   const { fractions } = supplemental("currencyData").currencyData;

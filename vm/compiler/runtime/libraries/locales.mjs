@@ -82,6 +82,7 @@ export function localeFiles() {
     ...defaultContent.map(tag => [tag, modern.has(ownerOf(tag)) ? "p" : "n"]),
     ...aliases.map(([alias, tag]) => [alias, modern.has(tag) ? "f" : "n"]),
   ];
+  /** @param {string[]} pair */
   const aliasFile = ([alias, tag]) => [`locales/${alias}`, `module.exports=require("./${tag}.cjs");\n`];
   const tableFile = ([name, value]) => [`intl-${name}`, `module.exports=${JSON.stringify(value)};\n`];
   const files = [...modern].map(tag => [`locales/${tag}`, localeFile(tag)]);
