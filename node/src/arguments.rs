@@ -25,15 +25,14 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum, ValueHint};
 use server::config::expand_home;
 
+pub use crate::variables::ProjectArguments;
 pub use backup::{BackupArguments, EndPauseArguments, RequestsArguments, RestoreArguments};
 pub use calls::{CallsCommand, ResolveCommand};
 pub use cancel::CancelArguments;
 pub use dead_letters::{
     DeadLetterArguments, DeadLetterFilterArguments, DeadLettersArguments, DeadLettersCommand,
 };
-pub use deploy::{
-    DeployArguments, MigrationArguments, ProjectArguments, RollbackArguments, UndeployArguments,
-};
+pub use deploy::{DeployArguments, MigrationArguments, RollbackArguments, UndeployArguments};
 pub use erase::EraseArguments;
 pub use getting_started::{DemoArguments, NewArguments};
 pub use jobs::{BatchArguments, JobsArguments, MigrateArguments, VersionsArguments};

@@ -18,8 +18,7 @@ use compiler::{Compiled, FileError, Files, Rejected};
 use server::deployment::Scripts;
 use vm::BuildLimits;
 
-use crate::arguments::ProjectArguments;
-use crate::variables::Variables;
+use crate::variables::{ProjectArguments, Variables};
 pub(crate) use project::{manifest_of, project_entries};
 
 /// The size above which a file is not read. It far exceeds every limit on scripts.

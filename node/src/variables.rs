@@ -1,10 +1,10 @@
 //! Reads the variables of `--env` and `--env-file`, and separates the secrets from those that a program may contain.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use anyhow::{Context, bail, ensure};
-
-use crate::arguments::ProjectArguments;
+use clap::Args;
 
 /// A variable is a secret if a part of its name ends with one of these.
 const SECRET_ENDINGS: [&str; 10] = [
@@ -21,6 +21,20 @@ const SECRET_ENDINGS: [&str; 10] = [
 ];
 /// The length from which a key can show its vendor's prefix, such as `sk_test_`, without helping to guess the rest.
 const PREFIXED_BYTES_MIN: usize = 24;
+
+/// Options of the commands that compile scripts.
+#[derive(Clone, Debug, Default, Args)]
+pub struct ProjectArguments {
+    /// Environment in troupe.project.json whose variables the scripts read as `process.env`
+    #[arg(long, env = "TROUPE_ENVIRONMENT", value_name = "NAME")]
+    pub environment: Option<String>,
+    /// Set a variable of `process.env`. One with a name such as API_KEY refers to the secret of that name instead
+    #[arg(long = "env", value_name = "NAME=VALUE")]
+    pub variables: Vec<String>,
+    /// Read such variables from a file. `troupe dev` reads .env by default
+    #[arg(long, value_name = "FILE")]
+    pub env_file: Option<PathBuf>,
+}
 
 /// The variables from the command line.
 #[derive(Default)]

@@ -5,21 +5,7 @@ use std::path::PathBuf;
 use api::{Accept, MigrateRequest};
 use clap::{Args, ValueHint};
 
-use super::ClientArguments;
-
-/// Options of the commands that compile scripts.
-#[derive(Clone, Debug, Default, Args)]
-pub struct ProjectArguments {
-    /// Environment in troupe.project.json whose variables the scripts read as `process.env`
-    #[arg(long, env = "TROUPE_ENVIRONMENT", value_name = "NAME")]
-    pub environment: Option<String>,
-    /// Set a variable of `process.env`. One with a name such as API_KEY refers to the secret of that name instead
-    #[arg(long = "env", value_name = "NAME=VALUE")]
-    pub variables: Vec<String>,
-    /// Read such variables from a file. `troupe dev` reads .env by default
-    #[arg(long, value_name = "FILE")]
-    pub env_file: Option<PathBuf>,
-}
+use super::{ClientArguments, ProjectArguments};
 
 /// `troupe deploy`
 #[derive(Debug, Args)]

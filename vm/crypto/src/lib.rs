@@ -3,6 +3,8 @@
 //! Every result depends only on the arguments, which include a seed if the operation is random. Every operation pays a
 //! [`Meter`] before it works, and returns an [`Error`] for bad input.
 
+#![forbid(unsafe_code)]
+
 pub mod aes;
 mod curves;
 pub mod derivation;

@@ -288,8 +288,8 @@ fn errors_refer_to_the_generated_script() {
         assert!(error.contains(&expected), "{error}");
     }
     let odd = act("Odd", |w| {
-        w.complete(w.read(w.config(), |_| apply("setImmediate", [])))
+        w.complete(w.read(w.config(), |_| apply("requestAnimationFrame", [])))
     });
     let error = odd.compile().unwrap_err().to_string();
-    assert!(error.contains("`setImmediate`"), "{error}");
+    assert!(error.contains("`requestAnimationFrame`"), "{error}");
 }

@@ -28,17 +28,14 @@ fn first(text: &str) -> (String, String, String) {
 fn unsupported_constructs_are_rejected_by_name() {
     for (text, code, word) in [
         ("const f = () => arguments[0]", "E0102", "arguments"),
-        ("await 1", "E0102", "await"),
         ("const f = () => await 1", "E0102", "await"),
-        ("@sealed class A {}", "E0102", "decorators"),
-        ("const f = () => import('./x.js')", "E0102", "import"),
+        ("class A { @Object #b = 1 }", "E0102", "decorator"),
+        ("const f = name => import(name)", "E0102", "import"),
         ("const x = import.meta.url", "E0102", "import.meta"),
         ("namespace N { export const x = 1 }", "E0102", "namespace"),
         ("export * from './x.js'", "E0120", "./x.js"),
         ("import { x } from 'node:fs'", "E0109", "node:fs"),
-        ("const x = Intl.NumberFormat", "E0103", "Intl"),
-        ("const x = new WeakRef({})", "E0103", "WeakRef"),
-        ("const x = process.env.HOME", "E0103", "process"),
+        ("const x = Atomics.add", "E0103", "Atomics"),
         ("const x = Math.nonsense(1)", "E0103", "Math.nonsense"),
         ("import { x } from './x.js'", "E0120", "./x.js"),
         ("const x = 1; x = 2", "E0105", "x"),
@@ -74,7 +71,7 @@ fn errors_suggest_an_alternative() {
 
 #[test]
 fn multiple_errors_are_reported_in_source_order() {
-    let diagnostics = errors("const a = import.meta\nclass B {}\nconst c = nothing\nIntl\n");
+    let diagnostics = errors("const a = import.meta\nclass B {}\nconst c = nothing\nAtomics\n");
     let codes: Vec<&str> = diagnostics
         .iter()
         .map(|diagnostic| diagnostic.code.code)

@@ -195,8 +195,6 @@ fn names_of_the_runtime_are_kept() {
 #[test]
 fn an_unsupported_import_names_the_chain_and_the_fix() {
     for (specifier, problem, fix) in [
-        ("node:fs", "is a module of Node", "service"),
-        ("fs/promises", "is a module of Node", "service"),
         ("./build/x.node", "is a native addon", "service"),
         (
             "@s/absent/part",

@@ -16,6 +16,8 @@ export interface Outcome {
   passing?: boolean;
 }
 
+const REFUSALS = ["E-http-not-allowed", "E-secret-host", "E-secret-place", "E-secret-unknown"];
+
 export type Chunk = string | { base64: string };
 
 /** A progress report. The first item of a response is its head, and `offset` is the index of the first of `chunks`. */
@@ -32,7 +34,7 @@ export interface Batch {
 export function networkError(text: "fetch failed" | "terminated", failure: Outcome): TypeError {
   const { code, message, passing = false } = failure;
   const cause = Object.assign(new Error(message), { code });
-  const isRefused = code === "E-http-not-allowed" || code?.startsWith("E-secret");
+  const isRefused = REFUSALS.includes(code ?? "");
   return Object.assign(new TypeError(isRefused ? `${text}: ${message}` : text, { cause }), { code, passing });
 }
 

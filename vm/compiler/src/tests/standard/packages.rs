@@ -81,8 +81,8 @@ fn require_is_lazy_and_allows_cycles() {
 #[test]
 fn a_failed_require_throws_as_in_node() {
     let text = "const code = f => { try { f() } catch (error) { return error.code } };
-        module.exports = [code(() => require('fs')), code(() => require('./' + 'x')), typeof require]";
-    assert_eq!(exported(text), "MODULE_NOT_FOUND,MODULE_NOT_FOUND,function");
+        module.exports = [code(() => require('fs').readFileSync('x')), code(() => require('./' + 'x')), typeof require]";
+    assert_eq!(exported(text), "E-unsupported,MODULE_NOT_FOUND,function");
 }
 
 #[test]
