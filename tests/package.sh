@@ -82,6 +82,7 @@ check_archive() {
     [ -s "$archive/$file" ] || fail "the archive has no $file"
   done
   grep -q '^tokio 1' "$archive/share/doc/troupe/THIRD-PARTY.txt" || fail "the notices do not name tokio"
+  grep -q '^cldr-core (npm)' "$archive/share/doc/troupe/THIRD-PARTY.txt" || fail "the notices do not name CLDR"
   [ "$("$archive/bin/troupe" --version)" = "$("$binary" --version)" ] || fail "the binary of the archive does not run"
   check_manual "$archive/share/man/man1" "$archive/bin/troupe"
   check_completions "$archive/share" zsh/site-functions

@@ -365,6 +365,9 @@ pub struct RunArguments {
     /// Seed for random numbers
     #[arg(long, value_name = "N", default_value_t = 0)]
     pub seed: u64,
+    /// Load the instance from its stored state after every wait, as a restarted node would
+    #[arg(long)]
+    pub reload: bool,
     #[command(flatten)]
     #[allow(missing_docs)]
     pub project: ProjectArguments,

@@ -3,8 +3,9 @@
 //
 //   tests/platform/run.mjs BINARY [WORD…]     the words select samples by their paths
 //
-// A sample is a file AREA/NAME.js that exports `work(pause)`. `pause()` ends the worker's turn. A sample whose result
-// Node.js 20 cannot provide also exports `expected`, and one that needs another edition than 2 exports `edition`.
+// A sample is a file AREA/NAME.js that exports `work(pause)`. `pause()` ends the worker's turn and reloads its heap.
+// A sample whose result Node.js 20 cannot provide also exports `expected`, and one that needs another edition than 2
+// exports `edition`.
 
 import { deepStrictEqual } from "node:assert";
 import { execFile } from "node:child_process";
@@ -46,7 +47,7 @@ async function compare(path) {
     import { work } from "./${path}";
     export const Sample = act(async () => JSON.stringify(await work(() => sleep(1))), { budget: 50 });`;
   writeFileSync(join(directory, "entry.js"), worker);
-  const outcome = await output(resolve(binary), "run", "entry.js");
+  const outcome = await output(resolve(binary), "run", "entry.js", "--reload");
   if (outcome.status !== "completed") throw new Error(JSON.stringify(outcome));
   deepStrictEqual(JSON.parse(outcome.result), result);
 }

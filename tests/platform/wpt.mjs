@@ -4,6 +4,7 @@
 //   tests/platform/wpt.mjs BINARY DIRECTORY [WORD…]     the words select files by their paths
 //
 // DIRECTORY is a checkout of https://github.com/web-platform-tests/wpt. wpt-exclusions.txt lists what does not apply.
+// The heap is loaded from its stored bytes between turns.
 // With VERBOSE=1, up to 100 failed subtests of each file are printed instead of four.
 // Exit code: 0 if every area passes at least 95%, 1 if not, 2 for invalid usage.
 
@@ -81,7 +82,7 @@ async function run(paths) {
   const tests = paths.map(describe).join(",\n");
   writeFileSync(join(packaged, "index.cjs"), `exports.runAll = () => require("./worker.cjs").runAll([${tests}]);`);
   const options = { cwd: directory, timeout: 600_000, maxBuffer: 1 << 26 };
-  const running = promisify(execFile)(resolve(binary), ["run", "entry.js"], options);
+  const running = promisify(execFile)(resolve(binary), ["run", "entry.js", "--reload"], options);
   const { stdout, stderr } = await running.catch(error => error);
   const last = stdout.trimEnd().split("\n").at(-1);
   const outcome = last.startsWith("{") ? JSON.parse(last) : {};

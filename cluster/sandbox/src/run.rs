@@ -31,6 +31,8 @@ pub struct RunOptions {
     pub until_ms: Option<u64>,
     /// Resource limits for turns.
     pub limits: Limits,
+    /// Whether instances are decoded from their stored bytes between turns, as after a restart.
+    pub reload: bool,
 }
 
 impl Default for RunOptions {
@@ -49,6 +51,7 @@ impl Default for RunOptions {
             seed,
             until_ms: None,
             limits,
+            reload: false,
         }
     }
 }
@@ -159,6 +162,9 @@ impl<'p> Run<'p> {
             ..Settings::default()
         };
         let mut sandbox = Sandbox::empty(settings, NoServices)?;
+        if self.options.reload {
+            sandbox.disable_cache();
+        }
         let exported = self.program.workers().filter(|worker| worker.exported);
         let names = exported.map(|worker| worker.name.as_str());
         let others: Vec<&str> = names.filter(|name| *name != self.root.name()).collect();

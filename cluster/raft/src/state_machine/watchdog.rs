@@ -313,6 +313,7 @@ mod tests {
         assert!((0..500).all(|_| !apply(&["Popular/1"], false, 0)));
         assert!((0..500).all(|_| !apply(&["Poller/1"], true, 500)));
         assert!((0..150).all(|_| !apply(&["Job/1"], true, 0)));
+        assert!(apply(&["Job/1"], true, 0));
         assert!((0..20).all(|_| apply(&["Job/1"], true, 1_000)));
         assert_eq!(watch.long_turns().unwrap().instance, address("Job/1"));
         assert!(!apply(&["Other/1", "Job/1"], true, 0));

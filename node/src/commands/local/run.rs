@@ -195,6 +195,7 @@ fn prepare(arguments: &RunArguments) -> anyhow::Result<(RunOptions, Vec<TimedMes
         seed: arguments.seed,
         until_ms: arguments.until,
         limits: limits.clone(),
+        reload: arguments.reload,
     };
     let messages = match &arguments.messages {
         Some(path) => messages(path, &limits)?,
