@@ -21,7 +21,7 @@ const REASONS: &[Reason] = &[
     ),
     (
         "`import(…)` needs a literal, and its module runs at deploy time",
-        &["/dynamic-import", "`import(…)` is not supported"],
+        &["/dynamic-import", "module-code/verify-dfs"],
     ),
     (
         "top-level `await` does not let other modules run",
