@@ -15,7 +15,7 @@ export interface Compilers {
   constructors: FunctionConstructor[];
 }
 
-/** An array of variables: a frame, or the record of a block that closures capture anew in each round of a loop. */
+/** An array of variables: a frame, or the record of a block that closures capture separately in each loop iteration. */
 export interface Holder {
   unit: Unit;
   parent: Holder | undefined;
