@@ -66,6 +66,15 @@ fn check_timeout_options(program: &vm::Program, semantics: u32) -> Result<(), Re
 /// Verifies an encoded program and extracts its metadata.
 pub(crate) fn inspect(bytes: &[u8], semantics: u32) -> Result<Inspected, Rejection> {
     let id = ProgramId(*blake3::hash(bytes).as_bytes());
+    if bytes.first() == Some(&vm::program::COMPRESSED_PROGRAM_VERSION)
+        && !vm::semantics::runs_editions(semantics)
+    {
+        let message = format!(
+            "a program of more than 16 MiB needs semantics version 5, but version {semantics} is active; finish the \
+             upgrade of all nodes and deploy again"
+        );
+        return Err(Rejection::new(codes::SEMANTICS, message));
+    }
     match script::decode(bytes) {
         Ok(program) => {
             check_semantics(program.is_standard(), program.edition(), semantics)?;

@@ -15,6 +15,8 @@ const IDIOMS = [
   () => build((text, n) => (text += `line ${n}\n`)),
   () => build((text, n) => text + n + ","),
   () => build((text, n) => `${text}${n},`),
+  () => build((text, n) => n + "," + text),
+  () => build((text, n) => `<i${n % 9}>${text}</i>`),
   () => build((text, n) => text.concat("ab", n)),
   () => {
     let rest = MEGABYTE, lines = 0;

@@ -2,7 +2,8 @@
 //!
 //! Decoding verifies the whole program, so bytes from the log or the bus never reach the interpreter unchecked.
 
-pub(crate) mod disassemble;
+pub(crate) mod compression;
+mod disassemble;
 
 use std::sync::OnceLock;
 
@@ -14,6 +15,7 @@ use crate::commands::instruction::{
 };
 use crate::commands::options::WorkerOptions;
 use crate::commands::verify;
+use bytes::Bytes;
 use js::bytecode::Code;
 use js::bytecode::standard::Standard;
 use js::bytecode::verify::VerifyError;
@@ -31,6 +33,9 @@ pub const STANDARD_PROGRAM_VERSION: u8 = 4;
 
 /// The version of a standard program that does not have the first edition. Its [`Edition`] follows the tables.
 pub const EDITION_PROGRAM_VERSION: u8 = 5;
+
+/// The version of a large program: the size of its plain encoding, followed by that encoding as an LZ4 block.
+pub const COMPRESSED_PROGRAM_VERSION: u8 = 6;
 
 /// The identity of a program: the BLAKE3 hash of its encoding.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -55,6 +60,8 @@ impl std::fmt::Debug for ProgramHash {
 pub struct Program {
     pub(crate) content: Content,
     hash: ProgramHash,
+    /// The encoding of a compressed program. Another version of the compressor might not reproduce it.
+    compressed: Option<Bytes>,
     /// Reusable memory for turns.
     pub(crate) pool: MemoryPool,
     /// The result of `with_statements`, built on first use.
@@ -105,7 +112,7 @@ pub enum ProgramError {
     TooLarge(String),
     /// The program has an unsupported format version.
     #[error(
-        "unsupported program format {found}; this version reads formats {PROGRAM_VERSION} to {EDITION_PROGRAM_VERSION}"
+        "unsupported program format {found}; this version reads formats {PROGRAM_VERSION} to {COMPRESSED_PROGRAM_VERSION}"
     )]
     Version {
         /// The version found.
@@ -137,7 +144,7 @@ impl Program {
     /// Verifies a program and computes its hash.
     pub fn new(mut content: Content, limits: &Limits) -> Result<Program, ProgramError> {
         js::bytecode::verify::verify(&mut content.code)?;
-        let bytes = encode(&content)?;
+        let bytes = compression::compress_if_large(encode(&content)?)?;
         Program::checked(content, &bytes, limits)
     }
 
@@ -200,6 +207,7 @@ impl Program {
         Ok(Program {
             content,
             hash: ProgramHash(*blake3::hash(bytes).as_bytes()),
+            compressed: compression::is_compressed(bytes).then(|| Bytes::copy_from_slice(bytes)),
             pool: MemoryPool::default(),
             with_statements: OnceLock::new(),
         })
@@ -213,6 +221,7 @@ impl Program {
             Box::new(Program {
                 content,
                 hash: self.hash,
+                compressed: self.compressed.clone(),
                 pool: MemoryPool::default(),
                 with_statements: OnceLock::new(),
             })
@@ -237,7 +246,10 @@ impl Program {
 
     /// Encodes the program as a version byte followed by the content.
     pub fn encode(&self) -> Vec<u8> {
-        encode(&self.content).expect("a verified program is encodable")
+        match &self.compressed {
+            Some(bytes) => bytes.to_vec(),
+            None => encode(&self.content).expect("a verified program is encodable"),
+        }
     }
 
     /// Decodes and verifies a program.
@@ -245,7 +257,8 @@ impl Program {
         if bytes.len() as u64 > limits.program_bytes {
             return Err(ProgramError::TooLarge(Limit::ProgramBytes.message(limits)));
         }
-        let Some((version, content)) = bytes.split_first() else {
+        let plain = compression::expand(bytes)?;
+        let Some((version, content)) = plain.split_first() else {
             return Err(ProgramError::Malformed("the input is empty".to_owned()));
         };
         if !matches!(*version, PROGRAM_VERSION..=EDITION_PROGRAM_VERSION) {

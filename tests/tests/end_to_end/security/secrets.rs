@@ -45,24 +45,61 @@ fn with_secret(directory: &Path) -> Vec<String> {
     found
 }
 
-#[test]
-fn a_secret_appears_in_no_state_log_or_backup() {
-    let server = HttpServer::start(repeat);
-    let directory = tempfile::tempdir().unwrap();
-    let own = directory.path().join("secrets");
+/// Starts a node that has the secret `bank`, with these rules for the namespace. Returns it with an admin's token.
+fn start_with_secret(directory: &Path, namespace: &str) -> (Cluster, String) {
+    let own = directory.join("secrets");
     let mut command = std::process::Command::new(troupe_binary());
     command.args(["secrets", "new"]).arg(&own);
     let token = run(command.args(["--admin", "ann"])).expect_code(0).stdout;
     let rules = std::fs::read_to_string(own.join("access.toml")).unwrap();
-    let host = server.host();
-    let table =
-        format!("[namespace.default]\nhttp = [\"{host}\"]\nsecrets = {{ bank = \"{host}\" }}\n");
-    std::fs::write(own.join("access.toml"), format!("{rules}\n{table}")).unwrap();
+    let rules = format!("{rules}\n[namespace.default]\n{namespace}\n");
+    std::fs::write(own.join("access.toml"), rules).unwrap();
     std::fs::write(own.join("bank"), SECRET).unwrap();
     let cluster = Cluster::single(&Options {
         settings: format!("secrets = {own:?}\n"),
         ..Options::default()
     });
+    (cluster, token)
+}
+
+#[test]
+fn a_worker_signs_and_verifies_with_a_secret_that_only_the_node_has() {
+    const SIGN: &str = r#""use edition 2";
+        export const Sign = act(async () => {
+          const bytes = text => new TextEncoder().encode(text), hmac = { name: "HMAC", hash: "SHA-256" };
+          const key = await crypto.subtle.importKey("raw", bytes("troupe_secret_0_4_bank"), hmac, false, ["sign", "verify"]);
+          const signature = new Uint8Array(await crypto.subtle.sign("HMAC", key, bytes("abc")));
+          const verify = text => crypto.subtle.verify("HMAC", key, signature, bytes(text));
+          return [[...signature].map(byte => byte.toString(16).padStart(2, "0")).join(""), await verify("abc"), await verify("abd")];
+        });"#;
+    let directory = tempfile::tempdir().unwrap();
+    let (cluster, token) =
+        start_with_secret(directory.path(), "secrets = { bank = { hmac = true } }");
+    let node = cluster.any().http();
+    let bearer = format!("Bearer {}", token.trim());
+    let headers = [("Authorization", bearer.as_str())];
+    let files = json!({ "files": [{ "name": "sign.js", "source": SIGN }] });
+    node.post_with("/v1/programs", &headers, &files.to_string())
+        .expect(200);
+    let run = node.post_with("/v1/workers/Sign/instances?wait=outcome", &headers, "{}");
+    // From `printf abc | openssl dgst -sha256 -hmac SECRET`.
+    let signature = "938950a25b88ca620086f40894759cf06e360ac640635f0549ca1bcae4dc6ec3";
+    assert_eq!(
+        run.body["outcome"]["result"],
+        json!([signature, true, false]),
+        "{}",
+        run.body
+    );
+    assert_eq!(with_secret(&cluster.any().data()), Vec::<String>::new());
+}
+
+#[test]
+fn a_secret_appears_in_no_state_log_or_backup() {
+    let server = HttpServer::start(repeat);
+    let directory = tempfile::tempdir().unwrap();
+    let host = server.host();
+    let rules = format!("http = [\"{host}\"]\nsecrets = {{ bank = \"{host}\" }}");
+    let (cluster, token) = start_with_secret(directory.path(), &rules);
     let node = cluster.any().http();
     let bearer = format!("Bearer {}", token.trim());
     let headers = [("Authorization", bearer.as_str())];

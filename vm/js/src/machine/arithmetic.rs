@@ -119,7 +119,7 @@ impl<'p> Machine<'p> {
 
     /// Concatenates two strings, charging memory and instructions.
     pub fn concat(&mut self, left: &Text, right: &Text) -> Result<Value<'p>, Trap> {
-        if self.shares_text(left.len()) {
+        if self.shares_text(left.len().max(right.len())) {
             return self.append_text(left, right);
         }
         let bytes = left.byte_size() + right.byte_size();
@@ -158,15 +158,12 @@ impl<'p> Machine<'p> {
         for at in from..from + parts {
             self.text_step(at, at)?;
         }
-        let first = (from..from + parts).find_map(|at| {
-            let text = self.stack[at].as_text().filter(|text| !text.is_empty())?;
-            Some((at, text))
-        });
-        if let Some((start, first)) = first.filter(|(_, first)| self.shares_text(first.len())) {
-            let mut joined = Value::Text(first);
-            for at in start + 1..from + parts {
+        let texts = (from..from + parts).filter_map(|at| self.stack[at].as_text());
+        if self.shares_text(texts.map(Text::len).max().unwrap_or(0)) {
+            let mut joined = self.stack[from];
+            for at in from + 1..from + parts {
                 if let (Some(left), Some(right)) = (joined.as_text(), self.stack[at].as_text()) {
-                    joined = self.append_text(left, right)?;
+                    joined = self.concat(left, right)?;
                 }
             }
             self.stack.set_top(from);

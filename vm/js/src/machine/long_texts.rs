@@ -1,10 +1,10 @@
-//! Appends to and slices long strings without copying them, and meters that.
+//! Concatenates and slices long strings without copying them, and meters that.
 
 use super::Machine;
 use super::arithmetic::TEXT_UNITS_MAX;
 use crate::data::value::Value;
 use crate::error::Trap;
-use crate::text::Text;
+use crate::text::{End, Text};
 
 /// The length from which sharing a string is cheaper than copying it, and the memory that each shared part takes.
 const SHARED_UNITS_MIN: usize = 256;
@@ -19,21 +19,25 @@ impl<'p> Machine<'p> {
             && crate::semantics::appends_in_place(self.semantics)
     }
 
-    /// Concatenates without copying `left`. Only the start of a builder pays for that part.
+    /// Concatenates without copying the longer string. Only the start of a builder pays for that part.
     #[cold]
     pub(super) fn append_text(&mut self, left: &Text, right: &Text) -> Result<Value<'p>, Trap> {
         let units = left.len() + right.len();
-        if right.is_empty() {
-            return Ok(self.text(left.clone()));
+        let (long, short, end) = match left.len() >= right.len() {
+            true => (left, right, End::Back),
+            false => (right, left, End::Front),
+        };
+        if short.is_empty() {
+            return Ok(self.text(long.clone()));
         }
         if units > TEXT_UNITS_MAX {
             return Err(self.range_error("Invalid string length"));
         }
         self.heap.nodes.has_builders = true;
         let owner = self.state.builder_owner();
-        let (text, paid) = match left.append(right, owner) {
-            Some(text) => (text, right.len()),
-            None => (left.start_builder(right, owner), units),
+        let (text, paid) = match long.extend(short, end, owner) {
+            Some(text) => (text, short.len()),
+            None => (long.start_builder(short, end, owner), units),
         };
         self.charge_concat(paid, PART_BYTES + (paid << u8::from(text.is_wide())))?;
         Ok(self.text(text))

@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicU32, Ordering as MemoryOrdering};
 use smallvec::SmallVec;
 use triomphe::ThinArc;
 
-pub(crate) use parts::Owner;
+pub(crate) use parts::{End, Owner};
 pub use similar::{closest, distance};
 
 /// An immutable JavaScript string.
