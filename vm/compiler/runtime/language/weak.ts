@@ -1,6 +1,9 @@
 // `WeakRef` and `FinalizationRegistry`. A result must not depend on when a node collects garbage, so a reference keeps
 // its target and no callback runs, which the standard allows.
 // @node-globals WeakRef FinalizationRegistry
+//
+// Code that copies all built-ins reads them by computed names, without testing for them.
+// @triggers Atomics+FinalizationRegistry+WeakRef
 
 import { isObject } from "./define.ts";
 

@@ -35,7 +35,7 @@ fn unsupported_constructs_are_rejected_by_name() {
         ("namespace N { export const x = 1 }", "E0102", "namespace"),
         ("export * from './x.js'", "E0120", "./x.js"),
         ("import { x } from 'node:fs'; x()", "E0109", "node:fs"),
-        ("const x = Atomics.add", "E0103", "Atomics"),
+        ("const x = SharedArrayBuffer", "E0103", "SharedArrayBuffer"),
         ("const x = Math.nonsense(1)", "E0103", "Math.nonsense"),
         ("import { x } from './x.js'; x()", "E0120", "./x.js"),
         ("const x = 1; x = 2", "E0105", "x"),
@@ -71,7 +71,7 @@ fn errors_suggest_an_alternative() {
 
 #[test]
 fn multiple_errors_are_reported_in_source_order() {
-    let diagnostics = errors("const a = import.meta\nclass B {}\nconst c = nothing\nAtomics\n");
+    let diagnostics = errors("const a = import.meta\nclass B {}\nconst c = nothing\nSharedArrayBuffer\n");
     let codes: Vec<&str> = diagnostics
         .iter()
         .map(|diagnostic| diagnostic.code.code)
