@@ -29,6 +29,7 @@ fn valid_scripts_compile_and_mistakes_do_not() {
     // An undetected mistake leaves an unused `@ts-expect-error`, which is also an error.
     assert_eq!(type_errors(&tsc, "tests/types"), "");
     assert_eq!(type_errors(&tsc, "tests/types/edition-2"), "");
+    assert_eq!(type_errors(&tsc, "tests/types/own-process"), "");
 }
 
 #[test]
