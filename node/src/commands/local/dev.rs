@@ -5,6 +5,7 @@
 mod bus;
 
 use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -20,6 +21,7 @@ use server::test_clock::TestClockMode;
 use tokio::sync::mpsc;
 use transport::Namespace;
 
+use crate::variables::Variables;
 use crate::arguments::ProjectArguments;
 use crate::arguments::{DevArguments, DevClock, Output};
 use crate::output;
@@ -102,6 +104,11 @@ async fn deploy(
     let files = &arguments.files;
     watched.watch(manifest_of(".").as_slice());
     if files.is_empty() && project_entries().is_ok_and(|entries| entries.is_empty()) {
+        // Scripts that the user deploys by hand need the secrets too.
+        match Variables::read(&with_env_file(arguments, watched)) {
+            Ok(variables) => node.egress.set_development_secrets(variables.secrets(&declared_here())),
+            Err(error) => output::error(&error),
+        }
         announce(node, Some(&[]));
         return None;
     }
@@ -165,6 +172,15 @@ fn with_env_file(arguments: &DevArguments, watched: &mut ScriptWatcher) -> Proje
     watched.watch(&[project.env_file.clone().unwrap_or_else(|| default.clone())]);
     project.env_file = project.env_file.or(default.is_file().then_some(default));
     project
+}
+
+/// Returns the variables of the current directory's manifest, if it has a valid one.
+fn declared_here() -> BTreeMap<String, String> {
+    let project = manifest_of(".").and_then(|manifest| {
+        let (directory, names) = ScriptRoot::of(&[manifest]).ok()?;
+        Project::of(names.first()?, &directory).ok()?
+    });
+    project.map(|project| project.variables).unwrap_or_default()
 }
 
 async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool) {

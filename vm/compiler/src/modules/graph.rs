@@ -130,6 +130,7 @@ impl Graph {
         if let Some(project) = Project::of(entry, files)? {
             (loader.graph.edition, loader.graph.names_edition) = (project.edition, true);
             loader.graph.variables.clone_from(&project.variables);
+            loader.resolver.node_builds.clone_from(&project.node_builds);
             loader.graph.project = Some(project);
         }
         add_variables(&mut loader.graph.variables, files.variables());

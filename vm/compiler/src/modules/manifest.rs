@@ -52,8 +52,13 @@ enum Selection<'m> {
 }
 
 impl Manifest {
-    pub(super) fn parse(text: &str) -> Result<Manifest, serde_json::Error> {
+    /// Parses a `package.json`. If its name is in `node_builds`, its `browser` field and conditions are ignored.
+    pub(super) fn parse(text: &str, node_builds: &[String]) -> Result<Manifest, serde_json::Error> {
         let mut fields: Map<String, Value> = serde_json::from_str(text)?;
+        let name = fields.get("name").and_then(Value::as_str);
+        if node_builds.iter().any(|listed| Some(&**listed) == name) {
+            remove_browser(&mut fields);
+        }
         let string = |name: &str| fields.get(name).and_then(Value::as_str).map(str::to_owned);
         let module = string("module");
         let mut manifest = Manifest {
@@ -157,6 +162,11 @@ impl Subpaths {
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {
         self.exact.keys().map(String::as_str)
     }
+}
+
+fn remove_browser(fields: &mut Map<String, Value>) {
+    fields.shift_remove("browser");
+    fields.values_mut().filter_map(Value::as_object_mut).for_each(remove_browser);
 }
 
 /// Picks the first target whose conditions hold. The JSON parser limits the depth of the recursion.

@@ -69,6 +69,8 @@ struct Manifest {
     environments: BTreeMap<String, Environment>,
     #[serde(default)]
     locales: Vec<String>,
+    #[serde(default, rename = "nodeBuilds")]
+    node_builds: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -95,6 +97,8 @@ pub struct Project {
     pub environments: Vec<String>,
     /// The locales that `Intl` supports, besides those that the scripts name.
     pub locales: Vec<String>,
+    /// The packages whose `browser` field and conditions do not apply.
+    pub node_builds: Vec<String>,
 }
 
 impl Project {
@@ -238,6 +242,7 @@ impl Manifest {
                 .map(|(name, variable)| Ok((name, variable.into_text()?)))
                 .collect::<Result<_, _>>()?,
             locales: self.locales,
+            node_builds: self.node_builds,
             environments,
         })
     }

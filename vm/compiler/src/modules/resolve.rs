@@ -81,6 +81,8 @@ type Scope = (Location, Rc<Manifest>);
 
 pub(super) struct Resolver<'f> {
     pub(super) files: &'f dyn Files,
+    /// The packages whose `browser` field and conditions do not apply.
+    pub(super) node_builds: Vec<String>,
     packages: Vec<Package>,
     texts: BTreeMap<Location, Result<Rc<str>, FileError>>,
     manifests: BTreeMap<Location, Result<Option<Rc<Manifest>>, Unresolved>>,
@@ -91,6 +93,7 @@ impl<'f> Resolver<'f> {
     pub(super) fn new(files: &'f dyn Files) -> Resolver<'f> {
         Resolver {
             files,
+            node_builds: Vec::new(),
             packages: Vec::new(),
             texts: BTreeMap::new(),
             manifests: BTreeMap::new(),
@@ -362,7 +365,7 @@ impl<'f> Resolver<'f> {
         if let Some(known) = self.manifests.get(at) {
             return known.clone();
         }
-        let parsed = self.read(at).ok().map(|text| Manifest::parse(&text));
+        let parsed = self.read(at).ok().map(|text| Manifest::parse(&text, &self.node_builds));
         let manifest = match parsed.transpose() {
             Ok(manifest) => Ok(manifest.map(Rc::new)),
             Err(error) => Err(Unresolved::Manifest(self.name(at), error.to_string())),
