@@ -118,10 +118,7 @@ impl Body {
         let marker = vm::data::tagged::TAG_PROPERTY.as_bytes();
         let may_have_tags = match &self.data {
             Some(data) => data.shape().needs_normalising,
-            None => {
-                self.bytes.contains(&marker[0])
-                    && self.bytes.windows(marker.len()).any(|part| part == marker)
-            }
+            None => memchr::memmem::find(&self.bytes, marker).is_some(),
         };
         may_have_tags
             .then(|| self.data().ok())?

@@ -3,6 +3,7 @@
 //! Decoding never panics, and allocates no more memory than the input size justifies.
 
 use bytes::Bytes;
+use lz4_flex::block::DecompressError;
 use serde::{Deserialize, Serialize};
 use transport::codec;
 pub use transport::{DecodeError, EncodeError};
@@ -39,6 +40,38 @@ pub fn encode_commands<T: Serialize>(commands: &[T]) -> Result<Bytes, EncodeErro
     Ok(encoded.slice(1..))
 }
 
+/// The first byte of a compressed entry, in place of the version. The plain size and an LZ4 block follow.
+const COMPRESSED: u8 = 0xc1;
+
+/// Smaller entries hardly shorten the write of the log, which takes whole pages.
+const COMPRESSED_BYTES_MIN: usize = 8 << 10;
+
+/// Compresses an encoded [`Entry`] if that is worthwhile. Only nodes with semantics version 5 can read the result.
+#[must_use]
+pub fn compress(entry: Bytes) -> Bytes {
+    if entry.len() < COMPRESSED_BYTES_MIN {
+        return entry;
+    }
+    let block = lz4_flex::compress_prepend_size(&entry);
+    match block.len() < entry.len() - entry.len() / 8 {
+        true => [&[COMPRESSED], &block[..]].concat().into(),
+        false => entry,
+    }
+}
+
+fn expand(compressed: &[u8]) -> Result<Vec<u8>, DecodeError> {
+    let malformed = |error: DecompressError| DecodeError::Malformed {
+        reason: error.to_string(),
+    };
+    let (bytes, block) = lz4_flex::block::uncompressed_size(compressed).map_err(malformed)?;
+    // One byte of LZ4 expands to at most 255.
+    let max = ENTRY_BYTES_MAX.min(block.len().saturating_mul(255));
+    if bytes > max {
+        return Err(DecodeError::TooLarge { bytes, max });
+    }
+    lz4_flex::decompress(block, bytes).map_err(malformed)
+}
+
 /// One entry of a shard's log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Entry {
@@ -59,8 +92,35 @@ impl Entry {
         codec::encode(self, ENTRY_BYTES_MAX)
     }
 
-    /// Decodes the output of [`Entry::encode`]. Never panics.
+    /// Decodes the output of [`Entry::encode`] or [`compress`]. Never panics.
     pub fn decode(bytes: &[u8]) -> Result<Entry, DecodeError> {
-        codec::decode(bytes, ENTRY_BYTES_MAX)
+        match bytes {
+            [COMPRESSED, compressed @ ..] => codec::decode(&expand(compressed)?, ENTRY_BYTES_MAX),
+            _ => codec::decode(bytes, ENTRY_BYTES_MAX),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_compressed_entry_decodes_to_the_same_commands_unless_it_is_damaged() {
+        let entry = |count| Entry {
+            stamp: EntryStamp::default(),
+            commands: vec![Command::Cut(7); count],
+        };
+        let (small, large) = (entry(10).encode().unwrap(), entry(20_000).encode().unwrap());
+        assert_eq!(compress(small.clone()), small);
+        let mut bytes = compress(large.clone()).to_vec();
+        assert!(bytes.len() < large.len() / 10);
+        assert_eq!(Entry::decode(&bytes).unwrap(), entry(20_000));
+        assert!((0..bytes.len()).all(|length| Entry::decode(&bytes[..length]).is_err()));
+        bytes[3] = 0x7f;
+        assert!(matches!(
+            Entry::decode(&bytes),
+            Err(DecodeError::TooLarge { .. })
+        ));
     }
 }

@@ -191,5 +191,7 @@ predicates! {
         appends_in_place,
         /// Programs can use the web platform, the built-in modules of Node.js and the option `budget`.
         has_platform,
+        /// The leader of a group of shards compresses large log entries.
+        compresses_entries,
     }
 }

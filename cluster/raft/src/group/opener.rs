@@ -137,7 +137,12 @@ impl Opener {
         repairs.end_discard(address).map_err(failed)
     }
 
-    pub(crate) fn start_proposer<P>(&self, group: &Group, time: &Arc<ShardTime>) -> Proposer<P>
+    pub(crate) fn start_proposer<P>(
+        &self,
+        group: &Group,
+        time: &Arc<ShardTime>,
+        states: Option<tokio::sync::watch::Receiver<Arc<cluster::SystemState>>>,
+    ) -> Proposer<P>
     where
         P: Protocol,
         CommitSpans: CommitObserver<P::Command>,
@@ -153,6 +158,7 @@ impl Opener {
             log: self.log.clone(),
             memory: Arc::clone(&self.memory),
             pacer: Arc::clone(&self.pacer),
+            states,
         })
     }
 

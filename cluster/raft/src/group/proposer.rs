@@ -11,11 +11,11 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::EntryStamp;
 use cluster::store::GroupId;
+use cluster::{EntryStamp, SystemState};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use super::Group;
 use crate::clock::ShardTime;
@@ -98,6 +98,8 @@ pub struct ProposerParts<C> {
     pub memory: Arc<Memory>,
     /// Schedules background work.
     pub pacer: Arc<Pacer>,
+    /// For a group of shards, the system state, which says whether all nodes can read compressed entries.
+    pub states: Option<watch::Receiver<Arc<SystemState>>>,
 }
 
 impl<P: Protocol> Proposer<P> {
@@ -352,7 +354,14 @@ async fn write<P: Protocol>(
             .entry(&cluster::entry::encode_stamp(stamp))),
         None => P::encode(stamp, commands),
     };
-    let data = data.map_err(|reason| ProposeError::Unavailable { reason })?;
+    let mut data = data.map_err(|reason| ProposeError::Unavailable { reason })?;
+    let semantics = parts
+        .states
+        .as_ref()
+        .map(|states| states.borrow().semantics);
+    if semantics.is_some_and(vm::semantics::compresses_entries) {
+        data = cluster::entry::compress(data);
+    }
     let deadline = Duration::from_millis(parts.limits.append_deadline_ms);
     let written = parts.group.write(EntryData(data), deadline).await;
     let reply = written.map_err(|error| propose_error(group, error))?;

@@ -73,7 +73,11 @@ impl ReplicaOpener {
         host.set_watch(&machine.watch);
         let group = self.groups.open(address, Arc::clone(&host)).await?;
         let proposer = ShardProposer {
-            proposer: self.groups.start_proposer(&group, &machine.time),
+            proposer: self.groups.start_proposer(
+                &group,
+                &machine.time,
+                Some(self.router.states.clone()),
+            ),
             layout,
         };
         let parts = DriverParts {

@@ -67,7 +67,7 @@ impl SystemGroup {
             .map_err(|error| ReplicaError::State(error.to_string()))?
             .map_err(|error| ReplicaError::State(error.to_string()))?;
         let group = self.groups.open(address, host).await?;
-        let proposer = self.groups.start_proposer(&group, &time);
+        let proposer = self.groups.start_proposer(&group, &time, None);
         elect_if_sole_voter(&group, self.local()).await?;
         self.replicas.set_system(LocalSystem {
             incarnation,

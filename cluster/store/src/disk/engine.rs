@@ -10,7 +10,8 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use cluster::store::{GroupId, StoreError};
 use fjall::compaction::Leveled;
-use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
+use fjall::config::CompressionPolicy;
+use fjall::{CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 
 use super::checksums::find_damage;
 use super::damage::{DamagedGroups, describe};
@@ -206,6 +207,7 @@ impl Engine {
         self.database.keyspace(name, || {
             KeyspaceCreateOptions::default()
                 .compaction_strategy(Arc::new(merging))
+                .data_block_compression_policy(CompressionPolicy::all(CompressionType::Lz4))
                 .manual_journal_persist(true)
         })
     }

@@ -4,8 +4,8 @@
 
 mod bus;
 
-use std::collections::BTreeSet;
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -21,11 +21,11 @@ use server::test_clock::TestClockMode;
 use tokio::sync::mpsc;
 use transport::Namespace;
 
-use crate::variables::Variables;
 use crate::arguments::ProjectArguments;
 use crate::arguments::{DevArguments, DevClock, Output};
 use crate::output;
 use crate::sources::{ScriptRoot, manifest_of, project_entries};
+use crate::variables::Variables;
 use compiler::modules::Project;
 
 /// The debounce time for file changes. Editors write a file in several steps.
@@ -106,7 +106,9 @@ async fn deploy(
     if files.is_empty() && project_entries().is_ok_and(|entries| entries.is_empty()) {
         // Scripts that the user deploys by hand need the secrets too.
         match Variables::read(&with_env_file(arguments, watched)) {
-            Ok(variables) => node.egress.set_development_secrets(variables.secrets(&declared_here())),
+            Ok(variables) => node
+                .egress
+                .set_development_secrets(variables.secrets(&declared_here())),
             Err(error) => output::error(&error),
         }
         announce(node, Some(&[]));

@@ -71,7 +71,8 @@ fn errors_suggest_an_alternative() {
 
 #[test]
 fn multiple_errors_are_reported_in_source_order() {
-    let diagnostics = errors("const a = import.meta\nclass B {}\nconst c = nothing\nSharedArrayBuffer\n");
+    let diagnostics =
+        errors("const a = import.meta\nclass B {}\nconst c = nothing\nSharedArrayBuffer\n");
     let codes: Vec<&str> = diagnostics
         .iter()
         .map(|diagnostic| diagnostic.code.code)

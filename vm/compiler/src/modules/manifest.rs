@@ -166,7 +166,10 @@ impl Subpaths {
 
 fn remove_browser(fields: &mut Map<String, Value>) {
     fields.shift_remove("browser");
-    fields.values_mut().filter_map(Value::as_object_mut).for_each(remove_browser);
+    fields
+        .values_mut()
+        .filter_map(Value::as_object_mut)
+        .for_each(remove_browser);
 }
 
 /// Picks the first target whose conditions hold. The JSON parser limits the depth of the recursion.

@@ -365,7 +365,10 @@ impl<'f> Resolver<'f> {
         if let Some(known) = self.manifests.get(at) {
             return known.clone();
         }
-        let parsed = self.read(at).ok().map(|text| Manifest::parse(&text, &self.node_builds));
+        let parsed = self
+            .read(at)
+            .ok()
+            .map(|text| Manifest::parse(&text, &self.node_builds));
         let manifest = match parsed.transpose() {
             Ok(manifest) => Ok(manifest.map(Rc::new)),
             Err(error) => Err(Unresolved::Manifest(self.name(at), error.to_string())),

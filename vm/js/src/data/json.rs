@@ -200,10 +200,23 @@ pub(crate) fn write_quoted(text: &Text, out: &mut Vec<u8>) {
     out.push(b'"');
 }
 
+/// Returns the position of the first byte that a JSON string must escape.
+#[inline]
+fn find_special(bytes: &[u8]) -> Option<usize> {
+    let is_special = |byte: &u8| (*byte < 32) | (*byte == b'"') | (*byte == b'\\');
+    // A block is tested without an early exit, so that the compiler uses vector instructions.
+    let is_plain = |block: &&[u8; 16]| {
+        !block
+            .iter()
+            .fold(false, |found, byte| found | is_special(byte))
+    };
+    let skipped = 16 * bytes.as_chunks().0.iter().take_while(is_plain).count();
+    Some(skipped + bytes[skipped..].iter().position(is_special)?)
+}
+
 /// Escapes ASCII, copying runs of ordinary characters at once.
 fn write_ascii(mut ascii: &[u8], out: &mut Vec<u8>) {
-    let is_special = |unit: &u8| *unit < 32 || *unit == b'"' || *unit == b'\\';
-    while let Some(at) = ascii.iter().position(is_special) {
+    while let Some(at) = find_special(ascii) {
         out.extend_from_slice(&ascii[..at]);
         match ascii[at] {
             unit @ (b'"' | b'\\') => out.extend_from_slice(&[b'\\', unit]),

@@ -4,12 +4,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use smallvec::SmallVec;
+
 use super::collector::Marker;
+use super::copies::{Copies, Location};
 use super::{Base, Class, INTRINSICS_MAX, Image, Node, Origin, Slot};
 use crate::data::value::NodeId;
 
 /// Room for the nodes of a typical turn, which saves growing the list twice.
 const CREATED_CAPACITY: usize = 16;
+const WRITTEN_CAPACITY: usize = 8;
 
 static EMPTY_BASE: Base = Base::new();
 static EMPTY_IMAGE: Image = Image::new();
@@ -25,9 +29,9 @@ pub struct Nodes<'p> {
     first_created: u32,
     created: Vec<Node>,
     /// The copies of the base and image nodes that this turn modified.
-    written: BTreeMap<u32, Node>,
-    /// One bit for each index in `written`, modulo 64, which spares most reads the lookup.
-    filter: u64,
+    written: Vec<(u32, Node)>,
+    /// The locations of the nodes in `written` and in the image's overlay.
+    copies: Copies<'p>,
     checkpoint: Option<Box<Checkpoint>>,
     /// Whether a slot may hold a string that shares its memory with a longer one.
     pub(crate) has_builders: bool,
@@ -52,13 +56,20 @@ impl<'p> Nodes<'p> {
     /// Starts a turn on an image.
     #[inline]
     pub fn new(base: &'p Base, image: &'p Image) -> Nodes<'p> {
+        let mut copies = Copies::default();
+        if !image.overlay().is_empty() {
+            copies = Copies::with_capacity(image.overlay().len() + WRITTEN_CAPACITY);
+            for (index, node) in image.overlay() {
+                copies.insert(*index, Location::Stored(node));
+            }
+        }
         Nodes {
             base,
             image,
             first_created: (base.nodes.len() + image.nodes.len()) as u32,
             created: Vec::new(),
-            written: BTreeMap::new(),
-            filter: 0,
+            written: Vec::new(),
+            copies,
             checkpoint: None,
             has_builders: false,
         }
@@ -89,29 +100,62 @@ impl<'p> Nodes<'p> {
     /// Iterates over the indices of the earlier nodes that this turn has modified, in ascending order.
     #[inline]
     pub fn written_indices(&self) -> impl Iterator<Item = u32> {
-        self.written.keys().copied()
+        let mut indices: SmallVec<[u32; WRITTEN_CAPACITY]> =
+            self.written.iter().map(|(index, _)| *index).collect();
+        indices.sort_unstable();
+        indices.into_iter()
     }
 
     /// Returns a node.
     #[inline]
     pub fn get(&self, id: NodeId) -> &Node {
-        self.local(id).unwrap_or_else(|| self.shared(id))
-    }
-
-    /// Returns a node if this turn has created or modified it.
-    #[inline]
-    pub(crate) fn local(&self, id: NodeId) -> Option<&Node> {
-        match id.index().checked_sub(self.first_created) {
-            Some(at) => self.created.get(at as usize),
-            None if self.filter & 1 << (id.index() % 64) == 0 => None,
-            None => self.written.get(&id.index()),
+        match self
+            .created
+            .get(id.index().wrapping_sub(self.first_created) as usize)
+        {
+            Some(node) => node,
+            None => self.earlier_out_of_line(id.index()),
         }
     }
 
-    /// Returns a node as it was at the start of the turn.
-    #[inline]
-    pub(crate) fn shared(&self, id: NodeId) -> &'p Node {
-        self.image.node(self.base, id).unwrap_or(&MISSING)
+    /// Like `get`, without a call, for the interpreter's fast paths.
+    #[inline(always)]
+    pub(crate) fn get_inline(&self, id: NodeId) -> &Node {
+        match self
+            .created
+            .get(id.index().wrapping_sub(self.first_created) as usize)
+        {
+            Some(node) => node,
+            None => self.earlier(id.index()),
+        }
+    }
+
+    #[inline(never)]
+    fn earlier_out_of_line(&self, index: u32) -> &Node {
+        self.earlier(index)
+    }
+
+    #[inline(always)]
+    fn earlier(&self, index: u32) -> &Node {
+        match self.copies.get(index) {
+            None => self.original(index),
+            Some(Location::Stored(node)) => node,
+            Some(Location::Written(_)) if index >= self.first_created => &MISSING,
+            Some(Location::Written(at)) => self.written.get(at).map_or(&MISSING, |(_, node)| node),
+        }
+    }
+
+    /// Returns a node of the base, or one of the image's own.
+    #[inline(always)]
+    fn original(&self, index: u32) -> &'p Node {
+        let (base, index) = (&self.base.nodes, index as usize);
+        let own = || {
+            self.image
+                .nodes
+                .get(index - base.len())
+                .map_or(&MISSING, |node| &**node)
+        };
+        base.get(index).unwrap_or_else(own)
     }
 
     /// Returns a node for modification.
@@ -124,11 +168,35 @@ impl<'p> Nodes<'p> {
         if at < self.created.len() {
             return &mut self.created[at];
         }
-        let shared = self.shared(id);
-        self.filter |= 1 << (id.index() % 64);
-        self.written
-            .entry(id.index())
-            .or_insert_with(|| shared.clone())
+        self.copy(id.index())
+    }
+
+    /// Returns this turn's copy of an earlier node.
+    #[inline(never)]
+    fn copy(&mut self, index: u32) -> &mut Node {
+        let stored = match self.copies.get(index) {
+            Some(Location::Written(at)) => return &mut self.written[at].1,
+            Some(Location::Stored(node)) => node,
+            None => self.original(index),
+        };
+        let at = self.written.len();
+        self.copies.insert(index, Location::Written(at));
+        self.written.push((index, stored.clone()));
+        &mut self.written[at].1
+    }
+
+    /// Drops this turn's copy of an earlier node.
+    fn discard(&mut self, index: u32) {
+        let Some(Location::Written(at)) = self.copies.get(index) else {
+            return;
+        };
+        self.written.swap_remove(at);
+        if let Some((moved, _)) = self.written.get(at) {
+            self.copies.insert(*moved, Location::Written(at));
+        }
+        let stored = self.image.node(self.base, NodeId::new(index, false));
+        self.copies
+            .insert(index, Location::Stored(stored.unwrap_or(&MISSING)));
     }
 
     #[cold]
@@ -137,10 +205,10 @@ impl<'p> Nodes<'p> {
             return;
         };
         if id.index() < self.first_created + checkpoint.created as u32 {
-            checkpoint
-                .saved
-                .entry(id.index())
-                .or_insert_with(|| self.local(id).cloned());
+            let is_local = id.index() >= self.first_created
+                || matches!(self.copies.get(id.index()), Some(Location::Written(_)));
+            let saved = checkpoint.saved.entry(id.index());
+            saved.or_insert_with(|| is_local.then(|| self.get(id).clone()));
         }
         self.checkpoint = Some(checkpoint);
     }
@@ -171,15 +239,16 @@ impl<'p> Nodes<'p> {
         for (index, saved) in checkpoint.saved {
             match saved {
                 Some(node) => *self.get_mut(NodeId::new(index, false)) = node,
-                None => drop(self.written.remove(&index)),
+                None => self.discard(index),
             }
         }
     }
 
     /// Undoes all changes to the base and the image, but keeps the created nodes.
     pub(crate) fn discard_writes(&mut self) {
-        self.written.clear();
-        self.filter = 0;
+        while let Some((index, _)) = self.written.last() {
+            self.discard(*index);
+        }
     }
 
     /// Returns the image after the turn, without the created nodes that are unreachable, and updates the roots. It runs
@@ -200,14 +269,12 @@ impl<'p> Nodes<'p> {
         roots: &mut [&mut NodeId],
         bytes_max: u64,
     ) -> (Image, bool) {
-        while let Some(last) = self.written.last_entry()
-            && *last.key() >= self.first_created
-        {
-            last.remove();
-        }
+        self.written
+            .retain(|(index, _)| *index < self.first_created);
+        self.written.sort_unstable_by_key(|(index, _)| *index);
         let mut marker = Marker::new(self.first_created, self.created.len());
         roots.iter().for_each(|root| marker.mark(**root));
-        for node in self.written.values() {
+        for (_, node) in &self.written {
             node.visit_slots(false, &mut |slot| marker.mark_slot(slot));
         }
         let mut has_grown = false;

@@ -67,8 +67,10 @@ impl Marker {
     /// Returns the index of a marked node that has not been scanned.
     pub(super) fn next(&mut self) -> Option<u32> {
         let index = self.pending.pop()?;
-        for value in self.weak.remove(&index).into_iter().flatten() {
-            self.mark(value);
+        if !self.weak.is_empty() {
+            for value in self.weak.remove(&index).into_iter().flatten() {
+                self.mark(value);
+            }
         }
         Some(index)
     }

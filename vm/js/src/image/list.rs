@@ -77,8 +77,16 @@ impl<T: Item> List<T> {
     }
 
     /// Returns an item.
-    #[inline]
+    #[inline(always)]
     pub fn get(&self, at: usize) -> Option<&T> {
+        match &self.0 {
+            Storage::Flat(items) => items.get(at),
+            _ => self.get_indirect(at),
+        }
+    }
+
+    #[inline(never)]
+    fn get_indirect(&self, at: usize) -> Option<&T> {
         match &self.0 {
             Storage::Flat(items) => items.get(at),
             Storage::Queue(queue) => queue.items[queue.start..].get(at),
@@ -179,20 +187,12 @@ impl<T: Item> List<T> {
     }
 
     /// Returns the items of a flat list, and the chunks of any other.
+    #[inline(always)]
     pub(super) fn parts(&self) -> (&[T], &[Arc<Chunk<T>>]) {
         match &self.0 {
             Storage::Flat(items) => (items, &[]),
             Storage::Queue(queue) => (&queue.items[queue.start..], &[]),
             Storage::Chunked(chunks) => (&[], chunks),
-        }
-    }
-
-    /// Returns the items as a slice if the list is flat, which a list of up to one chunk is.
-    #[inline]
-    pub(super) fn as_flat(&self) -> Option<&[T]> {
-        match &self.0 {
-            Storage::Flat(items) => Some(items),
-            Storage::Queue(_) | Storage::Chunked(_) => None,
         }
     }
 

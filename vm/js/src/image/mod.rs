@@ -10,6 +10,7 @@
 mod changes;
 mod codec;
 mod collector;
+mod copies;
 mod intrinsics;
 pub mod layout;
 mod list;
@@ -29,6 +30,7 @@ pub use intrinsics::{INTRINSICS_MAX, Intrinsic, IntrinsicKind};
 pub use list::{Item, List};
 pub use node::{Class, Flags, Node, Payload};
 pub use slot::{Key, Slot};
+pub(crate) use slot::{KeyRef, NAMES};
 pub use table::{Attributes, Entries, Entry, Table};
 pub use typed::{Bounds, Element};
 pub use view::{data_property, view};

@@ -1,7 +1,7 @@
 //! [`Slot`], a value as a node stores it, and [`Key`], a property key.
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use num_bigint::BigInt;
 
@@ -135,10 +135,16 @@ impl Slot {
             }
             _ => 0,
         };
-        (mix(0, word ^ word >> 32) >> 32) as u32
+        hash_word(word)
     }
 }
 
+#[inline(always)]
+pub(super) fn hash_word(word: u64) -> u32 {
+    (mix(0, word ^ word >> 32) >> 32) as u32
+}
+
+#[inline]
 fn mix(hash: u64, word: u64) -> u64 {
     (hash.rotate_left(5) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
@@ -243,7 +249,38 @@ impl From<&str> for Slot {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Key(Slot);
 
+/// A borrowed [`Key`], with which a lookup needs no reference count.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum KeyRef<'a> {
+    Index(u32),
+    /// A string that is not an array index.
+    Name(&'a Text),
+    Symbol(NodeId),
+}
+
+/// Frequent keys that are too long to be stored inline, and would otherwise be allocated and hashed for each use.
+pub(crate) struct Names {
+    pub(crate) prototype: Key,
+    pub(crate) constructor: Key,
+    pub(crate) last_index: Key,
+}
+
+pub(crate) static NAMES: LazyLock<Names> = LazyLock::new(|| Names {
+    prototype: "prototype".into(),
+    constructor: "constructor".into(),
+    last_index: "lastIndex".into(),
+});
+
 impl Key {
+    #[inline(always)]
+    pub(crate) fn borrowed(&self) -> Option<KeyRef<'_>> {
+        match &self.0 {
+            Slot::Text(name) => Some(KeyRef::Name(name)),
+            Slot::Symbol(id) => Some(KeyRef::Symbol(*id)),
+            _ => self.as_index().map(KeyRef::Index),
+        }
+    }
+
     /// Creates the key for a symbol or a private name.
     pub const fn symbol(id: NodeId) -> Key {
         Key(Slot::Symbol(id))

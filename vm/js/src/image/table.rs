@@ -4,7 +4,7 @@
 //! the one that was encoded. Only the hash index is rebuilt.
 
 use super::list::{Item, List};
-use super::slot::Slot;
+use super::slot::{KeyRef, Slot, hash_word};
 
 /// The number of entries up to which a table has neither an index nor gaps.
 const LINEAR_MAX: usize = 8;
@@ -108,12 +108,15 @@ impl Table {
         }
     }
 
+    #[inline]
     pub(super) fn of(entries: List<Entry>) -> Table {
         let mut table = Table {
             entries,
             index: None,
         };
-        table.rebuild_index();
+        if table.entries.len() > LINEAR_MAX {
+            table.rebuild_index();
+        }
         table
     }
 
@@ -142,30 +145,89 @@ impl Table {
         self.entries.iter().filter(|entry| !entry.key.is_empty())
     }
 
-    #[inline]
-    fn position(&self, key: &Slot) -> Option<usize> {
-        let has_key = |entry: &Entry| entry.key.is_same_key(key);
+    #[inline(always)]
+    fn search(
+        &self,
+        hash: impl FnOnce() -> u32,
+        is_key: impl Fn(&Slot) -> bool,
+    ) -> Option<(usize, &Entry)> {
         let Some(index) = &self.index else {
-            return match self.entries.as_flat() {
-                Some(entries) => entries.iter().position(has_key),
-                None => self.entries.iter().position(has_key),
-            };
+            // A table without an index is too short to have chunks.
+            let mut entries = self.entries.parts().0.iter().enumerate();
+            return entries.find(|(_, entry)| is_key(&entry.key));
         };
         let mask = index.buckets.len() - 1;
-        let mut at = key.key_hash() as usize & mask;
+        let mut at = hash() as usize & mask;
         loop {
             let position = index.buckets.get(at)?.checked_sub(1)? as usize;
-            if has_key(self.entries.get(position)?) {
-                return Some(position);
+            let entry = self.entries.get(position)?;
+            if is_key(&entry.key) {
+                return Some((position, entry));
             }
             at = (at + 1) & mask;
         }
     }
 
+    /// Returns a property and its position. Each kind of key has its own loop, which compares a tag and a word.
+    #[inline(always)]
+    pub(crate) fn find(&self, key: KeyRef<'_>) -> Option<(usize, &Entry)> {
+        match key {
+            KeyRef::Name(name) => {
+                let hash = || hash_word(name.hash32().into());
+                match name.short_word() {
+                    word @ Some(_) => self.search(
+                        hash,
+                        |key| matches!(key, Slot::Text(text) if text.short_word() == word),
+                    ),
+                    None => self.search(hash, |key| key.as_text() == Some(name)),
+                }
+            }
+            KeyRef::Symbol(id) => self.search(
+                || hash_word(id.identity_hash().into()),
+                |key| matches!(key, Slot::Symbol(other) if *other == id),
+            ),
+            KeyRef::Index(index) => self.find_other(&Slot::Number(index.into())),
+        }
+    }
+
+    #[inline(never)]
+    fn find_other(&self, key: &Slot) -> Option<(usize, &Entry)> {
+        self.search(|| key.key_hash(), |other| other.is_same_key(key))
+    }
+
+    #[inline(never)]
+    fn find_slot(&self, key: &Slot) -> Option<(usize, &Entry)> {
+        match key {
+            Slot::Text(name) => self.find(KeyRef::Name(name)),
+            Slot::Symbol(id) => self.find(KeyRef::Symbol(*id)),
+            _ => self.find_other(key),
+        }
+    }
+
+    #[inline]
+    fn position(&self, key: &Slot) -> Option<usize> {
+        Some(self.find_slot(key)?.0)
+    }
+
     /// Returns the entry with a key.
     #[inline]
     pub fn get(&self, key: &Slot) -> Option<&Entry> {
-        self.entries.get(self.position(key)?)
+        Some(self.find_slot(key)?.1)
+    }
+
+    /// Replaces the value at a position that `find` has returned.
+    #[inline]
+    pub(crate) fn set_at(&mut self, position: usize, value: Slot) {
+        if let Some(entry) = self.entries.get_mut(position) {
+            entry.value = value;
+        }
+    }
+
+    /// Adds an assigned property whose key is known to be new.
+    #[inline]
+    pub(crate) fn add(&mut self, key: Slot, value: Slot) {
+        let tag = u64::from(Attributes::ALL.0);
+        self.append(Entry { key, value, tag });
     }
 
     /// Returns the value of a key for modification.
@@ -197,6 +259,7 @@ impl Table {
                 index.add(entry.key.key_hash(), position);
                 self.entries.push(entry);
             }
+            None if position < LINEAR_MAX => self.entries.push(entry),
             _ => {
                 self.entries.push(entry);
                 self.rebuild_index();

@@ -13,6 +13,9 @@ use crate::error::Trap;
 use crate::limits::Limit;
 use crate::machine::host::Misuse;
 
+/// A copy of a call's arguments.
+pub(super) type Arguments<'p> = smallvec::SmallVec<[Value<'p>; 6]>;
+
 /// The fixed cost of calling a built-in, in instructions.
 pub(super) const NATIVE_INSTRUCTIONS: u64 = 5;
 
@@ -237,9 +240,9 @@ impl<'p> Machine<'p> {
         Ok(Flow::Next)
     }
 
-    /// Passes `count` values from the stack to `call`, without allocating for up to two.
+    /// Passes `count` values from the stack to `call`, without allocating for the usual counts.
     #[inline]
-    fn with_arguments(
+    pub(super) fn with_arguments(
         &mut self,
         from: usize,
         count: usize,
@@ -256,7 +259,7 @@ impl<'p> Machine<'p> {
                 call(self, &arguments)
             }
             _ => {
-                let arguments = self.stack.values(from, count).to_vec();
+                let arguments = Arguments::from_slice(self.stack.values(from, count));
                 call(self, &arguments)
             }
         }
@@ -302,6 +305,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
+    #[inline]
     pub(super) fn call_native(
         &mut self,
         native: NativeIndex,

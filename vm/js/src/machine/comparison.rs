@@ -267,9 +267,6 @@ impl<'p> Machine<'p> {
             Value::Boolean(_) => "boolean",
             Value::Number(_) => "number",
             Value::Text(_) => "string",
-            Value::Symbol(_) => "symbol",
-            Value::BigInt(_) => "bigint",
-            Value::Host(_) if self.is_standard() => "object",
             Value::Host(host) => {
                 return Err(self.host.misuse(self, *host, Misuse::Operator("typeof")));
             }

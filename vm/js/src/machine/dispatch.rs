@@ -56,6 +56,28 @@ impl<'p> Machine<'p> {
                 self.call_native_at(native, r(at), 1)?;
                 Ok(Flow::Next)
             }
+            SetProperty {
+                to,
+                object,
+                value,
+                key,
+            } => self
+                .set_property_step(r(to), r(object), key, r(value))
+                .map(|()| Flow::Next),
+            SetElement {
+                to,
+                object,
+                key,
+                value,
+            } => self
+                .set_element_step(r(to), [object, key, value].map(r))
+                .map(|()| Flow::Next),
+            GetProperty { to, object, key } => self
+                .property_step(r(to), r(object), key)
+                .map(|()| Flow::Next),
+            GetElement { to, object, key } => self
+                .element_step(r(to), r(object), r(key))
+                .map(|()| Flow::Next),
             GetPath { to, object, path } => {
                 self.path_step(r(to), r(object), path)?;
                 Ok(Flow::Next)
@@ -211,8 +233,10 @@ impl<'p> Machine<'p> {
             Integer { to, number } => self.stack[r(to)] = Value::number(f64::from(number)),
             Constant { to, constant } => self.stack[r(to)] = self.code.constant(constant),
             Move { to, from } => self.stack[r(to)] = self.stack[r(from)],
-            GetProperty { to, object, key } => self.property_step(r(to), r(object), key)?,
-            GetElement { to, object, key } => self.element_step(r(to), r(object), r(key))?,
+            GetModule { to, index } => self.stack[r(to)] = self.read_module(index)?,
+            TypeOf { to, from } => {
+                self.stack[r(to)] = super::standard::fast::type_name(self.stack[r(from)])
+            }
             GetCapture { to, capture, name } => self.get_capture(r(to), capture, name)?,
             GetCell { to, slot, name } => self.get_cell(r(to), slot, name)?,
             GetChecked { to, slot, name } => self.get_slot_checked(r(to), slot, name)?,

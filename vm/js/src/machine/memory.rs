@@ -25,11 +25,16 @@ const KEPT_MAX: usize = 4_096;
 /// The maximum number of heap chunks. Each is twice as large as the previous chunk.
 const CHUNKS: usize = 28;
 
+/// The number of strings that `share_text` remembers.
+const RECENT: usize = 256;
+
 /// The frozen data and strings of one turn, and the interpreter's reusable buffers.
 #[derive(Default)]
 pub struct Memory {
     data: Arena<Data>,
     texts: Arena<Text>,
+    /// The positions in `texts` of strings that were recently read from nodes, by the hash of their identity.
+    recent: OnceCell<Box<[Cell<u32>; RECENT]>>,
     bigints: OnceCell<Box<Arena<Arc<BigInt>>>>,
     buffers: Cell<Option<Box<Buffers>>>,
 }
@@ -93,6 +98,23 @@ impl Memory {
         self.texts.keep(text)
     }
 
+    /// Returns a string that equals `text`. A loop that reads the same strings again does not make the arena grow.
+    #[inline(never)]
+    pub(crate) fn share_text(&self, text: &Text) -> &Text {
+        let identity = text.identity();
+        let recent = self
+            .recent
+            .get_or_init(|| Box::new([const { Cell::new(0) }; RECENT]));
+        let position = &recent[(identity.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 56) as usize];
+        match self.texts.get(position.get() as usize) {
+            Some(kept) if kept.identity() == identity => kept,
+            _ => {
+                position.set(self.texts.count.get() as u32);
+                self.texts.keep(text.clone())
+            }
+        }
+    }
+
     /// Stores a BigInt until the arena is cleared.
     pub fn keep_bigint(&self, integer: Arc<BigInt>) -> &Arc<BigInt> {
         self.bigints.get_or_init(Box::default).keep(integer)
@@ -150,6 +172,15 @@ impl<T> Arena<T> {
     }
 
     /// Stores a value in a heap chunk. Chunk n starts at index `FIRST << n`.
+    #[inline]
+    fn get(&self, at: usize) -> Option<&T> {
+        let Some(chunk) = (at / FIRST).checked_ilog2() else {
+            return self.first[at % FIRST].get();
+        };
+        let cells = self.others.get()?.get(chunk as usize)?.get()?;
+        cells.get(at - (FIRST << chunk))?.get()
+    }
+
     fn keep_in_chunk(&self, at: usize, item: T) -> &T {
         let chunk = (at / FIRST).ilog2();
         let start = FIRST << chunk;

@@ -8,7 +8,7 @@ use crate::limits::Limits;
 
 /// The instructions executed, minus the offset within the current function, so straight-line code needs no update. A
 /// jump corrects the count by the instructions that it skips: down for a forward jump, up for a backward jump.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Meter {
     base: i64,
     limit: i64,
@@ -33,6 +33,16 @@ impl Meter {
         let instructions = i64::try_from(instructions).unwrap_or(i64::MAX);
         self.base = self.base.saturating_add(instructions);
         self.is_within()
+    }
+
+    /// Charges extra work only if it stays within the limit, and returns whether it does.
+    #[inline(always)]
+    pub(super) fn try_add(&mut self, instructions: u32) -> bool {
+        let fits = self.is_within_with(instructions);
+        if fits {
+            self.base += i64::from(instructions);
+        }
+        fits
     }
 
     /// Returns whether the count is within the limit.

@@ -30,9 +30,6 @@ pub(super) fn own_property<'p>(
             code.property(object.properties(), key).map(Value::of)
         }
         Value::Object(id) => code.property(&heap.object(id).properties, key).copied(),
-        Value::Node(id) => heap
-            .peek_property(id, code, key)
-            .map(|value| value.by_words()),
         value if code.links.length == Some(key) => length_of(value, heap),
         _ => None,
     }
@@ -152,7 +149,6 @@ pub(super) fn get_element<'p>(
     let found = match window[object] {
         Value::Array(id) => heap.array(id).get(at).copied(),
         Value::Frozen(Data::Array(array)) => array.items().get(at).map(Value::of),
-        Value::Node(id) => heap.peek_element(id, at).map(|value| value.by_words()),
         _ => None,
     };
     match found {

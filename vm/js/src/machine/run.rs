@@ -2,7 +2,8 @@
 //!
 //! The fast path handles frequent steps with their usual operands: numbers, strings and existing properties. It never
 //! fails or makes calls. If it cannot handle a step, it changes nothing and leaves the step to the slow path in
-//! `dispatch`. The loop itself handles script calls and returns.
+//! `dispatch`. The loop itself handles script calls and returns. It is compiled once for each object model, so that
+//! neither pays for the other's steps.
 
 use std::slice::Iter;
 
@@ -12,9 +13,11 @@ use super::calls::{Flow, NATIVE_INSTRUCTIONS};
 use super::comparison::{is_constant, truth};
 use super::frames::{Captured, Frame};
 use super::iteration::next_item;
+use super::memory::Memory;
 use super::meter::Meter;
 use super::properties::{get_element, get_path, get_property, own_property, property_is_constant};
 use super::stack::{WINDOW, Window};
+use super::standard::{Reader, State, fast};
 use super::variables::get_cell;
 use crate::bytecode::steps::{Register, Step, Steps, Target};
 use crate::bytecode::{Code, Instruction};
@@ -29,6 +32,8 @@ struct FastPath<'m, 'p> {
     window: Window<'m, 'p>,
     captured: Captured<'p>,
     heap: &'m mut Heap<'p>,
+    memory: &'p Memory,
+    state: &'m mut State<'p>,
 }
 
 /// The remaining steps of a call, and the instruction meter.
@@ -76,12 +81,25 @@ impl<'p> Machine<'p> {
         }
     }
 
+    #[inline(always)]
+    fn run_calls(
+        &mut self,
+        call: &Frame<'p>,
+        waiting: Option<u32>,
+        floor: usize,
+    ) -> Result<Value<'p>, Trap> {
+        match self.is_standard() {
+            true => self.interpret::<true>(call, waiting, floor),
+            false => self.interpret::<false>(call, waiting, floor),
+        }
+    }
+
     /// Runs from `call` until the number of frames is back at `floor`.
     ///
     /// This is a separate function so that its state stays in CPU registers. `self.frame` is updated only for the slow
     /// path. If `waiting` is set, pushing the caller's frame was deferred, because most short calls never need it.
     #[inline(never)]
-    fn run_calls(
+    fn interpret<const STANDARD: bool>(
         &mut self,
         call: &Frame<'p>,
         mut waiting: Option<u32>,
@@ -90,7 +108,7 @@ impl<'p> Machine<'p> {
         let mut call = Frame { ..*call };
         loop {
             let base = call.base as usize;
-            let step = self.run_fast(&mut call);
+            let step = self.run_fast::<STANDARD>(&mut call);
             let counted = match *step {
                 Step::Return { counted, .. }
                 | Step::ReturnAdd { counted, .. }
@@ -107,6 +125,15 @@ impl<'p> Machine<'p> {
                     call = self.call_from(call, (at, usize::from(arguments)), counted)?;
                     continue;
                 }
+                Step::CallWithReceiver { at, arguments } if STANDARD => {
+                    self.push_caller(&mut waiting);
+                    call = self.call_method_from(
+                        call,
+                        base + usize::from(at),
+                        usize::from(arguments),
+                    )?;
+                    continue;
+                }
                 _ => {
                     self.push_caller(&mut waiting);
                     self.set_current(&call);
@@ -116,7 +143,7 @@ impl<'p> Machine<'p> {
                     continue;
                 }
             };
-            let result = match self.result_of(step, base) {
+            let result = match self.result_of::<STANDARD>(step, base) {
                 Some(result) => result,
                 None => {
                     self.push_caller(&mut waiting);
@@ -152,7 +179,7 @@ impl<'p> Machine<'p> {
 
     /// Runs the fast path, and returns the first step that it cannot handle.
     #[inline(always)]
-    fn run_fast(&mut self, call: &mut Frame<'p>) -> &'p Step {
+    fn run_fast<const STANDARD: bool>(&mut self, call: &mut Frame<'p>) -> &'p Step {
         let steps = call.code;
         let rest = steps.steps[call.next as usize..].iter();
         let meter = &mut self.meter;
@@ -162,9 +189,11 @@ impl<'p> Machine<'p> {
             window: self.stack.window(call.base as usize),
             captured: call.captured,
             heap: &mut self.heap,
+            memory: self.memory,
+            state: &mut self.state,
         };
         let step = match steps.registers as usize <= WINDOW {
-            true => fast.run(),
+            true => fast.run::<STANDARD>(),
             false => fast.cursor.step(),
         };
         call.next = (steps.steps.len() - fast.cursor.rest.len()) as u32;
@@ -189,7 +218,10 @@ impl<'p> Machine<'p> {
             return opened;
         }
         self.set_current(&call);
-        if let Value::Node(_) = function {
+        if let Value::Node(id) = function {
+            if self.try_call_native((id, Value::Undefined), at, (at + 1, arguments))? {
+                return Ok(call);
+            }
             // A bound function may continue in a new frame.
             self.start_call(at, arguments, Value::Undefined)?;
             return Ok(self.suspended(0));
@@ -198,9 +230,40 @@ impl<'p> Machine<'p> {
         Ok(call)
     }
 
+    /// Like `call_from`, for `receiver function arguments…` in a standard program.
+    #[inline(always)]
+    fn call_method_from(
+        &mut self,
+        call: Frame<'p>,
+        at: usize,
+        arguments: usize,
+    ) -> Result<Frame<'p>, Trap> {
+        let (receiver, function) = (self.stack[at].by_words(), self.stack[at + 1].as_node());
+        if let Some(called) = function.and_then(|id| self.closure_of(id)) {
+            self.stack.shift_down(at, 1 + arguments);
+            self.pass_receiver(called.0, receiver, Value::Undefined);
+            let counted = call.code.origins[call.next as usize - 1].end;
+            let opened = self.open(called, at, arguments, Frame { counted, ..call });
+            if opened.is_err() {
+                self.set_current(&call);
+            }
+            return opened;
+        }
+        self.set_current(&call);
+        // The position of a callback's frame affects the memory that the stack is charged.
+        self.stack.set_known_top(at + 1 + arguments);
+        if let Some(id) = function
+            && self.try_call_native((id, receiver), at, (at + 2, arguments))?
+        {
+            return Ok(call);
+        }
+        self.call_with_receiver_at(at, arguments)?;
+        Ok(self.suspended(0))
+    }
+
     /// Fast path for the result of a return step.
     #[inline(always)]
-    fn result_of(&self, step: &Step, base: usize) -> Option<Value<'p>> {
+    fn result_of<const STANDARD: bool>(&mut self, step: &Step, base: usize) -> Option<Value<'p>> {
         let value = |register: Register| self.stack[base + usize::from(register)].by_words();
         let number = |register: Register| value(register).as_number();
         let result = match *step {
@@ -208,6 +271,14 @@ impl<'p> Machine<'p> {
             Step::ReturnAdd { left, right, .. } => number(left)? + number(right)?,
             Step::ReturnSubtract { left, right, .. } => number(left)? - number(right)?,
             Step::ReturnMultiply { left, right, .. } => number(left)? * number(right)?,
+            Step::ReturnProperty { object, key, .. } if STANDARD => {
+                let (object, key) = (value(object), &self.code.links.property_keys[key as usize]);
+                let reader = Reader {
+                    nodes: &self.heap.nodes,
+                    memory: self.memory,
+                };
+                return reader.property(&mut self.meter, object, key);
+            }
             Step::ReturnProperty { object, key, .. } => {
                 return own_property(value(object), &self.heap, self.code, key);
             }
@@ -239,10 +310,10 @@ impl<'p> Machine<'p> {
 impl<'p> FastPath<'_, 'p> {
     /// Executes steps, and returns the first one that needs the slow path.
     #[inline(always)]
-    fn run(&mut self) -> &'p Step {
+    fn run<const STANDARD: bool>(&mut self) -> &'p Step {
         loop {
             let step = self.cursor.step();
-            if !self.execute(step) {
+            if !self.execute::<STANDARD>(step) {
                 return step;
             }
         }
@@ -252,10 +323,36 @@ impl<'p> FastPath<'_, 'p> {
     /// jump.
     #[inline(always)]
     #[rustfmt::skip]
-    fn execute(&mut self, step: &'p Step) -> bool {
+    fn execute<const STANDARD: bool>(&mut self, step: &'p Step) -> bool {
         use Step::*;
         let (cursor, w, heap, code) = (&mut self.cursor, &mut self.window, &mut self.heap, self.code);
+        let read = Reader { nodes: &heap.nodes, memory: self.memory };
         match *step {
+            GetProperty { to, object, key } if STANDARD =>
+                w.set_some(to, read.property(cursor.meter, w[object], &code.links.property_keys[key as usize])),
+            GetPath { to, object, path } if STANDARD =>
+                w.set_some(to, read.path(cursor.meter, w[object], code, &cursor.steps.paths[path as usize])),
+            GetElement { to, object, key } if STANDARD =>
+                w.set_some(to, w[object].as_node().and_then(|id| read.element(cursor.meter, id, w[key]))),
+            GetCapture { to, capture, .. } if STANDARD => match self.captured {
+                Captured::Node(id) => w.set_some(to, read.capture(id, capture.into())),
+                _ => false,
+            },
+            GetCell { to, slot, .. } if STANDARD => match w[slot] {
+                Value::Variable(id) => w.set_some(to, read.variable(id)),
+                value => w.set_declared(to, value),
+            },
+            GetModule { to, index } if STANDARD => w.set_some(to, read.module(index)),
+            TypeOf { to, from } if STANDARD => w.set(to, fast::type_name(w[from])),
+            Compare(how, to, a, b) if STANDARD => w.set_known(to, fast::compare(how, w[a], w[b]), true),
+            EqualConstant(when, to, a, b) if STANDARD => w.set_known(to, fast::is_constant(w[a], code, b), when),
+            PropertyEqual(when, to, object, key, b) if STANDARD =>
+                w.set_known(to, read.property_is(cursor.meter, w[object], code, (key, b)), when),
+            JumpEqual(when, how, a, b, to) if STANDARD => cursor.jump_if(fast::equal(how, w[a], w[b]), when, to),
+            JumpEqualConstant(when, a, b, to) if STANDARD => cursor.jump_if(fast::is_constant(w[a], code, b), when, to),
+            Stack { ref instruction, height } if STANDARD =>
+                read.stack_step((w, cursor.meter, self.state), code, instruction, cursor.steps.slots + height),
+
             Jump(to) => cursor.jump(to, true),
             JumpIf(when, a, to) => cursor.jump_if(truth(w[a]), when, to),
             JumpIfNullish(when, a, to) => cursor.jump(to, w[a].is_nullish() == when),
@@ -311,6 +408,7 @@ impl<'p> FastPath<'_, 'p> {
             Call { .. } | CallMethod { .. } | CallWithReceiver { .. } | CallNative { .. } => false,
             Return { .. } => false,
             ReturnAdd { .. } | ReturnSubtract { .. } | ReturnMultiply { .. } | ReturnProperty { .. } => false,
+            GetModule { .. } | TypeOf { .. } | SetProperty { .. } | SetElement { .. } => false,
             Text { .. } | PushHandler { .. } | Stack { .. } | Statement => false,
         }
     }

@@ -130,9 +130,18 @@ impl<'p> Stack<'p> {
     /// Removes a value and shifts those above it down.
     pub(super) fn remove(&mut self, at: usize) -> Value<'p> {
         let value = self.values[at];
-        self.values[at..self.top].rotate_left(1);
         self.top -= 1;
+        self.shift_down(at, self.top - at);
         value
+    }
+
+    /// Moves the `count` values above position `to` down by one.
+    #[inline(always)]
+    pub(super) fn shift_down(&mut self, to: usize, count: usize) {
+        let values = &mut self.values[to..=to + count];
+        for at in 0..count {
+            values[at] = values[at + 1].by_words();
+        }
     }
 
     pub(super) fn extend_from_slice(&mut self, values: &[Value<'p>]) {
@@ -156,6 +165,12 @@ impl<'p> Window<'_, 'p> {
     pub(super) fn set(&mut self, to: Register, value: Value<'p>) -> bool {
         self.0[usize::from(to) % WINDOW] = value;
         true
+    }
+
+    /// Writes a value, if there is one.
+    #[inline(always)]
+    pub(super) fn set_some(&mut self, to: Register, value: Option<Value<'p>>) -> bool {
+        value.is_some_and(|value| self.set(to, value))
     }
 
     /// Writes the value of a variable. Returns false if the variable is uninitialised.

@@ -51,10 +51,7 @@ impl<'p> Captured<'p> {
                 };
                 !data.has_symbolic() && window.set(to, Value::of(data))
             }
-            Captured::Node(id) => heap
-                .peek_capture(id, at)
-                .is_some_and(|value| window.set(to, value)),
-            Captured::Nothing => false,
+            Captured::Node(_) | Captured::Nothing => false,
         }
     }
 }
@@ -69,9 +66,6 @@ pub(super) fn get_cell<'p>(
 ) -> bool {
     match window[slot] {
         Value::Cell(cell) => window.set_declared(to, *heap.cell(cell)),
-        Value::Variable(id) => heap
-            .peek_variable(id)
-            .is_some_and(|value| window.set(to, value)),
         value => window.set_declared(to, value),
     }
 }

@@ -132,6 +132,33 @@ impl Text {
         Text(Stored::Ascii(ThinArc::from_header_and_slice(hash, ascii)))
     }
 
+    /// Creates a string that does not fit inline.
+    #[inline(never)]
+    fn allocated(text: &str) -> Text {
+        if text.is_ascii() {
+            return Text::long(text.as_bytes());
+        }
+        Text::wide(
+            &text
+                .encode_utf16()
+                .collect::<SmallVec<[u16; BUFFER_UNITS]>>(),
+        )
+    }
+
+    /// Compares two strings that are not inline.
+    #[inline(never)]
+    fn has_same_units(&self, other: &Text) -> bool {
+        match (&self.0, &other.0) {
+            (Stored::Ascii(left), Stored::Ascii(right)) => {
+                std::ptr::eq(left.as_ptr(), right.as_ptr()) || left.slice == right.slice
+            }
+            (Stored::Wide(left), Stored::Wide(right)) => {
+                std::ptr::eq(left.as_ptr(), right.as_ptr()) || left.slice == right.slice
+            }
+            _ => self.len() == other.len() && self.units() == other.units(),
+        }
+    }
+
     fn wide(units: &[u16]) -> Text {
         let hash = Hash::default();
         Text(Stored::Wide(ThinArc::from_header_and_slice(hash, units)))
@@ -139,12 +166,22 @@ impl Text {
 
     /// Returns a word that two live strings share only if they are equal: the characters of an inline string, or else
     /// the address, marked with a bit that no ASCII byte has.
+    #[inline]
     pub(crate) fn identity(&self) -> u64 {
         match &self.0 {
             Stored::Short(short) => short.word(),
             Stored::Ascii(ascii) => ascii.as_ptr().addr() as u64 | 1 << 63,
             Stored::Wide(wide) => wide.as_ptr().addr() as u64 | 1 << 63,
             Stored::Part(part) => Arc::as_ptr(part).addr() as u64 | 1 << 63,
+        }
+    }
+
+    /// Returns the characters of an inline string as one word.
+    #[inline(always)]
+    pub(crate) fn short_word(&self) -> Option<u64> {
+        match self.0 {
+            Stored::Short(short) => Some(short.word()),
+            _ => None,
         }
     }
 
@@ -359,7 +396,7 @@ impl Text {
     /// Converts it to UTF-8, replacing lone surrogates with U+FFFD.
     pub fn to_string_lossy(&self) -> String {
         match self.units() {
-            Units::Ascii(ascii) => String::from_utf8_lossy(ascii).into_owned(),
+            Units::Ascii(_) => self.as_ascii().unwrap_or_default().to_owned(),
             Units::Wide(wide) => String::from_utf16_lossy(wide),
         }
     }
@@ -401,11 +438,18 @@ fn index_of_digits(ascii: &[u8]) -> Option<u32> {
 }
 
 impl Hash {
+    #[inline]
     fn get_or_of(&self, units: impl Iterator<Item = u16>) -> u32 {
         let known = self.0.load(MemoryOrdering::Relaxed);
         if known != 0 {
-            return known;
+            known
+        } else {
+            self.compute(units)
         }
+    }
+
+    #[cold]
+    fn compute(&self, units: impl Iterator<Item = u16>) -> u32 {
         let step = |hash: u32, unit: u16| {
             (hash ^ u32::from(unit))
                 .wrapping_mul(0x0100_0193)
@@ -418,11 +462,13 @@ impl Hash {
 }
 
 impl From<&str> for Text {
+    /// Inlined, so that a short literal becomes a constant.
+    #[inline]
     fn from(text: &str) -> Text {
-        Text::from_ascii(text.as_bytes()).unwrap_or_else(|| {
-            let units: SmallVec<[u16; BUFFER_UNITS]> = text.encode_utf16().collect();
-            Text::wide(&units)
-        })
+        match Short::new(text.as_bytes()) {
+            Some(short) => Text(Stored::Short(short)),
+            None => Text::allocated(text),
+        }
     }
 }
 
@@ -433,20 +479,11 @@ impl From<String> for Text {
 }
 
 impl PartialEq for Text {
-    #[inline]
+    #[inline(always)]
     fn eq(&self, other: &Text) -> bool {
-        match (&self.0, &other.0) {
-            (Stored::Short(left), Stored::Short(right)) => left.word() == right.word(),
-            (Stored::Ascii(left), Stored::Ascii(right)) => {
-                std::ptr::eq(left.as_ptr(), right.as_ptr()) || left.slice == right.slice
-            }
-            (Stored::Wide(left), Stored::Wide(right)) => {
-                std::ptr::eq(left.as_ptr(), right.as_ptr()) || left.slice == right.slice
-            }
-            (Stored::Part(_), _) | (_, Stored::Part(_)) => {
-                self.len() == other.len() && self.units() == other.units()
-            }
-            _ => false,
+        match (self.short_word(), other.short_word()) {
+            (None, None) => self.has_same_units(other),
+            (left, right) => left == right,
         }
     }
 }
@@ -460,7 +497,11 @@ impl Default for Text {
 }
 
 impl PartialEq<str> for Text {
+    #[inline]
     fn eq(&self, other: &str) -> bool {
+        if let Some(short) = Short::new(other.as_bytes()) {
+            return self.short_word() == Some(short.word());
+        }
         match self.units() {
             Units::Ascii(ascii) => *ascii == *other.as_bytes(),
             Units::Wide(wide) => wide.iter().copied().eq(other.encode_utf16()),

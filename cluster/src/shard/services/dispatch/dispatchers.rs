@@ -28,7 +28,7 @@ pub(super) struct Dispatcher {
     pub(super) window: BTreeMap<u64, MessageId>,
     /// The per-host queues of the `Http` service: for ordinary requests, and for those that may take minutes.
     hosts: Option<[HostQueues; 2]>,
-    /// All ready requests outside the window, if they are known to be few. This saves a scan of the store per request.
+    /// All ready requests outside the window and `hosts`, if they are known to be few. This saves a scan of the store per request.
     queued: Option<BTreeMap<u64, MessageId>>,
     pub(super) changed: bool,
 }
@@ -149,13 +149,22 @@ impl Dispatcher {
         let Some([short, long]) = &mut self.hosts else {
             return Ok(fresh);
         };
-        let from = keys::request_ready(
-            self.record.slot,
-            short.next_number().max(long.next_number()),
-        );
-        let until = keys::request_ready(self.record.slot, u64::MAX);
-        for (key, bytes) in crate::shard::scan_range(store, from, &until)? {
-            let id: MessageId = decode(&key, &bytes)?;
+        let ready = match self.queued.replace(BTreeMap::new()) {
+            Some(queued) => queued,
+            None => {
+                let from = keys::request_ready(
+                    self.record.slot,
+                    short.next_number().max(long.next_number()),
+                );
+                let until = keys::request_ready(self.record.slot, u64::MAX);
+                let pairs = crate::shard::scan_range(store, from, &until)?;
+                let decoded = pairs
+                    .iter()
+                    .map(|(key, bytes)| Ok((number_of(key)?, decode(key, bytes)?)));
+                decoded.collect::<Result<_, ShardError>>()?
+            }
+        };
+        for (number, id) in ready {
             if let Some(request) = query::calls::request(store, id)? {
                 let request = request.message.body.data().unwrap_or_default();
                 let hosts = if is_long_request(&request) {
@@ -163,7 +172,7 @@ impl Dispatcher {
                 } else {
                     &mut *short
                 };
-                hosts.add(number_of(&key)?, id, &request);
+                hosts.add(number, id, &request);
             }
         }
         while let Some((number, id)) = (short

@@ -15,7 +15,7 @@ use crate::data::value::Value;
 use crate::data::{Data, ErrorKind, PropertyTable};
 use crate::error::Trap;
 use crate::heap::ObjectKind;
-use crate::image::{Attributes, Intrinsic, Key, Payload, Slot};
+use crate::image::{Attributes, Intrinsic, NAMES, Payload, Slot};
 use crate::machine::natives::Family;
 use crate::machine::{Machine, is_truthy};
 use crate::regex::{Flags, RegExpData};
@@ -190,7 +190,7 @@ pub(super) fn last_index<'p>(
 ) -> Result<f64, Trap> {
     let index = match expression {
         Value::Frozen(Data::RegExp(expression)) => machine.frozen_last_index(expression),
-        Value::Node(object) => machine.get(*object, "lastIndex")?,
+        Value::Node(object) => machine.get_by(*object, &NAMES.last_index)?,
         expression => machine.property(expression, &Text::from("lastIndex"))?,
     };
     Ok(machine.to_integer(&index)?.clamp(0.0, LENGTH_MAX))
@@ -207,12 +207,12 @@ pub(super) fn set_last_index<'p>(
         return machine.set_property(expression, &Text::from("lastIndex"), index);
     };
     // Any write to a module's object is stored in the instance, so a write that changes nothing is skipped.
-    let key = Key::from("lastIndex");
+    let key = &NAMES.last_index;
     let current = machine.node(object).properties.get(key.slot());
     match current.is_some_and(|entry| {
         entry.attributes() == Attributes::WRITABLE && entry.value == Slot::from(index)
     }) {
         true => Ok(()),
-        false => machine.set(object, key, index),
+        false => machine.set_by(object, key, index),
     }
 }

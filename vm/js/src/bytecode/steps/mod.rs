@@ -238,6 +238,28 @@ pub(crate) enum Step {
         key: Register,
     },
 
+    // Standard programs only.
+    GetModule {
+        to: Register,
+        index: u32,
+    },
+    TypeOf {
+        to: Register,
+        from: Register,
+    },
+    /// `to` is the register of the first operand's stack height.
+    SetProperty {
+        to: Register,
+        object: Register,
+        value: Register,
+        key: u32,
+    },
+    SetElement {
+        to: Register,
+        object: Register,
+        key: Register,
+        value: Register,
+    },
     Jump(Target),
     // Conditional jumps. Fields: the condition value that causes the jump, the operands and the target.
     JumpIf(bool, Register, Target),
@@ -542,7 +564,7 @@ impl Step {
         })
     }
 
-    /// Returns false for calls, returns, handlers and stack instructions.
+    /// Returns whether the step may be part of a loop condition that is duplicated.
     fn is_plain(self) -> bool {
         !matches!(
             self,
@@ -558,6 +580,10 @@ impl Step {
                 | Step::ReturnProperty { .. }
                 | Step::PushHandler { .. }
                 | Step::Stack { .. }
+                | Step::GetModule { .. }
+                | Step::TypeOf { .. }
+                | Step::SetProperty { .. }
+                | Step::SetElement { .. }
                 | Step::Statement
         )
     }

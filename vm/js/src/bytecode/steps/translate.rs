@@ -170,6 +170,32 @@ fn translate_one(builder: &mut Builder, code: &Code, instruction: Instruction) {
             let to = builder.next_register();
             builder.emit_operand(Step::GetElement { to, object, key });
         }
+        GetModule(index) => {
+            let to = builder.next_register();
+            builder.emit_operand(Step::GetModule { to, index });
+        }
+        TypeOf if code.standard.is_some() => unary(builder, |to, from| Step::TypeOf { to, from }),
+        SetProperty(key) if code.standard.is_some() => {
+            let (object, value) = builder.pop_two();
+            let to = builder.next_register();
+            builder.emit_operand(Step::SetProperty {
+                to,
+                object,
+                value,
+                key,
+            });
+        }
+        SetElement if code.standard.is_some() => {
+            let value = builder.pop_register();
+            let (object, key) = builder.pop_two();
+            let to = builder.next_register();
+            builder.emit_operand(Step::SetElement {
+                to,
+                object,
+                key,
+                value,
+            });
+        }
         StrictEqualConstant(constant) => equal_constant(builder, constant, true),
         StrictNotEqualConstant(constant) => equal_constant(builder, constant, false),
         _ if Comparison::of(instruction).is_some() => compare(builder, code, instruction),

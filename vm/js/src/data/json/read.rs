@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use super::JsonError;
-use super::{is_exact, is_written_as};
+use super::{find_special, is_exact, is_written_as};
 use crate::data::{Address, Data, PropertyTable};
 use crate::legacy_messages::revised;
 use crate::limits::Limits;
@@ -310,30 +310,29 @@ impl<'a, M: Build> Reader<'a, M> {
     fn string(&mut self) -> Result<Text, JsonError> {
         self.at += 1;
         let start = self.at;
-        while let Some(byte) = self.bytes.get(self.at) {
-            match byte {
-                b'"' => {
-                    let text = Text::from(&self.text[start..self.at]);
-                    self.size += self.at - start;
-                    self.at += 1;
-                    return Ok(text);
-                }
-                b'\\' => return self.string_with_escapes(start),
-                0..32 => return Err(self.error("control character in a string")),
-                _ => self.at += 1,
+        self.skip_plain();
+        match self.bytes.get(self.at) {
+            Some(b'"') => {
+                let text = Text::from(&self.text[start..self.at]);
+                self.size += self.at - start;
+                self.at += 1;
+                Ok(text)
             }
+            _ => self.string_with_escapes(start),
         }
-        Err(self.error("unterminated string"))
+    }
+
+    /// Moves to the next quote, backslash or control character, or to the end.
+    fn skip_plain(&mut self) {
+        let rest = &self.bytes[self.at..];
+        self.at += find_special(rest).unwrap_or(rest.len());
     }
 
     fn string_with_escapes(&mut self, start: usize) -> Result<Text, JsonError> {
         let mut units: Vec<u16> = self.text[start..self.at].encode_utf16().collect();
         loop {
             let plain = self.at;
-            while matches!(self.bytes.get(self.at), Some(byte) if !matches!(byte, b'"' | b'\\' | 0..32))
-            {
-                self.at += 1;
-            }
+            self.skip_plain();
             units.extend(self.text[plain..self.at].encode_utf16());
             match self.bytes.get(self.at) {
                 Some(b'"') => break,

@@ -165,7 +165,10 @@ impl<'p> Machine<'p> {
     /// Returns the element of a typed array, or `None` if the key is not numeric.
     pub(super) fn typed_own(&self, array: &Node, key: &Key) -> Option<Own<'p>> {
         let Some(index) = key.as_index() else {
-            let text = key.slot().as_text().filter(|text| text.len() < 32)?;
+            let text = key
+                .slot()
+                .as_text()
+                .filter(|text| text.len() < 32 && super::lookup::may_be_numeric(text))?;
             let is_numeric = *text == *"-0" || number_to_text(text_to_number(text)) == *text;
             return is_numeric.then_some(Own::OutOfBounds);
         };

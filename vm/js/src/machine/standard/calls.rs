@@ -9,7 +9,7 @@ use crate::bytecode::steps::Steps;
 use crate::data::value::{NativeIndex, NodeId, Value};
 use crate::error::Trap;
 use crate::image::{Class, Flags, Intrinsic, Node};
-use crate::machine::calls::Flow;
+use crate::machine::calls::{Arguments, Flow};
 use crate::machine::frames::Captured;
 
 impl<'p> Machine<'p> {
@@ -21,7 +21,7 @@ impl<'p> Machine<'p> {
     /// Its result fits in a register, so the interpreter loop does not have to keep its frame in memory.
     #[inline(never)]
     fn steps_of(&self, id: NodeId) -> Option<&'p Steps> {
-        let (node, code) = (self.node(id), self.code);
+        let (node, code) = (self.heap.nodes.get_inline(id), self.code);
         code.links
             .steps
             .get(node.word as usize)
@@ -87,6 +87,31 @@ impl<'p> Machine<'p> {
         }
     }
 
+    /// Calls a built-in that does not forward to another function, with arguments from the stack, and stores its result
+    /// at position `to`. Returns false for any other node.
+    #[inline(never)]
+    pub(in crate::machine) fn try_call_native(
+        &mut self,
+        (id, receiver): (NodeId, Value<'p>),
+        to: usize,
+        (from, count): (usize, usize),
+    ) -> Result<bool, Trap> {
+        let node = self.heap.nodes.get_inline(id);
+        if node.class != Class::Native
+            || id == Intrinsic::FunctionCall.id()
+            || id == Intrinsic::FunctionApply.id()
+        {
+            return Ok(false);
+        }
+        let native = NativeIndex(u64::from(node.word));
+        self.state.callee = id;
+        let result = self.with_arguments(from, count, |machine, arguments| {
+            machine.call_native(native, &receiver, arguments)
+        })?;
+        self.stack.set_result(to, &result);
+        Ok(true)
+    }
+
     fn unbind(
         &mut self,
         bound: NodeId,
@@ -114,7 +139,7 @@ impl<'p> Machine<'p> {
         mut receiver: Value<'p>,
     ) -> Result<Flow, Trap> {
         let mut function = self.stack[at];
-        let mut arguments = self.stack.values(at + 1, count).to_vec();
+        let mut arguments = Arguments::from_slice(self.stack.values(at + 1, count));
         while let Some(id) = function.as_node().filter(|id| self.forwards(*id)) {
             self.spend(1 + arguments.len() as u64 / 4)?;
             let first = arguments.first().copied().unwrap_or(Value::Undefined);
@@ -122,7 +147,7 @@ impl<'p> Machine<'p> {
                 (
                     receiver,
                     first,
-                    arguments.get(1..).unwrap_or_default().to_vec(),
+                    Arguments::from_slice(arguments.get(1..).unwrap_or_default()),
                 )
             } else if id == Intrinsic::FunctionApply.id() {
                 self.require_function(&receiver)?;
@@ -130,10 +155,12 @@ impl<'p> Machine<'p> {
                 (
                     receiver,
                     first,
-                    list.map_or(Ok(Vec::new()), |list| self.list_of(list))?,
+                    list.map_or(Ok(Vec::new()), |list| self.list_of(list))?
+                        .into(),
                 )
             } else {
-                self.unbind(id, &arguments)?
+                let (target, receiver, arguments) = self.unbind(id, &arguments)?;
+                (target, receiver, arguments.into())
             };
         }
         self.stack.set_top(at);

@@ -119,8 +119,14 @@ impl<'p> Machine<'p> {
         if let Some(index) = value.as_index() {
             return Ok(Key::from(index as u64));
         }
-        if let Value::Host(host) = value {
-            return Err(self.host.misuse(self, *host, Misuse::Element));
+        match value {
+            Value::Host(host) => return Err(self.host.misuse(self, *host, Misuse::Element)),
+            Value::Text(name) => {
+                return self
+                    .spend_on_units(name.len())
+                    .map(|()| Key::from((*name).clone()));
+            }
+            _ => {}
         }
         match self.to_primitive_value(value, Preferred::Text)? {
             Value::Symbol(id) => Ok(Key::symbol(id)),
@@ -135,6 +141,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns the object in which the properties of a primitive or an address are looked up.
+    #[inline]
     pub(super) fn prototype_of_primitive(value: &Value<'p>) -> Option<NodeId> {
         Some(Intrinsic::id(match value {
             Value::Text(_) => Intrinsic::StringPrototype,

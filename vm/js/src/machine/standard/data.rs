@@ -122,7 +122,7 @@ impl<'p> Machine<'p> {
                 let mut node = of(Class::RegExp, Intrinsic::RegExpPrototype)
                     .with_payload(Payload::RegExp(expression.clone()));
                 node.properties.insert(
-                    &"lastIndex".into(),
+                    crate::image::NAMES.last_index.slot(),
                     Slot::Number(0.0),
                     Attributes::WRITABLE,
                 );

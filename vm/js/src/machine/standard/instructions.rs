@@ -1,75 +1,12 @@
-//! Executes the stack instructions whose meaning depends on the object model, and has the fast paths for nodes.
+//! Executes the stack instructions whose meaning depends on the object model.
 
 use super::{Completion, Machine};
-use crate::bytecode::{Code, Instruction};
+use crate::bytecode::Instruction;
 use crate::data::ErrorKind;
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
-use crate::heap::Heap;
-use crate::image::{Attributes, Class, Intrinsic, Key, Node, Slot, Table};
+use crate::image::{Class, Intrinsic, Key, Node, Slot, Table};
 use crate::machine::calls::Flow;
-
-/// Reads a value from a node without the arena. Returns `None` for a string that the turn has stored, which needs it.
-#[inline(always)]
-fn peek<'p>(
-    heap: &Heap<'p>,
-    id: NodeId,
-    pick: impl Fn(&Node) -> Option<&Slot>,
-) -> Option<Value<'p>> {
-    let value = match heap.nodes.local(id) {
-        Some(node) => pick(node)?.as_scalar()?,
-        None => match pick(heap.nodes.shared(id))? {
-            Slot::Text(text) => Value::Text(text),
-            other => other.as_scalar()?,
-        },
-    };
-    (!matches!(value, Value::Uninitialised)).then_some(value)
-}
-
-/// The fast paths. Each returns `None` if the step needs the slow path. They stay out of line so that the loop of the
-/// restricted object model does not grow.
-impl<'p> Heap<'p> {
-    #[inline(never)]
-    pub(in crate::machine) fn peek_property(
-        &self,
-        id: NodeId,
-        code: &Code,
-        key: u32,
-    ) -> Option<Value<'p>> {
-        let node = self.nodes.get(id);
-        if node.class == Class::Array && code.links.length == Some(key) {
-            return Some(Value::number(f64::from(node.word)));
-        }
-        let key = code.links.property_keys.get(key as usize)?.slot();
-        peek(self, id, |node| {
-            let entry = node
-                .properties
-                .get(key)
-                .filter(|entry| !entry.attributes().has(Attributes::ACCESSOR))?;
-            (!matches!(entry.value, Slot::Variable(_))).then_some(&entry.value)
-        })
-    }
-
-    #[inline(never)]
-    pub(in crate::machine) fn peek_element(&self, id: NodeId, at: usize) -> Option<Value<'p>> {
-        peek(self, id, |node| {
-            node.slots.get(at).filter(|_| node.class == Class::Array)
-        })
-    }
-
-    #[inline(never)]
-    pub(in crate::machine) fn peek_variable(&self, id: NodeId) -> Option<Value<'p>> {
-        peek(self, id, |node| node.slots.get(0))
-    }
-
-    #[inline(never)]
-    pub(in crate::machine) fn peek_capture(&self, closure: NodeId, at: usize) -> Option<Value<'p>> {
-        match peek(self, closure, |node| node.slots.get(at))? {
-            Value::Variable(id) => self.peek_variable(id),
-            value => Some(value),
-        }
-    }
-}
 
 impl<'p> Machine<'p> {
     /// Executes an instruction, or returns `None` if it is the same in both object models.
@@ -87,10 +24,7 @@ impl<'p> Machine<'p> {
                     .map(Some);
             }
             Receiver => {
-                let (this, new_target) = std::mem::replace(
-                    &mut self.state.receiver,
-                    (Value::Undefined, Value::Undefined),
-                );
+                let (this, new_target) = self.state.take_receiver();
                 self.push(this);
                 self.push(new_target);
             }
@@ -120,22 +54,11 @@ impl<'p> Machine<'p> {
         let code = self.code;
         let key = |key: u32| &code.links.property_keys[key as usize];
         let value = match instruction {
-            GetModule(index) => self.read_module(index)?,
             GetGlobal(name) => self.read_global(key(name))?,
             Ambient(name) => self.get(Intrinsic::Api.id(), code.ambients[name as usize].clone())?,
             FinishConstruct => {
                 let (result, this) = (self.pop(), self.pop());
                 Value::Node(self.constructed(this, result)?)
-            }
-            SetProperty(name) => {
-                let (value, target) = (self.pop(), self.pop());
-                self.write_member(&target, key(name), value)
-                    .map(|()| value)?
-            }
-            SetElement => {
-                let (value, name, target) = (self.pop(), self.pop(), self.pop());
-                let name = self.member_key(&target, &name)?;
-                self.write_member(&target, &name, value).map(|()| value)?
             }
             DeleteProperty(_) | DeleteElement => {
                 let name = if let DeleteProperty(name) = instruction {
@@ -169,6 +92,42 @@ impl<'p> Machine<'p> {
             _ => return Ok(None),
         };
         Ok(Some(value))
+    }
+
+    /// Executes `target.key = value`, whose first operand had stack position `to`.
+    #[inline(never)]
+    pub(in crate::machine) fn set_property_step(
+        &mut self,
+        to: usize,
+        target: usize,
+        key: u32,
+        value: usize,
+    ) -> Result<(), Trap> {
+        let (code, target, value) = (
+            self.code,
+            self.stack[target].by_words(),
+            self.stack[value].by_words(),
+        );
+        // The position of a setter's frame affects the memory that the stack is charged.
+        self.stack.set_known_top(to);
+        self.write_member(&target, &code.links.property_keys[key as usize], value)?;
+        self.stack[to] = value;
+        Ok(())
+    }
+
+    /// Like `set_property_step`, for `target[key] = value`.
+    #[inline(never)]
+    pub(in crate::machine) fn set_element_step(
+        &mut self,
+        to: usize,
+        operands: [usize; 3],
+    ) -> Result<(), Trap> {
+        let [target, key, value] = operands.map(|at| self.stack[at].by_words());
+        self.stack.set_known_top(to);
+        let key = self.member_key(&target, &key)?;
+        self.write_member(&target, &key, value)?;
+        self.stack[to] = value;
+        Ok(())
     }
 
     /// Converts the key of `target[key]`, unless the target has no properties, which is reported first.
@@ -254,7 +213,7 @@ impl<'p> Machine<'p> {
         variable.ok_or_else(|| self.uninitialised(&self.code.variable_name(index)))
     }
 
-    fn read_module(&mut self, index: u32) -> Completion<'p> {
+    pub(in crate::machine) fn read_module(&mut self, index: u32) -> Completion<'p> {
         let id = self.module_variable(index)?;
         match self.field(id, 0) {
             Value::Uninitialised => Err(self.uninitialised(&self.code.variable_name(index))),
@@ -264,7 +223,7 @@ impl<'p> Machine<'p> {
 
     fn read_global(&mut self, name: &Key) -> Completion<'p> {
         let global = Intrinsic::GlobalObject.id();
-        let value = self.get(global, name)?;
+        let value = self.get_by(global, name)?;
         if value.is_undefined() && !self.has(global, name)? {
             return Err(self.error(ErrorKind::ReferenceError, format!("{name} is not defined")));
         }

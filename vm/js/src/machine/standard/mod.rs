@@ -13,9 +13,11 @@ mod coroutines;
 mod data;
 mod deployment;
 mod errors;
+pub(super) mod fast;
 mod functions;
 mod instructions;
 mod iteration;
+mod lookup;
 mod operations;
 mod private;
 mod promises;
@@ -36,6 +38,7 @@ use crate::text::Owner;
 
 pub use bigints::{BIGINT_BITS_MAX, bigint_to_number, parse_bigint};
 pub use coroutines::Resume;
+pub(super) use lookup::Reader;
 pub use promises::{Capability, Event};
 pub use properties::Descriptor;
 
@@ -44,6 +47,8 @@ pub type Completion<'p> = Result<Value<'p>, Trap>;
 
 /// The memory that a node is charged in addition to its contents.
 const NODE_BYTES: usize = 64;
+/// The memory that a property is charged when it is added to an existing object.
+const PROPERTY_BYTES: usize = 48;
 
 /// The interpreter state that only standard programs use.
 #[derive(Debug)]
@@ -90,7 +95,7 @@ struct Rare {
     queues: BTreeSet<u32>,
 }
 
-impl State<'_> {
+impl<'p> State<'p> {
     #[inline]
     pub(super) fn new() -> Self {
         State {
@@ -107,6 +112,13 @@ impl State<'_> {
             protects_modules: false,
             rare: None,
         }
+    }
+
+    #[inline(always)]
+    fn take_receiver(&mut self) -> (Value<'p>, Value<'p>) {
+        let taken = (self.receiver.0.by_words(), self.receiver.1.by_words());
+        self.receiver = (Value::Undefined, Value::Undefined);
+        taken
     }
 
     fn rare(&mut self) -> &mut Rare {
@@ -174,7 +186,7 @@ impl<'p> Machine<'p> {
 
     fn load_borrowed(&self, slot: &Slot) -> Value<'p> {
         match slot {
-            Slot::Text(text) => self.text(text.clone()),
+            Slot::Text(text) => Value::Text(self.memory.share_text(text)),
             Slot::BigInt(integer) => Value::BigInt(self.memory.keep_bigint(integer.clone())),
             Slot::Address(address) => self.value(Data::Address(address.clone())),
             Slot::Symbolic(symbolic) => self.value(

@@ -4,7 +4,7 @@ use super::properties::Own;
 use super::{Completion, Descriptor, Machine};
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
-use crate::image::{Class, Entries, Flags, Intrinsic, Key, Node, Slot, Table};
+use crate::image::{Class, Entries, Flags, Intrinsic, Key, NAMES, Node, Slot, Table};
 use crate::machine::host::Misuse;
 use crate::machine::is_truthy;
 use crate::text::Text;
@@ -85,7 +85,7 @@ impl<'p> Machine<'p> {
             return self.set_private(target, name, value);
         }
         match (target, Machine::prototype_of_primitive(target)) {
-            (Value::Node(object), _) => return self.set(*object, key, value),
+            (Value::Node(object), _) => return self.set_by(*object, key, value),
             (Value::Host(host), _) => return Err(self.host.misuse(self, *host, Misuse::Write)),
             (_, Some(prototype)) if self.try_set(prototype, key, value, *target)? => return Ok(()),
             _ => {}
@@ -202,7 +202,7 @@ impl<'p> Machine<'p> {
     ) -> Result<NodeId, Trap> {
         let prototype = new_target
             .as_node()
-            .map(|target| self.get(target, "prototype"))
+            .map(|target| self.get_by(target, &NAMES.prototype))
             .transpose()?;
         match prototype.and_then(|prototype| prototype.as_node()) {
             Some(prototype) => Ok(prototype),
@@ -213,7 +213,7 @@ impl<'p> Machine<'p> {
 
     /// `SpeciesConstructor`
     pub fn species(&mut self, object: NodeId, default: Intrinsic) -> Completion<'p> {
-        let constructor = self.get(object, "constructor")?;
+        let constructor = self.get_by(object, &NAMES.constructor)?;
         if constructor.is_undefined() {
             return Ok(default.value());
         }
@@ -251,7 +251,7 @@ impl<'p> Machine<'p> {
         let (true, Some(mut object)) = (class.is_function(), value.as_node()) else {
             return Ok(false);
         };
-        let prototype = self.get_of(class, "prototype")?;
+        let prototype = self.read_member(class, &NAMES.prototype)?;
         let prototype = self.require_node(&prototype, "the `prototype` of a class")?;
         while let Some(ancestor) = self.prototype(object)? {
             if ancestor == prototype {
@@ -283,7 +283,7 @@ impl<'p> Machine<'p> {
         let source = self.to_object(source)?;
         for key in self.own_keys(source)? {
             if !excluded.contains(&key) && self.is_enumerable(source, &key)? {
-                let value = self.get(source, &key)?;
+                let value = self.get_by(source, &key)?;
                 self.insert(target, key, value, crate::image::Attributes::ALL)?;
             }
         }

@@ -247,7 +247,7 @@ impl<'p> Machine<'p> {
         value: Value<'p>,
     ) -> Result<NodeId, Trap> {
         if let Some(id) = self.node_of(&value, Class::Promise)
-            && self.get(id, "constructor")?.as_node() == constructor.as_node()
+            && self.get_by(id, &crate::image::NAMES.constructor)?.as_node() == constructor.as_node()
         {
             return Ok(id);
         }

@@ -109,7 +109,7 @@ pub(super) enum Own<'p> {
 }
 
 /// Returns whether all own properties of a node are in its table.
-#[inline]
+#[inline(always)]
 pub(super) fn is_ordinary(node: &Node) -> bool {
     let is_exotic = matches!(
         node.class,
@@ -193,7 +193,13 @@ impl<'p> Machine<'p> {
     /// `Get`
     #[inline]
     pub fn get(&mut self, object: NodeId, key: impl Into<Key>) -> Completion<'p> {
-        self.get_for(object, &key.into(), Value::Node(object))
+        self.get_by(object, &key.into())
+    }
+
+    /// Like `get`, without copying the key.
+    #[inline]
+    pub fn get_by(&mut self, object: NodeId, key: &Key) -> Completion<'p> {
+        self.get_for(object, key, Value::Node(object))
     }
 
     /// `[[Get]]`
@@ -203,6 +209,9 @@ impl<'p> Machine<'p> {
         key: &Key,
         receiver: Value<'p>,
     ) -> Completion<'p> {
+        if let Some(value) = self.try_get(object, key) {
+            return Ok(value);
+        }
         loop {
             let node = self.node(object);
             let prototype = node.prototype;
@@ -247,7 +256,11 @@ impl<'p> Machine<'p> {
         key: impl Into<Key>,
         value: Value<'p>,
     ) -> Result<(), Trap> {
-        let key = &key.into();
+        self.set_by(object, &key.into(), value)
+    }
+
+    /// Like `set`, without copying the key.
+    pub fn set_by(&mut self, object: NodeId, key: &Key, value: Value<'p>) -> Result<(), Trap> {
         match self.try_set(object, key, value, Value::Node(object))? {
             true => Ok(()),
             false => Err(self.cannot_modify(object, "set", key)),
@@ -262,6 +275,9 @@ impl<'p> Machine<'p> {
         value: Value<'p>,
         receiver: Value<'p>,
     ) -> Result<bool, Trap> {
+        if receiver.as_node() == Some(object) && self.try_assign(object, key, value)? {
+            return Ok(true);
+        }
         let mut holder = object;
         loop {
             let node = self.node(holder);
@@ -350,6 +366,13 @@ impl<'p> Machine<'p> {
         key: impl Into<Key>,
         value: Value<'p>,
     ) -> Result<(), Trap> {
+        let (key, node) = (key.into(), self.node(object));
+        if is_ordinary(node)
+            && !node.has(Flags::NOT_EXTENSIBLE)
+            && node.properties.get(key.slot()).is_none()
+        {
+            return self.add_property(object, &key, value);
+        }
         self.define(object, key, Descriptor::data(value, Attributes::ALL))
     }
 
@@ -425,7 +448,7 @@ impl<'p> Machine<'p> {
             .properties
             .insert(key.into().slot(), value.into(), attributes)
         {
-            true => self.charge(48),
+            true => self.charge(super::PROPERTY_BYTES),
             false => Ok(()),
         }
     }

@@ -133,17 +133,17 @@ impl<'a> Masker<'a> {
     }
 
     fn words(&mut self, mut rest: &str) {
-        while !rest.is_empty() {
-            let is_word = rest.as_bytes()[0].is_ascii_alphanumeric();
-            let mut bytes = rest.bytes();
-            let length = bytes.position(|byte| byte.is_ascii_alphanumeric() != is_word);
-            let word = &rest[..length.unwrap_or(rest.len())];
-            let masked = is_word.then(|| self.masked_length(word, rest)).flatten();
+        while let Some(start) = find_candidate(rest.as_bytes()) {
+            self.out.extend_from_slice(&rest.as_bytes()[..start]);
+            rest = &rest[start..];
+            let word = &rest[..rest.bytes().take_while(u8::is_ascii_alphanumeric).count()];
+            let masked = self.masked_length(word, rest);
             if masked.is_none() {
                 self.out.extend_from_slice(word.as_bytes());
             }
             rest = &rest[masked.unwrap_or(word.len())..];
         }
+        self.out.extend_from_slice(rest.as_bytes());
     }
 
     /// Returns the length of the time or random value with which `rest` starts. `word` is its first word.
@@ -183,6 +183,31 @@ impl<'a> Masker<'a> {
         self.fingerprint.random = xxh3_64_with_seed(random.as_bytes(), self.fingerprint.random);
         Some(random.len())
     }
+}
+
+/// Returns the position of the first word that starts with four hexadecimal digits, as every masked value does.
+fn find_candidate(text: &[u8]) -> Option<usize> {
+    const DIGITS: usize = 4;
+    // Counting without a branch is several times as fast as visiting each word.
+    static IS_HEX: [u8; 256] = {
+        let (mut table, mut byte) = ([0; 256], 0);
+        while byte < table.len() {
+            table[byte] = (byte as u8).is_ascii_hexdigit() as u8;
+            byte += 1;
+        }
+        table
+    };
+    let mut recent = 0u32;
+    for (at, byte) in text.iter().enumerate() {
+        recent = recent << 1 | u32::from(IS_HEX[usize::from(*byte)]);
+        if !recent & ((1 << DIGITS) - 1) == 0 {
+            let start = at + 1 - DIGITS;
+            if !text[..start].last().is_some_and(u8::is_ascii_alphanumeric) {
+                return Some(start);
+            }
+        }
+    }
+    None
 }
 
 /// Returns the start of a text if it has a shape.

@@ -36,7 +36,7 @@ pub(super) fn species_array(
     if !machine.is_array(&original.value())? {
         return new_array(machine, length);
     }
-    let species = match machine.get(original.object, "constructor")? {
+    let species = match machine.get_by(original.object, &crate::image::NAMES.constructor)? {
         Value::Node(constructor) => match machine.get(constructor, Intrinsic::SymbolSpecies)? {
             Value::Null => Value::Undefined,
             species => species,

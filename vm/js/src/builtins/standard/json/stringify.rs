@@ -150,7 +150,7 @@ impl<'p> Writer<'p> {
     }
 
     fn element(&mut self, machine: &mut Machine<'p>, array: NodeId, key: &Key) -> Result<(), Trap> {
-        let value = machine.get(array, key)?;
+        let value = machine.get_by(array, key)?;
         let value = self.prepared(machine, Value::Node(array), key, value)?;
         self.separate(machine)?;
         self.begin(machine, value.unwrap_or(Value::Null))
@@ -164,7 +164,7 @@ impl<'p> Writer<'p> {
     ) -> Result<(), Trap> {
         let name = key.to_text().unwrap_or_default();
         machine.spend_on_units(name.len())?;
-        let value = machine.get(object, key)?;
+        let value = machine.get_by(object, key)?;
         let Some(value) = self.prepared(machine, Value::Node(object), key, value)? else {
             return Ok(());
         };

@@ -1,6 +1,6 @@
 //! The `RegExp` constructor, its accessors, `exec`, `test`, `compile` and `toString`.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use crate::builtins::regexp::{
     Match, compile, expression_of, is_regexp, last_index, match_array, receiver, search_from,
@@ -51,6 +51,15 @@ const FLAG_PROPERTIES: [(&str, char); 8] = [
     ("sticky", 'y'),
 ];
 
+/// The names and keys of `flags` and the properties that it reads.
+static ACCESSORS: LazyLock<Vec<(&str, Key)>> = LazyLock::new(|| {
+    let names = FLAG_PROPERTIES
+        .iter()
+        .map(|(name, _)| *name)
+        .chain(["flags"]);
+    names.map(|name| (name, name.into())).collect()
+});
+
 /// Returns a regular expression if no script code can observe how a built-in uses it: it is no instance of a subclass,
 /// has only a numeric `lastIndex`, and inherits the original `exec` and flag accessors.
 pub(super) fn unmodified<'p>(machine: &Machine<'p>, value: &Value<'p>) -> Option<Arc<RegExpData>> {
@@ -62,29 +71,21 @@ pub(super) fn unmodified<'p>(machine: &Machine<'p>, value: &Value<'p>) -> Option
     let is_index = |entry: &image::Entry| {
         entry.attributes() == Attributes::WRITABLE && entry.value.as_number().is_some()
     };
-    let mut accessors = FLAG_PROPERTIES
-        .iter()
-        .map(|(name, _)| *name)
-        .chain(["flags"]);
     let is_unmodified = node.prototype == Some(prototype)
         && node.properties.len() == 1
         && node.properties.iter().all(is_index)
         && inherited("exec".into())?.as_node() == Some(Intrinsic::RegExpExec.id())
         && inherited(Intrinsic::SymbolMatch.into()).is_some()
-        && accessors.all(|name| getter_name(machine, name) == Some(name));
+        && ACCESSORS
+            .iter()
+            .all(|(name, key)| getter_name(machine, key) == Some(name));
     expression_of(machine, value).filter(|_| is_unmodified)
 }
 
 /// Returns which of the built-in getters of `RegExp.prototype` implements one of its properties.
-fn getter_name(machine: &Machine<'_>, property: &str) -> Option<&'static str> {
+fn getter_name(machine: &Machine<'_>, property: &Key) -> Option<&'static str> {
     let prototype = machine.node(Intrinsic::RegExpPrototype.id());
-    let accessor = machine.node(
-        prototype
-            .properties
-            .get(Key::from(property).slot())?
-            .value
-            .as_node()?,
-    );
+    let accessor = machine.node(prototype.properties.get(property.slot())?.value.as_node()?);
     let getter = machine.node(accessor.slot(0).as_node()?);
     (accessor.class == Class::Accessor && getter.class == Class::Native)
         .then(|| {

@@ -1,0 +1,7 @@
+"use edition 2";
+
+import { repeat } from "./computations.js";
+
+export const Engine = act(class {
+  repeat(name) { return repeat(name); }
+});
