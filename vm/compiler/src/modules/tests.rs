@@ -134,6 +134,21 @@ fn the_browser_field_replaces_files_and_modules() {
 }
 
 #[test]
+fn the_manifest_can_choose_the_node_build_of_a_package() {
+    let names = order(
+        r#"src/main.js import 'a'; import 'b'; import 'c'
+        troupe.project.json {"edition": 1, "nodeBuilds": ["a", "b"]}
+        node_modules/a/package.json {"name": "a", "main": "n.js", "browser": {"./n.js": "./w.js"}}
+        node_modules/a/n.js
+        node_modules/b/package.json {"name": "b", "exports": {".": {"browser": "./w.js", "default": "./n.js"}}}
+        node_modules/b/n.js
+        node_modules/c/package.json {"name": "c", "main": "n.js", "browser": "w.js"}
+        node_modules/c/w.js"#,
+    );
+    assert_eq!(names, ["npm:a/n.js", "npm:b/n.js", "npm:c/w.js"]);
+}
+
+#[test]
 fn each_installed_copy_of_a_package_is_loaded_once() {
     let names = order(
         "src/main.js import 'a'; import 'b'; import 'c'

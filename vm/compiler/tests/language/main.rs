@@ -5,5 +5,6 @@
 
 mod combinations;
 mod commands;
+mod fast_path;
 mod limits;
 mod redelivery;

@@ -13,6 +13,8 @@ use crate::data::value::NodeId;
 
 /// Room for the nodes of a typical turn, which saves growing the list twice.
 const CREATED_CAPACITY: usize = 16;
+/// The list of created nodes quadruples until it grows by this many, because each growth copies it. Then it doubles.
+const GROWTH_MAX: usize = 1 << 14;
 const WRITTEN_CAPACITY: usize = 8;
 
 static EMPTY_BASE: Base = Base::new();
@@ -217,8 +219,9 @@ impl<'p> Nodes<'p> {
     #[inline]
     pub fn add(&mut self, node: Node, is_marked: bool) -> NodeId {
         let id = NodeId::new(self.next_index(), is_marked);
-        if self.created.capacity() == 0 {
-            self.created = Vec::with_capacity(CREATED_CAPACITY);
+        if self.created.capacity() == self.created.len() {
+            self.created
+                .reserve((3 * self.created.len()).clamp(CREATED_CAPACITY, GROWTH_MAX));
         }
         self.created.push(node);
         id

@@ -107,7 +107,15 @@ impl<T: Item> List<T> {
     }
 
     /// Appends an item.
+    #[inline]
     pub fn push(&mut self, item: T) {
+        match &mut self.0 {
+            Storage::Flat(items) => items.push(item),
+            _ => self.push_indirect(item),
+        }
+    }
+
+    fn push_indirect(&mut self, item: T) {
         match &mut self.0 {
             Storage::Flat(items) => items.push(item),
             Storage::Queue(queue) => queue.items.push(item),

@@ -196,6 +196,7 @@ impl Node {
 
     /// Sets the slots.
     #[must_use]
+    #[inline]
     pub fn with_slots(mut self, slots: impl Into<Vec<Slot>>) -> Node {
         self.slots = List::from(slots.into());
         self

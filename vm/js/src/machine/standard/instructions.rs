@@ -110,7 +110,11 @@ impl<'p> Machine<'p> {
         );
         // The position of a setter's frame affects the memory that the stack is charged.
         self.stack.set_known_top(to);
-        self.write_member(&target, &code.links.property_keys[key as usize], value)?;
+        let key = &code.links.property_keys[key as usize];
+        match target {
+            Value::Node(object) if self.try_assign(object, key, value)? => {}
+            _ => self.write_member(&target, key, value)?,
+        }
         self.stack[to] = value;
         Ok(())
     }

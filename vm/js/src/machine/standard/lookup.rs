@@ -8,7 +8,7 @@ use super::properties::is_ordinary;
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
 use crate::image::layout::symbol;
-use crate::image::{Attributes, Class, Flags, Key, KeyRef, NAMES, Node, Nodes, Slot};
+use crate::image::{Attributes, Class, Entry, Flags, Key, KeyRef, NAMES, Node, Nodes, Slot};
 use crate::machine::memory::Memory;
 use crate::machine::meter::Meter;
 use crate::text::Text;
@@ -81,15 +81,62 @@ impl<'p> Reader<'_, 'p> {
         }
     }
 
-    /// `[[Get]]` of a data property. Each step to a prototype costs an instruction.
-    #[inline(never)]
+    /// `[[Get]]` of a data property.
+    #[inline(always)]
     pub(super) fn get(
+        self,
+        meter: &mut Meter,
+        object: NodeId,
+        key: KeyRef<'_>,
+    ) -> Option<Value<'p>> {
+        match key {
+            KeyRef::Name(name) => self.named(meter, object, name),
+            _ => self.unnamed(meter, object, key),
+        }
+    }
+
+    /// Has no loop over prototypes, whose preparation would cost as much as reading an own property.
+    #[inline(never)]
+    fn named(self, meter: &mut Meter, object: NodeId, name: &Text) -> Option<Value<'p>> {
+        let (node, key) = (self.nodes.get_inline(object), KeyRef::Name(name));
+        if !is_ordinary(node) && !uses_table(node, key) {
+            return (node.class == Class::Array).then(|| Value::number(f64::from(node.word)));
+        }
+        match (node.properties.find(key), node.prototype) {
+            (Some((_, entry)), _) => self.data(entry),
+            (None, Some(prototype)) => self.inherited(meter, prototype, name),
+            (None, None) => Some(Value::Undefined),
+        }
+    }
+
+    #[inline(never)]
+    fn inherited(self, meter: &mut Meter, prototype: NodeId, name: &Text) -> Option<Value<'p>> {
+        self.search(meter, prototype, KeyRef::Name(name), 1)
+    }
+
+    #[inline(never)]
+    fn unnamed(self, meter: &mut Meter, object: NodeId, key: KeyRef<'_>) -> Option<Value<'p>> {
+        self.search(meter, object, key, 0)
+    }
+
+    #[inline(always)]
+    fn data(self, entry: &Entry) -> Option<Value<'p>> {
+        match &entry.value {
+            _ if entry.attributes().has(Attributes::ACCESSOR) => None,
+            Slot::Variable(id) => self.variable(*id),
+            slot => self.value(slot),
+        }
+    }
+
+    /// Continues a lookup that has taken `steps` steps to a prototype. Each costs an instruction.
+    #[inline(always)]
+    fn search(
         self,
         meter: &mut Meter,
         mut object: NodeId,
         key: KeyRef<'_>,
+        mut steps: u32,
     ) -> Option<Value<'p>> {
-        let mut steps = 0;
         let value = loop {
             let node = self.nodes.get_inline(object);
             if !is_ordinary(node) && !uses_table(node, key) {
@@ -102,13 +149,7 @@ impl<'p> Reader<'_, 'p> {
                 };
             }
             object = match (node.properties.find(key), node.prototype) {
-                (Some((_, entry)), _) if entry.attributes().has(Attributes::ACCESSOR) => {
-                    return None;
-                }
-                (Some((_, entry)), _) => match &entry.value {
-                    Slot::Variable(id) => break self.variable(*id)?,
-                    slot => break self.value(slot)?,
-                },
+                (Some((_, entry)), _) => break self.data(entry)?,
                 (None, Some(prototype)) if steps < CHAIN_MAX => prototype,
                 (None, Some(_)) => return None,
                 (None, None) => break Value::Undefined,
