@@ -114,7 +114,7 @@ pub enum Command {
     Batch(BatchArguments),
     /// List, follow or cancel migrations and batches
     Jobs(JobsArguments),
-    /// List the external services that deployed scripts call over NATS and whether each is connected, or the open requests to one
+    /// List the external services that deployed scripts call and whether each is connected, or the open requests to one
     Services(ServicesArguments),
     /// List, pause, resume, trigger or backfill the cron schedules of workers
     Schedules(SchedulesArguments),

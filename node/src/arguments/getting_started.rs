@@ -15,7 +15,7 @@ pub struct DemoArguments {
     /// Send only the first N of the demo's built-in sample transactions
     #[arg(long, value_name = "N")]
     pub limit: Option<usize>,
-    /// Send traces to this OTLP endpoint (gRPC)
+    /// Send traces to this OTLP endpoint
     #[arg(long, env = "TROUPE_OTLP", value_name = "URL")]
     pub otlp: Option<String>,
     /// URL of a trace in the trace viewer, for links in the console, such as http://localhost:16686/trace/{trace}

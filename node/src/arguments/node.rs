@@ -74,7 +74,7 @@ pub struct DevArguments {
     /// Base URL at which other systems reach this node, such as a tunnel's address; used in `webhook` callback URLs
     #[arg(long, env = "TROUPE_PUBLIC_URL", value_name = "URL", value_hint = ValueHint::Url)]
     pub public_url: Option<String>,
-    /// Send traces to this OTLP endpoint (gRPC), such as http://127.0.0.1:4317
+    /// Send traces to this OTLP endpoint, such as http://127.0.0.1:4317
     #[arg(long, env = "TROUPE_OTLP", value_name = "URL")]
     pub otlp: Option<String>,
     /// URL of a trace in the trace viewer, for links in the console, such as http://localhost:16686/trace/{trace}
@@ -165,7 +165,7 @@ pub struct NodeArguments {
     /// makes failover proportionally slower
     #[arg(long, env = "TROUPE_ROUND_TRIP_MS", value_name = "MS")]
     pub round_trip_ms: Option<u64>,
-    /// Send traces to this OTLP endpoint (gRPC)
+    /// Send traces to this OTLP endpoint
     #[arg(long, env = "TROUPE_OTLP", value_name = "URL")]
     pub otlp: Option<String>,
     /// URL of a trace in the trace viewer, for links in the console, such as http://localhost:16686/trace/{trace}

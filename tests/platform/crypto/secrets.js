@@ -23,6 +23,7 @@ const refused = {
 export const expected = {
   ...Object.fromEntries(Object.keys(refused).map(name => [name, "E-secret-value"])),
   handle: ["secret", false],
+  cloned: "a CryptoKey cannot be cloned",
   allowed: [32, 32],
   unsupported: ["E-unsupported", "E-unsupported"],
 };
@@ -38,6 +39,7 @@ export async function work() {
   return {
     ...result,
     handle: [handle.type, handle.extractable],
+    cloned: await Promise.resolve({ handle }).then(structuredClone).catch(error => error.message),
     allowed: allowed.map(bytes => bytes.byteLength),
     unsupported: [await codeOf(() => nodeCrypto.createHash("sha3-256")), await codeOf(() => nodeCrypto.generatePrimeSync(8))],
   };

@@ -42,5 +42,8 @@ export function checkMacKey(key: ArrayBuffer): ArrayBuffer {
 export async function signWithSecret(name: string, hash: string, data: BufferSource): Promise<ArrayBuffer> {
   const request = { url: `secret:${name}/${hash}/${toBase64Url(data)}`, method: "GET", ok: true };
   const { body } = (await runtime.api.call(runtime.api.worker("Http"), request)) as { body: string };
+  if (!/^[\da-f]{40,}$/.test(body)) {
+    throw new TypeError(`the reply for the secret ${name} is not a signature; a mock of Http must return it in hex`);
+  }
   return Uint8Array.from(body.match(/../g) ?? [], digits => parseInt(digits, 16)).buffer;
 }

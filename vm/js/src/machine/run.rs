@@ -313,9 +313,50 @@ impl<'p> FastPath<'_, 'p> {
     fn run<const STANDARD: bool>(&mut self) -> &'p Step {
         loop {
             let step = self.cursor.step();
-            if !self.execute::<STANDARD>(step) {
+            let is_done = if STANDARD {
+                self.execute_standard(step)
+            } else {
+                self.execute(step)
+            };
+            if !is_done {
                 return step;
             }
+        }
+    }
+
+    /// Like `execute`, with the steps that depend on the object model. The compiler merges the two matches.
+    #[inline(always)]
+    #[rustfmt::skip]
+    fn execute_standard(&mut self, step: &'p Step) -> bool {
+        use Step::*;
+        let (cursor, w, code) = (&mut self.cursor, &mut self.window, self.code);
+        let read = Reader { nodes: &self.heap.nodes, memory: self.memory };
+        match *step {
+            GetProperty { to, object, key } =>
+                w.set_some(to, read.property(cursor.meter, w[object], &code.links.property_keys[key as usize])),
+            GetPath { to, object, path } =>
+                w.set_some(to, read.path(cursor.meter, w[object], code, &cursor.steps.paths[path as usize])),
+            GetElement { to, object, key } =>
+                w.set_some(to, w[object].as_node().and_then(|id| read.element(cursor.meter, id, w[key]))),
+            GetCapture { to, capture, .. } => match self.captured {
+                Captured::Node(id) => w.set_some(to, read.capture(id, capture.into())),
+                _ => false,
+            },
+            GetCell { to, slot, .. } => match w[slot] {
+                Value::Variable(id) => w.set_some(to, read.variable(id)),
+                value => w.set_declared(to, value),
+            },
+            GetModule { to, index } => w.set_some(to, read.module(index)),
+            TypeOf { to, from } => w.set(to, fast::type_name(w[from])),
+            Compare(how, to, a, b) => w.set_known(to, fast::compare(how, w[a], w[b]), true),
+            EqualConstant(when, to, a, b) => w.set_known(to, fast::is_constant(w[a], code, b), when),
+            PropertyEqual(when, to, object, key, b) =>
+                w.set_known(to, read.property_is(cursor.meter, w[object], code, (key, b)), when),
+            JumpEqual(when, how, a, b, to) => cursor.jump_if(fast::equal(how, w[a], w[b]), when, to),
+            JumpEqualConstant(when, a, b, to) => cursor.jump_if(fast::is_constant(w[a], code, b), when, to),
+            Stack { ref instruction, height } =>
+                read.stack_step((w, cursor.meter, self.state), code, instruction, cursor.steps.slots + height),
+            _ => self.execute(step),
         }
     }
 
@@ -323,36 +364,10 @@ impl<'p> FastPath<'_, 'p> {
     /// jump.
     #[inline(always)]
     #[rustfmt::skip]
-    fn execute<const STANDARD: bool>(&mut self, step: &'p Step) -> bool {
+    fn execute(&mut self, step: &'p Step) -> bool {
         use Step::*;
         let (cursor, w, heap, code) = (&mut self.cursor, &mut self.window, &mut self.heap, self.code);
-        let read = Reader { nodes: &heap.nodes, memory: self.memory };
         match *step {
-            GetProperty { to, object, key } if STANDARD =>
-                w.set_some(to, read.property(cursor.meter, w[object], &code.links.property_keys[key as usize])),
-            GetPath { to, object, path } if STANDARD =>
-                w.set_some(to, read.path(cursor.meter, w[object], code, &cursor.steps.paths[path as usize])),
-            GetElement { to, object, key } if STANDARD =>
-                w.set_some(to, w[object].as_node().and_then(|id| read.element(cursor.meter, id, w[key]))),
-            GetCapture { to, capture, .. } if STANDARD => match self.captured {
-                Captured::Node(id) => w.set_some(to, read.capture(id, capture.into())),
-                _ => false,
-            },
-            GetCell { to, slot, .. } if STANDARD => match w[slot] {
-                Value::Variable(id) => w.set_some(to, read.variable(id)),
-                value => w.set_declared(to, value),
-            },
-            GetModule { to, index } if STANDARD => w.set_some(to, read.module(index)),
-            TypeOf { to, from } if STANDARD => w.set(to, fast::type_name(w[from])),
-            Compare(how, to, a, b) if STANDARD => w.set_known(to, fast::compare(how, w[a], w[b]), true),
-            EqualConstant(when, to, a, b) if STANDARD => w.set_known(to, fast::is_constant(w[a], code, b), when),
-            PropertyEqual(when, to, object, key, b) if STANDARD =>
-                w.set_known(to, read.property_is(cursor.meter, w[object], code, (key, b)), when),
-            JumpEqual(when, how, a, b, to) if STANDARD => cursor.jump_if(fast::equal(how, w[a], w[b]), when, to),
-            JumpEqualConstant(when, a, b, to) if STANDARD => cursor.jump_if(fast::is_constant(w[a], code, b), when, to),
-            Stack { ref instruction, height } if STANDARD =>
-                read.stack_step((w, cursor.meter, self.state), code, instruction, cursor.steps.slots + height),
-
             Jump(to) => cursor.jump(to, true),
             JumpIf(when, a, to) => cursor.jump_if(truth(w[a]), when, to),
             JumpIfNullish(when, a, to) => cursor.jump(to, w[a].is_nullish() == when),

@@ -153,29 +153,35 @@ fn translate_one(builder: &mut Builder, code: &Code, instruction: Instruction) {
             property(builder, key);
         }
         GetProperty(key) => property(builder, key),
-        GetMethod(key) => {
-            let height = builder.symbols.len();
-            let object = builder.pop_register();
-            let to = builder.register(height);
-            let kept = if object == builder.register(height - 1) {
-                Symbol::Register
-            } else {
-                Symbol::Slot(object)
-            };
-            builder.symbols.push(kept);
-            builder.emit_operand(Step::GetProperty { to, object, key });
-        }
+        GetMethod(key) => method(builder, key),
         GetElement => {
             let (object, key) = builder.pop_two();
             let to = builder.next_register();
             builder.emit_operand(Step::GetElement { to, object, key });
         }
+        GetModule(_) | TypeOf | SetProperty(_) | SetElement if code.standard.is_some() => {
+            standard(builder, code, instruction)
+        }
+        StrictEqualConstant(constant) => equal_constant(builder, constant, true),
+        StrictNotEqualConstant(constant) => equal_constant(builder, constant, false),
+        _ if Comparison::of(instruction).is_some() => compare(builder, code, instruction),
+        _ if Operator::of(instruction).is_some() || matches!(instruction, Add | Power) => {
+            arithmetic(builder, instruction);
+        }
+        _ => flow(builder, code, instruction),
+    }
+}
+
+/// Translates the instructions that have a register form only in standard programs.
+fn standard(builder: &mut Builder, code: &Code, instruction: Instruction) {
+    use Instruction::*;
+    match instruction {
         GetModule(index) => {
             let to = builder.next_register();
             builder.emit_operand(Step::GetModule { to, index });
         }
-        TypeOf if code.standard.is_some() => unary(builder, |to, from| Step::TypeOf { to, from }),
-        SetProperty(key) if code.standard.is_some() => {
+        TypeOf => unary(builder, |to, from| Step::TypeOf { to, from }),
+        SetProperty(key) => {
             let (object, value) = builder.pop_two();
             let to = builder.next_register();
             builder.emit_operand(Step::SetProperty {
@@ -185,7 +191,7 @@ fn translate_one(builder: &mut Builder, code: &Code, instruction: Instruction) {
                 key,
             });
         }
-        SetElement if code.standard.is_some() => {
+        SetElement => {
             let value = builder.pop_register();
             let (object, key) = builder.pop_two();
             let to = builder.next_register();
@@ -196,13 +202,7 @@ fn translate_one(builder: &mut Builder, code: &Code, instruction: Instruction) {
                 value,
             });
         }
-        StrictEqualConstant(constant) => equal_constant(builder, constant, true),
-        StrictNotEqualConstant(constant) => equal_constant(builder, constant, false),
-        _ if Comparison::of(instruction).is_some() => compare(builder, code, instruction),
-        _ if Operator::of(instruction).is_some() || matches!(instruction, Add | Power) => {
-            arithmetic(builder, instruction);
-        }
-        _ => flow(builder, code, instruction),
+        _ => on_stack(builder, code, instruction),
     }
 }
 
@@ -221,6 +221,20 @@ fn unary(builder: &mut Builder, step: impl FnOnce(u16, u16) -> Step) {
     let from = builder.pop_register();
     let to = builder.next_register();
     builder.emit_operand(step(to, from));
+}
+
+/// Emits a property read that keeps its object on the stack.
+fn method(builder: &mut Builder, key: u32) {
+    let height = builder.symbols.len();
+    let object = builder.pop_register();
+    let to = builder.register(height);
+    let kept = if object == builder.register(height - 1) {
+        Symbol::Register
+    } else {
+        Symbol::Slot(object)
+    };
+    builder.symbols.push(kept);
+    builder.emit_operand(Step::GetProperty { to, object, key });
 }
 
 /// Emits a property read, merging it with a directly preceding one into a path.

@@ -225,6 +225,14 @@ impl<'p> Reader<'_, 'p> {
 /// The longest chain of prototypes that a shortcut follows. The general methods meter longer ones as they go.
 const CHAIN_MAX: u32 = 32;
 
+#[inline(always)]
+fn is_assignable(entry: &Entry) -> bool {
+    let attributes = entry.attributes();
+    attributes.has(Attributes::WRITABLE)
+        && !attributes.has(Attributes::ACCESSOR)
+        && !matches!(entry.value, Slot::Variable(_))
+}
+
 /// `ToPropertyKey`, if it is free.
 #[inline(always)]
 fn key_of(key: Value<'_>) -> Option<KeyRef<'_>> {
@@ -250,7 +258,7 @@ impl<'p> Machine<'p> {
         reader.get(&mut self.meter, object, key.borrowed()?)
     }
 
-    /// `[[Set]]` of an object's own data property, or of one that neither it nor its prototypes have.
+    /// `[[Set]]` of an object's own data property, or of a new one that no prototype intercepts.
     pub(super) fn try_assign(
         &mut self,
         object: NodeId,
@@ -269,11 +277,7 @@ impl<'p> Machine<'p> {
             return Ok(true);
         }
         if let Some((at, entry)) = node.properties.find(name) {
-            let attributes = entry.attributes();
-            let is_plain = attributes.has(Attributes::WRITABLE)
-                && !attributes.has(Attributes::ACCESSOR)
-                && !matches!(entry.value, Slot::Variable(_))
-                && element.is_none();
+            let is_plain = is_assignable(entry) && element.is_none();
             if is_plain {
                 self.node_mut(object).properties.set_at(at, value.into());
             }
@@ -282,7 +286,7 @@ impl<'p> Machine<'p> {
         let is_open = !node.has(Flags::NOT_EXTENSIBLE)
             && !node.has(Flags::LAZY)
             && !node.has(Flags::FIXED_LENGTH);
-        match self.steps_without(node.prototype, name).filter(|_| is_open) {
+        match self.steps_to_add(node.prototype, name).filter(|_| is_open) {
             Some(steps) if steps == 0 || self.meter.try_add(steps) => {}
             _ => return Ok(false),
         }
@@ -293,15 +297,17 @@ impl<'p> Machine<'p> {
         Ok(true)
     }
 
-    /// Returns the length of a chain of prototypes, if none of them has the key.
-    fn steps_without(&self, mut prototype: Option<NodeId>, key: KeyRef<'_>) -> Option<u32> {
+    /// Returns the number of prototypes that an assignment visits, if it then adds a property to the object itself.
+    fn steps_to_add(&self, mut prototype: Option<NodeId>, key: KeyRef<'_>) -> Option<u32> {
         for steps in 0..CHAIN_MAX {
             let Some(node) = prototype.map(|id| self.heap.nodes.get_inline(id)) else {
                 return Some(steps);
             };
-            if !(is_ordinary(node) || uses_table(node, key)) || node.properties.find(key).is_some()
-            {
+            if !is_ordinary(node) && !uses_table(node, key) {
                 break;
+            }
+            if let Some((_, entry)) = node.properties.find(key) {
+                return is_assignable(entry).then_some(steps + 1);
             }
             prototype = node.prototype;
         }

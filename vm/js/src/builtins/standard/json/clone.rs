@@ -149,6 +149,9 @@ impl Cloner {
 /// Creates an object of the same built-in type as another, with the internal state that holds no other objects.
 fn new_like(machine: &mut Machine<'_>, source: NodeId) -> Result<NodeId, Trap> {
     let original = machine.node(source);
+    if let Some(class) = platform_class(machine, source) {
+        return Err(machine.type_error(format!("a {class} cannot be cloned")));
+    }
     machine.charge(original.bytes().map_or(0, |bytes| bytes.len()))?;
     let original = machine.node(source);
     let of = |class, prototype: Intrinsic| Node::new(class, Some(prototype.id()));
@@ -211,6 +214,23 @@ fn new_like(machine: &mut Machine<'_>, source: NodeId) -> Result<NodeId, Trap> {
         }
     };
     machine.allocate(node)
+}
+
+/// Returns the class of a web API's object whose contents are in private fields, and would be missing from a copy.
+fn platform_class(machine: &Machine<'_>, object: NodeId) -> Option<&'static str> {
+    let key = Intrinsic::SymbolToStringTag.into();
+    let tag = crate::image::data_property(|id| Some(machine.node(id)), object, &key)?.as_text()?;
+    let mut keys = machine
+        .node(object)
+        .properties
+        .iter()
+        .map(|entry| &entry.key);
+    let class = ["Blob", "File", "FormData", "CryptoKey"]
+        .into_iter()
+        .find(|class| *tag == **class)?;
+    let is_private = |key: &Slot| matches!(key, Slot::Symbol(name) if name.is_marked());
+    (crate::semantics::has_platform(machine.semantics) && keys.next().is_some_and(is_private))
+        .then_some(class)
 }
 
 /// Returns the prototype of a built-in class.
