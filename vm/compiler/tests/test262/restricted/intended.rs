@@ -17,11 +17,11 @@ const REASONS: &[Reason] = &[
     ),
     (
         "arrays are dense, so 2 ** 32 elements exceed the memory limit",
-        &["limit `turn_allocated_bytes`"],
+        &["`limits.turn_allocated_bytes`"],
     ),
     (
         "testing every character exceeds the instruction limit",
-        &["limit `turn_instructions`"],
+        &["`limits.turn_instructions`"],
     ),
     (
         "the nesting of regular expression groups is limited",
@@ -36,6 +36,8 @@ const REASONS: &[Reason] = &[
         "scripts are modules and run in strict mode",
         &[
             "keyword 'yield' is reserved",
+            "keyword 'await' is reserved",
+            "Cannot use `await` as an identifier",
             "value-await-non-module",
             "language/global-code/",
         ],
@@ -68,6 +70,17 @@ const REASONS: &[Reason] = &[
             "includes/return-abrupt-tonumber-length",
             "call_with_regexp_not_same_constructor",
             "errors-absent-on-prototype",
+        ],
+    ),
+    (
+        "the setters of `Date` read its time after converting their arguments",
+        &["date-value-read-before-tonumber"],
+    ),
+    (
+        "built-ins after ECMAScript 2024 are absent",
+        &[
+            "built-ins/Map/prototype/getOrInsert",
+            "built-ins/DisposableStack/",
         ],
     ),
     ("accessors are not supported", &["key-invalid.js"]),
