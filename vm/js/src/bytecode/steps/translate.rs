@@ -160,7 +160,7 @@ fn translate_one(builder: &mut Builder, code: &Code, instruction: Instruction) {
             builder.emit_operand(Step::GetElement { to, object, key });
         }
         GetModule(_) | TypeOf | SetProperty(_) | SetElement if code.standard.is_some() => {
-            standard(builder, code, instruction)
+            standard(builder, code, instruction);
         }
         StrictEqualConstant(constant) => equal_constant(builder, constant, true),
         StrictNotEqualConstant(constant) => equal_constant(builder, constant, false),
