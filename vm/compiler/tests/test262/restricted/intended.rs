@@ -81,6 +81,7 @@ const REASONS: &[Reason] = &[
         &[
             "built-ins/Map/prototype/getOrInsert",
             "built-ins/DisposableStack/",
+            "built-ins/Date/prototype/toTemporalInstant/",
         ],
     ),
     ("accessors are not supported", &["key-invalid.js"]),
