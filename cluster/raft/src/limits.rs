@@ -164,6 +164,9 @@ pub struct ProposerLimits {
     pub append_deadline_ms: u64,
     /// The retry delay that an overloaded group suggests. Default 100 ms.
     pub retry_after_ms: u64,
+    /// The average time of a turn from which entries use several threads. Default 200,000 ns: waking a thread and
+    /// sharing the store would cost shorter turns more than they gain.
+    pub parallel_turn_nanos_min: u64,
 }
 
 impl Default for ProposerLimits {
@@ -176,6 +179,7 @@ impl Default for ProposerLimits {
             command_bytes_max: cluster::limits::ENTRY_BYTES_MAX,
             append_deadline_ms: 10_000,
             retry_after_ms: 100,
+            parallel_turn_nanos_min: 200_000,
         }
     }
 }

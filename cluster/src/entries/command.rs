@@ -124,6 +124,9 @@ pub enum Command {
     InstallShared(InstallShared),
     /// Remove unused programs from the group. Requires semantics version 5.
     RemovePrograms(RemovePrograms),
+    /// As an entry's first command, let this many shards work at the same time (see [`crate::shard::group::parallel`]).
+    /// Requires semantics version 5.
+    Parallel(u32),
 }
 
 /// A request to resume a run.
@@ -212,6 +215,26 @@ impl Command {
     pub fn slice(work: Work) -> Command {
         let instructions = crate::limits::SHARE_INSTRUCTIONS;
         Command::Slice(Slice { instructions, work })
+    }
+
+    /// Returns whether the command can run beside those of other shards: it runs turns, and touches no shared record.
+    #[must_use]
+    pub const fn is_parallel(&self) -> bool {
+        matches!(
+            self,
+            Command::Deliver(_)
+                | Command::Send(_)
+                | Command::SendExisting(_)
+                | Command::Ask(_)
+                | Command::AskExisting(_)
+                | Command::BusMessage(_)
+                | Command::Start(_)
+                | Command::StartOnce(_)
+                | Command::StartOrSend(_)
+                | Command::TimerFired
+                | Command::ServiceReport(_)
+                | Command::HostReport(_)
+        )
     }
 
     /// Converts background work to a slice, and returns other commands unchanged. Requires semantics version 4.

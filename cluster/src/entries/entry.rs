@@ -78,7 +78,7 @@ pub struct Entry {
     /// The entry's time and randomness.
     pub stamp: EntryStamp,
     /// The commands, applied in this order. Splitting them into entries with the same stamp gives
-    /// the same state.
+    /// the same state, unless the first is [`Command::Parallel`].
     pub commands: Vec<Command>,
 }
 

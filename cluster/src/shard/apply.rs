@@ -149,7 +149,7 @@ impl Shard {
             Command::Slice(slice) => commands::slice::apply(&mut self.workers, slice),
             Command::Control(control) => commands::control::apply(&mut self.workers, control),
             Command::Quota(change) => commands::quota::apply(&mut self.workers, change),
-            Command::Select(_) | Command::Split(_) => Ok(for_group()),
+            Command::Select(_) | Command::Split(_) | Command::Parallel(_) => Ok(for_group()),
             Command::InstallShared(_) | Command::RemovePrograms(_) => Ok(for_group()),
         }
     }

@@ -5,6 +5,7 @@
 //! shrinks, through `Command::Split`.
 
 mod delivery;
+pub mod parallel;
 mod programs;
 
 use std::ops::Range;
@@ -24,6 +25,7 @@ use crate::keys::{self, QueryError, decode};
 use crate::placement::Layout;
 use crate::shard::{Shard, ShardError, ShardIdentity};
 use crate::store::{SharedStore, StateRead, StateStore};
+use parallel::{Executor, Threads};
 
 /// The shards of one raft group.
 pub struct ShardGroup {
@@ -146,6 +148,19 @@ impl ShardGroup {
     ///
     /// See [`Shard::apply`].
     pub fn apply(&mut self, entry: &Entry) -> Result<GroupApplied, ShardError> {
+        self.apply_with(entry, &parallel::run_in_order)
+    }
+
+    /// Like [`ShardGroup::apply`], with the same result. `executor` runs the tasks of a parallel entry.
+    ///
+    /// # Errors
+    ///
+    /// See [`Shard::apply`].
+    pub fn apply_with(
+        &mut self,
+        entry: &Entry,
+        executor: Executor<'_>,
+    ) -> Result<GroupApplied, ShardError> {
         self.stamp = entry.stamp;
         // The shards share the entry's entropy, but each switches its semantics version separately.
         let is_hidden = self
@@ -155,12 +170,17 @@ impl ShardGroup {
             shard.workers.outbox.records.is_entropy_hidden = is_hidden;
         }
         self.applied.outcomes.reserve(entry.commands.len());
+        if let [Command::Parallel(count), commands @ ..] = &entry.commands[..] {
+            self.applied.outcomes.push(Outcome::Done);
+            self.apply_in_parallel(commands, Threads::new(*count, executor))?;
+            return Ok(std::mem::take(&mut self.applied));
+        }
         let mut selected = self.first;
         for command in &entry.commands {
             if let Command::Select(shard) = command {
                 selected = *shard;
             }
-            let outcome = self.apply_command(selected, command)?;
+            let outcome = self.apply_command(selected, command, Threads::ONE)?;
             self.applied.outcomes.push(outcome);
         }
         for at in 0..self.members.len() {
@@ -170,7 +190,12 @@ impl ShardGroup {
         Ok(std::mem::take(&mut self.applied))
     }
 
-    fn apply_command(&mut self, shard: ShardId, command: &Command) -> Result<Outcome, ShardError> {
+    fn apply_command(
+        &mut self,
+        shard: ShardId,
+        command: &Command,
+        threads: Threads<'_>,
+    ) -> Result<Outcome, ShardError> {
         let has_neighbours = self.members.len() > 1;
         #[cfg(feature = "mutants")]
         let shard = match self.shards().next_back() {
@@ -205,7 +230,7 @@ impl ShardGroup {
                     work: Work::Backlog,
                 }),
                 Some(at),
-            ) if has_neighbours => self.run_backlogs(at, *instructions),
+            ) if has_neighbours => self.run_backlogs(at, *instructions, threads),
             (_, Some(at)) => {
                 let outcome = self.execute(at, command)?;
                 self.applied.instructions = self.deliver_from(at)?;
@@ -221,12 +246,7 @@ impl ShardGroup {
 
     /// Applies a command to one shard, without delivering its parcels.
     fn execute(&mut self, at: usize, command: &Command) -> Result<Outcome, ShardError> {
-        let work = match command {
-            Command::Deliver(deliver) => deliver.parcels.len() as u64,
-            _ => 1,
-        };
-        let shard = self.members[at].enter(self.stamp, work)?;
-        shard.apply_command(command)
+        self.members[at].execute(self.stamp, command)
     }
 
     /// Applies a command to every shard before any parcel passes between them. Returns the first shard's outcome.
@@ -373,6 +393,14 @@ impl Member {
         }
         *self.work.get_or_insert(0) += work;
         Ok(&mut self.shard)
+    }
+
+    fn execute(&mut self, stamp: EntryStamp, command: &Command) -> Result<Outcome, ShardError> {
+        let work = match command {
+            Command::Deliver(deliver) => deliver.parcels.len() as u64,
+            _ => 1,
+        };
+        self.enter(stamp, work)?.apply_command(command)
     }
 
     /// Writes the entry's changes, if it made any.

@@ -165,7 +165,7 @@ impl StoreView for Prefixed<Box<dyn StoreView>> {
 /// the whole store.
 #[derive(Clone)]
 pub struct SharedStore {
-    /// Only the group's apply thread uses the handles, so the lock is never contended.
+    /// Only the shards of a parallel entry contend for the lock.
     whole: Arc<Mutex<Box<dyn StateStore>>>,
     prefix: KeyPrefix,
     shared: KeyPrefix,

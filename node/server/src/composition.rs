@@ -277,7 +277,7 @@ fn ports(
         payload_disk: Arc::new(FileDisk::open(&folder("payloads")?)?),
         stores: Arc::new(stores),
         engine: Arc::new(crate::program_cache::ProgramCache::default()),
-        apply: ThreadPool::start(cores().max(2))?,
+        apply: ThreadPool::start(cores())?,
         http: Arc::new(client),
         bus_permissions: egress,
         spans,

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use cluster::shard::group::parallel::Task;
 use cluster_raft::log::{Log, LogConfig, LogError, LogThreads};
 use cluster_raft::ports::disk::Disk;
 use cluster_raft::state_machine::apply_threads::{ApplyThreads, Job};
@@ -71,6 +72,18 @@ impl ApplyThreads for ApplyTasks {
         let mut lanes = self.lanes.lock().unwrap();
         let queue = lanes.entry(lane).or_insert_with(|| self.lane(lane));
         assert!(queue.send(job).is_ok(), "a lane lives as long as its node");
+    }
+
+    fn parallelism(&self) -> usize {
+        3
+    }
+
+    /// Each replica takes another order, so a result that depends on the order shows as a divergence.
+    fn run_all(&self, mut tasks: Vec<Task<'_>>) {
+        while !tasks.is_empty() {
+            let next = self.random.lock().unwrap().below(tasks.len());
+            tasks.swap_remove(next)();
+        }
     }
 
     fn start_log(

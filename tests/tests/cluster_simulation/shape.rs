@@ -46,6 +46,8 @@ pub(crate) struct Shape {
     keep_bytes: u64,
     /// The budget of a command. With a small one, most commands leave runnable instances for a later entry.
     pub(crate) command_instructions: u64,
+    /// Whether leaders propose parallel entries, although simulated turns take no time.
+    is_parallel: bool,
     pub(crate) opening: Option<Opening>,
     pub(crate) ending: Ending,
     pub(crate) bug: Bug,
@@ -69,6 +71,7 @@ impl Shape {
             },
             ending: Ending::ALL[random.below(Ending::ALL.len())],
             command_instructions: [SMALL_BUDGET, SMALL_BUDGET, LARGE_BUDGET][random.below(3)],
+            is_parallel: seed % 2 == 1 && bug == Bug::None,
             bug,
         };
         shape.fit_opening();
@@ -136,6 +139,7 @@ impl Shape {
             semantics: vm::semantics::LATEST,
             keep_bytes: 0,
             command_instructions: SMALL_BUDGET,
+            is_parallel: false,
             opening: None,
             ending: Ending::None,
             bug: Bug::None,
@@ -191,6 +195,9 @@ impl Shape {
             ..Semantics::default()
         };
         config.cluster_limits.split_after_ms = Some(300);
+        if self.is_parallel {
+            config.proposer_limits.parallel_turn_nanos_min = 0;
+        }
         config.timing = self.timing();
         if self.has_old_node() && machine == 0 {
             config.timing = self.timing().without_short_lease();

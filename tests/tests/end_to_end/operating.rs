@@ -6,6 +6,7 @@ mod erasure;
 mod jobs;
 mod later;
 mod overview;
+mod parallel;
 mod partial_results;
 mod programs;
 mod projects;

@@ -193,5 +193,7 @@ predicates! {
         has_platform,
         /// The leader of a group of shards compresses large log entries.
         compresses_entries,
+        /// The shards of a group can apply their commands of one entry at the same time.
+        applies_in_parallel,
     }
 }

@@ -46,6 +46,8 @@ pub struct Opener {
     pub(crate) memory: Arc<Memory>,
     /// Schedules the background work of all groups of the node.
     pub(crate) pacer: Arc<Pacer>,
+    /// The number of threads on which this node can apply an entry.
+    pub(crate) threads: u32,
     /// Worker statistics of the shards that this node leads.
     pub(crate) activity: Arc<Activity>,
     pub(crate) latencies: Latencies,
@@ -159,6 +161,7 @@ impl Opener {
             memory: Arc::clone(&self.memory),
             pacer: Arc::clone(&self.pacer),
             states,
+            threads: self.threads,
         })
     }
 

@@ -98,8 +98,24 @@ pub struct ProposerParts<C> {
     pub memory: Arc<Memory>,
     /// Schedules background work.
     pub pacer: Arc<Pacer>,
-    /// For a group of shards, the system state, which says whether all nodes can read compressed entries.
+    /// For a group of shards, the system state, which says what kinds of entries all nodes can read.
     pub states: Option<watch::Receiver<Arc<SystemState>>>,
+    /// The number of threads on which this node can apply an entry.
+    pub threads: u32,
+}
+
+impl<C> ProposerParts<C> {
+    fn supports(&self, feature: fn(u32) -> bool) -> bool {
+        let states = self.states.as_ref();
+        states.is_some_and(|states| feature(states.borrow().semantics))
+    }
+
+    /// Returns whether the next entry should use several threads, given the average time of recent turns.
+    fn prefers_parallel(&self, turn_nanos: u64) -> bool {
+        self.threads > 1
+            && turn_nanos >= self.limits.parallel_turn_nanos_min
+            && self.supports(vm::semantics::applies_in_parallel)
+    }
 }
 
 impl<P: Protocol> Proposer<P> {
@@ -230,6 +246,7 @@ async fn make_entries<P: Protocol>(
 ) {
     let mut waiting = VecDeque::new();
     let mut in_flight = FuturesUnordered::new();
+    let mut turn_nanos = 0;
     loop {
         let is_open = waiting.len() < parts.limits.entry_commands_max;
         let wanted = match in_flight.len() {
@@ -242,7 +259,9 @@ async fn make_entries<P: Protocol>(
             let is_listening = is_open && wanted < usize::MAX;
             tokio::select! {
                 biased;
-                Some(()) = in_flight.next() => {}
+                Some(applied) = in_flight.next() => {
+                    turn_nanos = Option::map_or(applied, turn_nanos, |cost: Cost| cost.turn_nanos);
+                }
                 next = proposals.recv(), if is_listening => match next {
                     Some(proposal) => waiting.push_back(proposal),
                     None => break,
@@ -254,7 +273,11 @@ async fn make_entries<P: Protocol>(
             }
         } else {
             let batch = take_batch::<P>(&mut waiting, &parts.limits);
-            in_flight.push(append::<P>(&parts, batch));
+            in_flight.push(append::<P>(
+                &parts,
+                batch,
+                parts.prefers_parallel(turn_nanos),
+            ));
         }
         while waiting.len() < parts.limits.entry_commands_max
             && let Ok(more) = proposals.try_recv()
@@ -304,10 +327,15 @@ fn reject_if_full<P: Protocol>(log: &Log, batch: Vec<Proposal<P>>) -> Vec<Propos
     kept
 }
 
-async fn append<P: Protocol>(parts: &ProposerParts<P::Command>, batch: Vec<Proposal<P>>) {
+/// Appends one entry and replies to its proposals. Returns its cost if it was applied.
+async fn append<P: Protocol>(
+    parts: &ProposerParts<P::Command>,
+    batch: Vec<Proposal<P>>,
+    prefers_parallel: bool,
+) -> Option<Cost> {
     let batch = reject_if_full::<P>(&parts.log, batch);
     if batch.is_empty() {
-        return;
+        return None;
     }
     let mut commands = Vec::new();
     let mut replies = Vec::with_capacity(batch.len());
@@ -317,18 +345,27 @@ async fn append<P: Protocol>(parts: &ProposerParts<P::Command>, batch: Vec<Propo
         replies.push((proposal.commands.len(), proposal.reply));
         commands.extend(proposal.commands);
     }
+    // The commands of an external payload are already encoded.
+    let may_add = prefers_parallel && external.is_none();
+    let parallel = may_add
+        .then(|| P::parallel(&commands, parts.threads))
+        .flatten();
+    let added = usize::from(parallel.is_some());
+    commands.splice(..0, parallel);
     match write::<P>(parts, commands, external).await {
         Ok((outcomes, cost)) => {
-            let mut outcomes = outcomes.into_iter();
+            let mut outcomes = outcomes.into_iter().skip(added);
             for (count, reply) in replies {
                 // Sending fails if the caller stopped waiting. Its retry is deduplicated by sequence number.
                 let _ = reply.send(Ok((outcomes.by_ref().take(count).collect(), cost)));
             }
+            Some(cost)
         }
         Err(error) => {
             for (_, reply) in replies {
                 let _ = reply.send(Err(error.clone()));
             }
+            None
         }
     }
 }
@@ -355,11 +392,7 @@ async fn write<P: Protocol>(
         None => P::encode(stamp, commands),
     };
     let mut data = data.map_err(|reason| ProposeError::Unavailable { reason })?;
-    let semantics = parts
-        .states
-        .as_ref()
-        .map(|states| states.borrow().semantics);
-    if semantics.is_some_and(vm::semantics::compresses_entries) {
+    if parts.supports(vm::semantics::compresses_entries) {
         data = cluster::entry::compress(data);
     }
     let deadline = Duration::from_millis(parts.limits.append_deadline_ms);

@@ -172,6 +172,7 @@ fn opener(config: &Config, ports: &Ports, prepared: &Prepared) -> Opener {
         spans: Arc::clone(&ports.spans),
         memory: Memory::new(config.memory_limits.clone(), Arc::clone(&ports.stores)),
         pacer: Arc::default(),
+        threads: u32::try_from(ports.apply.parallelism()).unwrap_or(u32::MAX),
         activity: Activity::new(),
         latencies: config.latencies.clone(),
     }

@@ -131,6 +131,7 @@ impl ReplicaOpener {
             load: Load::new(),
             latencies: self.groups.latencies.clone(),
             engine: Arc::clone(&self.engine),
+            threads: Arc::clone(&self.apply),
             validate_state: self.validate_state,
             driver_events,
             events: EventBoard::new(self.limits.event_capacity),

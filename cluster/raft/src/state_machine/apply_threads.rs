@@ -10,9 +10,11 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
+use cluster::shard::group::parallel::{Task, run_in_order};
 use cluster::store::GroupId;
 use tokio::sync::oneshot;
 
+use super::helper_threads::HelperThreads;
 use crate::log::{Log, LogConfig, LogError, LogThreads};
 use crate::ports::disk::Disk;
 use crate::types::SYSTEM;
@@ -30,6 +32,16 @@ pub trait ApplyThreads: Send + Sync + 'static {
 
     /// Undoes one call of `acquire`.
     fn release(&self, _lane: u32) {}
+
+    /// Returns the number of threads on which [`ApplyThreads::run_all`] can run tasks.
+    fn parallelism(&self) -> usize {
+        1
+    }
+
+    /// Runs the tasks of a parallel entry for the current job, and returns when all have ended.
+    fn run_all(&self, tasks: Vec<Task<'_>>) {
+        run_in_order(tasks);
+    }
 
     /// Opens the log and starts its writer. By default the writer gets its own threads; the simulation drives it
     /// instead. May block.
@@ -49,6 +61,7 @@ pub trait ApplyThreads: Send + Sync + 'static {
 pub struct ThreadPool {
     threads_max: usize,
     state: Mutex<PoolState>,
+    helpers: HelperThreads,
 }
 
 struct PoolState {
@@ -63,7 +76,7 @@ struct Assignment {
 
 impl ThreadPool {
     /// Starts a pool that grows to `threads` threads, and to at least two so that a long turn in a node's only group
-    /// does not delay the system group.
+    /// does not delay the system group. A parallel entry uses up to `threads` threads.
     pub fn start(threads: usize) -> io::Result<Arc<Self>> {
         let state = PoolState {
             queues: vec![start_thread(0)?],
@@ -72,6 +85,7 @@ impl ThreadPool {
         Ok(Arc::new(Self {
             threads_max: threads.max(2),
             state: Mutex::new(state),
+            helpers: HelperThreads::new(threads.saturating_sub(1)),
         }))
     }
 
@@ -121,6 +135,14 @@ impl ApplyThreads for ThreadPool {
         let sent = state.queues[thread].send(job);
         drop(state);
         sent.expect("an apply thread lives as long as its pool");
+    }
+
+    fn parallelism(&self) -> usize {
+        self.helpers.count() + 1
+    }
+
+    fn run_all(&self, tasks: Vec<Task<'_>>) {
+        self.helpers.run(tasks);
     }
 
     fn acquire(&self, lane: u32) {

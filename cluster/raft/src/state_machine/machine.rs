@@ -76,6 +76,8 @@ pub struct Cost {
     pub instructions: u64,
     /// Whether the entry ran only instances that compute without end.
     pub is_endless: bool,
+    /// The average time of the group's recent turns, in nanoseconds.
+    pub turn_nanos: u64,
 }
 
 /// The commands and outcomes of a kind of group, and their encoding.
@@ -106,6 +108,11 @@ pub trait Protocol: Send + Sync + 'static {
 
     /// Returns the kind and the instruction budget of a background command, or `None` for other commands.
     fn slice(_command: &mut Self::Command) -> Option<(Background, &mut u64)> {
+        None
+    }
+
+    /// Returns the command that lets an entry of `commands` use several threads, unless it could use only one.
+    fn parallel(_commands: &[Self::Command], _threads: u32) -> Option<Self::Command> {
         None
     }
 

@@ -10,6 +10,7 @@ pub mod applied;
 pub mod apply_threads;
 pub mod events;
 pub mod extent;
+mod helper_threads;
 pub mod host;
 pub mod load;
 pub mod machine;

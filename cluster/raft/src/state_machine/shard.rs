@@ -13,6 +13,7 @@ use transport::ShardId;
 
 use super::agreement::AgreementStatus;
 use super::applied::Applied;
+use super::apply_threads::ApplyThreads;
 use super::events::{EventBoard, ShardEvent};
 use super::extent::Extent;
 use super::load::Load;
@@ -68,6 +69,8 @@ pub struct MachineParts {
     pub latencies: Latencies,
     /// The engine that runs worker code.
     pub engine: Arc<dyn Engine>,
+    /// The threads for parallel entries.
+    pub threads: Arc<dyn ApplyThreads>,
     /// Whether to check the invariants after every entry.
     pub validate_state: bool,
     /// The channel to the driver, which performs the group's side effects.
@@ -238,7 +241,7 @@ fn open_group(
     let group = ShardGroup::open(identity, layout, store, &parts.engine);
     let mut group = group.map_err(MachineError::broken)?;
     for shard in group.each_mut() {
-        shard.set_monitor(parts.watch.clone());
+        shard.set_monitor(parts.watch.monitor(shard.identity().shard));
     }
     parts.time.observe(group.time_ms());
     status.begin_incarnation(group.agreement(), group.awaits_incarnation());
@@ -269,12 +272,13 @@ impl Machine for ShardMachine {
             .begin_entry(unit, group.store_mut(), prefix);
         self.must_flush |= !omitted.is_empty();
         parts.watch.begin_entry(unit, omitted);
-        let applied = group.apply(&entry);
-        let is_endless = parts.watch.end_entry();
+        let applied = group.apply_with(&entry, &|tasks| parts.threads.run_all(tasks));
+        let (is_endless, turns) = (parts.watch.end_entry(), parts.watch.turn_times());
         let applied = applied.map_err(MachineError::broken)?;
         let cost = Cost {
             instructions: applied.instructions,
             is_endless,
+            turn_nanos: turns.average_nanos,
             nanos: parts.clock.monotonic_nanos().saturating_sub(start_nanos),
         };
         self.must_flush |= cost.nanos >= SLOW_ENTRY_NANOS;
@@ -288,7 +292,8 @@ impl Machine for ShardMachine {
         parts.load.count(&entry, &applied, cost.nanos);
         if self.leading {
             let actions = applied.shards.iter().flat_map(|shard| &shard.actions);
-            parts.latencies.observe_turns(actions, cost.nanos);
+            let nanos = cost.nanos.max(turns.entry_nanos);
+            parts.latencies.observe_turns(actions, nanos);
         }
         self.share
             .set_usage(group.each().map(Shard::cache_bytes).sum());

@@ -48,6 +48,15 @@ impl Protocol for ShardProtocol {
         Some((kind, &mut slice.instructions))
     }
 
+    fn parallel(commands: &[Command], threads: u32) -> Option<Command> {
+        let is_parallel = match commands {
+            [Command::Select(_), Command::Slice(slice)] => slice.work == Work::Backlog,
+            [Command::Select(_), ..] => commands.iter().filter(|it| it.is_parallel()).count() > 1,
+            _ => false,
+        };
+        is_parallel.then_some(Command::Parallel(threads))
+    }
+
     fn size(command: &Command) -> usize {
         const AROUND: usize = 256;
         let body =

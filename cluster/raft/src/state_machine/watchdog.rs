@@ -25,6 +25,8 @@ const HOG_NANOS: u64 = 1_000 * MILLISECOND;
 const ENDLESS_NANOS: u64 = 3_000 * MILLISECOND;
 /// The gap that ends such a series, before and after that point. The second exceeds the pause that the pacer adds.
 const GAP_NANOS: [u64; 2] = [250 * MILLISECOND, 5_000 * MILLISECOND];
+/// The latest turn has one part in this many of the average, so a thread that is preempted once hardly changes it.
+const AVERAGED_TURNS: u64 = 64;
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
@@ -90,6 +92,23 @@ pub(crate) struct LongTurns {
     pub(crate) total_ms: u64,
 }
 
+/// The durations of a group's turns.
+#[derive(Clone, Copy, Default)]
+pub(super) struct TurnTimes {
+    /// The moving average.
+    pub(super) average_nanos: u64,
+    /// The sum for the last entry. If it was parallel, this can exceed the time that it took.
+    pub(super) entry_nanos: u64,
+}
+
+impl TurnTimes {
+    const fn add(&mut self, nanos: u64) {
+        self.average_nanos -= self.average_nanos / AVERAGED_TURNS;
+        self.average_nanos += nanos / AVERAGED_TURNS;
+        self.entry_nanos += nanos;
+    }
+}
+
 struct Timed<T> {
     subject: T,
     start_nanos: u64,
@@ -100,7 +119,9 @@ struct State {
     /// The position of the entry being applied.
     entry: Option<Timed<u64>>,
     omitted: Vec<TurnQuarantine>,
-    turn: Option<Timed<Address>>,
+    /// The running turns, oldest first. Only a parallel entry has more than one.
+    turns: Vec<(ShardId, Timed<Address>)>,
+    times: TurnTimes,
     /// Whether all turns of the entry belonged to instances that compute without end. `None` before its first turn.
     is_endless: Option<bool>,
     series: BTreeMap<Address, Series>,
@@ -122,6 +143,11 @@ impl Series {
 }
 
 impl State {
+    fn take_turn(&mut self, shard: ShardId) -> Option<Timed<Address>> {
+        let at = self.turns.iter().position(|(it, _)| *it == shard)?;
+        Some(self.turns.remove(at).1)
+    }
+
     /// Adds a turn to its instance's series, and returns whether the instance computes without end.
     fn extend_series(&mut self, turn: &Timed<Address>, now_nanos: u64) -> bool {
         self.series.retain(|_, series| {
@@ -156,9 +182,20 @@ impl GroupWatch {
         }
     }
 
+    /// Returns the monitor for one of the group's shards.
+    pub(super) fn monitor(self: &Arc<Self>, shard: ShardId) -> Arc<dyn TurnMonitor> {
+        let group = Arc::clone(self);
+        Arc::new(ShardWatch { group, shard })
+    }
+
+    pub(super) fn turn_times(&self) -> TurnTimes {
+        lock(&self.state).times
+    }
+
     pub(super) fn begin_entry(&self, unit: u64, omitted: Vec<TurnQuarantine>) {
         let mut state = lock(&self.state);
         (state.entry, state.omitted) = (Some(self.timed(unit)), omitted);
+        state.times.entry_nanos = 0;
     }
 
     /// Returns whether the entry ran only instances that compute without end.
@@ -178,8 +215,9 @@ impl GroupWatch {
             unit: entry.subject,
             seconds: nanos / (1_000 * MILLISECOND),
             culprit: state
-                .turn
-                .as_ref()
+                .turns
+                .first()
+                .map(|(_, turn)| turn)
                 .filter(is_culprit)
                 .map(|turn| turn.subject.clone()),
         })
@@ -207,20 +245,28 @@ impl GroupWatch {
     }
 }
 
-impl TurnMonitor for GroupWatch {
+struct ShardWatch {
+    group: Arc<GroupWatch>,
+    shard: ShardId,
+}
+
+impl TurnMonitor for ShardWatch {
     fn enter(&self, target: &Address) -> bool {
-        let mut state = lock(&self.state);
-        state.turn = Some(self.timed(target.clone()));
+        let mut state = lock(&self.group.state);
+        state.take_turn(self.shard);
+        let turn = self.group.timed(target.clone());
+        state.turns.push((self.shard, turn));
         !state.omitted.iter().any(|turn| turn.covers(target))
     }
 
     fn leave(&self, is_self_driven: bool) {
-        let mut state = lock(&self.state);
-        let Some(turn) = state.turn.take() else {
+        let mut state = lock(&self.group.state);
+        let Some(turn) = state.take_turn(self.shard) else {
             return;
         };
-        let now_nanos = self.clock.monotonic_nanos();
+        let now_nanos = self.group.clock.monotonic_nanos();
         let nanos = now_nanos.saturating_sub(turn.start_nanos);
+        state.times.add(nanos);
         let is_long = nanos >= LONG_TURN_NANOS;
         if !is_self_driven {
             state.series.remove(&turn.subject);
@@ -275,15 +321,21 @@ mod tests {
     #[test]
     fn a_stall_blames_only_a_turn_that_has_run_for_long() {
         let (watch, pass) = watched();
+        let shard = watch.monitor(ShardId(0));
         watch.begin_entry(9, vec!["0:9:default/Job/2".parse().unwrap()]);
-        assert!(!watch.enter(&address("Job/2")));
-        watch.leave(false);
+        assert!(!shard.enter(&address("Job/2")));
+        shard.leave(false);
         pass(4_000);
-        assert!(watch.enter(&address("Job/1")));
+        assert!(shard.enter(&address("Job/1")));
         assert_eq!(watch.stall(), None);
         pass(1_000);
         assert_eq!(watch.stall().unwrap().culprit, None);
+        // Turns of another shard, in a parallel entry, do not hide it.
+        let neighbour = watch.monitor(ShardId(1));
+        neighbour.enter(&address("Job/3"));
+        neighbour.leave(false);
         pass(2_000);
+        neighbour.enter(&address("Job/4"));
         let (unit, seconds, culprit) = (9, 7, Some(address("Job/1")));
         assert_eq!(
             watch.stall(),
@@ -300,13 +352,14 @@ mod tests {
     #[test]
     fn only_an_instance_that_keeps_itself_busy_computes_without_end() {
         let (watch, pass) = watched();
+        let shard = watch.monitor(ShardId(0));
         let apply = |targets: &[&str], is_self_driven, gap_ms| {
             pass(gap_ms);
             watch.begin_entry(1, Vec::new());
             for target in targets {
-                watch.enter(&address(target));
+                shard.enter(&address(target));
                 pass(20);
-                watch.leave(is_self_driven);
+                shard.leave(is_self_driven);
             }
             watch.end_entry()
         };
@@ -325,6 +378,7 @@ mod tests {
     #[test]
     fn long_turns_add_up_by_worker_and_are_forgotten() {
         let (watch, pass) = watched();
+        let shard = watch.monitor(ShardId(0));
         for (target, ms) in [
             ("Job/1", 400),
             ("Job/2", 400),
@@ -333,9 +387,9 @@ mod tests {
             ("Job/3", 400),
         ] {
             assert_eq!(watch.long_turns(), None);
-            watch.enter(&address(target));
+            shard.enter(&address(target));
             pass(ms);
-            watch.leave(false);
+            shard.leave(false);
         }
         let (instance, count, total_ms) = (address("Job/3"), 3, 1_200);
         assert_eq!(

@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 
 use super::ShardGroup;
+use super::parallel::Threads;
 use crate::entries::action::Action;
 use crate::entries::command::{Command, Slice, Work};
 use crate::entries::outcome::Outcome;
@@ -18,13 +19,22 @@ impl ShardGroup {
     /// share the command's budget, and are only queued beyond it. Returns the instructions spent in total.
     pub(super) fn deliver_from(&mut self, origin: usize) -> Result<u64, ShardError> {
         let records = &self.members[origin].shard.workers.outbox.records;
-        let (mut spent, slice) = (records.spent, records.slice);
+        let (spent, slice) = (records.spent, records.slice);
         #[cfg(feature = "mutants")]
-        if let Some(Mutant::BudgetReadsClock(now_ms)) =
-            records.mutant.and_then(|_| Mutant::seeded())
-        {
-            spent = now_ms % 2 * 1_000_000;
-        }
+        let spent = match records.mutant.and_then(|_| Mutant::seeded()) {
+            Some(Mutant::BudgetReadsClock(now_ms)) => now_ms % 2 * 1_000_000,
+            _ => spent,
+        };
+        self.deliver_within(origin, spent, slice)
+    }
+
+    /// Like [`ShardGroup::deliver_from`], for a command that has spent `spent` and may be a slice with its own budget.
+    pub(super) fn deliver_within(
+        &mut self,
+        origin: usize,
+        mut spent: u64,
+        slice: Option<u64>,
+    ) -> Result<u64, ShardError> {
         let mut receivers = VecDeque::new();
         self.hand_over(origin, &mut receivers)?;
         while let Some(at) = receivers.pop_front() {
@@ -79,11 +89,13 @@ impl ShardGroup {
         &mut self.members[at].shard.workers.outbox
     }
 
-    /// Divides `budget` among the shards that have deferred jobs, round-robin from `start`.
+    /// Divides `budget` among the shards that have deferred jobs, round-robin from `start`. Each thread has the whole
+    /// budget.
     pub(super) fn run_backlogs(
         &mut self,
         start: usize,
         budget: u64,
+        threads: Threads<'_>,
     ) -> Result<Outcome, ShardError> {
         let mut spent = 0;
         while !self.agreement().is_stopped() {
@@ -104,20 +116,41 @@ impl ShardGroup {
                 shard.workers.outbox.records.actions.push(Action::Continue);
                 break;
             }
-            let slice = Command::Slice(Slice {
-                instructions: (budget - spent).div_ceil(round.len() as u64),
-                work: Work::Backlog,
-            });
-            for at in round {
+            let batches = round.chunks(threads.count());
+            let instructions = (budget - spent).div_ceil(batches.len() as u64);
+            for batch in batches {
                 if spent < budget {
-                    let shard = self.members[at].enter(self.stamp, 0)?;
-                    shard.apply_command(&slice)?;
-                    spent = spent.saturating_add(self.deliver_from(at)?.max(1));
+                    spent = spent.saturating_add(self.run_slices(batch, instructions, threads)?);
                 }
             }
         }
         self.applied.instructions = spent;
         Ok(Outcome::Done)
+    }
+
+    /// Runs a slice of the backlog in each of these shards. Returns the most that one has spent, and at least 1.
+    fn run_slices(
+        &mut self,
+        shards: &[usize],
+        instructions: u64,
+        threads: Threads<'_>,
+    ) -> Result<u64, ShardError> {
+        let (stamp, work) = (self.stamp, Work::Backlog);
+        let slice = Command::Slice(Slice { instructions, work });
+        if let [only] = *shards {
+            self.members[only].enter(stamp, 0)?.apply_command(&slice)?;
+            return Ok(self.deliver_from(only)?.max(1));
+        }
+        let is_chosen = |at, _: &_| shards.contains(&at);
+        let ran = threads.map(&mut self.members, is_chosen, |at, member| {
+            member.enter(stamp, 0)?.apply_command(&slice)?;
+            Ok((at, member.shard.spent()))
+        })?;
+        let mut most = 1;
+        for (at, spent) in ran {
+            most = most.max(self.deliver_within(at, spent, Some(instructions))?);
+        }
+        Ok(most)
     }
 }
 

@@ -119,7 +119,7 @@ impl Pacer {
 #[derive(Default)]
 pub(super) struct Meter {
     measurements: Mutex<Measurements>,
-    /// A group has one apply thread, so its shards take turns. A second slice would only queue in front of clients.
+    /// A group applies one entry at a time, so its shards take turns. A second slice would only queue in front of clients.
     backlog_turn: tokio::sync::Mutex<()>,
     maintenance_turn: tokio::sync::Mutex<()>,
 }
@@ -170,7 +170,7 @@ mod tests {
             let cost = Cost {
                 nanos,
                 instructions,
-                is_endless: false,
+                ..Cost::default()
             };
             Ok::<_, ()>((Duration::from_nanos(nanos), cost))
         };
@@ -209,6 +209,7 @@ mod tests {
                 nanos: ms * 1_000_000,
                 instructions: ms * 100_000,
                 is_endless,
+                turn_nanos: 0,
             };
             let start = Instant::now();
             let propose = |_| async move { Ok::<_, ()>(((), cost)) };

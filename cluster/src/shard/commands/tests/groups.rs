@@ -1,10 +1,11 @@
-//! Shards that share a group: delivery within a command, shared budgets, and splits.
+//! Shards that share a group: delivery within a command, shared budgets, parallel entries, and splits.
 
 use transport::ShardId;
 
 use super::*;
 use crate::entries::command::{Deliver, Split, Work};
 use crate::placement::Layout;
+use crate::shard::group::parallel::{Executor, Task, run_in_order};
 use crate::shard::group::{GroupApplied, ShardGroup};
 use crate::store::{KeyPrefix, SharedStore, StateRead, StateStore};
 
@@ -28,12 +29,25 @@ fn open(first: u32, store: SharedStore) -> ShardGroup {
     ShardGroup::open(identity, LAYOUT, store, &engine).unwrap()
 }
 
+const STAMP: EntryStamp = EntryStamp {
+    time_ms: 1000,
+    entropy: [3; 16],
+};
+
 fn apply(group: &mut ShardGroup, commands: Vec<Command>) -> GroupApplied {
-    let stamp = EntryStamp {
-        time_ms: 1000,
-        entropy: [3; 16],
+    apply_with(group, commands, &run_in_order)
+}
+
+fn apply_with(
+    group: &mut ShardGroup,
+    commands: Vec<Command>,
+    executor: Executor<'_>,
+) -> GroupApplied {
+    let entry = Entry {
+        stamp: STAMP,
+        commands,
     };
-    let applied = group.apply(&Entry { stamp, commands }).unwrap();
+    let applied = group.apply_with(&entry, executor).unwrap();
     group.validate().unwrap();
     let store = group.store_mut();
     store.commit(store.committed() + 1).unwrap();
@@ -120,6 +134,12 @@ impl GroupBench {
             body: Do::body(&tour(shards)),
         });
         vec![Command::Select(ShardId(shards[0])), send]
+    }
+
+    /// Returns the commands of a parallel entry with one message for each tour.
+    fn parallel(&mut self, tours: &[&[u32]]) -> Vec<Command> {
+        let sends = tours.iter().flat_map(|shards| self.commands(shards));
+        [Command::Parallel(2)].into_iter().chain(sends).collect()
     }
 
     fn send(&mut self, shards: &[u32]) -> GroupApplied {
@@ -215,6 +235,78 @@ fn results_do_not_depend_on_batching_or_restarts() {
     apply(&mut together.group, all);
     assert_eq!(apart.group.state_hash(), together.group.state_hash());
     assert_eq!(apart.content(), together.content());
+}
+
+#[test]
+fn a_parallel_entry_does_not_depend_on_the_order_of_its_tasks() {
+    let backwards = |tasks: Vec<Task<'_>>| run_in_order(tasks.into_iter().rev().collect());
+    for share in [1, 700, 100_000] {
+        let [first, second] = [&run_in_order as Executor<'_>, &backwards].map(|executor| {
+            let mut bench = GroupBench::new(share);
+            let commands = bench.parallel(&[&[0, 1, 2, 3, 0, 1], &[3, 2], &[1, 0, 1], &[3, 0]]);
+            let mut applied = apply_with(&mut bench.group, commands, executor);
+            let outcomes = applied.outcomes.clone();
+            while actions(&applied).any(|it| *it == Action::Continue) {
+                let commands = vec![Command::Parallel(3), Command::slice(Work::Backlog)];
+                applied = apply_with(&mut bench.group, commands, executor);
+            }
+            assert_eq!(bench.counts(), [4, 4, 2, 3]);
+            (outcomes, bench.group.state_hash(), bench.content())
+        });
+        assert_eq!(first, second);
+    }
+}
+
+#[test]
+fn shards_that_do_not_communicate_get_the_same_results_in_parallel() {
+    let [serial, parallel] = [1, 0].map(|skipped| {
+        let mut bench = GroupBench::new(100_000);
+        let commands = bench.parallel(&[&[2, 2], &[0], &[2], &[3, 3, 3], &[0]]);
+        let applied = apply(&mut bench.group, commands[skipped..].to_vec());
+        assert_eq!(bench.counts(), [2, 0, 3, 3]);
+        (applied.outcomes[1 - skipped..].to_vec(), bench.content())
+    });
+    assert_eq!(serial, parallel);
+}
+
+#[test]
+fn each_thread_of_a_parallel_slice_has_the_whole_budget() {
+    let mut bench = GroupBench::new(1);
+    for shards in [[0, 1], [2, 3], [0, 2]] {
+        bench.send(&shards);
+    }
+    let total = |bench: &mut GroupBench| bench.counts().iter().sum::<i64>();
+    let before = total(&mut bench);
+    let slice = Command::Slice(crate::command::Slice {
+        instructions: 1,
+        work: Work::Backlog,
+    });
+    let applied = apply(&mut bench.group, vec![Command::Parallel(2), slice]);
+    assert_eq!(total(&mut bench), before + 2);
+    assert!(actions(&applied).any(|it| *it == Action::Continue));
+}
+
+#[test]
+fn cuts_and_splits_divide_a_parallel_entry() {
+    let (mut restored, mut bench) = (GroupBench::new(100_000), GroupBench::new(100_000));
+    let mut commands = bench.parallel(&[&[0, 3], &[1]]);
+    commands.push(Command::Cut(7));
+    commands.extend(bench.commands(&[3, 0]));
+    commands.push(Command::Split(Split::at(ShardId(2))));
+    commands.extend([bench.commands(&[3]), bench.commands(&[1])].concat());
+    let entry = Entry {
+        stamp: STAMP,
+        commands,
+    };
+    assert!(restored.group.apply_until_cut(&entry, 7).unwrap());
+    assert_eq!(restored.counts(), [1, 1, 0, 1]);
+    let applied = apply(&mut bench.group, entry.commands);
+    assert_eq!(bench.counts(), [2, 2, 0, 2]);
+    assert_eq!(applied.outcomes[5], Outcome::Cut(7));
+    assert_eq!(
+        rejection(applied.outcomes[10].clone()).code,
+        crate::codes::WRONG_SHARD
+    );
 }
 
 #[test]
