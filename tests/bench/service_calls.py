@@ -3,7 +3,8 @@
 
 socket    Calls per second of one service on the SDK's socket and as a bare NATS responder, in both languages.
 restate   A workflow of five steps on Troupe and on Restate, with the steps in Node.js. Requires Node.js 22, and root,
-          because all processes then run in a network namespace that has only loopback.
+          because all processes then run in a network namespace that has only loopback. With --nodes, the
+          clients and Troupe's service connect to the first node.
 
 Each measurement starts new servers with empty data in TMPDIR, and the systems alternate within each round. wrk runs
 the clients in a closed loop. Each request starts a workflow under a new key and waits for its result, which is checked,
@@ -50,9 +51,10 @@ Start = Callable[[Testbed], systems.System]
 def sample(system: systems.System, wrk: Server) -> Figures:
     """Returns the clock, the steps executed so far, and the CPU seconds of each process and of the whole machine."""
     counters = {"clock": time.monotonic()}
-    for role, server in {**system.processes, "wrk": wrk}.items():
+    for name, server in {**system.processes, "wrk": wrk}.items():
         fields = Path(f"/proc/{server.pid}/stat").read_text().rpartition(")")[2].split()
-        counters[role] = (int(fields[11]) + int(fields[12])) / TICKS_PER_SECOND
+        role = name.split()[0]
+        counters[role] = counters.get(role, 0) + (int(fields[11]) + int(fields[12])) / TICKS_PER_SECOND
     user, nice, kernel, _idle, _io, *interrupts_and_steal = map(int, Path("/proc/stat").read_text().split()[1:9])
     counters["machine"] = (user + nice + kernel + sum(interrupts_and_steal)) / TICKS_PER_SECOND
     return {**counters, "steps": system.executions()}
@@ -197,13 +199,16 @@ def compare_with_restate(testbed: Testbed, options: argparse.Namespace) -> None:
     if int(run("node", "--print", "parseInt(process.versions.node)")) < 22:
         raise Unavailable("restate: not available: its SDK requires Node.js 22; put that first on the PATH")
     language = packages.typescript(testbed.directory, PROGRAMS, RESTATE_NPM)
+    tool("nats.sh")
     isolate_network()
     ours = partial(systems.troupe, binary=options.troupe, language=language, concurrency=options.concurrency)
+    ours = partial(ours, bus="nats" if options.nodes > 1 else "embedded", nodes=options.nodes)
+    restate = partial(systems.restate, language=language, nodes=options.nodes)
     theirs: dict[str, Start] = {
-        "Restate, `ctx.run` steps": partial(systems.restate, language=language, workflow="Runs"),
-        "Restate, service calls": partial(systems.restate, language=language, workflow="Calls"),
+        "Restate, `ctx.run` steps": partial(restate, workflow="Runs"),
+        "Restate, service calls": partial(restate, workflow="Calls"),
     }
-    results = alternate(testbed, {"Troupe": partial(ours, bus="embedded"), **theirs}, options, steps)
+    results = alternate(testbed, {"Troupe": ours, **theirs}, options, steps)
     print(f"\n{options.clients} clients run workflows of {steps} steps. CPU times are per workflow.")
     print_table(results, "Workflows", 1)
     for name in theirs:
@@ -221,12 +226,15 @@ def benchmark(testbed: Testbed) -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("comparison", choices=comparisons)
     parser.add_argument("--troupe", type=Path, default=ROOT / "target/release/troupe", help="default: %(default)s")
-    for name, default in {"rounds": 3, "seconds": 5, "warm-up": 5, "clients": 64, "concurrency": 256}.items():
+    defaults = {"nodes": 1, "rounds": 3, "seconds": 5, "warm-up": 5, "clients": 64, "concurrency": 256}
+    for name, default in defaults.items():
         parser.add_argument(f"--{name}", type=positive, default=default, metavar="N", help="default: %(default)s")
     options = parser.parse_args()
     options.troupe = options.troupe.resolve()
     if not options.troupe.is_file():
         parser.error(f"{options.troupe} does not exist; run cargo build --release, or pass --troupe")
+    if options.nodes > 1 and options.comparison != "restate":
+        parser.error("--nodes applies only to restate")
     if not shutil.which("wrk"):
         raise Unavailable("wrk: not available: install the load generator wrk, for example with apt")
     comparisons[options.comparison](testbed, options)
