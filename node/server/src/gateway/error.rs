@@ -255,7 +255,7 @@ impl GatewayError {
             GatewayError::ReplayDiffers(_) => {
                 "this is a bug in Troupe; please report it with the instance's history"
             }
-            GatewayError::BadBody(_) => "a message must be a single JSON value",
+            GatewayError::BadBody(_) => "correct the body; a message is a single JSON value",
             GatewayError::TooLarge { .. } => {
                 "store large data externally and send a reference to it"
             }

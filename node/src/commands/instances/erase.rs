@@ -16,7 +16,7 @@ pub(in crate::commands) fn run(arguments: &EraseArguments) -> anyhow::Result<()>
             .filter(|problem| problem.code == cluster::codes::RUNNING)
         {
             problem.hint = Some(format!(
-                "run `troupe cancel {}` first, or pass --force",
+                "pass --force to kill it; `troupe cancel {}` first undoes its open sagas",
                 target.instance
             ));
         }

@@ -1,7 +1,7 @@
 //! `troupe start`: starts a run, with an optional key, config and first message.
 
 use anyhow::bail;
-use api::{DeployedWorkerView, Outcome, StartRequest};
+use api::{DeployedWorkerView, Outcome, Problem, StartRequest};
 
 use crate::arguments::{StartArguments, Wait};
 use crate::client::{Client, segment, with_query};
@@ -34,7 +34,8 @@ pub(in crate::commands) fn run(arguments: &StartArguments) -> anyhow::Result<()>
     let key = arguments.delivery.idempotency_key.as_deref();
     let client = Client::new(&arguments.client);
     super::waiting::warn(&client, &arguments.name, &arguments.delivery);
-    let mut accepted = client.submit(&path, &request, key, false)?;
+    let accepted = client.submit(&path, &request, key, false);
+    let mut accepted = accepted.map_err(|error| suggest_key(error, &arguments.name))?;
     if accepted.created == Some(false) {
         eprintln!("note: the instance already has a run; nothing was started");
     }
@@ -70,4 +71,15 @@ fn note_key(client: &Client, name: &str) {
              them; pass `--key KEY` to choose its key"
         );
     }
+}
+
+/// Adds a hint if `name` is `NAME/KEY`, which other commands accept.
+fn suggest_key(mut error: anyhow::Error, name: &str) -> anyhow::Error {
+    if let Some((name, key)) = name.split_once('/')
+        && let Some(problem) = error.downcast_mut::<Problem>()
+        && problem.code == "E-bad-address"
+    {
+        problem.hint = Some(format!("run `troupe start {name} --key {key}`"));
+    }
+    error
 }

@@ -181,7 +181,7 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
     fn now_ms(&self) -> Result<f64, Trap> {
         Err(Trap::fatal(
             codes::STAGE,
-            "the current time is not available at deploy time; read it in a run-time function, for example \
+            "the current time is not available at deploy time; read it inside a worker, or in a tree with \
              `withState(() => Date.now(), …)`",
         ))
     }
@@ -189,7 +189,7 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
     fn random_bits(&self) -> Result<u64, Trap> {
         Err(Trap::fatal(
             codes::STAGE,
-            "randomness is not available at deploy time; use it in a run-time function, for example `withState(() \
+            "randomness is not available at deploy time; use it inside a worker, or in a tree with `withState(() \
              => Math.random(), …)`",
         ))
     }
