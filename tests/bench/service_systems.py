@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import signal
 import socket
+import time
 import urllib.request
 from dataclasses import dataclass
 from pathlib import Path
@@ -120,6 +121,9 @@ def restate(testbed: Testbed, language: Language, workflow: str, nodes: int) -> 
     service = start_service(testbed, language.command("on_restate", str(endpoint)), {"RESTATE_LOGGING": "WARN"})
     until("Restate", lambda: plain_request(ingress, "GET", "/restate/health")[0] == 200)
     until("the registration", lambda: post(admin, "/deployments", json.dumps({"uri": f"http://{HOST}:{endpoint}"})))
+    if nodes > 1:
+        # A new cluster moves its partitions between nodes, and meanwhile rejects some starts as duplicates.
+        time.sleep(12)
     return System({**servers, "service": service}, ingress, f"/{workflow}/KEY/run", "INPUT")
 
 

@@ -73,7 +73,13 @@ impl Resolver for Modules {
         let package = || Some(&self.bundle.packages.get(base)?.imports);
         let links = module.map(|module| &module.links).or_else(package);
         let target = links.and_then(|links| links.get(name));
-        let hint = "tests support only static imports";
+        let hint = match name.starts_with("node:") {
+            true => {
+                "only workers can use the modules of Node.js; move the exports that are not workers to a file that \
+                 does not import them"
+            }
+            false => "tests support only static imports",
+        };
         target
             .cloned()
             .ok_or_else(|| Error::new_resolving_message(base, name, hint))

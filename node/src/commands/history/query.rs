@@ -134,7 +134,12 @@ impl QueryResults {
         } else {
             "; raise --limit for more results"
         };
-        eprintln!("{} instances scanned{more}", self.looked_at);
+        let noun = if self.looked_at == 1 {
+            "instance"
+        } else {
+            "instances"
+        };
+        eprintln!("{} {noun} scanned{more}", self.looked_at);
         if self.threw > 0 {
             let first = self.threw_first.as_deref().unwrap_or_default();
             eprintln!(
