@@ -48,6 +48,8 @@ fn a_step_never_crosses_the_wait_unless_that_is_accepted() {
         [PAY, "async function pay() { await bank.charge(1) } @@ await pay(); await receive(); await shop.ship()", "", "reply | 0", "Shop:ship"],
         [PAY, "await bank.charge(1); await shop.ship()", "", "reply |", "stays: no wait in the new script"],
         [PAY, "await bank.debit(1); await receive(); await shop.ship()", "", "|", "stays: no wait in the new script"],
+        ["\nawait receive(m => m > 0);\nreturn 1", "\nawait receive(m => m >= 1);\nawait receive(m => m >= 2);\nreturn 2", "2=3", "| 2", "=2"],
+        ["\nawait receive(m => m > 0);\nreturn 1", "\nawait receive(m => m >= 1);\nawait receive(m => m >= 2);\nreturn 2", "2=2", "| 1 2", "=2"],
         ["await bank.charge(1);\nreturn 1", "\nawait bank.debit(1);\nreturn 2", "1=2", "| reply", "=2"],
         ["await call(Bank, 1, { as: 'pay' }); return 1", "await call(Shop, 2, { as: 'pay' }); return 2", "history", "prune | reply", "(Unchecked) =2"],
         ["await call(Bank, 1, { as: 'pay' }); return 1", "await call(Bank, 1, { as: 'tip' }); return 2", "history", "prune |", "stays: no wait in the new script"],

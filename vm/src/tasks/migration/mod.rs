@@ -119,8 +119,11 @@ pub(crate) fn plan(
     plan_conversion(&mut plan, old.worker, new.worker, migrate);
     let converted = root.filter(|_| plan.conversion.is_some());
     plan.classes = classes::plan(&unrenamed, &new, &plan.links, &renames, converted);
+    let lines = manual.iter().filter(|pair| pair.pairs_lines());
     plan.checks = Some(Checks {
-        is_placed: manual.iter().any(ManualPair::pairs_lines),
+        lines: lines
+            .map(|pair| (pair.old.clone(), pair.new.clone()))
+            .collect(),
         renames: renames.clone(),
         ..plan_checks([&unrenamed, &new], &plan, accepted)
     });

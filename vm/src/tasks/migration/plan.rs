@@ -42,9 +42,9 @@ pub(crate) struct Checks {
     pub(super) shapes: Shapes,
     /// The old waits at which a loop receives its next message.
     pub(super) message_loops: Vec<(u32, u32)>,
-    /// The names that `--place` has paired, and whether it has paired lines.
+    /// The names that `--place` has paired, and the old and new lines that it has paired.
     pub(super) renames: BTreeMap<String, String>,
-    pub(super) is_placed: bool,
+    pub(super) lines: Vec<(String, String)>,
     pub(super) accepts_requests: bool,
     pub(super) accepts_values: bool,
     pub(super) accepts_history: bool,

@@ -21,7 +21,7 @@ use super::plan::{Checks, TaskPlan};
 use super::replayed::Replayed;
 use super::script::Unit;
 use super::{MovedTasks, Side};
-use crate::protocol::migration::{Blocker, Difference, DifferenceKind};
+use crate::protocol::migration::{Blocker, Difference, DifferenceKind, is_at};
 use crate::protocol::{RunCore, TurnContext};
 use crate::tasks::{Kind, Tasks};
 use evidence::Evidence;
@@ -100,9 +100,7 @@ impl<'a> TaskChecker<'a> {
         });
         let (mut outcome, mut findings) = match &evidence {
             Ok(evidence) if evidence.replay.divergence.is_none() => self.choose(run, evidence),
-            Ok(evidence) => {
-                self.without_replay(run, evidence.first_findings(self.checks.is_placed))
-            }
+            Ok(evidence) => self.without_replay(run, evidence.first_findings(self.is_placed())),
             Err(reason) => {
                 let difference = Difference::new(
                     DifferenceKind::Unchecked,
@@ -174,7 +172,7 @@ impl<'a> TaskChecker<'a> {
         let adopt = || {
             let adopted = replay
                 .adopt(run.core, actual)
-                .filter(|_| evidence.is_adoptable)?;
+                .filter(|_| evidence.is_adoptable && !self.is_placed_elsewhere(run, evidence))?;
             adopted
                 .tasks
                 .validate(run.core.phase)
@@ -194,7 +192,7 @@ impl<'a> TaskChecker<'a> {
                 let is_there = evidence.replayed().is_some_and(|replayed| {
                     self.units[1].waits_of(replayed.tasks) == self.units[1].waits_of(&moved.tasks)
                 });
-                if is_there || self.checks.is_placed {
+                if is_there || self.is_placed() {
                     Ok(Move::Relinked(moved))
                 } else {
                     Err(Blocker::NoMatch)
@@ -222,6 +220,23 @@ impl<'a> TaskChecker<'a> {
         findings.extend(replay.key_findings(actual, is_adopted));
         findings.extend(replay.timer_findings(actual, is_adopted));
         (outcome, findings)
+    }
+
+    fn is_placed(&self) -> bool {
+        !self.checks.lines.is_empty()
+    }
+
+    /// Returns whether `--place` moves a wait of the run to a line at which its replay does not wait.
+    fn is_placed_elsewhere(&self, run: Run<'_>, evidence: &Evidence<'_>) -> bool {
+        let waits_at = |side: usize, tasks: &Tasks, line: &str| {
+            let unit = self.units[side];
+            let mut waits = unit.waits_of(tasks).into_iter();
+            waits.any(|(function, at)| is_at(&unit.line_at(function, at), line))
+        };
+        evidence.replayed().is_some_and(|replayed| {
+            let mut lines = self.checks.lines.iter();
+            lines.any(|(old, new)| waits_at(0, run.tasks, old) && !waits_at(1, replayed.tasks, new))
+        })
     }
 
     fn remainder(&mut self, side: usize, entries: Entries) -> Rc<Remainder> {
