@@ -115,14 +115,14 @@ class Triple(Deployment):
         for role in PERMISSIONS:
             self.wait_until_known(self.add_client(role, role))
 
-    def wait_until_known(self, token_file: Path) -> None:
-        """Waits until every node has read the access rules that list a token."""
+    def wait_until_known(self, token_file: Path, expected: bool = True) -> None:
+        """Waits until every node has read the access rules that list a token or, unless `expected`, that lack it."""
         for node in self.cluster.nodes:
 
             def is_known(node: Server = node) -> bool:
                 with contextlib.closing(self.cluster.connect(node)) as connection:
                     token = token_file.read_text().strip()
                     connection.request("GET", "/v1/services", headers={"Authorization": f"Bearer {token}"})
-                    return connection.getresponse().status in (200, 403)
+                    return (connection.getresponse().status in (200, 403)) == expected
 
-            until(f"{node.name} to accept {token_file.name}", is_known)
+            until(f"{node.name} to read the rules for {token_file.name}", is_known)

@@ -148,6 +148,8 @@ def revoked_tokens(stage: Stage, triple: Triple) -> None:
     check("E-unknown-client" in reader.messages(), "the reader's error does not name the cause")
 
     revoke(triple, host_name)
+    # The host could otherwise reconnect to a node that has not read the new rules yet.
+    triple.wait_until_known(host_token, expected=False)
     stage.wait("the host to log the cause", lambda: re.search("E-unknown-client|valid token", service.messages()))
     stage.wait("the cluster to have no subscriber", lambda: is_served(triple) is False)
     service.release()

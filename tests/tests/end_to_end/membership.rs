@@ -89,7 +89,9 @@ fn a_node_is_drained_stopped_and_removed_under_load() {
     assert_eq!(cluster.nodes[3].stop().code(), Some(0));
     until("the node to be removed", MOVE_TIMEOUT, || {
         let removed = troupe(&["cluster", "remove", "node-4", "--url", &url]);
-        (removed.code == 0).then_some(())
+        eprint!("{}", removed.stderr);
+        // An attempt that timed out may have removed the node.
+        (removed.code == 0 || removed.stderr.contains("E-member-unknown")).then_some(())
     });
     let view_now = view(&cluster.nodes[0]).unwrap();
     assert!(view_now.member("node-4").is_none());

@@ -17,7 +17,8 @@ export const Fetcher = act((self, { complete }) => waitFor(m => true, m =>
 
 /// Waits for a span with this name among the traces of the service `troupe`, and returns it with its trace id.
 fn operation(jaeger: &Jaeger, name: &str) -> (String, Span) {
-    until(&format!("a span `{name}`"), TIMEOUT, || {
+    // Sending a large snapshot takes long between unoptimized nodes on a busy machine.
+    until(&format!("a span `{name}`"), 4 * TIMEOUT, || {
         jaeger.find_named("troupe", name).iter().find_map(|trace| {
             let spans = trace.named(name);
             let span = spans.iter().find(|span| span.tag("error").is_none())?;
