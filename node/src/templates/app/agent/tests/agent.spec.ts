@@ -54,7 +54,8 @@ test("a refund waits for days, and happens once despite a crash", async () => {
 test("a refund that nobody approves within a week is refused", async () => {
   const { next } = await ask("Please refund order 1002.");
   await next("approval");
-  await env.advance("8d");
+  // Advancing further would also time out the request to the model that follows.
+  await env.advance("7d");
   assert.equal((await next("decision")).approved, false);
   assert.deepEqual(await next("done"), { type: "done" });
   assert.equal(refunds.has("1002"), false);
