@@ -12,6 +12,8 @@ fn variables_move_by_name() {
         [SUM, "let n = 0; for (;;) { const m = await receive(); out(n += 10 * m) }", "", "2 | 1", "(Output) (Value) 12"],
         [SUM, "let t = 0; for (;;) { const m = await receive(); out(t += m) }", "history", "2 prune |", "stays: the variable `n`"],
         [SUM, "let t = 0; for (;;) { const m = await receive(); out(t += m) }", "n=t", "2 | 1", "3"],
+        ["let n = 0; n += await receive(); await receive(); return n", "let t = 100; t += await receive(); await receive(); return t", "n=t", "2 |", "stays: `n` has another value"],
+        ["let n = 0; n += await receive(); await receive(); return n", "let t = 100; t += await receive(); await receive(); return t", "n=t values", "2 | 0", "(Value) =2"],
         [SUM, "let t = 0; for (;;) { const m = await receive(); out(t += m) }", "lost history", "2 prune | 1", "(Unchecked) 1"],
         [SUM, "const seen = new Set(), o = { a: [-1] }; let n = 0; while (true) { const m = await receive(); seen.add(m); out([n += m, seen.size, o]) }", "history", "2 prune | 1", "(Unchecked) [3,1,{a:[-1]}]"],
         [SUM, "let n = 0; const s = state({ last: 0 }); for (;;) { s.last = await receive() }", "history", "2 prune |", "stays: the expression"],
