@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use api::ShardRange;
 use cluster::outcome::Rejection;
-use cluster::system::{Adoption, SystemCommand};
+use cluster::system::{Adoption, ShardAssignment, SystemCommand};
 use cluster::{SystemState, codes};
 use cluster_raft::status::{GroupCopy, ReplicaStatus};
 use tokio::time::Instant;
@@ -24,6 +24,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 const DIVERGED: &str = ": its replicas have diverged; choose one with --from";
 const NO_COPY: &str = ": no reachable node has a copy; start one, or restore a backup";
+const LAGGING: &str =
+    "the node is still catching up with the split that created the group; try again";
 
 /// The plan for recovering a shard's group.
 #[derive(Clone, Debug)]
@@ -62,8 +64,10 @@ impl Administration {
             let message = format!("cannot recover {}{reason}", group.label());
             refused(codes::RECOVER_SOURCE, message)
         };
+        let mut lagging = Vec::new();
         if !self.require_lost_quorum(group).await? {
             self.await_copies(first, from).await.map_err(cannot)?;
+            lagging = self.lagging_behind_split(first);
         }
         // The nodes that were starting may have restored the quorum.
         let stopped = self.require_lost_quorum(group).await?;
@@ -81,6 +85,9 @@ impl Administration {
                 .ok_or_else(|| cannot(NO_COPY.to_owned()))?,
         };
         let unusable = |reason: &str| cannot(format!(" from node {from}: {reason}"));
+        if lagging.contains(&from.0) {
+            return Err(unusable(LAGGING));
+        }
         let is_child = system.layout().founding_shards(first).is_empty();
         let at = find_source(&replicas, from, is_child).map_err(unusable)?;
         let own = copies.iter().find(|copy| copy.node == from.0);
@@ -141,6 +148,10 @@ impl Administration {
                  or stop it to recover without its data"
             ));
         }
+        wait_until(STARTUP_TIMEOUT, || {
+            self.lagging_behind_split(first).is_empty()
+        })
+        .await;
         wait_until(LOG_END_TIMEOUT, || {
             let copies = groups.copies(first);
             copies
@@ -149,6 +160,32 @@ impl Administration {
         })
         .await;
         Ok(())
+    }
+
+    /// Returns the reachable nodes that have missed the split that created the group, and are catching up with its
+    /// parent. Whether they get the group's state is still unknown, because a snapshot of the parent would omit it.
+    fn lagging_behind_split(&self, first: ShardId) -> Vec<u64> {
+        let (groups, system) = (self.gateway.groups(), self.gateway.system());
+        let ancestor = system.layout().founding_groups().filter(|it| *it <= first);
+        let (Some(ancestor), Some(child)) = (ancestor.last(), system.groups.get(&first)) else {
+            return Vec::new();
+        };
+        // A group that has lost its quorum, or was recovered since the split, leaves the shards where they are.
+        let is_running = |(shard, lower): (&ShardId, &ShardAssignment)| {
+            let replicas = groups.replicas(*shard);
+            let reachable = replicas.iter().filter(|one| !one.is_silent).count();
+            lower.incarnation <= child.incarnation && reachable * 2 > replicas.len()
+        };
+        if ancestor == first || !system.groups.range(ancestor..first).all(is_running) {
+            return Vec::new();
+        }
+        let (copies, below) = (groups.copies(first), groups.copies(ShardId(first.0 - 1)));
+        let replicas = groups.replicas(first).into_iter();
+        let reachable = replicas.filter(|one| !one.is_silent && !one.is_fenced);
+        let nodes = reachable.map(|one| one.node);
+        nodes
+            .filter(|node| !has_opened_child(*node, &copies, &below))
+            .collect()
     }
 
     /// Executes a recovery plan.
@@ -194,6 +231,17 @@ fn status_of(copy: &GroupCopy) -> ReplicaStatus {
         applied: Some(copy.applied),
         held: Some(copy.held),
     }
+}
+
+/// Returns whether `node` has opened its replica of a child, given the copies of the child and of the shard below it.
+fn has_opened_child(node: u64, copies: &[GroupCopy], below: &[GroupCopy]) -> bool {
+    // A parent that has yet to apply the split reports the child's shards as its own, but no log end for them.
+    let is_parent = |own: &GroupCopy| {
+        let is_same =
+            |it: &GroupCopy| (it.node, it.applied, it.held) == (node, own.applied, own.held);
+        own.held > 0 && own.end.is_none() && below.iter().any(is_same)
+    };
+    copies.iter().any(|own| own.node == node && !is_parent(own))
 }
 
 /// Returns the node with the newest copy. If all survivors have missed the split that created the group, its shards are
@@ -291,6 +339,22 @@ mod tests {
         assert_eq!(find_source(&replicas, NodeId(1), false), Ok(0));
         assert_eq!(find_source(&replicas, NodeId(2), true), Ok(1));
         assert_eq!(find_source(&replicas, NodeId(3), true), Ok(2));
+    }
+
+    #[test]
+    fn a_report_of_the_parent_is_not_taken_for_an_open_child() {
+        let copy = |node, held| GroupCopy {
+            node,
+            info: cluster_raft::types::NodeInfo::default(),
+            incarnation: Incarnation(1),
+            applied: held,
+            held,
+            end: None,
+        };
+        let below = [copy(1, 7), copy(2, 12), copy(3, 0), copy(4, 9)];
+        let copies = [copy(1, 7), copy(2, 9), copy(3, 0)];
+        let opened = [1, 2, 3, 4].map(|node| has_opened_child(node, &copies, &below));
+        assert_eq!(opened, [false, true, true, false]);
     }
 
     #[test]

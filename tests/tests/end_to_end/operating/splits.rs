@@ -181,6 +181,12 @@ fn both_halves_are_recovered_from_a_node_that_missed_the_split() {
     let ([absent, first, second], observer) = (holders.try_into().unwrap(), others[0]);
 
     cluster.nodes[absent].kill();
+    // Replicas move after a split, unless one of them is silent.
+    until("the node to be silent", TIMEOUT, || {
+        let is_seen = |at: usize| metric(&cluster.nodes[at], "troupe_nodes_silent") == 1;
+        let mut running = (0..5).filter(|at| *at != absent);
+        running.all(is_seen).then_some(())
+    });
     until("the split", TIMEOUT, || {
         let node = cluster.nodes[observer].http();
         (node.post(SPLIT, &json!({ "groups": 2 })).status == 200).then_some(())
