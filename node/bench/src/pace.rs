@@ -81,14 +81,13 @@ impl Pace {
         let Some((schedule, released)) = &self.open else {
             return (now < self.until).then_some(now);
         };
-        let due = schedule.due(number);
-        if due >= self.until {
+        if schedule.due(number) >= self.until {
             return None;
         }
         // The semaphore is closed when the load is over.
         released.acquire().await.ok()?.forget();
-        self.handed.fetch_add(1, Ordering::Relaxed);
-        Some(due)
+        // Clients may reach the semaphore in another order than they took their numbers.
+        Some(schedule.due(self.handed.fetch_add(1, Ordering::Relaxed)))
     }
 
     /// Ends the load early.
@@ -186,6 +185,15 @@ mod tests {
         let second = pace.next().await.unwrap();
         assert_eq!(second - first, Duration::from_millis(10));
         assert!(second.elapsed() >= Duration::from_millis(50));
+    }
+
+    #[tokio::test]
+    async fn a_client_that_overtakes_others_gets_a_request_that_is_due() {
+        let pace = Pace::start(&open(1, Duration::from_secs(600)));
+        // These clients have taken their numbers, but have yet to wait for their turn.
+        pace.taken.fetch_add(500, Ordering::Relaxed);
+        assert!(pace.next().await.unwrap() <= Instant::now());
+        pace.stop();
     }
 
     #[tokio::test]
