@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Migrates async workers on three nodes, in two scenarios.
+"""Migrates async workers on three nodes, in three scenarios.
 
 orders        A job migrates waiting orders by replay, and a node is killed midway. Every order must move, and perform
               each step exactly once.
 subscription  A loop whose history is pruned takes a new price with `--accept history` and not without, both while it
               waits and while it runs at full speed. It must keep its total.
+pollers       Hundreds of runs wake four times a second, also while the others are checked. All must move.
 
 Exit code: 0 if the drill passed, 1 if not, 2 for invalid usage, 3 if a tool is not available.
 """
@@ -18,13 +19,15 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, Callable
 
 from migration_orders import ORDERS, SERVICES, Client, check_ledgers, complete, edited, expect, place
 from steps import await_redundancy
-from testbed import HOST, Cluster, Failure, Server, Testbed, environment, main, until
+from testbed import HOST, Cluster, Failure, Server, Testbed, environment, main, tool, until
 
 PLANS = Path(__file__).with_name("migration_plans.ts")
+POLLERS = Path(__file__).with_name("migration_pollers.js")
+POLLER_COUNT = 400
 ACCOUNT = "monthly"
 COMMAND_SECONDS = 900
 
@@ -158,9 +161,30 @@ def subscription(cluster: Cluster, options: argparse.Namespace) -> None:
     print(f"a running loop took a new price and kept its total; rounds by price: {charges}", flush=True)
 
 
+def pollers(cluster: Cluster, _: argparse.Namespace) -> None:
+    node, script = cluster.nodes[0], cluster.testbed.directory / POLLERS.name
+    script.with_name("node_modules").symlink_to(tool("packages.sh").resolve().with_name("node_modules"))
+    script.write_text(POLLERS.read_text())
+    troupe(cluster, node, "deploy", str(script))
+    client = client_of(cluster, node)
+    for key in range(POLLER_COUNT):
+        client.request("POST", "/workers/Poller/instances?wait=turn", {"key": str(key), "config": {"polls": 10_000}})
+    helper = "async function pause() {\n  await sleep(250);\n}\n"
+    script.write_text(edited(POLLERS.read_text(), "sleep(250)", "pause()") + helper)
+    troupe(cluster, node, "deploy", str(script))
+    (report,) = json.loads(troupe(cluster, node, "migrate", "Poller", "--output", "json"))["migrated"]
+    expect(f"moved runs in {report}", report["moved"], POLLER_COUNT)
+    print(f"each of {POLLER_COUNT} busy runs moved", flush=True)
+
+
 def drill(options: argparse.Namespace, testbed: Testbed) -> None:
     # Orders need their whole history, and the subscription must lose its own.
-    for scenario, settings in ((orders, {}), (subscription, {"history_mib": 1})):
+    scenarios: list[tuple[Callable[[Cluster, argparse.Namespace], None], dict[str, int]]] = [
+        (orders, {}),
+        (subscription, {"history_mib": 1}),
+        (pollers, {"shards": 1}),
+    ]
+    for scenario, settings in scenarios:
         if options.only in (None, scenario.__name__):
             own = Testbed(testbed.directory / scenario.__name__)
             own.directory.mkdir()
@@ -175,5 +199,5 @@ if __name__ == "__main__":
     parser.add_argument("--troupe", type=Path, required=True, help="the binary")
     parser.add_argument("--runs", type=int, default=2000, help="waiting orders (default: 2000)")
     parser.add_argument("--rounds", type=int, default=20_000, help="rounds before the new price (default: 20000)")
-    parser.add_argument("--only", choices=("orders", "subscription"), help="run only this scenario")
+    parser.add_argument("--only", choices=("orders", "subscription", "pollers"), help="run only this scenario")
     main(partial(drill, parser.parse_args()))

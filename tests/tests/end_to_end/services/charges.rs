@@ -169,7 +169,7 @@ async function charge({ order, url }) {
     } catch (error) {
       console.log(error.code);
     }
-    await sleep(200);
+    await sleep(1000);
   }
 }
 
@@ -235,7 +235,8 @@ fn async_orders_are_charged_once_across_failovers_and_a_migration() {
         command
             .current_dir(&directory)
             .args(["deploy", "order.js", "--url", &cluster.any().url()]);
-        run(command.args(arguments)).expect_code(0);
+        let report = run(command.args(arguments)).expect_code(0).stdout;
+        assert!(!report.contains("not migrated"), "{report}");
     };
     deploy(&cluster, ASYNC_ORDER, &[]);
     let url = json!({ "url": format!("http://{}/charges", server.host()) });
@@ -259,7 +260,7 @@ fn async_orders_are_charged_once_across_failovers_and_a_migration() {
         if round == 2 {
             let changed = ASYNC_ORDER
                 .replace("version: 1", "version: 2")
-                .replace("sleep(200)", "sleep(300)");
+                .replace("sleep(1000)", "sleep(1500)");
             deploy(&cluster, &changed, &["--migrate"]);
         } else {
             let leader = cluster.leader_of("Order", &end.to_string());

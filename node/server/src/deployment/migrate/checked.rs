@@ -40,7 +40,9 @@ impl CheckedMigration<'_> {
         let (mut all, mut after, mut batch) = (ScanResult::default(), None, FIRST_BATCH);
         loop {
             let page = self.check(after, None, false).await?;
-            self.settle(page.instances, &mut all, &mut batch).await?;
+            for advanced in self.settle(page.instances, &mut all, &mut batch).await? {
+                self.retry(advanced, &mut all).await?;
+            }
             after = page.next;
             if after.is_none() {
                 return Ok(all);
@@ -66,45 +68,45 @@ impl CheckedMigration<'_> {
             .await
     }
 
-    /// Migrates the instances of a page that can migrate, and reports the others.
+    /// Migrates the instances that can migrate, and reports the others. Returns those that have advanced since their check.
     async fn settle(
         &self,
         mut instances: Vec<CheckedInstance>,
         all: &mut ScanResult,
         batch: &mut usize,
-    ) -> Result<(), GatewayError> {
-        for checks in 1..=CHECKS_MAX {
-            let staying =
-                instances.extract_if(.., |one| self.dry_run || one.run.verdict.is_empty());
-            staying.for_each(|one| all.add_instance(one, self.options.restart));
-            let moved = self.apply(&instances, batch).await?;
-            let mut advanced = Vec::new();
-            for (one, has_moved) in instances.into_iter().zip(moved) {
-                match has_moved {
-                    true if one.differences.is_empty() => {}
-                    true => MigrationPreview::from(one).add_to(&mut all.warnings),
-                    false if checks < CHECKS_MAX => advanced.push(one.run.address),
-                    false => {
-                        let reason =
-                            "the run is busy or about to restart; migrate again, or pause it first";
-                        all.add_instance(
-                            CheckedInstance {
-                                to: Err(Blocker::Failed(reason.to_owned())),
-                                ..one
-                            },
-                            false,
-                        );
-                    }
-                }
-            }
-            instances = Vec::new();
-            for address in advanced {
-                let page = self
-                    .check(None, Some(address), checks >= REPLAYS_MAX)
-                    .await?;
-                instances.extend(page.instances);
+    ) -> Result<Vec<CheckedInstance>, GatewayError> {
+        let staying = instances.extract_if(.., |one| self.dry_run || one.run.verdict.is_empty());
+        staying.for_each(|one| all.add_instance(one, self.options.restart));
+        let moved = self.apply(&instances, batch).await?;
+        let mut advanced = Vec::new();
+        for (one, has_moved) in instances.into_iter().zip(moved) {
+            match has_moved {
+                true if one.differences.is_empty() => {}
+                true => MigrationPreview::from(one).add_to(&mut all.warnings),
+                false => advanced.push(one),
             }
         }
+        Ok(advanced)
+    }
+
+    /// Checks a run that has advanced again. Each verdict is applied at once, because the run would have its next turn
+    /// while others are checked.
+    async fn retry(
+        &self,
+        mut run: CheckedInstance,
+        all: &mut ScanResult,
+    ) -> Result<(), GatewayError> {
+        for checks in 1..CHECKS_MAX {
+            let only = Some(run.run.address);
+            let page = self.check(None, only, checks >= REPLAYS_MAX).await?;
+            match self.settle(page.instances, all, &mut 1).await?.pop() {
+                Some(advanced) => run = advanced,
+                None => return Ok(()),
+            }
+        }
+        let reason = "the run is busy or about to restart; migrate again, or pause it first";
+        run.to = Err(Blocker::Failed(reason.to_owned()));
+        all.add_instance(run, false);
         Ok(())
     }
 
