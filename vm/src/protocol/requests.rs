@@ -12,11 +12,14 @@ pub(crate) fn request_of(service: &str, message: &Data) -> Vec<u8> {
     if service != "Http" {
         return message.encode();
     }
-    let fields = HTTP_FIELDS.iter().filter_map(|name| {
-        let value = message.property(name)?;
-        Some([name.as_bytes(), &value.encode()].concat())
-    });
-    fields.collect::<Vec<_>>().concat()
+    let mut bytes = Vec::new();
+    for name in HTTP_FIELDS {
+        if let Some(value) = message.property(name) {
+            bytes.extend_from_slice(name.as_bytes());
+            bytes = value.encode_after(bytes);
+        }
+    }
+    bytes
 }
 
 /// Returns the idempotency key for an explicit `key` option. It is the same in all runs of an instance, and unique to

@@ -59,17 +59,21 @@ impl std::ops::DerefMut for Out {
 impl Data {
     /// Encodes the value.
     pub fn encode(&self) -> Vec<u8> {
-        self.encode_as(false)
+        self.encode_after(Vec::with_capacity(INITIAL_BYTES))
+    }
+
+    /// Appends the result of `encode` to other bytes.
+    pub fn encode_after(&self, bytes: Vec<u8>) -> Vec<u8> {
+        self.encode_as(bytes, false)
     }
 
     /// Like `encode`, but writes strings as UTF-8 if that is shorter than UTF-16, which halves a mostly ASCII string.
     /// Nodes that support only semantics version 1 cannot decode the result.
     pub fn encode_compact(&self) -> Vec<u8> {
-        self.encode_as(true)
+        self.encode_as(Vec::with_capacity(INITIAL_BYTES), true)
     }
 
-    fn encode_as(&self, is_compact: bool) -> Vec<u8> {
-        let bytes = Vec::with_capacity(INITIAL_BYTES);
+    fn encode_as(&self, bytes: Vec<u8>, is_compact: bool) -> Vec<u8> {
         let mut out = Out { bytes, is_compact };
         write(self, &mut out);
         out.bytes

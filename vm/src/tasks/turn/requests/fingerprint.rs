@@ -188,26 +188,23 @@ impl<'a> Masker<'a> {
 /// Returns the position of the first word that starts with four hexadecimal digits, as every masked value does.
 fn find_candidate(text: &[u8]) -> Option<usize> {
     const DIGITS: usize = 4;
-    // Counting without a branch is several times as fast as visiting each word.
-    static IS_HEX: [u8; 256] = {
-        let (mut table, mut byte) = ([0; 256], 0);
-        while byte < table.len() {
-            table[byte] = (byte as u8).is_ascii_hexdigit() as u8;
-            byte += 1;
-        }
-        table
+    const BLOCK: usize = 32;
+    let is_hex = |byte: u8| (byte.wrapping_sub(b'0') < 10) | ((byte | 0x20).wrapping_sub(b'a') < 6);
+    let are_digits = |bytes: &[u8]| bytes.iter().fold(true, |all, byte| all & is_hex(*byte));
+    // A block is tested without an early exit, so that the compiler uses vector instructions.
+    let has_digits = |block: &[u8; BLOCK + DIGITS - 1]| {
+        (0..BLOCK).fold(false, |found, at| {
+            found | are_digits(&block[at..at + DIGITS])
+        })
     };
-    let mut recent = 0u32;
-    for (at, byte) in text.iter().enumerate() {
-        recent = recent << 1 | u32::from(IS_HEX[usize::from(*byte)]);
-        if !recent & ((1 << DIGITS) - 1) == 0 {
-            let start = at + 1 - DIGITS;
-            if !text[..start].last().is_some_and(u8::is_ascii_alphanumeric) {
-                return Some(start);
-            }
-        }
-    }
-    None
+    let is_candidate = |start: &usize| {
+        text.get(*start..start + DIGITS).is_some_and(are_digits)
+            && !text[..*start].last().is_some_and(u8::is_ascii_alphanumeric)
+    };
+    (0..text.len())
+        .step_by(BLOCK)
+        .filter(|from| text[*from..].first_chunk().is_none_or(has_digits))
+        .find_map(|from| (from..text.len().min(from + BLOCK)).find(is_candidate))
 }
 
 /// Returns the start of a text if it has a shape.
@@ -219,4 +216,27 @@ fn prefix<'a>(text: &'a str, shape: &str) -> Option<&'a str> {
     };
     let start = text.get(..shape.len())?;
     start.bytes().zip(shape.bytes()).all(fits).then_some(start)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::find_candidate;
+
+    #[test]
+    fn a_candidate_is_found_at_every_position_of_a_block() {
+        for before in 0..100 {
+            for after in [0, 1, 40] {
+                let find = |word: &[u8]| {
+                    find_candidate(&[&vec![b' '; before], word, &vec![b' '; after]].concat())
+                };
+                assert_eq!(find(b"xbeef abc 09aF"), Some(before + 10));
+                for byte in 0..=u8::MAX {
+                    assert_eq!(
+                        find(&[b'a', b'1', byte, b'F']),
+                        byte.is_ascii_hexdigit().then_some(before)
+                    );
+                }
+            }
+        }
+    }
 }
