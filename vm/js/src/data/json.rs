@@ -204,6 +204,13 @@ pub(crate) fn write_quoted(text: &Text, out: &mut Vec<u8>) {
 #[inline]
 fn find_special(bytes: &[u8]) -> Option<usize> {
     let is_special = |byte: &u8| (*byte < 32) | (*byte == b'"') | (*byte == b'\\');
+    // Most strings are keys, which end before a block would pay off.
+    if let Some(at) = bytes
+        .first_chunk::<8>()
+        .and_then(|start| start.iter().position(is_special))
+    {
+        return Some(at);
+    }
     // A block is tested without an early exit, so that the compiler uses vector instructions.
     let is_plain = |block: &&[u8; 16]| {
         !block

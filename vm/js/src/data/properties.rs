@@ -402,6 +402,23 @@ impl<V: Clone> PropertyTable<V> {
         }
     }
 
+    /// Like `iter`, but moves the properties out of the table if it can.
+    pub(crate) fn into_pairs(self) -> impl Iterator<Item = (Text, V)> {
+        let entries = match self.entries {
+            Sequence::Flat(entries) if self.ordered && entries.len() == self.live as usize => {
+                entries
+            }
+            _ => self
+                .iter()
+                .map(|(key, value)| Some((key.clone(), value.clone())))
+                .collect(),
+        };
+        // Unlike `flatten`, this keeps the length known.
+        entries
+            .into_iter()
+            .map(|entry| entry.expect("the entries have no gaps"))
+    }
+
     /// Iterates over the keys in JavaScript's order.
     pub fn keys(&self) -> impl Iterator<Item = &Text> {
         self.iter().map(|(key, _)| key)

@@ -8,6 +8,7 @@ use smallvec::SmallVec;
 
 use super::collector::Marker;
 use super::copies::{Copies, Location};
+use super::lookups::LookupCache;
 use super::{Base, Class, INTRINSICS_MAX, Image, Node, Origin, Slot};
 use crate::data::value::NodeId;
 
@@ -34,6 +35,7 @@ pub struct Nodes<'p> {
     written: Vec<(u32, Node)>,
     /// The locations of the nodes in `written` and in the image's overlay.
     copies: Copies<'p>,
+    pub(crate) lookups: LookupCache<'p>,
     checkpoint: Option<Box<Checkpoint>>,
     /// Whether a slot may hold a string that shares its memory with a longer one.
     pub(crate) has_builders: bool,
@@ -72,6 +74,7 @@ impl<'p> Nodes<'p> {
             created: Vec::new(),
             written: Vec::new(),
             copies,
+            lookups: LookupCache::default(),
             checkpoint: None,
             has_builders: false,
         }
@@ -111,34 +114,62 @@ impl<'p> Nodes<'p> {
     /// Returns a node.
     #[inline]
     pub fn get(&self, id: NodeId) -> &Node {
-        match self
-            .created
-            .get(id.index().wrapping_sub(self.first_created) as usize)
-        {
+        match self.created(id) {
             Some(node) => node,
             None => self.earlier_out_of_line(id.index()),
         }
     }
 
-    /// Like `get`, without a call, for the interpreter's fast paths.
+    /// Returns a node if this turn has created it.
+    #[inline(always)]
+    pub(crate) fn created(&self, id: NodeId) -> Option<&Node> {
+        self.created
+            .get(id.index().wrapping_sub(self.first_created) as usize)
+    }
+
+    /// Returns a node if this turn has neither created nor modified it.
+    #[inline(always)]
+    pub(crate) fn stored(&self, id: NodeId) -> Option<&'p Node> {
+        let index = Some(id.index()).filter(|index| *index < self.first_created)?;
+        match self
+            .copies
+            .may_have(index)
+            .then(|| self.copies.get(index))
+            .flatten()
+        {
+            None => Some(self.original(index)),
+            Some(Location::Stored(node)) => Some(node),
+            Some(Location::Written(_)) => None,
+        }
+    }
+
+    /// Like `get`, without a call for the base, for the interpreter's fast paths.
     #[inline(always)]
     pub(crate) fn get_inline(&self, id: NodeId) -> &Node {
-        match self
-            .created
-            .get(id.index().wrapping_sub(self.first_created) as usize)
-        {
+        match self.created(id) {
             Some(node) => node,
-            None => self.earlier(id.index()),
+            None => self
+                .unmodified(id.index())
+                .unwrap_or_else(|| self.other(id.index())),
         }
     }
 
     #[inline(never)]
     fn earlier_out_of_line(&self, index: u32) -> &Node {
-        self.earlier(index)
+        self.unmodified(index).unwrap_or_else(|| self.other(index))
     }
 
+    /// Returns a node of the base that is known to have no copy.
     #[inline(always)]
-    fn earlier(&self, index: u32) -> &Node {
+    fn unmodified(&self, index: u32) -> Option<&'p Node> {
+        self.base
+            .nodes
+            .get(index as usize)
+            .filter(|_| !self.copies.may_have(index))
+    }
+
+    #[inline(never)]
+    fn other(&self, index: u32) -> &Node {
         match self.copies.get(index) {
             None => self.original(index),
             Some(Location::Stored(node)) => node,
@@ -182,6 +213,7 @@ impl<'p> Nodes<'p> {
             None => self.original(index),
         };
         let at = self.written.len();
+        self.lookups.invalidate();
         self.copies.insert(index, Location::Written(at));
         self.written.push((index, stored.clone()));
         &mut self.written[at].1
@@ -218,13 +250,24 @@ impl<'p> Nodes<'p> {
     /// Adds a node. `is_marked` is set for a callable object or a private name.
     #[inline]
     pub fn add(&mut self, node: Node, is_marked: bool) -> NodeId {
+        self.add_with(|| node, is_marked)
+    }
+
+    /// Like `add`. It makes room first, so that the node is built in place.
+    #[inline(always)]
+    pub(crate) fn add_with(&mut self, node: impl FnOnce() -> Node, is_marked: bool) -> NodeId {
         let id = NodeId::new(self.next_index(), is_marked);
-        if self.created.capacity() == self.created.len() {
-            self.created
-                .reserve((3 * self.created.len()).clamp(CREATED_CAPACITY, GROWTH_MAX));
+        while self.created.capacity() == self.created.len() {
+            self.grow();
         }
-        self.created.push(node);
+        self.created.push(node());
         id
+    }
+
+    #[cold]
+    fn grow(&mut self) {
+        self.created
+            .reserve((3 * self.created.len()).clamp(CREATED_CAPACITY, GROWTH_MAX));
     }
 
     /// Starts recording changes for `roll_back`. Checkpoints do not nest.

@@ -87,9 +87,28 @@ impl<T: Item> List<T> {
 
     #[inline(never)]
     fn get_indirect(&self, at: usize) -> Option<&T> {
+        self.get_inline(at)
+    }
+
+    /// Returns the items if they are in one vector.
+    #[inline(always)]
+    pub(super) fn as_flat(&self) -> Option<&[T]> {
+        match &self.0 {
+            Storage::Flat(items) => Some(items),
+            _ => None,
+        }
+    }
+
+    /// Like `get`, without a call, for which a short function would have to save its registers.
+    #[inline(always)]
+    pub(super) fn get_inline(&self, at: usize) -> Option<&T> {
+        if let Some(items) = self.as_flat() {
+            return items.get(at);
+        }
+        std::hint::cold_path();
         match &self.0 {
             Storage::Flat(items) => items.get(at),
-            Storage::Queue(queue) => queue.items[queue.start..].get(at),
+            Storage::Queue(queue) => queue.items.get(queue.start..)?.get(at),
             Storage::Chunked(chunks) => chunks.get(at / T::CHUNK)?.items.get(at % T::CHUNK),
         }
     }
@@ -97,6 +116,14 @@ impl<T: Item> List<T> {
     /// Returns an item for modification.
     #[inline]
     pub fn get_mut(&mut self, at: usize) -> Option<&mut T> {
+        match self.0 {
+            Storage::Flat(ref mut items) => items.get_mut(at),
+            _ => self.get_mut_indirect(at),
+        }
+    }
+
+    #[inline(never)]
+    fn get_mut_indirect(&mut self, at: usize) -> Option<&mut T> {
         match &mut self.0 {
             Storage::Flat(items) => items.get_mut(at),
             Storage::Queue(queue) => queue.items[queue.start..].get_mut(at),

@@ -177,21 +177,42 @@ impl Node {
     /// Creates an empty node.
     #[inline]
     pub const fn new(class: Class, prototype: Option<NodeId>) -> Node {
+        Node::of_parts(class, prototype, Table::new(), List::new())
+    }
+
+    #[inline(always)]
+    const fn of_parts(
+        class: Class,
+        prototype: Option<NodeId>,
+        properties: Table,
+        slots: List<Slot>,
+    ) -> Node {
         Node {
             class,
             flags: Flags(0),
             word: 0,
             prototype,
-            properties: Table::new(),
-            slots: List::new(),
+            properties,
+            slots,
             payload: Payload::None,
         }
+    }
+
+    /// Creates a plain object.
+    #[inline(always)]
+    pub fn object(properties: Table) -> Node {
+        Node::of_parts(
+            Class::Object,
+            Some(super::Intrinsic::ObjectPrototype.id()),
+            properties,
+            List::new(),
+        )
     }
 
     /// Creates a node that scripts never see as an object.
     #[inline]
     pub fn internal(class: Class, slots: impl Into<Vec<Slot>>) -> Node {
-        Node::new(class, None).with_slots(slots)
+        Node::of_parts(class, None, Table::new(), slots.into().into())
     }
 
     /// Sets the slots.

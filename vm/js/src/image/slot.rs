@@ -110,6 +110,16 @@ impl Slot {
         })
     }
 
+    /// Like `From`, without a call for the most frequent values.
+    #[inline(always)]
+    pub(crate) fn from_inline(value: Value<'_>) -> Slot {
+        match value {
+            Value::Node(id) => Slot::Node(id),
+            Value::Number(number) => Slot::Number(number.get()),
+            _ => Slot::from(value),
+        }
+    }
+
     /// Compares two table keys by SameValueZero.
     #[inline]
     pub(super) fn is_same_key(&self, other: &Slot) -> bool {
@@ -125,7 +135,7 @@ impl Slot {
     #[inline]
     pub(super) fn key_hash(&self) -> u32 {
         let word = match self {
-            Slot::Text(text) => u64::from(text.hash32()),
+            Slot::Text(text) => text.short_word().unwrap_or_else(|| text.hash32().into()),
             Slot::Number(number) if !number.is_nan() => (number + 0.0).to_bits(),
             Slot::Node(id) | Slot::Symbol(id) => u64::from(id.identity_hash()),
             Slot::BigInt(integer) => integer.iter_u64_digits().fold(0, mix),
@@ -141,7 +151,9 @@ impl Slot {
 
 #[inline(always)]
 pub(super) fn hash_word(word: u64) -> u32 {
-    (mix(0, word ^ word >> 32) >> 32) as u32
+    let product = u128::from(word) * 0x9e37_79b9_7f4a_7c15;
+    let folded = (product >> 64) as u64 ^ product as u64;
+    (folded >> 32 ^ folded) as u32
 }
 
 #[inline]
@@ -253,9 +265,35 @@ pub struct Key(Slot);
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum KeyRef<'a> {
     Index(u32),
-    /// A string that is not an array index.
-    Name(&'a Text),
+    /// The characters of an inline string that is not an array index.
+    Short(u64),
+    /// Any other string that is not an array index.
+    Long(&'a Text),
     Symbol(NodeId),
+}
+
+impl<'a> KeyRef<'a> {
+    /// Borrows a string that is not an array index.
+    #[inline(always)]
+    pub(crate) fn name(name: &'a Text) -> KeyRef<'a> {
+        name.short_word().map_or(KeyRef::Long(name), KeyRef::Short)
+    }
+
+    #[inline(always)]
+    pub(crate) fn is_private(self) -> bool {
+        matches!(self, KeyRef::Symbol(id) if id.is_marked())
+    }
+
+    /// Returns the key as a table stores it.
+    #[inline(always)]
+    pub(crate) fn to_slot(self) -> Slot {
+        match self {
+            KeyRef::Index(index) => Slot::Number(index.into()),
+            KeyRef::Short(word) => Slot::Text(Text::of_short_word(word)),
+            KeyRef::Long(name) => Slot::Text(name.clone()),
+            KeyRef::Symbol(id) => Slot::Symbol(id),
+        }
+    }
 }
 
 /// Frequent keys that are too long to be stored inline, and would otherwise be allocated and hashed for each use.
@@ -275,7 +313,7 @@ impl Key {
     #[inline(always)]
     pub(crate) fn borrowed(&self) -> Option<KeyRef<'_>> {
         match &self.0 {
-            Slot::Text(name) => Some(KeyRef::Name(name)),
+            Slot::Text(name) => Some(KeyRef::name(name)),
             Slot::Symbol(id) => Some(KeyRef::Symbol(*id)),
             _ => self.as_index().map(KeyRef::Index),
         }
@@ -295,6 +333,15 @@ impl Key {
     #[inline]
     pub fn slot(&self) -> &Slot {
         &self.0
+    }
+
+    /// Copies the key for a table.
+    #[inline(always)]
+    pub(crate) fn to_slot(&self) -> Slot {
+        match self.0.as_text().and_then(Text::short_word) {
+            Some(word) => KeyRef::Short(word).to_slot(),
+            None => self.0.clone(),
+        }
     }
 
     /// Returns the array index, which is below 2³² − 1.
@@ -358,6 +405,13 @@ impl From<u64> for Key {
             true => Key(Slot::Number(index as f64)),
             false => Key(Slot::Text(Text::from(index.to_string()))),
         }
+    }
+}
+
+impl From<Key> for Slot {
+    #[inline]
+    fn from(key: Key) -> Slot {
+        key.0
     }
 }
 

@@ -57,6 +57,13 @@ pub struct Entry {
 }
 
 impl Entry {
+    /// Stands for a property that does not exist, which reads as `undefined` and can be assigned.
+    pub(crate) const ABSENT: &Entry = &Entry {
+        key: Slot::Empty,
+        value: Slot::Undefined,
+        tag: Attributes::ALL.0 as u64,
+    };
+
     /// Returns the attributes of a property.
     #[inline]
     pub fn attributes(&self) -> Attributes {
@@ -83,12 +90,14 @@ pub struct Table {
 struct Index {
     /// Open addressing with linear probing. A bucket holds a position plus one, or 0.
     buckets: List<u32>,
+    /// The number of buckets minus one.
+    mask: usize,
     gaps: usize,
 }
 
 impl Index {
     fn add(&mut self, hash: u32, position: usize) {
-        let mask = self.buckets.len() - 1;
+        let mask = self.mask;
         let mut at = hash as usize & mask;
         while self.buckets.get(at) != Some(&0) {
             at = (at + 1) & mask;
@@ -121,6 +130,7 @@ impl Table {
     }
 
     /// Creates a property table from distinct keys.
+    #[inline(always)]
     pub fn of_distinct(properties: impl Iterator<Item = (Slot, Slot)>) -> Table {
         let tag = u64::from(Attributes::ALL.0);
         Table::of(
@@ -133,6 +143,12 @@ impl Table {
     /// Returns the number of entries.
     pub fn len(&self) -> usize {
         self.entries.len() - self.index.as_ref().map_or(0, |index| index.gaps)
+    }
+
+    /// Returns whether a search hashes its key, instead of comparing it with every entry.
+    #[inline(always)]
+    pub(crate) fn has_index(&self) -> bool {
+        self.index.is_some()
     }
 
     /// Returns whether there are no entries.
@@ -153,14 +169,18 @@ impl Table {
     ) -> Option<(usize, &Entry)> {
         let Some(index) = &self.index else {
             // A table without an index is too short to have chunks.
-            let mut entries = self.entries.parts().0.iter().enumerate();
-            return entries.find(|(_, entry)| is_key(&entry.key));
+            for (position, entry) in self.entries.as_flat()?.iter().enumerate() {
+                if is_key(&entry.key) {
+                    return Some((position, entry));
+                }
+            }
+            return None;
         };
-        let mask = index.buckets.len() - 1;
+        let mask = index.mask;
         let mut at = hash() as usize & mask;
         loop {
-            let position = index.buckets.get(at)?.checked_sub(1)? as usize;
-            let entry = self.entries.get(position)?;
+            let position = index.buckets.get_inline(at)?.checked_sub(1)? as usize;
+            let entry = self.entries.get_inline(position)?;
             if is_key(&entry.key) {
                 return Some((position, entry));
             }
@@ -172,21 +192,23 @@ impl Table {
     #[inline(always)]
     pub(crate) fn find(&self, key: KeyRef<'_>) -> Option<(usize, &Entry)> {
         match key {
-            KeyRef::Name(name) => {
-                let hash = || hash_word(name.hash32().into());
-                match name.short_word() {
-                    word @ Some(_) => self.search(
-                        hash,
-                        |key| matches!(key, Slot::Text(text) if text.short_word() == word),
-                    ),
-                    None => self.search(hash, |key| key.as_text() == Some(name)),
-                }
-            }
+            KeyRef::Short(word) => self.search(
+                || hash_word(word),
+                |key| matches!(key, Slot::Text(text) if text.short_word() == Some(word)),
+            ),
+            KeyRef::Long(name) => self.search(
+                || hash_word(name.hash32().into()),
+                #[inline(always)]
+                |key| matches!(key, Slot::Text(text) if name.is_same_long(text)),
+            ),
             KeyRef::Symbol(id) => self.search(
                 || hash_word(id.identity_hash().into()),
                 |key| matches!(key, Slot::Symbol(other) if *other == id),
             ),
-            KeyRef::Index(index) => self.find_other(&Slot::Number(index.into())),
+            KeyRef::Index(index) => self.search(
+                || hash_word(f64::from(index).to_bits()),
+                |key| key.as_number() == Some(index.into()),
+            ),
         }
     }
 
@@ -198,7 +220,7 @@ impl Table {
     #[inline(never)]
     fn find_slot(&self, key: &Slot) -> Option<(usize, &Entry)> {
         match key {
-            Slot::Text(name) => self.find(KeyRef::Name(name)),
+            Slot::Text(name) => self.find(KeyRef::name(name)),
             Slot::Symbol(id) => self.find(KeyRef::Symbol(*id)),
             _ => self.find_other(key),
         }
@@ -252,14 +274,21 @@ impl Table {
         true
     }
 
+    #[inline(always)]
     fn append(&mut self, entry: Entry) {
+        match self.entries.as_flat() {
+            Some(entries) if entries.len() < LINEAR_MAX => self.entries.push(entry),
+            _ => self.append_indexed(entry),
+        }
+    }
+
+    fn append_indexed(&mut self, entry: Entry) {
         let position = self.entries.len();
         match &mut self.index {
             Some(index) if position < index.buckets.len() / 2 => {
                 index.add(entry.key.key_hash(), position);
                 self.entries.push(entry);
             }
-            None if position < LINEAR_MAX => self.entries.push(entry),
             _ => {
                 self.entries.push(entry);
                 self.rebuild_index();
@@ -297,6 +326,7 @@ impl Table {
         }
         let buckets = vec![0; (self.entries.len() * 2 + 1).next_power_of_two()];
         let mut index = Index {
+            mask: buckets.len() - 1,
             buckets: buckets.into(),
             gaps: 0,
         };

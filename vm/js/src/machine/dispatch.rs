@@ -51,7 +51,7 @@ impl<'p> Machine<'p> {
                 self.call_native_at(native, r(at), usize::from(arguments))?;
                 Ok(Flow::Next)
             }
-            CallNumber { at, native } => {
+            CallNumber { at, native } | ToNumeric { at, native } => {
                 let native = self.code.links.natives[native as usize];
                 self.call_native_at(native, r(at), 1)?;
                 Ok(Flow::Next)
@@ -232,7 +232,9 @@ impl<'p> Machine<'p> {
             Boolean { to, value } => self.stack[r(to)] = Value::boolean(value),
             Integer { to, number } => self.stack[r(to)] = Value::number(f64::from(number)),
             Constant { to, constant } => self.stack[r(to)] = self.code.constant(constant),
-            Move { to, from } => self.stack[r(to)] = self.stack[r(from)],
+            Move { to, from } | MovePair { to, from, .. } => {
+                self.stack[r(to)] = self.stack[r(from)];
+            }
             GetModule { to, index } => self.stack[r(to)] = self.read_module(index)?,
             TypeOf { to, from } => {
                 self.stack[r(to)] = super::standard::fast::type_name(self.stack[r(from)]);
@@ -240,6 +242,13 @@ impl<'p> Machine<'p> {
             GetCapture { to, capture, name } => self.get_capture(r(to), capture, name)?,
             GetCell { to, slot, name } => self.get_cell(r(to), slot, name)?,
             GetChecked { to, slot, name } => self.get_slot_checked(r(to), slot, name)?,
+            GetGlobal { to, key } => {
+                self.stack.set_top(r(to));
+                self.stack_step(Instruction::GetGlobal(key))?;
+            }
+            InstanceOf { at, native } => {
+                self.call_native_at(self.code.links.natives[native as usize], r(at), 2)?;
+            }
             PushHandler { register, target } => self.push_handler(register, target.step),
             // The callers handle all other steps.
             _ => {}
@@ -247,7 +256,8 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    fn jump(&mut self, target: Target) -> Result<Flow, Trap> {
+    #[inline]
+    pub(super) fn jump(&mut self, target: Target) -> Result<Flow, Trap> {
         if !self.meter.jump(target) {
             self.meter.undo(target);
             return Err(self.limit_at_branch());
@@ -258,7 +268,7 @@ impl<'p> Machine<'p> {
 
     /// Executes a stack instruction that has no register form.
     #[inline(never)]
-    fn stack_step(&mut self, instruction: Instruction) -> Result<Flow, Trap> {
+    pub(super) fn stack_step(&mut self, instruction: Instruction) -> Result<Flow, Trap> {
         use Instruction::*;
         let standard = if self.is_standard() {
             self.standard_step(instruction)?

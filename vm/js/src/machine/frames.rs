@@ -29,16 +29,18 @@ pub(super) struct Frame<'p> {
     pub(super) counted: u32,
 }
 
+/// The current call. `next` has no neighbour with which a call could copy it; see `Value::by_words`.
 #[derive(Debug)]
+#[repr(C)]
 pub(super) struct Position<'p> {
     /// The function's code, which is empty outside any call.
     pub(super) code: &'p Steps,
-    pub(super) captured: Captured<'p>,
     /// The stack position of its first register. The position below holds the function and receives the result.
     pub(super) base: u32,
-    pub(super) next: u32,
     /// If the last step failed while reading a chain such as `a.b.c`, the index of the failing property.
     pub(super) within: u32,
+    pub(super) captured: Captured<'p>,
+    pub(super) next: u32,
 }
 
 /// The location of a call's captured variables.
@@ -128,12 +130,18 @@ impl<'p> Machine<'p> {
     /// Copies a frame to `self.frame`, from which the slow path reads the current call.
     #[inline(always)]
     pub(super) fn set_current(&mut self, call: &Frame<'p>) {
+        self.switch_to(call);
+        self.frame.within = 0;
+        self.set_frame_top();
+    }
+
+    /// Like `set_current`, between two steps, for a caller that sets the top of the stack when it needs it.
+    #[inline(always)]
+    pub(super) fn switch_to(&mut self, call: &Frame<'p>) {
         self.frame.code = call.code;
         self.frame.captured = call.captured;
         self.frame.base = call.base;
         self.frame.next = call.next;
-        self.frame.within = 0;
-        self.set_frame_top();
     }
 
     /// Returns the trap for exceeding the instruction limit at a jump, call or return.

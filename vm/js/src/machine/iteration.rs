@@ -16,7 +16,7 @@ use crate::text::Text;
 
 /// Fast path for array iterators. Stores the next item in a register and returns whether there was one. Returns `None`
 /// for any other iterator.
-#[inline]
+#[inline(always)]
 pub(super) fn next_item<'p>(
     window: &mut Window<'_, 'p>,
     heap: &mut Heap<'p>,

@@ -10,6 +10,7 @@ mod comparison;
 mod conversion;
 mod dispatch;
 mod errors;
+mod fast_path;
 mod frames;
 pub mod freeze;
 pub mod host;

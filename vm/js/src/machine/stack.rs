@@ -189,11 +189,6 @@ impl<'p> Window<'_, 'p> {
         self.set(to, Value::boolean(boolean))
     }
 
-    #[inline(always)]
-    pub(super) fn copy(&mut self, to: Register, from: Register) -> bool {
-        self.set(to, self[from].by_words())
-    }
-
     /// Applies a binary operator. Returns false if an operand is not a number.
     #[inline(always)]
     pub(super) fn calculate(

@@ -13,7 +13,7 @@ use crate::data::value::Value;
 use crate::data::{Capture, Data};
 use crate::error::Trap;
 use crate::heap::{Closure, Heap};
-use crate::image::{Class, Node, Slot};
+use crate::image::Slot;
 
 impl<'p> Captured<'p> {
     /// Reads a captured variable into a register. Returns false if it is uninitialised or contains symbolic addresses.
@@ -127,7 +127,7 @@ impl<'p> Machine<'p> {
 
     pub(super) fn make_cell(&mut self, slot: u16, value: Value<'p>) -> Result<(), Trap> {
         let cell = if self.is_standard() {
-            Value::Variable(self.allocate(Node::internal(Class::Variable, [value.into()]))?)
+            Value::Variable(self.new_variable(value)?)
         } else {
             self.charge(16)?;
             Value::Cell(self.heap.add_cell(value))

@@ -185,6 +185,32 @@ impl Text {
         }
     }
 
+    /// The inverse of `short_word`.
+    #[inline(always)]
+    pub(crate) fn of_short_word(word: u64) -> Text {
+        Text(Stored::Short(Short(word.to_le_bytes())))
+    }
+
+    /// Like `==`, for a string that is not inline. Most property names need no call.
+    #[inline(always)]
+    pub(crate) fn is_same_long(&self, other: &Text) -> bool {
+        match (&self.0, &other.0) {
+            (_, Stored::Short(_)) => false,
+            (Stored::Ascii(left), Stored::Ascii(right)) => {
+                let (left, right) = (&left.slice, &right.slice);
+                left.len() == right.len()
+                    && match left.len() {
+                        8..=16 => {
+                            left.first_chunk::<8>() == right.first_chunk()
+                                && left.last_chunk::<8>() == right.last_chunk()
+                        }
+                        _ => self.has_same_units(other),
+                    }
+            }
+            _ => self.has_same_units(other),
+        }
+    }
+
     /// Returns the empty string.
     pub const fn empty() -> Text {
         Text(Stored::Short(Short([0; SHORT_MAX])))
@@ -404,6 +430,12 @@ impl Text {
     /// Parses it as a canonical array index: `0` to `4294967294`, without a sign or leading zeros.
     #[inline]
     pub fn array_index(&self) -> Option<u32> {
+        if self
+            .short_word()
+            .is_some_and(|word| !(word as u8).is_ascii_digit())
+        {
+            return None;
+        }
         let ascii = self.as_ascii_bytes()?;
         match ascii.first()?.is_ascii_digit() && ascii.len() <= 10 {
             true => index_of_digits(ascii),

@@ -5,6 +5,7 @@
 //! error positions do not depend on the translation.
 
 mod builder;
+mod specialise;
 mod translate;
 
 use crate::bytecode::Instruction;
@@ -239,6 +240,26 @@ pub(crate) enum Step {
     },
 
     // Standard programs only.
+    /// A `Move` that may also perform the next step, which is the `Move` with the target and source in `second`.
+    MovePair {
+        to: Register,
+        from: Register,
+        second: (Register, Register),
+    },
+    GetGlobal {
+        to: Register,
+        key: u32,
+    },
+    /// `CallNative` for the built-in that implements `instanceof`.
+    InstanceOf {
+        at: Register,
+        native: u32,
+    },
+    /// `CallNative` for the conversion in a postfix `++` or `--`.
+    ToNumeric {
+        at: Register,
+        native: u32,
+    },
     GetModule {
         to: Register,
         index: u32,

@@ -4,6 +4,7 @@
 //! `Step::Stack`.
 
 use super::builder::{Builder, Symbol};
+use super::specialise::specialise;
 use super::{Comparison, Operator, Origin, Resumption, Step, Steps, Target};
 use crate::bytecode::verify::{self, Heights};
 use crate::bytecode::{Code, Function, Instruction};
@@ -60,6 +61,9 @@ pub(crate) fn translate(
         target.step = step_of[target.step as usize];
         let skipped_to = builder.origins[target.step as usize].start;
         target.skipped = origin.end as i32 - skipped_to as i32;
+    }
+    if code.standard.is_some() {
+        specialise(&mut builder.steps, code, function.slots);
     }
     Steps {
         steps: builder.steps,

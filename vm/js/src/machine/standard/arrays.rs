@@ -168,7 +168,7 @@ impl<'p> Machine<'p> {
             let text = key
                 .slot()
                 .as_text()
-                .filter(|text| text.len() < 32 && super::lookup::may_be_numeric(text))?;
+                .filter(|text| text.len() < 32 && super::search::may_be_numeric(text))?;
             let is_numeric = *text == *"-0" || number_to_text(text_to_number(text)) == *text;
             return is_numeric.then_some(Own::OutOfBounds);
         };

@@ -15,17 +15,13 @@ use crate::machine::frames::Captured;
 impl<'p> Machine<'p> {
     #[inline(always)]
     pub(in crate::machine) fn closure_of(&self, id: NodeId) -> Option<(&'p Steps, Captured<'p>)> {
-        Some((self.steps_of(id)?, Captured::Node(id)))
+        Some((self.steps_out_of_line(id)?, Captured::Node(id)))
     }
 
     /// Its result fits in a register, so the interpreter loop does not have to keep its frame in memory.
     #[inline(never)]
-    fn steps_of(&self, id: NodeId) -> Option<&'p Steps> {
-        let (node, code) = (self.heap.nodes.get_inline(id), self.code);
-        code.links
-            .steps
-            .get(node.word as usize)
-            .filter(|_| node.class == Class::Closure)
+    fn steps_out_of_line(&self, id: NodeId) -> Option<&'p Steps> {
+        self.steps_of(id)
     }
 
     /// Passes `this` and `new.target` to the function that is entered next, if it uses them.

@@ -1,17 +1,17 @@
-//! The parts of the interpreter's fast path that only standard programs use. Each returns `None` or false, and changes
+//! The parts of the interpreter's fast path that only standard programs use. Each returns `None`, and changes
 //! nothing, if its step needs the slow path.
 
 use std::sync::LazyLock;
 
-use super::State;
-use super::lookup::{FREE_UNITS, Reader};
-use crate::bytecode::steps::{Comparison, Register};
-use crate::bytecode::{Code, Instruction};
+use super::lookup::{FREE_UNITS, Reader, paid};
+use super::search::{CHAIN_MAX, find};
+use crate::bytecode::Code;
+use crate::bytecode::steps::Comparison;
 use crate::data::Data;
-use crate::data::value::Value;
-use crate::image::Intrinsic;
+use crate::data::value::{NodeId, Value};
+use crate::image::{Class, Intrinsic, Key, KeyRef, NAMES};
+use crate::machine::calls::NATIVE_INSTRUCTIONS;
 use crate::machine::meter::Meter;
-use crate::machine::stack::Window;
 use crate::text::Text;
 
 /// Returns the result of `typeof`.
@@ -129,7 +129,7 @@ pub(in crate::machine) fn is_constant(
 
 impl<'p> Reader<'_, 'p> {
     /// Reads a chain of properties.
-    #[inline(never)]
+    #[inline(always)]
     pub(in crate::machine) fn path(
         self,
         meter: &mut Meter,
@@ -137,16 +137,13 @@ impl<'p> Reader<'_, 'p> {
         code: &Code,
         path: &[u32],
     ) -> Option<Value<'p>> {
-        let mut charged = *meter;
+        let mut cost = 0u32;
         for key in path {
-            value = self.property(
-                &mut charged,
-                value,
-                &code.links.property_keys[*key as usize],
-            )?;
+            let steps;
+            (value, steps) = self.peek(value, &code.links.property_keys[*key as usize])?;
+            cost = cost.saturating_add(steps);
         }
-        *meter = charged;
-        Some(value)
+        paid(meter, (value, cost))
     }
 
     /// Compares a property with a constant by `===`.
@@ -158,29 +155,21 @@ impl<'p> Reader<'_, 'p> {
         code: &Code,
         (key, constant): (u32, u32),
     ) -> Option<bool> {
-        let mut charged = *meter;
-        let value = self.property(
-            &mut charged,
-            target,
-            &code.links.property_keys[key as usize],
-        )?;
-        let is_equal = is_constant(value, code, constant)?;
-        *meter = charged;
-        Some(is_equal)
+        let (value, steps) = self.peek(target, &code.links.property_keys[key as usize])?;
+        paid(meter, (is_constant(value, code, constant)?, steps))
     }
 
     /// Reads a global that is not `undefined`, which may also mean that it does not exist.
-    #[inline(never)]
-    fn global(self, meter: &mut Meter, code: &Code, key: u32) -> Option<Value<'p>> {
-        let mut charged = *meter;
-        let value = self.property(
-            &mut charged,
-            Intrinsic::GlobalObject.value(),
-            &code.links.property_keys[key as usize],
-        );
-        let value = value.filter(|value| !value.is_undefined())?;
-        *meter = charged;
-        Some(value)
+    #[inline(always)]
+    pub(in crate::machine) fn global(self, key: &Key) -> Option<Value<'p>> {
+        match find(
+            self.nodes,
+            Intrinsic::GlobalObject.id(),
+            KeyRef::name(key.slot().as_text()?),
+        )? {
+            (entry, 0) => self.data(entry).filter(|value| !value.is_undefined()),
+            _ => None,
+        }
     }
 
     /// Reads a module variable.
@@ -195,32 +184,41 @@ impl<'p> Reader<'_, 'p> {
         )
     }
 
-    /// Executes a stack instruction that modifies no node. `top` is the first free register.
-    #[inline(always)]
-    pub(in crate::machine) fn stack_step(
+    /// `value instanceof class`, for a function that has the default `Symbol.hasInstance`.
+    #[inline(never)]
+    pub(in crate::machine) fn instance_of(
         self,
-        (window, meter, state): (&mut Window<'_, 'p>, &mut Meter, &mut State<'p>),
-        code: &Code,
-        instruction: &Instruction,
-        top: Register,
-    ) -> bool {
-        match *instruction {
-            Instruction::Receiver => {
-                let (this, new_target) = state.take_receiver();
-                window.set(top, this) && window.set(top + 1, new_target)
-            }
-            Instruction::GetGlobal(key) => window.set_some(top, self.global(meter, code, key)),
-            Instruction::ClearSlot(slot) => window.set(slot, Value::Uninitialised),
-            Instruction::SetSlotChecked { slot, .. } => {
-                !matches!(window[slot], Value::Uninitialised) && window.copy(slot, top - 1)
-            }
-            Instruction::RequireObject => !window[top - 1].is_nullish(),
-            Instruction::DuplicatePair => {
-                window.copy(top, top - 2) && window.copy(top + 1, top - 1)
-            }
-            Instruction::Negate => window.change(top - 1, top - 1, |number| -number),
-            Instruction::ToNumber => window.number(top - 1).is_some(),
-            _ => false,
+        meter: &mut Meter,
+        value: Value<'p>,
+        class: Option<NodeId>,
+    ) -> Option<bool> {
+        let class = class
+            .filter(|id| id.is_marked() && self.nodes.get_inline(*id).class != Class::Bound)?;
+        let (method, mut cost) = find(
+            self.nodes,
+            class,
+            KeyRef::Symbol(Intrinsic::SymbolHasInstance.id()),
+        )?;
+        if self.data(method)?.as_node()? != Intrinsic::FunctionHasInstance.id() {
+            return None;
         }
+        let mut is_instance = false;
+        if let Value::Node(mut object) = value {
+            let (prototype, steps) = find(self.nodes, class, NAMES.prototype.borrowed()?)?;
+            let prototype = self.data(prototype)?.as_node()?;
+            cost += steps;
+            is_instance = loop {
+                let node = self.nodes.get_inline(object);
+                object = match node.prototype {
+                    _ if node.class == Class::Proxy || cost > CHAIN_MAX => return None,
+                    Some(ancestor) if ancestor != prototype => ancestor,
+                    ancestor => break ancestor.is_some(),
+                };
+                cost += 1;
+            };
+        }
+        meter
+            .try_add(NATIVE_INSTRUCTIONS as u32 + cost)
+            .then_some(is_instance)
     }
 }

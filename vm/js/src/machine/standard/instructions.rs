@@ -1,5 +1,6 @@
 //! Executes the stack instructions whose meaning depends on the object model.
 
+use super::lookup::key_of;
 use super::{Completion, Machine};
 use crate::bytecode::Instruction;
 use crate::data::ErrorKind;
@@ -112,7 +113,9 @@ impl<'p> Machine<'p> {
         self.stack.set_known_top(to);
         let key = &code.links.property_keys[key as usize];
         match target {
-            Value::Node(object) if self.try_assign(object, key, value)? => {}
+            Value::Node(object)
+                if let Some(key) = key.borrowed()
+                    && self.try_assign(object, key, value)? => {}
             _ => self.write_member(&target, key, value)?,
         }
         self.stack[to] = value;
@@ -128,8 +131,14 @@ impl<'p> Machine<'p> {
     ) -> Result<(), Trap> {
         let [target, key, value] = operands.map(|at| self.stack[at].by_words());
         self.stack.set_known_top(to);
-        let key = self.member_key(&target, &key)?;
-        self.write_member(&target, &key, value)?;
+        match (target, key_of(key)) {
+            (Value::Node(object), Some(key))
+                if !key.is_private() && self.try_assign(object, key, value)? => {}
+            _ => {
+                let key = self.member_key(&target, &key)?;
+                self.write_member(&target, &key, value)?;
+            }
+        }
         self.stack[to] = value;
         Ok(())
     }

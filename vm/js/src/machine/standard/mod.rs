@@ -5,6 +5,7 @@
 
 mod abandonment;
 mod arrays;
+mod assignment;
 mod bigints;
 mod bugs;
 mod calls;
@@ -24,6 +25,9 @@ mod promises;
 mod properties;
 mod proxies;
 mod reviving;
+mod run;
+mod search;
+mod shortcuts;
 mod tagging;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -45,8 +49,11 @@ pub use properties::Descriptor;
 /// The result of evaluating script code.
 pub type Completion<'p> = Result<Value<'p>, Trap>;
 
-/// The memory that a node is charged in addition to its contents.
-const NODE_BYTES: usize = 64;
+/// Returns the memory that a new node is charged.
+const fn node_bytes(slots: usize, properties: usize) -> usize {
+    64 + slots * 16 + properties * 40
+}
+
 /// The memory that a property is charged when it is added to an existing object.
 const PROPERTY_BYTES: usize = 48;
 
@@ -231,8 +238,19 @@ impl<'p> Machine<'p> {
     /// Like `allocate`. `is_marked` is set for a callable object or a private name.
     #[inline]
     pub fn allocate_marked(&mut self, node: Node, is_marked: bool) -> Result<NodeId, Trap> {
-        self.charge(NODE_BYTES + node.slots.len() * 16 + node.properties.len() * 40)?;
+        self.charge(node_bytes(node.slots.len(), node.properties.len()))?;
         Ok(self.heap.nodes.add(node, is_marked))
+    }
+
+    /// Like `allocate`, but builds the node in place. It is large, so it is for the interpreter's shortcuts only.
+    #[inline(always)]
+    fn allocate_inline(
+        &mut self,
+        (slots, properties): (usize, usize),
+        node: impl FnOnce() -> Node,
+    ) -> Result<NodeId, Trap> {
+        self.charge(node_bytes(slots, properties))?;
+        Ok(self.heap.nodes.add_with(node, false))
     }
 
     /// Separates a thrown value, which the caller handles, from a fatal error, which it must propagate.

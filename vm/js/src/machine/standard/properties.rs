@@ -111,11 +111,13 @@ pub(super) enum Own<'p> {
 /// Returns whether all own properties of a node are in its table.
 #[inline(always)]
 pub(super) fn is_ordinary(node: &Node) -> bool {
-    let is_exotic = matches!(
-        node.class,
-        Class::Array | Class::Primitive | Class::TypedArray | Class::Frozen | Class::Proxy
-    );
-    !is_exotic && !node.has(Flags::LAZY)
+    // A `match` would be merged with the caller's into a jump table.
+    const EXOTIC: u64 = 1 << Class::Array as u8
+        | 1 << Class::Primitive as u8
+        | 1 << Class::TypedArray as u8
+        | 1 << Class::Frozen as u8
+        | 1 << Class::Proxy as u8;
+    EXOTIC >> node.class as u8 & 1 == 0 && !node.has(Flags::LAZY)
 }
 
 impl<'p> Machine<'p> {
@@ -275,7 +277,10 @@ impl<'p> Machine<'p> {
         value: Value<'p>,
         receiver: Value<'p>,
     ) -> Result<bool, Trap> {
-        if receiver.as_node() == Some(object) && self.try_assign(object, key, value)? {
+        if receiver.as_node() == Some(object)
+            && let Some(key) = key.borrowed()
+            && self.try_assign(object, key, value)?
+        {
             return Ok(true);
         }
         let mut holder = object;
@@ -371,7 +376,7 @@ impl<'p> Machine<'p> {
             && !node.has(Flags::NOT_EXTENSIBLE)
             && node.properties.get(key.slot()).is_none()
         {
-            return self.add_property(object, &key, value);
+            return self.add_property(object, key.into(), value);
         }
         self.define(object, key, Descriptor::data(value, Attributes::ALL))
     }

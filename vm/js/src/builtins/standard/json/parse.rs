@@ -90,12 +90,10 @@ impl Build for &mut NodeBuilder<'_, '_> {
     }
 
     fn object(&mut self, properties: PropertyTable<Slot>) -> Result<Slot, String> {
-        let mut node = Node::new(Class::Object, Some(Intrinsic::ObjectPrototype.id()));
-        let pairs = properties.iter();
-        node.properties = Table::of_distinct(
-            pairs.map(|(key, value)| (Key::from(key.clone()).slot().clone(), value.clone())),
-        );
-        self.add(node)
+        let pairs = properties
+            .into_pairs()
+            .map(|(key, value)| (Key::from(key).into(), value));
+        self.add(Node::object(Table::of_distinct(pairs)))
     }
 }
 

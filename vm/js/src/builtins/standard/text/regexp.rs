@@ -105,8 +105,11 @@ fn allocate<'p>(
 ) -> Completion<'p> {
     let mut node =
         Node::new(Class::RegExp, Some(prototype)).with_payload(Payload::RegExp(expression));
-    node.properties
-        .insert(&"lastIndex".into(), Slot::Number(0.0), Attributes::WRITABLE);
+    node.properties.insert(
+        image::NAMES.last_index.slot(),
+        Slot::Number(0.0),
+        Attributes::WRITABLE,
+    );
     machine.allocate(node).map(Value::Node)
 }
 

@@ -1,0 +1,236 @@
+//! The interpreter's fast path, which handles frequent steps with their usual operands: numbers, strings and existing
+//! properties.
+//!
+//! It never fails or makes calls. If it cannot handle a step, it changes nothing and returns the step to the loop. Its
+//! state stays in CPU registers only while no function that is not inlined receives a reference to a part of it.
+
+use super::Machine;
+use super::arithmetic::{apply, apply_integer, bit_and, bit_or, remainder, remainder_of};
+use super::calls::NATIVE_INSTRUCTIONS;
+use super::comparison::{is_constant, truth};
+use super::frames::{Captured, Frame};
+use super::iteration::next_item;
+use super::memory::Memory;
+use super::meter::Meter;
+use super::properties::{get_element, get_path, get_property, property_is_constant};
+use super::stack::{WINDOW, Window};
+use super::standard::{Reader, fast};
+use super::variables::get_cell;
+use crate::bytecode::Code;
+use crate::bytecode::steps::{Register, Step, Steps, Target};
+use crate::data::value::Value;
+use crate::heap::Heap;
+use crate::text::number::to_int32;
+
+/// The data that steps read besides their registers.
+struct FastPath<'m, 'p> {
+    code: &'p Code,
+    function: &'p Steps,
+    captured: Captured<'p>,
+    heap: &'m mut Heap<'p>,
+    memory: &'p Memory,
+}
+
+/// The position in a call, and the instruction meter.
+struct Cursor<'m, 'p> {
+    steps: &'p [Step],
+    next: usize,
+    meter: &'m mut Meter,
+}
+
+impl<'p> Machine<'p> {
+    /// Runs the fast path, and returns the first step that it cannot handle.
+    #[inline(always)]
+    pub(super) fn run_fast<const STANDARD: bool>(&mut self, call: &mut Frame<'p>) -> &'p Step {
+        let mut fast = FastPath {
+            code: self.code,
+            function: call.code,
+            captured: call.captured,
+            heap: &mut self.heap,
+            memory: self.memory,
+        };
+        let mut cursor = Cursor {
+            steps: &call.code.steps,
+            next: call.next as usize,
+            meter: &mut self.meter,
+        };
+        let mut step = cursor.step();
+        if call.code.registers as usize <= WINDOW {
+            let mut window = self.stack.window(call.base as usize);
+            while if STANDARD {
+                fast.execute_standard(step, &mut cursor, &mut window)
+            } else {
+                fast.execute_restricted(step, &mut cursor, &mut window)
+            } {
+                step = cursor.step();
+            }
+        }
+        call.next = cursor.next as u32;
+        step
+    }
+}
+
+/// Executes a step with the given arms, or with those that both object models share. Evaluates to false if it needs the
+/// slow path. Unlike a function for the shared steps, this yields one `match`, and so one indirect jump for each step.
+#[rustfmt::skip]
+macro_rules! execute {
+    ($step:ident, $cursor:ident, $w:ident, $code:ident, { $($arms:tt)* }) => {
+        match *$step {
+            $($arms)*
+            Jump(to) => $cursor.jump(to, true),
+            JumpIf(when, a, to) => $cursor.jump_if(truth($w[a]), when, to),
+            JumpIfNullish(when, a, to) => $cursor.jump(to, $w[a].is_nullish() == when),
+            JumpIfDefined(a, to) => $cursor.jump(to, !$w[a].is_undefined()),
+            JumpLess(when, _, a, b, to) => $cursor.jump_if($w.less(a, b), when, to),
+            JumpLessOrEqual(when, _, a, b, to) => $cursor.jump_if($w.up_to(a, b), when, to),
+            JumpLessInteger(when, a, b, to) => $cursor.jump_if($w.less_than(a, b), when, to),
+            JumpLessOrEqualInteger(when, a, b, to) => $cursor.jump_if($w.at_most(a, b), when, to),
+            JumpGreaterInteger(when, a, b, to) => $cursor.jump_if($w.more_than(a, b), when, to),
+            JumpGreaterOrEqualInteger(when, a, b, to) => $cursor.jump_if($w.at_least(a, b), when, to),
+            JumpEqualInteger(when, a, b, to) => $cursor.jump_if($w.is(a, b), when, to),
+            Null { to } => $w.set(to, Value::Null),
+            Boolean { to, value } => $w.set_boolean(to, value),
+            Integer { to, number } => $w.set_number(to, f64::from(number)),
+            Add { to, left, right } => $w.calculate(to, left, right, |a, b| a + b),
+            Subtract { to, left, right } => $w.calculate(to, left, right, |a, b| a - b),
+            Multiply { to, left, right } => $w.calculate(to, left, right, |a, b| a * b),
+            Divide { to, left, right } => $w.calculate(to, left, right, |a, b| a / b),
+            Remainder { to, left, right } => $w.calculate(to, left, right, remainder),
+            BitAnd { to, left, right } => $w.calculate(to, left, right, bit_and),
+            BitOr { to, left, right } => $w.calculate(to, left, right, bit_or),
+            Arithmetic(operator, to, a, b) => $w.calculate(to, a, b, |a, b| apply(operator, a, b)),
+            AddInteger { to, left, number } => $w.change(to, left, |a| a + f64::from(number)),
+            SubtractInteger { to, left, number } => $w.change(to, left, |a| a - f64::from(number)),
+            MultiplyInteger { to, left, number } => $w.change(to, left, |a| a * f64::from(number)),
+            DivideInteger { to, left, number } => $w.change(to, left, |a| a / f64::from(number)),
+            RemainderInteger { to, left, number } => $w.change(to, left, |a| remainder_of(a, number)),
+            BitAndInteger { to, left, number } => $w.change(to, left, |a| f64::from(to_int32(a) & number)),
+            BitOrInteger { to, left, number } => $w.change(to, left, |a| f64::from(to_int32(a) | number)),
+            ArithmeticInteger(operator, to, a, b) => $w.change(to, a, |a| apply_integer(operator, a, b)),
+            Increment { to, from } => $w.change(to, from, |a| a + 1.0),
+            Decrement { to, from } => $w.change(to, from, |a| a - 1.0),
+            CompareInteger(comparison, to, a, b) => $w.compare_number(comparison, to, a, b),
+            Not { to, from } => $w.set_known(to, truth($w[from]), false),
+            // The test keeps the compiler from merging the two words of a value; see `Value::by_words`.
+            Move { to, from } => $w.set_declared(to, $w[from]),
+            Undefined { to } => $w.set(to, Value::Undefined),
+            Constant { to, constant } => $w.set(to, $code.constant(constant)),
+            GetChecked { to, slot, .. } => $w.set_declared(to, $w[slot]),
+            CallNumber { at, native } => call_number($cursor, $w, $code, at, native),
+            _ => false,
+        }
+    };
+}
+
+impl<'p> FastPath<'_, 'p> {
+    #[inline(always)]
+    #[rustfmt::skip]
+    fn execute_standard(&self, step: &Step, cursor: &mut Cursor<'_, 'p>, w: &mut Window<'_, 'p>) -> bool {
+        use Step::*;
+        let (code, read) = (self.code, Reader { nodes: &self.heap.nodes, memory: self.memory });
+        execute!(step, cursor, w, code, {
+            GetProperty { to, object, key } =>
+                w.set_some(to, read.property(cursor.meter, w[object], &code.links.property_keys[key as usize])),
+            GetPath { to, object, path } =>
+                w.set_some(to, read.path(cursor.meter, w[object], code, &self.function.paths[path as usize])),
+            GetElement { to, object, key } =>
+                w.set_some(to, w[object].as_node().and_then(|id| read.element(cursor.meter, id, w[key]))),
+            GetCapture { to, capture, .. } => match self.captured {
+                Captured::Node(id) => w.set_some(to, read.capture(id, capture.into())),
+                _ => false,
+            },
+            GetCell { to, slot, .. } => match w[slot] {
+                Value::Variable(id) => w.set_some(to, read.variable(id)),
+                value => w.set_declared(to, value),
+            },
+            GetModule { to, index } => w.set_some(to, read.module(index)),
+            TypeOf { to, from } => w.set(to, fast::type_name(w[from])),
+            Compare(how, to, a, b) => w.set_known(to, fast::compare(how, w[a], w[b]), true),
+            EqualConstant(when, to, a, b) => w.set_known(to, fast::is_constant(w[a], code, b), when),
+            PropertyEqual(when, to, object, key, b) =>
+                w.set_known(to, read.property_is(cursor.meter, w[object], code, (key, b)), when),
+            JumpEqual(when, how, a, b, to) => cursor.jump_if(fast::equal(how, w[a], w[b]), when, to),
+            JumpEqualConstant(when, a, b, to) => cursor.jump_if(fast::is_constant(w[a], code, b), when, to),
+            MovePair { to, from, second } => w.set_declared(to, w[from]) && cursor.skip_if(w.set_declared(second.0, w[second.1])),
+            GetGlobal { to, key } => w.set_some(to, read.global(&code.links.property_keys[key as usize])),
+            InstanceOf { at, .. } => w.set_known(at, read.instance_of(cursor.meter, w[at], w[at + 1].as_node()), true),
+            ToNumeric { at, .. } => w.number(at).is_some() && cursor.meter.try_add(NATIVE_INSTRUCTIONS as u32),
+        })
+    }
+
+    #[inline(always)]
+    #[rustfmt::skip]
+    fn execute_restricted(&mut self, step: &Step, cursor: &mut Cursor<'_, 'p>, w: &mut Window<'_, 'p>) -> bool {
+        use Step::*;
+        let (code, heap) = (self.code, &mut *self.heap);
+        execute!(step, cursor, w, code, {
+            JumpEqualConstant(when, a, b, to) => cursor.jump_if(is_constant(w[a], code, b), when, to),
+            JumpEqual(when, _, a, b, to) => cursor.jump_if(w.equal(a, b), when, to),
+            IterateNext { when, to, slot, target } => cursor.jump_if(next_item(w, heap, to, slot), when, target),
+            Compare(comparison, to, a, b) => w.compare(comparison, to, a, b),
+            EqualConstant(when, to, a, b) => w.set_known(to, is_constant(w[a], code, b), when),
+            PropertyEqual(when, to, object, key, b) =>
+                w.set_known(to, property_is_constant(w[object], code, key, b), when),
+            GetProperty { to, object, key } => get_property(w, heap, code, to, object, key),
+            GetPath { to, object, path } => get_path(w, heap, code, &self.function.paths[path as usize], (to, object)),
+            GetElement { to, object, key } => get_element(w, heap, to, object, key),
+            GetCapture { to, capture, .. } => self.captured.get(w, heap, code, to, capture),
+            GetCell { to, slot, .. } => get_cell(w, heap, to, slot),
+        })
+    }
+}
+
+/// Fast path for a built-in such as `Math.floor` that maps one number to another.
+#[inline(always)]
+fn call_number(
+    cursor: &mut Cursor<'_, '_>,
+    window: &mut Window<'_, '_>,
+    code: &Code,
+    at: Register,
+    native: u32,
+) -> bool {
+    match (code.links.numeric[native as usize], window.number(at)) {
+        (Some(function), Some(number)) if cursor.meter.add(NATIVE_INSTRUCTIONS) => {
+            window.set_number(at, function(number))
+        }
+        _ => false,
+    }
+}
+
+impl<'p> Cursor<'_, 'p> {
+    #[inline(always)]
+    fn step(&mut self) -> &'p Step {
+        let step = self.steps.get(self.next);
+        self.next += 1;
+        step.expect("every function ends with a return")
+    }
+
+    /// Skips the next step if the current one has done its work too.
+    #[inline(always)]
+    fn skip_if(&mut self, is_done: bool) -> bool {
+        self.next += usize::from(is_done);
+        true
+    }
+
+    /// Jumps if the condition holds. Returns false if the jump would exceed the instruction limit.
+    #[inline(always)]
+    fn jump(&mut self, target: Target, condition: bool) -> bool {
+        if condition {
+            if !self.meter.jump(target) {
+                self.meter.undo(target);
+                return false;
+            }
+            self.next = target.step as usize;
+        }
+        true
+    }
+
+    /// Jumps if `condition` equals `wanted`. Returns false if it is `None` or the instruction limit would be exceeded.
+    #[inline(always)]
+    fn jump_if(&mut self, condition: Option<bool>, wanted: bool, target: Target) -> bool {
+        match condition {
+            Some(condition) => self.jump(target, condition == wanted),
+            None => false,
+        }
+    }
+}
