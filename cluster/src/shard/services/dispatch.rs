@@ -36,6 +36,7 @@ use crate::record::{Failure, MessageFate, RequestRecord, RequestState};
 use crate::shard::turns::deliver::values::refusal;
 use crate::shard::{Records, ShardError, Workers};
 pub(crate) use dispatchers::Dispatchers;
+use dispatchers::read_request;
 
 impl Workers {
     /// Accepts a message for a service.
@@ -86,7 +87,9 @@ impl Workers {
             expires_ms: until_ms.unwrap_or(default_expiry_ms),
         };
         self.outbox.records.note_webhook(&request)?;
-        self.enter_request(request)
+        // The lookup above has shown that the store has no request of this call.
+        let is_new = request.message.intent.call_id().is_some();
+        self.enter_request(request, is_new)
     }
 
     /// Removes and returns all queued requests to a service, because a worker was deployed under its name.
@@ -131,11 +134,20 @@ impl Workers {
 
     /// Sends ready requests to a service, up to its concurrency limit.
     fn send_ready(&mut self, service: &Address) -> Result<(), ShardError> {
+        self.send_ready_with(service, None)
+    }
+
+    /// Like `send_ready`, without reading and decoding the request that the caller has just `stored`.
+    fn send_ready_with(
+        &mut self,
+        service: &Address,
+        stored: Option<&RequestRecord>,
+    ) -> Result<(), ShardError> {
         let Some(dispatcher) = self.dispatchers.all.get_mut(service) else {
             return Ok(());
         };
-        for id in dispatcher.fill(&*self.outbox.records.store)? {
-            if let Some(request) = self.outbox.records.open_request(id)? {
+        for id in dispatcher.fill(&*self.outbox.records.store, stored)? {
+            if let Some(request) = read_request(&*self.outbox.records.store, id, stored)? {
                 let ask = send_action(&self.outbox.records, &request, false)?;
                 self.outbox.records.actions.extend(ask);
             }

@@ -11,13 +11,14 @@ impl Workers {
     pub(crate) fn adopt_services(&mut self) -> Result<(), ShardError> {
         for service in self.services.names() {
             for item in self.service_items(&service)? {
-                self.enter_request(RequestRecord {
+                let request = RequestRecord {
                     message: item.message,
                     state: RequestState::Ready,
                     number: 0,
                     attempts: item.attempts,
                     expires_ms: item.expires_ms,
-                })?;
+                };
+                self.enter_request(request, false)?;
             }
         }
         Ok(())

@@ -2,6 +2,7 @@
 //!
 //! No stored state depends on the windows, so replicas agree even if they opened their stores at different times.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use transport::{Address, MessageId};
@@ -14,7 +15,7 @@ use crate::entries::dispatch::is_long_request;
 use crate::keys::{self, decode, number_of};
 use crate::limits::{LONG_REQUESTS_PER_HOST_MAX, SERVICE_CONCURRENCY_MAX};
 use crate::query;
-use crate::record::DispatcherRecord;
+use crate::record::{DispatcherRecord, RequestRecord};
 use crate::shard::{Records, Workers};
 use crate::store::{StateRead, StateStore};
 
@@ -44,7 +45,7 @@ impl Dispatchers {
         let mut dispatchers = Dispatchers::default();
         for (key, bytes) in crate::shard::scan_all(store, keys::DISPATCHER)? {
             let mut dispatcher = Dispatcher::new(decode(&key, &bytes)?, false);
-            dispatcher.fill(store)?;
+            dispatcher.fill(store, None)?;
             let service = dispatcher.record.service.clone();
             dispatchers.all.insert(service, dispatcher);
         }
@@ -137,14 +138,22 @@ impl Dispatcher {
     }
 
     /// Marks ready requests as in flight, up to the concurrency limit, and returns their ids.
-    pub(super) fn fill(&mut self, store: &dyn StateRead) -> Result<Vec<MessageId>, ShardError> {
+    pub(super) fn fill(
+        &mut self,
+        store: &dyn StateRead,
+        stored: Option<&RequestRecord>,
+    ) -> Result<Vec<MessageId>, ShardError> {
         match self.hosts {
-            Some(_) => self.fill_by_host(store),
+            Some(_) => self.fill_by_host(store, stored),
             None => self.fill_in_order(store),
         }
     }
 
-    fn fill_by_host(&mut self, store: &dyn StateRead) -> Result<Vec<MessageId>, ShardError> {
+    fn fill_by_host(
+        &mut self,
+        store: &dyn StateRead,
+        stored: Option<&RequestRecord>,
+    ) -> Result<Vec<MessageId>, ShardError> {
         let mut fresh = Vec::new();
         let Some([short, long]) = &mut self.hosts else {
             return Ok(fresh);
@@ -165,7 +174,7 @@ impl Dispatcher {
             }
         };
         for (number, id) in ready {
-            if let Some(request) = query::calls::request(store, id)? {
+            if let Some(request) = read_request(store, id, stored)? {
                 let request = request.message.body.data().unwrap_or_default();
                 let hosts = if is_long_request(&request) {
                     &mut *long
@@ -237,4 +246,16 @@ impl Workers {
         let entry = self.dispatchers.all.entry(service.clone());
         entry.or_insert_with(create)
     }
+}
+
+/// Reads a request, unless it is the one that has just been `stored`.
+pub(super) fn read_request<'a>(
+    store: &dyn StateRead,
+    id: MessageId,
+    stored: Option<&'a RequestRecord>,
+) -> Result<Option<Cow<'a, RequestRecord>>, ShardError> {
+    Ok(match stored {
+        Some(request) if request.message.stamp.id == id => Some(Cow::Borrowed(request)),
+        _ => query::calls::request(store, id)?.map(Cow::Owned),
+    })
 }

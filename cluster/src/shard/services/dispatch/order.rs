@@ -14,16 +14,20 @@ use crate::message::Message;
 use crate::record::{RequestRecord, RequestState};
 
 impl Workers {
-    /// Queues a new request behind its sender's earlier ones.
-    pub(super) fn enter_request(&mut self, request: RequestRecord) -> Result<(), ShardError> {
+    /// Queues a new request behind its sender's earlier ones. If the store is known to have none of its keys, `is_new`
+    /// keeps a request that ends soon off the disk.
+    pub(super) fn enter_request(
+        &mut self,
+        request: RequestRecord,
+        is_new: bool,
+    ) -> Result<(), ShardError> {
         let service = request.message.to.without_key();
         let id = request.message.stamp.id;
         if let Some(call) = request.message.intent.call_id() {
             let key = keys::request_of_call(&call);
             self.outbox
                 .records
-                .store
-                .put(&key, keys::encode_record(&id));
+                .put_request_key(&key, keys::encode_record(&id), is_new);
         }
         let dispatcher = self.dispatcher(&service);
         dispatcher.record.waiting += 1;
@@ -41,8 +45,9 @@ impl Workers {
                     .put(&holder, keys::encode_record(&id));
             }
         }
-        self.ready_request(request)?;
-        self.send_ready(&service)
+        let request = self.index_as_ready(request);
+        self.outbox.records.write_request(&request, is_new);
+        self.send_ready_with(&service, Some(&request))
     }
 
     fn hold_request(

@@ -3,6 +3,7 @@
 //! A request is in exactly one section, and every request that waits for a time has a timer.
 
 use crate::shard::{Records, Workers};
+use bytes::Bytes;
 use transport::{Address, MessageId};
 
 use super::ShardError;
@@ -15,6 +16,13 @@ use crate::shard::state::timers::TimerKind;
 impl Workers {
     /// Marks a request as ready to send.
     pub(super) fn ready_request(&mut self, request: RequestRecord) -> Result<(), ShardError> {
+        let request = self.index_as_ready(request);
+        self.outbox.records.store_request(&request);
+        Ok(())
+    }
+
+    /// Adds a request to the ready section under a new number, and returns the record to store.
+    pub(super) fn index_as_ready(&mut self, request: RequestRecord) -> RequestRecord {
         let number = self.next_request_number(&request.message);
         let dispatcher = self.dispatcher(&request.message.to.without_key());
         dispatcher.add(number, request.message.stamp.id);
@@ -23,14 +31,13 @@ impl Workers {
         self.outbox
             .records
             .store
-            .put(&keys::request_ready(slot, number), id);
-        self.outbox.records.store_request(&RequestRecord {
+            .put_new(&keys::request_ready(slot, number), id);
+        RequestRecord {
             state: RequestState::Ready,
             expires_ms: request.attempt_expiry_ms(self.outbox.records.now_ms),
             number,
             ..request
-        });
-        Ok(())
+        }
     }
 
     /// Makes a request wait until `due_ms`, in the given state.
@@ -170,9 +177,20 @@ impl Records {
     }
 
     pub(super) fn store_request(&mut self, request: &RequestRecord) {
+        self.write_request(request, false);
+    }
+
+    pub(super) fn write_request(&mut self, request: &RequestRecord, is_new: bool) {
         let bytes = keys::encode_record(request);
         self.meta.link(keys::REQUEST, &bytes);
-        self.store
-            .put(&keys::request(request.message.stamp.id), bytes);
+        self.put_request_key(&keys::request(request.message.stamp.id), bytes, is_new);
+    }
+
+    pub(super) fn put_request_key(&mut self, key: &[u8], value: Bytes, is_new: bool) {
+        if is_new {
+            self.store.put_new(key, value);
+        } else {
+            self.store.put(key, value);
+        }
     }
 }
