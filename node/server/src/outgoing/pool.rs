@@ -21,7 +21,9 @@ use crate::proxy::Proxies;
 /// How long an idle connection is reused. Many servers close theirs after five seconds, and a request that is sent at
 /// that moment has an unknown outcome.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
-const IDLE_PER_HOST_MAX: usize = 64;
+/// Responses arrive in bursts, and the next requests follow a commit later. A smaller pool would close connections in
+/// between, and open them again.
+const IDLE_PER_HOST_MAX: usize = 256;
 
 /// A client for requests with bodies of type `B`.
 pub(crate) struct PooledClient<B> {
