@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use axum::body::BodyDataStream;
 use axum::extract::{FromRequest, FromRequestParts, Query, RawPathParams, Request};
+use axum::http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName};
 use bytes::{Bytes, BytesMut};
@@ -139,13 +140,16 @@ impl FromRequest<Context> for ScriptsBody {
 
 impl Body {
     async fn read(request: Request, context: &Context, max: usize) -> Result<Body, GatewayError> {
-        let is_declared_form = declares(request.headers(), "application/x-www-form-urlencoded");
-        let content_type = request.headers().get("content-type");
+        let content_type = request.headers().get(CONTENT_TYPE);
         let content_type = content_type.and_then(|value| value.to_str().ok());
+        let media_type = content_type.map_or("", media_type);
+        // That alone is not proof: `curl -d` declares a form for JSON.
+        let is_declared_form = media_type.eq_ignore_ascii_case("application/x-www-form-urlencoded");
         let charset = content_type.and_then(charset::of).map(str::to_owned);
-        let multipart = content_type.filter(|_| declares(request.headers(), "multipart/form-data"));
+        let multipart =
+            content_type.filter(|_| media_type.eq_ignore_ascii_case("multipart/form-data"));
         let multipart = multipart.map(str::to_owned);
-        let must_be_json = declares_json(request.headers());
+        let must_be_json = is_json(media_type);
         let codings = codings(request.headers());
         let mut body = request.into_body().into_data_stream();
         let (mut kept, mut read, mut permit) = (BytesMut::new(), 0, None);
@@ -189,7 +193,7 @@ impl Body {
 
 /// Returns the values of `Content-Encoding`, unless the body is not encoded.
 fn codings(headers: &HeaderMap) -> Option<String> {
-    let values = headers.get_all("content-encoding").iter();
+    let values = headers.get_all(CONTENT_ENCODING).iter();
     let values: Vec<_> = values
         .map(|value| String::from_utf8_lossy(value.as_bytes()))
         .filter(|value| !value.is_empty() && !value.eq_ignore_ascii_case("identity"))
@@ -223,22 +227,13 @@ async fn decompress(
     }
 }
 
-fn media_type(headers: &HeaderMap) -> &str {
-    let content_type = headers.get("content-type");
-    let content_type = content_type
-        .and_then(|content_type| content_type.to_str().ok())
-        .unwrap_or("");
+fn media_type(content_type: &str) -> &str {
     content_type.split(';').next().unwrap_or("").trim()
 }
 
-/// Returns whether the body has this media type. That alone is not proof: `curl -d` declares a form for JSON.
-fn declares(headers: &HeaderMap, wanted: &str) -> bool {
-    media_type(headers).eq_ignore_ascii_case(wanted)
-}
-
 /// Returns whether the media type is JSON, or based on it like `application/cloudevents+json`.
-fn declares_json(headers: &HeaderMap) -> bool {
-    let last = media_type(headers).rsplit(['/', '+']).next();
+fn is_json(media_type: &str) -> bool {
+    let last = media_type.rsplit(['/', '+']).next();
     last.is_some_and(|last| last.eq_ignore_ascii_case("json"))
 }
 
