@@ -9,6 +9,7 @@
 # Other sections: `machine` benchmarks the VM (`cargo bench -p troupe-compiler`); `peer` requires TROUPE_BENCH_PEER and root.
 # `scale` (root) measures 3, 6 and 9 nodes with equal CPU quotas.
 # `elections` counts spurious elections on a busy machine, also for the binary in TROUPE_BENCH_OLD if that is set.
+# `earlier` compares one node with the release binary in TROUPE_BENCH_OLD.
 # `services` compares the service socket with NATS, and `services-restate` (root) a workflow of service calls with
 # Restate; both require wrk, Node.js and access to the npm and Python package registries.
 # Tables go to standard output, progress to standard error.
@@ -76,6 +77,16 @@ one_shard() {
     "$TROUPE" bench "${run[@]}" --compare "$scratch/one-shard.json" --save "$scratch/pair-$round.json" >&2
   done
   python3 "$here/paired.py" "$scratch"/pair-*.json
+}
+
+earlier() {
+  local round run=(adds class-adds ring workflow async-workflow --clients 64 --seconds "$seconds" --rounds 1)
+  printf '\n### One node against an earlier release\n\n'
+  for round in $(seq 1 "$rounds"); do
+    "$TROUPE" bench "${run[@]}" --node-binary "${TROUPE_BENCH_OLD:?}" --save "$scratch/old.json" >&2
+    "$TROUPE" bench "${run[@]}" --compare "$scratch/old.json" --save "$scratch/earlier-$round.json" >&2
+  done
+  python3 "$here/paired.py" "$scratch"/earlier-*.json
 }
 
 scale() {
@@ -165,7 +176,7 @@ services_restate() {
 for section in "${sections[@]}"; do
   case $section in
     one-node | three-nodes | secured | start | idle | failover | overload | curves | million | machine | peer | \
-      one-shard | scale | elections | services | services-restate)
+      one-shard | earlier | scale | elections | services | services-restate)
       echo "== $section" >&2
       "${section/-/_}"
       ;;
