@@ -9,6 +9,7 @@ import traceback
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, TypeVar
 
 from testbed import Failure
@@ -112,7 +113,8 @@ class Trial:
         threads = [threading.Thread(target=perform, args=[part], name=part.__name__, daemon=True) for part in parts]
         for thread in threads:
             thread.start()
-        self.wait("all parts to be midway", lambda: self._arrived.issuperset(threads))
+        for thread in threads:
+            self.wait(f"{thread.name} to be midway", partial(self._arrived.__contains__, thread))
         # The proxy now cuts every request that is open and idle.
         time.sleep((self.proxy.timeout or 0) * 1.25)
         if fault:
