@@ -155,7 +155,7 @@ impl Client {
         let Some(response) = self.nodes[node]
             .try_get(&path)
             .ok()
-            .filter(|response| response.status == 200)
+            .filter(|response| matches!(response.status, 200 | 404))
         else {
             return;
         };

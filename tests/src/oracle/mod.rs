@@ -159,6 +159,14 @@ impl Oracle {
         self.shared.acknowledged.load(Ordering::Relaxed)
     }
 
+    /// Returns the highest total that a client has read from each counter, omitting the counters that none has read.
+    #[must_use]
+    pub fn totals(&self) -> BTreeMap<usize, u64> {
+        let totals = self.shared.totals.iter();
+        let totals = totals.map(|total| total.load(Ordering::SeqCst));
+        totals.enumerate().filter(|(_, total)| *total > 0).collect()
+    }
+
     /// Waits until `adds` more requests have been acknowledged. On timeout, fails the test in a way that `./test` does
     /// not retry.
     pub fn await_progress(&self, adds: u64, timeout: Duration) {

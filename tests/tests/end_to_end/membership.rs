@@ -37,9 +37,13 @@ fn a_node_joins_and_takes_shards_and_a_node_leaves_and_hands_over() {
         taken.replicas, taken.leads
     );
     oracle.await_progress(PROGRESS, MOVE_TIMEOUT);
-    let first = cluster.nodes[3].http();
-    let read = first.get("/v1/workers/Tally/instances/c0").expect(200);
-    assert_eq!(read.body["status"], "waiting");
+    let (fourth, totals) = (cluster.nodes[3].http(), oracle.totals());
+    assert!(!totals.is_empty());
+    for (counter, total) in totals.into_iter().take(16) {
+        let path = format!("/v1/workers/Tally/instances/c{counter}");
+        let read = fourth.get(&path).expect(200);
+        assert!(read.body["state"][0]["total"].as_u64().unwrap() >= total);
+    }
 
     oracle.mark("a node leaves on a signal");
     // On a busy machine, node-2 may have lost all leadership by now, so wait until it leads a shard.
