@@ -73,7 +73,8 @@ fn provide(books: &Mutex<Books>, received: &RecordedRequest) -> Option<String> {
     let mut now = lock(books);
     now.requests += 1;
     let request = now.requests;
-    if request.is_multiple_of(5) {
+    // While no order gets a response, they retry in a fixed sequence, in which one order could get every error.
+    if !now.breaks && request.is_multiple_of(5) {
         return response("500 Internal Server Error", &json!({ "try": "again" }));
     }
     let charge = now.charge(received.header("idempotency-key").unwrap(), order);
