@@ -42,6 +42,7 @@ fn a_node_joins_and_takes_shards_and_a_node_leaves_and_hands_over() {
     for (counter, total) in totals.into_iter().take(16) {
         let path = format!("/v1/workers/Tally/instances/c{counter}");
         let read = fourth.get(&path).expect(200);
+        assert_eq!(read.body["status"], "waiting");
         assert!(read.body["state"][0]["total"].as_u64().unwrap() >= total);
     }
 
