@@ -1,0 +1,79 @@
+// Defines the places in which a program can stand. The compiler treats the variables of each differently.
+
+/**
+ * @typedef {object} Position
+ * @property {string} name
+ * @property {number} share Its part of all programs, in tenths.
+ * @property {boolean} [isStandard]
+ * @property {boolean} [isTopLevel] The body runs at deploy time, where it must not throw.
+ * @property {boolean} [canAwait]
+ * @property {boolean} [assignsConstants] In a script, such an assignment is the compile error E0105.
+ * @property {string} directory The location of its files, relative to the entry file.
+ * @property {string} specifier The same for an import.
+ * @property {(body: string) => string} file
+ * @property {string} worker The entry file after its imports, given the array `programs`. It sends each log in order.
+ */
+
+export const PROBE_FUNCTIONS = "{ log, note, fuel, turn, later, pause }";
+
+// These workers have edition 1, because edition 2 suspends a run if an engine error is still uncaught at a wait.
+// Importing a package spares the compiler its attempt at a restricted program, a fifth of its time.
+const asyncWorker = run => `
+  import { ${run} } from "generated/driver.mjs";
+  export const Batch = act(async (self, { outbox }) => {
+    for (const program of programs) send(outbox, await ${run}(program, () => sleep(1)));
+  });`;
+
+// The compiler silently falls back to a standard program. Only a restricted one fills the holes of arrays (L10.2).
+const TREE_WORKER = `
+  import { runRestricted } from "./probe.mjs";
+  const run = program => (0 in [, 1] ? runRestricted(program) : ["compiled as a standard program"]);
+  export const Batch = act((self, { outbox, config }) =>
+    sequence(programs.map(program => send(outbox, readState(config, () => run(program))))));`;
+
+const local = { directory: ".", specifier: "." };
+
+/** @type {Position[]} */
+export const POSITIONS = [
+  {
+    name: "function",
+    share: 5,
+    isStandard: true,
+    canAwait: true,
+    ...local,
+    file: body => `export default async function (${PROBE_FUNCTIONS}) {\n${body}}`,
+    worker: asyncWorker("runFunction"),
+  },
+  {
+    name: "module",
+    share: 1,
+    isStandard: true,
+    isTopLevel: true,
+    canAwait: true,
+    ...local,
+    file: body => `import { createProbe } from "./probe.mjs";
+      const probe = createProbe(), ${PROBE_FUNCTIONS} = probe;
+      export default probe;\n${body}`,
+    worker: asyncWorker("runClosures"),
+  },
+  {
+    name: "package",
+    share: 2,
+    isStandard: true,
+    isTopLevel: true,
+    assignsConstants: true,
+    directory: "node_modules/generated",
+    specifier: "generated",
+    file: body => `"use strict";
+      module.exports = require("./probe.mjs").createProbe();
+      const ${PROBE_FUNCTIONS} = module.exports;\n${body}`,
+    worker: asyncWorker("runClosures"),
+  },
+  {
+    name: "restricted",
+    share: 2,
+    ...local,
+    file: body => `export default function (${PROBE_FUNCTIONS}) {\n${body}}`,
+    worker: TREE_WORKER,
+  },
+];
