@@ -1,15 +1,8 @@
-// `Iterator` and the iterator helpers. Most share their names with methods of arrays, so the triggers name the source.
+// `Iterator` and the iterator helpers. Most share their names with methods of arrays, so a program also needs a source
+// of iterators.
 // @globals Iterator
 // @triggers .toArray .take/1 .drop/1
-// @triggers *().map *().filter *().flatMap *().reduce *().forEach *().some *().every *().find
-// @triggers .keys().map .keys().filter .keys().flatMap .keys().reduce
-// @triggers .keys().forEach .keys().some .keys().every .keys().find
-// @triggers .values().map .values().filter .values().flatMap .values().reduce
-// @triggers .values().forEach .values().some .values().every .values().find
-// @triggers .entries().map .entries().filter .entries().flatMap .entries().reduce
-// @triggers .entries().forEach .entries().some .entries().every .entries().find
-// @triggers .matchAll().map .matchAll().filter .matchAll().flatMap .matchAll().reduce
-// @triggers .matchAll().forEach .matchAll().some .matchAll().every .matchAll().find
+// @triggers *|.iterator|.keys|.values|.entries|.matchAll+.map|.filter|.flatMap|.reduce|.forEach|.some|.every|.find|[]()
 
 import { defineMethods, isObject } from "./define.ts";
 

@@ -49,10 +49,14 @@ pub(crate) struct Graph {
     pub(crate) classes: BTreeMap<usize, ClassSettings>,
     /// For each file that only `import(…)` leads to, the file which that import names. Their errors reject it.
     pub(crate) dynamic_roots: BTreeMap<usize, usize>,
+    /// The CommonJS files that an `import` declaration reaches first. They run at their place in `order`.
+    pub(crate) imported_common_js: BTreeSet<usize>,
     /// The index of each runtime file that has been added, by its path.
     pub(crate) runtime_files: BTreeMap<String, usize>,
     /// The globals of the newer runtime files that the script's own files can name.
     pub(crate) globals: BTreeSet<&'static str>,
+    /// The globals that the program loses if its reachable code does not name them.
+    pub(crate) optional_globals: Vec<&'static str>,
 }
 
 /// The format and the source of a file.
@@ -383,7 +387,14 @@ impl<'f> Loader<'f> {
         let text = self.resolver.read(&target);
         let text = text.map_err(|error| Unresolved::File(target.clone(), error))?;
         let fits = self.check_limits(&target, text.len() as u64, request);
-        Ok(fits.then(|| self.add(target, text.to_string(), false)))
+        let file = fits.then(|| self.add(target, text.to_string(), false));
+        if request.kind == RequestKind::Import && !request.is_optional {
+            let is_common_js =
+                |file: &usize| self.graph.kinds[*file].format == FileFormat::CommonJs;
+            let common_js = file.filter(is_common_js);
+            self.graph.imported_common_js.extend(common_js);
+        }
+        Ok(file)
     }
 
     fn report(&mut self, from: &Location, request: &ModuleRequest, reason: Unresolved) {

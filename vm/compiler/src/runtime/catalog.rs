@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | `// @globals A B` | the program mentions one of these globals, which the file defines |
 //! | `// @node-globals A B` | the same, but a mere test for the global counts only if the program imports a module of Node.js |
-//! | `// @triggers X Y` | the program has one of these forms, which `mentions` lists; `X+Y` needs both |
+//! | `// @triggers X Y` | the program has one of these forms, which `mentions` lists; `X+Y` needs both, and `X\|Y` either |
 //! | `// @later-triggers X Y` | the same, but not in edition 1 |
 //! | `// @replaces url.ts` | not a condition: in edition 1, the globals of that released file do not count for `@globals` |
 
@@ -39,7 +39,8 @@ pub(super) static WORDS: LazyLock<BTreeSet<&str>> = LazyLock::new(|| {
             .chain(entry.triggers.iter().chain(&entry.later_triggers).copied())
     });
     forms
-        .flat_map(|form| form.split(['.', '/', '(', ')', '+']))
+        .flat_map(|form| form.split(['.', '/', '(', ')', '[', ']', '+', '|']))
+        .filter(|word| word.starts_with(|first: char| first.is_alphabetic() || first == '_'))
         .collect()
 });
 
@@ -88,7 +89,8 @@ impl Entry {
             is_first_edition
                 && (self.replaced.iter()).any(|path| released::file_defines(path, name))
         };
-        let holds = |trigger: &&str| trigger.split('+').all(|form| forms.has(form));
+        let has_any = |choices: &str| choices.split('|').any(|form| forms.has(form));
+        let holds = |trigger: &&str| trigger.split('+').all(has_any);
         (self.globals.iter()).any(|name| forms.has(name) && !is_released(name))
             || (self.node_globals.iter())
                 .any(|name| forms.requires(name) || uses_node && forms.has(name))

@@ -7,6 +7,7 @@ mod generated;
 mod loader;
 mod mentions;
 mod released;
+mod scanner;
 
 use vm::Edition;
 use vm::limits::BuildLimits;
@@ -22,11 +23,13 @@ pub(crate) use released::{defines, mentions};
 /// The files whose exports compiled code calls.
 pub(crate) const DECORATORS: &str = "language/decorators.ts";
 pub(crate) const FUNCTION: &str = "language/function.ts";
+pub(crate) const USING: &str = "language/using.ts";
 
 /// Returns the globals that a program can lose if its reachable code does not name them.
-pub(crate) fn optional_globals() -> Vec<&'static str> {
+fn optional_globals(mentions: &Mentions) -> Vec<&'static str> {
     let globals = CATALOG.iter().flat_map(catalog::Entry::all_globals);
-    globals.filter(|name| !defines(name)).collect()
+    let is_optional = |name: &&str| !defines(name) && !mentions.is_assembled(name);
+    globals.filter(is_optional).collect()
 }
 
 /// Returns whether a program stores the text of a file even if no worker can reach its functions.
@@ -52,6 +55,7 @@ pub(crate) fn add_to(graph: &mut Graph, limits: &BuildLimits) -> Vec<Diagnostic>
         let is_reserved = |name: &&str| !is_first || !mentions.may_be_address(name);
         graph.globals = globals.filter(is_reserved).collect();
     }
+    graph.optional_globals = optional_globals(&mentions);
     let built_ins = graph.built_ins.clone();
     let mut loader = Loader::new(graph, &mentions, limits);
     for path in paths {

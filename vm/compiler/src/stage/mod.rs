@@ -194,7 +194,7 @@ fn build(
     }
     let memory = Memory::default();
     let stage = Stage::new(&module.code);
-    let evaluated = evaluate(&module, &stage, limits, &memory);
+    let evaluated = evaluate(graph, &module, &stage, limits, &memory);
     let ((mut workers, cells, deployed), names_used) =
         async_checks::check(graph, &module, &stage, evaluated)?;
     let mut lints = stage.lints.take();
@@ -249,6 +249,7 @@ type Evaluated = Result<(Vec<WorkerDefinition>, Vec<Data>, Option<pruning::Deplo
 /// Evaluates the module, expands its workers, and freezes the values that their functions captured. Independent errors
 /// are all reported.
 fn evaluate<'p>(
+    graph: &Graph,
     module: &'p Module,
     stage: &'p Stage<'_, 'p>,
     limits: &'p BuildLimits,
@@ -280,7 +281,7 @@ fn evaluate<'p>(
     if errors.is_empty() {
         let deployed = machine
             .is_standard()
-            .then(|| pruning::Deployed::of(&mut machine, &crate::runtime::optional_globals()));
+            .then(|| pruning::Deployed::of(&mut machine, &graph.optional_globals));
         Ok((workers, machine.take_cells(), deployed))
     } else {
         Err(errors)

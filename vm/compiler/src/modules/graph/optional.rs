@@ -45,6 +45,7 @@ impl Loader<'_> {
         graph.kinds.truncate(files);
         graph.order.truncate(ordered);
         graph.built_ins.truncate(built_ins);
+        graph.imported_common_js.retain(|index| *index < files);
         graph.classes.retain(|index, _| *index < files);
         self.diagnostics.truncate(errors);
         self.numbers.retain(|_, index| *index < files);

@@ -4,6 +4,7 @@ mod arrays;
 mod lints;
 mod objects;
 mod packages;
+mod spellings;
 mod syntax;
 mod text;
 mod web;

@@ -1,0 +1,203 @@
+//! Tests that a program gets an API of the runtime however its code reaches it, and not otherwise.
+//!
+//! Each case is a program of its own, because one mention anywhere is enough. The results are those of Node.js.
+
+use std::collections::BTreeMap;
+
+use vm::{Address, BuildLimits, Data, Identity, Input, Limits, Outcome, Program, Worker};
+
+use crate::test_support::turn_context;
+
+/// Compiles a worker with this body. Its parameter `name` is a string that occurs nowhere in the program.
+fn compile(body: &str) -> Program {
+    let script = format!(
+        "'use edition 2'; export const W = act(async (_, {{ config: name }}) => String(await (async () => {{ {body} }})()));"
+    );
+    let files = BTreeMap::from([("main.js".to_owned(), script)]);
+    match crate::compile_files("main.js", &files, &BuildLimits::default()) {
+        Ok(compiled) => compiled.program,
+        Err(rejected) => panic!("{body}: {}", rejected.rendered(false).collect::<String>()),
+    }
+}
+
+fn evaluate(body: &str, name: &str) -> String {
+    let program = compile(body);
+    let identity = Identity {
+        address: Address::keyed("W", "default"),
+        run: [1; 16],
+    };
+    let mut worker = Worker::new(&program, "W", identity).unwrap();
+    let input = Input::Start {
+        config: Data::text(name),
+        outbox: None,
+    };
+    match vm::turn(
+        &program,
+        &mut worker,
+        input,
+        &turn_context(0, &Limits::default()),
+    )
+    .outcome
+    {
+        Outcome::Completed { result } => result.as_text().unwrap().to_string(),
+        other => format!("{other:?}"),
+    }
+}
+
+#[track_caller]
+fn assert_results(cases: &[(&str, &str)]) {
+    for (body, expected) in cases {
+        assert_eq!(evaluate(body, ""), *expected, "{body}");
+    }
+}
+
+#[test]
+fn iterator_helpers_are_found_through_variables() {
+    assert_results(&[
+        (
+            "const keys = new Map([[1, 2]]).keys(); let n; keys.forEach(k => n = k); return n",
+            "1",
+        ),
+        (
+            "const o = { *all() { yield 3 } }; return [...o.all().map(n => n * 2)]",
+            "6",
+        ),
+        (
+            "const sum = it => it.reduce((a, b) => a + b); return sum([1, 2][Symbol.iterator]())",
+            "3",
+        ),
+        (
+            "const found = 'ab'.matchAll(/./g); return found.some(([it]) => it === 'b')",
+            "true",
+        ),
+        ("return new URLSearchParams('a=1').keys().toArray()", "a"),
+    ]);
+}
+
+#[test]
+fn static_members_are_found_through_aliases_and_strings() {
+    assert_results(&[
+        (
+            "const { fromAsync } = Array; return fromAsync.call(Array, [1])",
+            "1",
+        ),
+        ("const P = Promise; return P.try(() => 2)", "2"),
+        ("return globalThis.RegExp.escape('.')", "\\."),
+        (
+            "let isError; ({ isError } = Error); return isError(new Error())",
+            "true",
+        ),
+        (
+            "return ['f16round'].map(key => Math[key](1.337))",
+            "1.3369140625",
+        ),
+        (
+            "const { platform, cwd } = process; return [platform, typeof cwd]",
+            "linux,function",
+        ),
+        ("return Uint8Array.of(255)[`toHex`]()", "ff"),
+    ]);
+}
+
+#[test]
+fn globals_are_found_through_the_global_object() {
+    assert_results(&[
+        ("return globalThis.Buffer.from('a').toString('hex')", "61"),
+        (
+            "const { Buffer } = globalThis; return Buffer.byteLength('é')",
+            "2",
+        ),
+        (
+            "return ['WeakRef'].map(key => typeof globalThis[key])",
+            "function",
+        ),
+        (
+            "return ['En', 'De'].map(it => typeof globalThis[`Text${it}coderStream`])",
+            "function,function",
+        ),
+    ]);
+}
+
+#[test]
+fn locale_methods_are_found_by_any_name() {
+    assert_results(&[
+        (
+            "const key = 'toLocaleDateString'; return new Date(0)[key]('de-DE', { month: 'long' })",
+            "Januar",
+        ),
+        (
+            "const kind = 'Time'; return new Date(0)['toLocale' + kind + 'String']('de-DE')",
+            "00:00:00",
+        ),
+        (
+            "const format = ['de-DE']; return (1234.5).toLocaleString(...format)",
+            "1.234,5",
+        ),
+        (
+            "return String.prototype.localeCompare.call('ä', 'z', 'sv')",
+            "1",
+        ),
+        (
+            "return Reflect.apply(''.toLocaleUpperCase, 'i', ['tr'])",
+            "İ",
+        ),
+    ]);
+}
+
+#[test]
+fn names_from_messages_work() {
+    for (body, name, expected) in [
+        (
+            "return new Date(0)[name]('de-DE')",
+            "toLocaleDateString",
+            "1.1.1970",
+        ),
+        ("return (1234.5)[name]()", "toLocaleString", "1,234.5"),
+        (
+            "return new Intl[name]('en').format(['a', 'b'])",
+            "ListFormat",
+            "a and b",
+        ),
+        (
+            "return (await new Response('abc')[name]()).size",
+            "blob",
+            "3",
+        ),
+        ("return [1, 2].values()[name](n => n > 1)", "find", "2"),
+    ] {
+        assert_eq!(evaluate(body, name), expected, "{body}");
+    }
+}
+
+#[test]
+fn timers_are_objects_only_if_the_program_needs_that() {
+    assert_results(&[
+        ("return setTimeout(() => {}, 5).unref().hasRef()", "false"),
+        ("const detach = it => it.unref(); return typeof detach(setInterval(() => {}, 5))", "object"),
+        (
+            "class Idle { #timer = setTimeout(() => {}, 5); refresh() { return this.#timer.refresh() } }
+             return typeof new Idle().refresh()",
+            "object",
+        ),
+        ("const timer = setTimeout(() => {}, 5); timer.unref?.(); return typeof timer", "number"),
+        ("const token = { refresh() {} }; token.refresh(); return typeof setTimeout(() => {}, 5)", "number"),
+    ]);
+}
+
+#[test]
+fn common_code_gets_no_large_files() {
+    for (body, file) in [
+        ("return Object.keys({}).map(String)", "iterators"),
+        ("return (1).toLocaleString()", "locales"),
+        (
+            "return fetch(name, { method: 'POST', body: '' })",
+            "streams",
+        ),
+        ("return typeof globalThis.Buffer", "buffer"),
+        ("return [process.env, {}.on]", "process"),
+    ] {
+        let program = compile(body);
+        let mut files = program.code().sources.iter();
+        assert!(!files.any(|source| source.name.contains(file)), "{body}");
+    }
+}
