@@ -1,9 +1,10 @@
 //! Runs the test262 conformance suite against standard programs.
 //!
-//! Usage: `TROUPE_TEST262=CHECKOUT test262 [--threads=N] [--all] [--skip=PREFIX]… [PREFIX]…`
+//! Usage: `TROUPE_TEST262=CHECKOUT test262 [--in=function|worker] [--threads=N] [--all] [--skip=PREFIX]… [PREFIX]…`
 //!
 //! A prefix such as `built-ins/Array/` selects tests by their path below `test`. Each failure that `intended.rs` does
-//! not explain is printed and fails the run. `--all` also prints the explained failures.
+//! not explain is printed and fails the run. `--all` also prints the explained failures. `--in` moves each test into
+//! a function, or into an async worker that is reloaded at every wait.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
@@ -11,17 +12,21 @@
 mod harness;
 #[path = "../tests/test262/intended.rs"]
 mod intended;
+#[path = "../tests/test262/rewriting.rs"]
+mod rewriting;
 #[path = "../tests/test262/runner.rs"]
 mod runner;
 #[path = "../tests/test262/suite.rs"]
 mod suite;
+#[path = "../tests/test262/worker.rs"]
+mod worker;
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::ExitCode;
 
 use harness::Harness;
-use runner::Verdict;
+use runner::{Place, Verdict};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -33,6 +38,7 @@ const STACK_BYTES: usize = 64 << 20;
 struct Options {
     prefixes: Vec<String>,
     skipped: Vec<String>,
+    place: Place,
     threads: usize,
     prints_all: bool,
 }
@@ -47,6 +53,8 @@ fn options() -> Option<Options> {
             Some(("--threads", count)) => {
                 options.threads = count.parse().ok().filter(|count| *count > 0)?;
             }
+            Some(("--in", "function")) => options.place = Place::Function,
+            Some(("--in", "worker")) => options.place = Place::Worker,
             Some(("--skip", prefix)) => options.skipped.push(prefix.to_owned()),
             None if argument == "--all" => options.prints_all = true,
             None if !argument.starts_with('-') => options.prefixes.push(argument),
@@ -62,7 +70,7 @@ fn options() -> Option<Options> {
 fn main() -> ExitCode {
     let (Some(checkout), Some(options)) = (std::env::var_os("TROUPE_TEST262"), options()) else {
         eprintln!(
-            "usage: TROUPE_TEST262=CHECKOUT test262 [--threads=N] [--all] [--skip=PREFIX]... [PREFIX]..."
+            "usage: TROUPE_TEST262=CHECKOUT test262 [--in=function|worker] [--threads=N] [--all] [--skip=PREFIX]... [PREFIX]..."
         );
         return ExitCode::from(2);
     };
@@ -103,7 +111,7 @@ fn run<'n>(
 ) -> Vec<(&'n str, Verdict)> {
     let mut harness = Harness::new(checkout);
     let verdicts = names.map(|name| {
-        let verdict = runner::run(checkout, name, &mut harness);
+        let verdict = runner::run(checkout, name, options.place, &mut harness);
         if let Verdict::Failed(why) = &verdict
             && (options.prints_all || intended::reason(name, why).is_none())
         {

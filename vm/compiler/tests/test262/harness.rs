@@ -11,6 +11,7 @@ use oxc_ast::ast::{Expression, Statement};
 use oxc_parser::Parser;
 use oxc_span::{GetSpan, SourceType, Span};
 
+use crate::rewriting::PAUSE;
 use crate::suite::{Expected, Test};
 
 /// The global variable that holds the report of an async test.
@@ -70,6 +71,33 @@ impl<'c> Harness<'c> {
         if test.expected == Expected::SyntaxError {
             return (format!("'use strict'; {}", test.text), 0);
         }
+        let (harness, setup) = self.prelude(test);
+        let source = match test.flags.contains(&"module") {
+            true => format!("{harness}{setup} {}", test.text),
+            false => format!(
+                "'use strict'; {harness}{setup} (function () {{ {}\n}}).call(globalThis);",
+                test.text
+            ),
+        };
+        (source, harness.lines().count())
+    }
+
+    /// Returns a CommonJS module that exports an async function with the harness and `body`, for `worker::run`.
+    pub(crate) fn worker_source(&mut self, test: &Test<'_>, body: &str) -> String {
+        let (harness, setup) = self.prelude(test);
+        let settle = if test.flags.contains(&"async") {
+            "await $settle();"
+        } else {
+            ""
+        };
+        format!(
+            "'use strict'; module.exports = async function ({PAUSE}, $settle) {{ {harness}{setup} \
+             await (async function () {{ {body} }}).call(globalThis); {settle} }};"
+        )
+    }
+
+    /// Returns the part of the harness that a test needs, and a statement to run after it.
+    fn prelude(&mut self, test: &Test<'_>) -> (String, &'static str) {
         let mut files = vec!["host", "sta.js", "assert.js"];
         let mut setup = "";
         if test.flags.contains(&"async") {
@@ -81,15 +109,7 @@ impl<'c> Harness<'c> {
                 files.push(file);
             }
         }
-        let harness = self.needed(&files, &[test.body, setup]);
-        let source = match test.flags.contains(&"module") {
-            true => format!("{harness}{setup} {}", test.text),
-            false => format!(
-                "'use strict'; {harness}{setup} (function () {{ {}\n}}).call(globalThis);",
-                test.text
-            ),
-        };
-        (source, harness.lines().count())
+        (self.needed(&files, &[test.body, setup]), setup)
     }
 
     /// Returns the statements of `files` that the given code needs.

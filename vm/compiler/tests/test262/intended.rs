@@ -64,14 +64,6 @@ const REASONS: &[Reason] = &[
         &["language/module-code/namespace/internals/"],
     ),
     (
-        "a class declaration has one variable for its name, not two",
-        &["statements/class/scope-name-lex-"],
-    ),
-    (
-        "a closure in the head of `for…in` or `for…of` sees the loop variable",
-        &["scope-head-lex-open"],
-    ),
-    (
         "an assignment to an undeclared name is checked after its value is evaluated",
         &["assign-to-global-undefined"],
     ),

@@ -7,13 +7,15 @@
 mod harness;
 mod intended;
 mod restricted;
+mod rewriting;
 mod runner;
 mod suite;
+mod worker;
 
 use std::path::{Path, PathBuf};
 
 use harness::Harness;
-use runner::Verdict;
+use runner::{Place, Verdict};
 
 const ASYNC: &str = "flags: [async]";
 const SYNTAX_ERROR: &str = "negative:\n  phase: parse\n  type: SyntaxError";
@@ -52,13 +54,13 @@ fn checkout(name: &str, tests: &[(&str, &str)]) -> PathBuf {
     root
 }
 
-fn verdicts(name: &str, tests: &[(&str, &str)]) -> Vec<Verdict> {
+fn verdicts(name: &str, place: Place, tests: &[(&str, &str)]) -> Vec<Verdict> {
     let root = checkout(name, tests);
     let mut harness = Harness::new(&root);
     let names = suite::names(&root.join("test"), &["lang".to_owned()]);
     let verdicts = names
         .iter()
-        .map(|name| runner::run(&root, name, &mut harness))
+        .map(|name| runner::run(&root, name, place, &mut harness))
         .collect();
     std::fs::remove_dir_all(&root).unwrap();
     verdicts
@@ -79,7 +81,10 @@ fn conforming_tests_pass() {
         (SYNTAX_ERROR, "with (a) {}"),
         (RANGE_ERROR, "[].length = -1;"),
     ];
-    assert_eq!(verdicts("pass", &tests), vec![Verdict::Passed; tests.len()]);
+    assert_eq!(
+        verdicts("pass", Place::Script, &tests),
+        vec![Verdict::Passed; tests.len()]
+    );
 }
 
 #[test]
@@ -101,7 +106,7 @@ fn each_kind_of_failure_is_reported() {
         "Test262Error: false (line 6)",
     ];
     assert_eq!(
-        verdicts("fail", &tests),
+        verdicts("fail", Place::Script, &tests),
         expected.map(|why| Verdict::Failed(why.to_owned()))
     );
     assert_eq!(intended::reason("language/00.js", expected[0]), None);
@@ -120,7 +125,44 @@ fn irrelevant_tests_are_excluded_with_a_reason() {
         "need `eval` or the `Function` constructor",
     ];
     assert_eq!(
-        verdicts("excluded", &tests),
+        verdicts("excluded", Place::Script, &tests),
         expected.map(Verdict::Excluded)
+    );
+}
+
+#[test]
+fn a_worker_runs_the_tests_and_reports_their_failures() {
+    let tests = [
+        (
+            "",
+            "var now = Date.now(); assert(this === globalThis); assert(Date.now() > now);",
+        ),
+        (
+            ASYNC,
+            "(async () => { const now = Date.now(); await 0; assert(Date.now() > now); })().then($DONE, $DONE);",
+        ),
+        (RANGE_ERROR, "[].length = -1;"),
+        ("", "assert.equal(1, 2);"),
+        (ASYNC, ""),
+        ("", "var await;"),
+    ];
+    let failed = |why: &str| Verdict::Failed(why.to_owned());
+    let expected = [
+        Verdict::Passed,
+        Verdict::Passed,
+        Verdict::Passed,
+        failed("Test262Error: false"),
+        failed("the test did not call `$DONE`"),
+        Verdict::Excluded("use `await` as a name"),
+    ];
+    assert_eq!(verdicts("worker", Place::Worker, &tests), expected);
+}
+
+#[test]
+fn only_variables_that_need_no_hoisting_become_lexical() {
+    let text = "var f = function () { f }; early; var early; var twice, twice; { var inner } var own = own;";
+    assert_eq!(
+        rewriting::with_lexical_variables(text),
+        text.replacen("var", "let", 1)
     );
 }

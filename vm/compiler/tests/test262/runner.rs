@@ -15,6 +15,19 @@ use vm::{BuildLimits, Limits};
 
 use crate::harness::{Harness, REPORT};
 use crate::suite::{self, Expected, Test};
+use crate::{rewriting, worker};
+
+/// Where a test runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Place {
+    /// As it is written: a module, or the body of a function.
+    #[default]
+    Script,
+    /// In a function, with `let` instead of `var`.
+    Function,
+    /// The same in an async worker that is stored and reloaded after each statement and at each `await`.
+    Worker,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
@@ -67,7 +80,7 @@ impl Files for TestFiles<'_> {
 }
 
 /// Runs the test with the given path below the checkout's `test` directory. A panic is a failure.
-pub(crate) fn run(checkout: &Path, name: &str, harness: &mut Harness<'_>) -> Verdict {
+pub(crate) fn run(checkout: &Path, name: &str, place: Place, harness: &mut Harness<'_>) -> Verdict {
     if let Some(reason) = suite::directory_exclusion(name) {
         return Verdict::Excluded(reason);
     }
@@ -77,7 +90,43 @@ pub(crate) fn run(checkout: &Path, name: &str, harness: &mut Harness<'_>) -> Ver
     if let Some(reason) = test.exclusion() {
         return Verdict::Excluded(reason);
     }
-    let (source, harness_lines) = harness.source(&test);
+    if place == Place::Script {
+        return run_as_script(checkout, name, &test, harness);
+    }
+    let is_whole_file = ["module", "raw"]
+        .iter()
+        .any(|flag| test.flags.contains(flag));
+    if is_whole_file || test.expected == Expected::SyntaxError {
+        return Verdict::Excluded(
+            "are modules or syntax errors, which cannot move into a function",
+        );
+    }
+    let text = rewriting::with_lexical_variables(test.text);
+    let test = Test::parse(&text);
+    if place == Place::Function {
+        return run_as_script(checkout, name, &test, harness);
+    }
+    let Some(body) = rewriting::with_waits(test.text, test.flags.contains(&"async")) else {
+        return Verdict::Excluded("use `await` as a name");
+    };
+    let source = harness.worker_source(&test, &body);
+    verdict(
+        || match (worker::run(&source, &limits(&test))?, test.expected) {
+            (Some(error), Expected::Throws(name)) if error.starts_with(name) => Ok(()),
+            (None, Expected::Throws(name)) => Err(format!("expected a {name}")),
+            (report, _) if test.flags.contains(&"async") => async_result(report.as_deref()),
+            (error, _) => error.map_or(Ok(()), Err),
+        },
+    )
+}
+
+fn run_as_script(
+    checkout: &Path,
+    name: &str,
+    test: &Test<'_>,
+    harness: &mut Harness<'_>,
+) -> Verdict {
+    let (source, harness_lines) = harness.source(test);
     let name = match test.flags.contains(&"module") {
         true => name.to_owned(),
         false => format!("{name}.cjs"),
@@ -87,7 +136,19 @@ pub(crate) fn run(checkout: &Path, name: &str, harness: &mut Harness<'_>) -> Ver
         name,
         source,
     };
-    let result = catch_unwind(AssertUnwindSafe(|| check(&test, &files, harness_lines)));
+    verdict(|| check(test, &files, harness_lines))
+}
+
+fn async_result(report: Option<&str>) -> Result<(), String> {
+    match report {
+        Some("Test262:AsyncTestComplete") => Ok(()),
+        Some(failure) => Err(failure.replace("Test262:AsyncTestFailure:", "")),
+        None => Err("the test did not call `$DONE`".to_owned()),
+    }
+}
+
+fn verdict(check: impl FnOnce() -> Result<(), String>) -> Verdict {
+    let result = catch_unwind(AssertUnwindSafe(check));
     match result.unwrap_or_else(|_| Err("panic".to_owned())) {
         Ok(()) => Verdict::Passed,
         Err(why) => Verdict::Failed(why.lines().next().unwrap_or_default().to_owned()),
@@ -95,8 +156,8 @@ pub(crate) fn run(checkout: &Path, name: &str, harness: &mut Harness<'_>) -> Ver
 }
 
 fn check(test: &Test<'_>, files: &TestFiles<'_>, harness_lines: usize) -> Result<(), String> {
-    let needs_intl = files.name.starts_with(suite::INTL);
-    let compiled = compile_as_package(ENTRY, files, &BuildLimits::default(), needs_intl);
+    let needs_runtime = files.name.starts_with(suite::INTL) || test.needs_runtime();
+    let compiled = compile_as_package(ENTRY, files, &BuildLimits::default(), needs_runtime);
     let module = match (compiled, test.expected) {
         (Ok(_), Expected::SyntaxError) => return Err("expected a syntax error".to_owned()),
         (Ok(module), _) => module,
@@ -107,13 +168,9 @@ fn check(test: &Test<'_>, files: &TestFiles<'_>, harness_lines: usize) -> Result
     let mut machine = Machine::new(&module.code, &FixedHost, &limits, &memory);
     match (evaluate(&mut machine), test.expected) {
         (Ok(()), Expected::Throws(name)) => Err(format!("expected a {name}")),
-        (Ok(()), _) if test.flags.contains(&"async") => {
-            match property(&mut machine, Intrinsic::GlobalObject.value(), &[REPORT]).as_deref() {
-                Some("Test262:AsyncTestComplete") => Ok(()),
-                Some(failure) => Err(failure.replace("Test262:AsyncTestFailure:", "")),
-                None => Err("the test did not call `$DONE`".to_owned()),
-            }
-        }
+        (Ok(()), _) if test.flags.contains(&"async") => async_result(
+            property(&mut machine, Intrinsic::GlobalObject.value(), &[REPORT]).as_deref(),
+        ),
         (Ok(()), _) => Ok(()),
         (Err(trap), expected) => match (describe(&mut machine, trap, harness_lines), expected) {
             (error, Expected::Throws(name)) if error.starts_with(name) => Ok(()),

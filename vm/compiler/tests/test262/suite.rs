@@ -1,12 +1,12 @@
 //! Finds the tests in a test262 checkout, reads their front matter, and decides which are relevant.
 //!
-//! A test is relevant if it covers ECMAScript 2024 in strict mode or the built-ins of Annex B, and needs no feature
+//! A test is relevant if it covers the language of the manual in strict mode or the built-ins of Annex B, and needs no feature
 //! that the manual lists as absent. Relevance depends only on a test's path and text, never on its result.
 
 use std::path::Path;
 
 const DYNAMIC_CODE: &str = "need `eval` or the `Function` constructor";
-const LATER: &str = "cover features newer than ECMAScript 2024";
+const LATER: &str = "cover newer features than the manual lists";
 const SHARED_MEMORY: &str = "need shared memory";
 const REALMS: &str = "need a second realm";
 const BROWSERS: &str = "cover the syntax of Annex B or `document.all`";
@@ -40,19 +40,26 @@ const EXCLUDED_FEATURES: &[(&str, &[&str])] = &[
     (BROWSERS, &["IsHTMLDDA"]),
 ];
 
-const LATER_FEATURES: &[&str] = &[
+/// The features that the compiler adds to a program that uses them.
+const RUNTIME_FEATURES: &[&str] = &[
     "Array.fromAsync",
-    "Atomics.pause",
     "Error.isError",
+    "RegExp.escape",
+    "explicit-resource-management",
+    "iterator-helpers",
+    "promise-try",
+    "uint8array-base64",
+];
+
+const LATER_FEATURES: &[&str] = &[
+    "Atomics.pause",
     "Float16Array",
     "Iterator.prototype.join",
     "Math.sumPrecise",
-    "RegExp.escape",
     "ShadowRealm",
     "Temporal",
     "await-dictionary",
     "error-stack-accessor",
-    "explicit-resource-management",
     "export-defer",
     "immutable-arraybuffer",
     "import-attributes",
@@ -60,7 +67,6 @@ const LATER_FEATURES: &[&str] = &[
     "import-defer",
     "import-text",
     "iterator-chunking",
-    "iterator-helpers",
     "iterator-includes",
     "iterator-sequencing",
     "joint-iteration",
@@ -68,13 +74,10 @@ const LATER_FEATURES: &[&str] = &[
     "json-parse-with-source",
     "legacy-regexp",
     "nonextensible-applies-to-private",
-    "promise-try",
     "regexp-duplicate-named-groups",
     "regexp-modifiers",
-    "set-methods",
     "source-phase-imports",
     "source-phase-imports-module-source",
-    "uint8array-base64",
     "upsert",
 ];
 
@@ -150,6 +153,10 @@ impl<'t> Test<'t> {
             text,
             body,
         }
+    }
+
+    pub(crate) fn needs_runtime(&self) -> bool {
+        self.features.iter().any(|it| RUNTIME_FEATURES.contains(it))
     }
 
     /// Returns the reason why the test is not relevant, if there is one.
