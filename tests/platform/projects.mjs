@@ -16,9 +16,10 @@ import { fileURLToPath } from "node:url";
 import { classes } from "./projects/classes.mjs";
 import { environment } from "./projects/environment.mjs";
 import { modules } from "./projects/modules.mjs";
+import { syntax } from "./projects/syntax.mjs";
 
 const [binary, ...words] = process.argv.slice(2);
-const projects = Object.entries({ ...modules, ...classes, ...environment })
+const projects = Object.entries({ ...modules, ...classes, ...syntax, ...environment })
   .filter(([name]) => words.length === 0 || words.some(word => name.includes(word)));
 if (!binary || projects.length === 0) {
   console.error("usage: tests/platform/projects.mjs BINARY [WORD…], with words that match a project");

@@ -13,7 +13,7 @@ use vm::limits::BuildLimit;
 use vm::source::diagnostic::Diagnostic;
 use vm::text::Text;
 
-use super::standard::FunctionSpec;
+use super::standard::{ArgumentsUse, FunctionSpec};
 use super::unsupported::Construct;
 use super::{Compiler, OpenFunction};
 use vm::bytecode::standard::{Details, FunctionKind};
@@ -150,7 +150,7 @@ impl<'a> Compiler<'a> {
             .filter(|_| self.is_standard())
             .map(|(function, _)| self.variables.uses(function.span));
         let all = uses
-            .is_some_and(|uses| uses.arguments)
+            .is_some_and(|uses| uses.arguments != ArgumentsUse::None)
             .then(|| self.new_slot());
         let count = parameters.items.len();
         let slots: Vec<u16> = parameters.items.iter().map(|_| self.new_slot()).collect();
@@ -189,9 +189,7 @@ impl<'a> Compiler<'a> {
         if kind == FunctionKind::Async {
             self.begin_coroutine();
         }
-        // Allocate slots for destructured variables before any default is evaluated.
-        let scope = self.current().scope;
-        self.enter_parameter_scope(scope, parameters);
+        self.enter_parameter_scope(parameters);
         for (item, slot) in parameters.items.iter().zip(&slots) {
             if let Some(decorator) = item.decorators.first()
                 && !self.file.classes.has_legacy_decorators
@@ -203,6 +201,7 @@ impl<'a> Compiler<'a> {
         if let (Some(rest), Some(slot)) = (&parameters.rest, rest_slot) {
             self.parameter(&rest.rest.argument, None, slot);
         }
+        self.link_arguments(parameters, uses.unwrap_or_default().arguments);
         if kind.is_generator() {
             self.begin_coroutine();
         } else if kind.is_class() {
@@ -210,24 +209,33 @@ impl<'a> Compiler<'a> {
         }
     }
 
+    /// Returns the variable of a parameter that can use its argument's slot. One that a default may read too early cannot,
+    /// because it must be uninitialised until then.
+    fn plain_parameter(&self, pattern: &BindingPattern<'a>) -> Option<SymbolId> {
+        let BindingPattern::BindingIdentifier(identifier) = pattern else {
+            return None;
+        };
+        let symbol = identifier.symbol_id.get();
+        symbol.filter(|symbol| self.variables.storage(*symbol).hoisted)
+    }
+
     fn claim_slot(&mut self, pattern: &BindingPattern<'a>, slot: u16) {
-        if let BindingPattern::BindingIdentifier(identifier) = pattern
-            && let Some(symbol) = identifier.symbol_id.get()
-        {
+        if let Some(symbol) = self.plain_parameter(pattern) {
             let cell = self.variables.storage(symbol).cell;
             self.declare(symbol, slot, cell);
         }
     }
 
-    fn enter_parameter_scope(&mut self, scope: ScopeId, parameters: &FormalParameters<'a>) {
-        let is_plain =
-            |pattern: &BindingPattern<'a>| matches!(pattern, BindingPattern::BindingIdentifier(_));
-        let all_plain = parameters.items.iter().all(|item| is_plain(&item.pattern));
-        let rest_plain = parameters
-            .rest
-            .as_ref()
-            .is_none_or(|rest| is_plain(&rest.rest.argument));
-        if !(all_plain && rest_plain) {
+    /// Allocates the slots of the parameters that are not plain, before any default is evaluated.
+    fn enter_parameter_scope(&mut self, parameters: &FormalParameters<'a>) {
+        let rest = parameters.rest.iter().map(|rest| &rest.rest.argument);
+        let mut patterns = parameters
+            .items
+            .iter()
+            .map(|item| &item.pattern)
+            .chain(rest);
+        if patterns.any(|pattern| self.plain_parameter(pattern).is_none()) {
+            let scope = self.current().scope;
             self.enter_scope(Some(scope));
         }
     }
@@ -240,10 +248,7 @@ impl<'a> Compiler<'a> {
         slot: u16,
     ) {
         let name = pattern.get_identifier_name();
-        let own = match pattern {
-            BindingPattern::BindingIdentifier(identifier) => identifier.symbol_id.get(),
-            _ => None,
-        };
+        let own = self.plain_parameter(pattern);
         let cell = own
             .and_then(|symbol| self.current().slots.get(&symbol).copied())
             .is_some_and(|(_, cell)| cell);
@@ -261,8 +266,8 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// Creates separate variables if the body redeclares the function's name, or a parameter captured by a default. A
-    /// redeclared parameter starts with the argument's value and then changes independently.
+    /// Creates a separate variable if the body redeclares a parameter that a default captures. It starts with the
+    /// argument's value and then changes independently.
     fn split_parameters(&mut self, body: &FunctionBody<'a>) {
         let variables = self.variables;
         let declared = variables.semantic.scoping().symbols_len();
@@ -278,13 +283,9 @@ impl<'a> Compiler<'a> {
         for (symbol, parameter) in shared {
             let name = self.key(variables.name(symbol));
             let own = self.new_slot();
-            self.emit(if variables.is_own_name(symbol) {
-                Instruction::Undefined
-            } else {
-                Instruction::GetCell {
-                    slot: parameter,
-                    name,
-                }
+            self.emit(Instruction::GetCell {
+                slot: parameter,
+                name,
             });
             self.emit(Instruction::MakeCell(own));
             self.emit(Instruction::InitCell(own));

@@ -15,7 +15,8 @@ pub(super) struct Linking {
     pub(super) has_process: bool,
     /// The names of the variables in `process.env`.
     pub(super) environment: BTreeSet<String>,
-    /// These four are as in `Graph`.
+    /// These are as in `Graph`.
+    pub(super) imported_common_js: BTreeSet<usize>,
     pub(super) dynamic_roots: BTreeMap<usize, usize>,
     pub(super) has_platform: bool,
     pub(super) globals: BTreeSet<&'static str>,

@@ -58,45 +58,55 @@ impl<'a> Compiler<'a> {
     }
 
     pub(super) fn for_loop(&mut self, for_loop: &ForStatement<'a>, labels: Vec<String>) {
+        let declaration = match &for_loop.init {
+            Some(ForStatementInit::VariableDeclaration(declaration)) => Some(&**declaration),
+            _ => None,
+        };
         self.scoped(for_loop.scope_id.get(), |compiler| {
-            let mut renewed = Vec::new();
-            match &for_loop.init {
-                Some(ForStatementInit::VariableDeclaration(declaration)) => {
-                    compiler.variable_declaration(declaration);
-                    renewed = compiler.cells_of(declaration);
-                }
-                Some(init) => {
-                    if let Some(expression) = init.as_expression() {
-                        compiler.discarded(expression);
-                    }
-                }
-                None => {}
-            }
-            // Closures created in the initializer keep the bindings from before the first iteration.
-            for slot in &renewed {
-                compiler.emit(Instruction::RenewCell(*slot));
-            }
-            compiler.open_loop(labels);
-            let start = compiler.jump_target();
-            let end = for_loop.test.as_ref().map(|test| {
-                compiler.expression(test);
-                compiler.set_span(test.span());
-                compiler.jump(Instruction::JumpIfFalse)
+            compiler.disposing_declared(declaration, |compiler| {
+                compiler.counting_loop(for_loop, labels);
             });
-            compiler.statement(&for_loop.body);
-            compiler.patch_continues();
-            for slot in renewed {
-                compiler.emit(Instruction::RenewCell(slot));
-            }
-            if let Some(update) = &for_loop.update {
-                compiler.discarded(update);
-            }
-            compiler.jump_back(start);
-            if let Some(end) = end {
-                compiler.patch_jump(end);
-            }
-            compiler.close_loop();
         });
+    }
+
+    fn counting_loop(&mut self, for_loop: &ForStatement<'a>, labels: Vec<String>) {
+        let mut renewed = Vec::new();
+        match &for_loop.init {
+            Some(ForStatementInit::VariableDeclaration(declaration)) => {
+                self.variable_declaration(declaration);
+                renewed = self.cells_of(declaration);
+            }
+            Some(init) => {
+                if let Some(expression) = init.as_expression() {
+                    self.discarded(expression);
+                }
+            }
+            None => {}
+        }
+        // Closures created in the initializer keep the bindings from before the first iteration.
+        for slot in &renewed {
+            self.emit(Instruction::RenewCell(*slot));
+        }
+        self.open_loop(labels);
+        let start = self.jump_target();
+        let end = for_loop.test.as_ref().map(|test| {
+            self.expression(test);
+            self.set_span(test.span());
+            self.jump(Instruction::JumpIfFalse)
+        });
+        self.statement(&for_loop.body);
+        self.patch_continues();
+        for slot in renewed {
+            self.emit(Instruction::RenewCell(slot));
+        }
+        if let Some(update) = &for_loop.update {
+            self.discarded(update);
+        }
+        self.jump_back(start);
+        if let Some(end) = end {
+            self.patch_jump(end);
+        }
+        self.close_loop();
     }
 
     /// Returns the slots of the declared `let` variables that closures share through a heap cell.
@@ -183,10 +193,7 @@ impl<'a> Compiler<'a> {
                     target: u32::MAX,
                 }),
             };
-            compiler.scoped(parts.scope, |compiler| {
-                compiler.bind_left(parts.left);
-                compiler.statement(parts.body);
-            });
+            compiler.scoped(parts.scope, |compiler| compiler.iteration(parts));
             compiler.patch_continues();
             compiler.jump_back(start);
             compiler.patch_jump(end);
@@ -196,6 +203,25 @@ impl<'a> Compiler<'a> {
             }
             compiler.release_iterator(guard, iterator, parts.is_async);
         });
+    }
+
+    /// Emits code that pops the next item and runs the body with it.
+    fn iteration(&mut self, parts: &IterationParts<'_, 'a>) {
+        match parts.left {
+            ForStatementLeft::VariableDeclaration(declaration) if declaration.kind.is_using() => {
+                let item = self.pop_temporary();
+                self.disposing_declared(Some(&**declaration), |compiler| {
+                    compiler.emit(Instruction::GetSlot(item));
+                    compiler.add_resource(declaration);
+                    compiler.bind_left(parts.left);
+                    compiler.statement(parts.body);
+                });
+            }
+            left => {
+                self.bind_left(left);
+                self.statement(parts.body);
+            }
+        }
     }
 
     /// Removes a scope's variables so that it can be entered again.

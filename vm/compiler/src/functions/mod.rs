@@ -7,6 +7,7 @@
 mod assignments;
 mod calls;
 mod closures;
+mod enums;
 mod environment;
 mod exports;
 mod expressions;
@@ -24,6 +25,7 @@ mod operators;
 mod package_globals;
 mod parse;
 mod patterns;
+mod scopes;
 mod standard;
 mod statements;
 mod switches;
@@ -47,7 +49,7 @@ use crate::modules::{ClassSettings, FileKind, Files, Graph};
 use exports::{Binding, Exports};
 use jumps::Context;
 use linker::Linker;
-use standard::Lexical;
+use standard::{Lexical, LinkedArgument};
 use variables::Variables;
 use vm::bytecode::standard::{Details, FileOrigin};
 
@@ -203,6 +205,9 @@ struct Compiler<'a> {
     private_names: Vec<(String, SymbolId)>,
     /// The variables `module` and `exports` of a CommonJS module.
     common_js: Option<(SymbolId, SymbolId)>,
+    /// The hidden variable that holds the object of each TypeScript namespace or enum, by the scope of its body.
+    holders: BTreeMap<ScopeId, SymbolId>,
+    linked_arguments: BTreeMap<SymbolId, LinkedArgument>,
 }
 
 /// The file that is being compiled.
@@ -236,6 +241,8 @@ struct OpenFunction {
     coroutine_handler: Option<usize>,
     /// The hidden variables of the enclosing function.
     outer: Lexical,
+    /// The hidden variable that collects the values of `using` in the innermost block that has any.
+    resources: Option<SymbolId>,
 }
 
 impl OpenFunction {
@@ -254,6 +261,7 @@ impl OpenFunction {
             coroutine: None,
             coroutine_handler: None,
             outer: Lexical::default(),
+            resources: None,
         }
     }
 }
@@ -325,6 +333,8 @@ impl<'a> Compiler<'a> {
             lexical: Lexical::default(),
             private_names: Vec::new(),
             common_js: None,
+            holders: BTreeMap::new(),
+            linked_arguments: BTreeMap::new(),
         }
     }
 
@@ -365,13 +375,18 @@ impl<'a> Compiler<'a> {
     }
 
     fn emit(&mut self, instruction: Instruction) -> usize {
+        self.linker.note_variable(instruction);
+        self.append(instruction)
+    }
+
+    /// Emits an instruction without making the current top-level statement depend on its module variable.
+    fn append(&mut self, instruction: Instruction) -> usize {
         self.linker.instructions += 1;
         if self.linker.instructions == self.limits.program_instructions as usize + 1 {
             let message = BuildLimit::ProgramInstructions.message(self.limits);
             let location = self.current().span;
             self.report(Diagnostic::error(codes::LIMIT_PROGRAM, location, message));
         }
-        self.linker.note_variable(instruction);
         let open = self.current();
         let instruction = open.fuse(instruction);
         let at = open.function.instructions.len();

@@ -37,7 +37,7 @@ impl<'a> Compiler<'a> {
     pub(super) fn read(&mut self, identifier: &IdentifierReference<'_>) {
         self.set_span(identifier.span);
         match self.symbol_of(identifier) {
-            _ if self.read_function_constructor(identifier) => {}
+            _ if self.read_member(identifier) || self.read_function_constructor(identifier) => {}
             Some(symbol) => self.read_symbol(symbol, identifier.span.start),
             None => self.read_free(identifier.name.as_str(), identifier.span.into()),
         }
@@ -62,13 +62,7 @@ impl<'a> Compiler<'a> {
         }
         let name = self.key(self.variables.name(symbol));
         let checked = self.variables.needs_check(symbol, offset);
-        let early = self.variables.is_early_parameter(symbol, offset);
         let instruction = match self.locate(symbol, offset) {
-            Some(Location::Slot(_) | Location::Cell(_)) if early => {
-                let slot = self.new_slot();
-                self.emit(Instruction::ClearSlot(slot));
-                Instruction::GetSlotChecked { slot, name }
-            }
             Some(Location::Slot(slot)) if checked => Instruction::GetSlotChecked { slot, name },
             Some(Location::Slot(slot)) => Instruction::GetSlot(slot),
             Some(Location::Cell(slot)) => Instruction::GetCell { slot, name },
@@ -76,6 +70,7 @@ impl<'a> Compiler<'a> {
             None => Instruction::Undefined,
         };
         self.emit(instruction);
+        self.read_linked_argument(symbol);
     }
 
     /// Emits code that pushes a variable that is known to be initialised, or `undefined` if there is none.
@@ -131,6 +126,9 @@ impl<'a> Compiler<'a> {
 
     /// Emits code that pops a value and assigns it to an identifier.
     pub(super) fn write(&mut self, identifier: &IdentifierReference<'_>) {
+        if let Some(namespace) = self.variables.members.holder_of(identifier) {
+            return self.write_member(namespace, &identifier.name);
+        }
         let span: Span = identifier.span.into();
         let Some(symbol) = self.symbol_of(identifier) else {
             let name = identifier.name.as_str();
@@ -144,8 +142,11 @@ impl<'a> Compiler<'a> {
         };
         let flags = self.variables.flags(symbol);
         let fixed = SymbolFlags::ConstVariable | SymbolFlags::Import | SymbolFlags::Enum;
-        let is_own_name =
-            self.variables.is_own_name(symbol) && !self.variables.is_redeclared(symbol);
+        let is_own_name = self.variables.is_own_name(symbol);
+        if is_own_name && !self.is_strict() {
+            self.emit(Instruction::Pop);
+            return;
+        }
         if flags.intersects(fixed)
             || is_own_name
             || self.variables.is_inside_own_class(symbol, span.start)
@@ -156,6 +157,7 @@ impl<'a> Compiler<'a> {
             self.emit(Instruction::SetModule(*variable));
             return;
         }
+        self.write_linked_argument(symbol);
         let name = self.key(identifier.name.as_str());
         let checked = self.variables.needs_check(symbol, span.start);
         let instruction = match self.locate(symbol, span.start) {
@@ -169,6 +171,12 @@ impl<'a> Compiler<'a> {
             None => Instruction::Pop,
         };
         self.emit(instruction);
+    }
+
+    /// Returns whether the current function is in strict mode. Only CommonJS files have others.
+    pub(super) fn is_strict(&mut self) -> bool {
+        let scoping = self.variables.semantic.scoping();
+        scoping.scope_flags(self.current().scope).is_strict_mode()
     }
 
     /// Reports an assignment to a constant. In a package, it throws when it runs.
@@ -268,9 +276,15 @@ impl<'a> Compiler<'a> {
             if !variables.has_storage(symbol) || self.current().slots.contains_key(&symbol) {
                 continue;
             }
+            let used_slots = self.current().function.slots;
             let slot = self.new_slot();
             let storage = variables.storage(symbol);
             self.declare(symbol, slot, storage.cell);
+            // A `var` starts out as `undefined`, which only a slot that the function has not used yet holds.
+            if flags == SymbolFlags::FunctionScopedVariable && slot < used_slots {
+                self.emit(Instruction::Undefined);
+                self.emit(Instruction::SetSlot(slot));
+            }
             // A suspended call must not keep the value that an earlier scope has left in the slot.
             let is_resumable = self.current().coroutine.is_some();
             let is_function = flags.contains(SymbolFlags::Function);
@@ -291,11 +305,20 @@ impl<'a> Compiler<'a> {
 
     /// Emits code that pops a value and initializes a declared variable with it.
     pub(super) fn initialise(&mut self, symbol: Option<SymbolId>) {
+        let variables = self.variables;
+        if let Some((symbol, namespace)) =
+            symbol.and_then(|symbol| Some((symbol, variables.members.holder_of_variable(symbol)?)))
+        {
+            return self.write_member(namespace, variables.name(symbol));
+        }
         if let Some(Binding::Variable(variable)) =
             symbol.and_then(|symbol| self.bindings.get(&symbol))
         {
             self.emit(Instruction::InitModule(*variable));
             return;
+        }
+        if let Some(symbol) = symbol {
+            self.write_linked_argument(symbol);
         }
         let slot = symbol.and_then(|symbol| self.current().slots.get(&symbol).copied());
         let Some((slot, cell)) = slot else {

@@ -40,6 +40,7 @@ pub(super) fn compile(
             .dynamic_roots
             .clone_from(&graph.dynamic_roots);
         linked.linking.globals.clone_from(&graph.globals);
+        (linked.linking.imported_common_js).clone_from(&graph.imported_common_js);
         linked
             .linking
             .runtime_files
@@ -119,14 +120,16 @@ fn compile_file(
     let builder = SemanticBuilder::new()
         .with_build_nodes(true)
         .with_check_syntax_error(true);
-    let built = builder.with_enum_eval(true).build(&program);
+    let mut built = builder.with_enum_eval(true).build(&program);
     let errors = built.diagnostics.errors();
     let errors: Vec<Diagnostic> = errors
+        .filter(|error| !super::scopes::is_legal_redeclaration(&built.semantic, error))
         .map(|error| parser_diagnostic(error, &source.text))
         .collect();
     if !errors.is_empty() {
         return linked.skip_file(file.index, errors);
     }
+    let twins = super::scopes::correct(&mut built.semantic);
     let comments = program.comments.iter();
     let ignores = comments.map(|comment| Span::from(comment.span));
     let ignores = ignores.filter(|span| source.slice(*span).contains(syntax::IGNORE));
@@ -137,7 +140,7 @@ fn compile_file(
     if source.is_own() && linked.linking.has_platform {
         super::environment::check(&built.semantic, &mut linked);
     }
-    let variables = Variables::new(&built.semantic);
+    let variables = Variables::new(&built.semantic, twins);
     linked = Compiler::new(file, names, limits, &variables, linked).compile(&program);
     linked
 }

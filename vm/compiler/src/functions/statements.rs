@@ -4,7 +4,7 @@
 
 use oxc_ast::ast::{
     BlockStatement, Declaration, Function, IfStatement, LabeledStatement, Statement,
-    TSEnumDeclaration, VariableDeclaration, VariableDeclarationKind,
+    VariableDeclaration, VariableDeclarationKind,
 };
 use oxc_semantic::ScopeId;
 use oxc_span::GetSpan;
@@ -20,9 +20,11 @@ impl<'a> Compiler<'a> {
     /// Compiles the statements of a block, functions first. The block's scope must already be entered.
     pub(super) fn statements(&mut self, statements: &[Statement<'a>]) {
         self.hoist_functions(statements);
-        statements
-            .iter()
-            .for_each(|statement| self.statement(statement));
+        self.disposing(statements, |compiler| {
+            statements
+                .iter()
+                .for_each(|statement| compiler.statement(statement));
+        });
     }
 
     pub(super) fn hoist_functions(&mut self, statements: &[Statement<'a>]) {
@@ -118,9 +120,9 @@ impl<'a> Compiler<'a> {
             Statement::TryStatement(try_statement) => self.try_statement(try_statement),
             Statement::VariableDeclaration(declaration) => self.variable_declaration(declaration),
             Statement::TSEnumDeclaration(declaration) => self.enum_declaration(declaration),
-            // Functions have been hoisted; types are erased.
-            Statement::FunctionDeclaration(_)
-            | Statement::EmptyStatement(_)
+            Statement::FunctionDeclaration(function) => self.copy_block_function(function),
+            // Types are erased.
+            Statement::EmptyStatement(_)
             | Statement::DebuggerStatement(_)
             | Statement::TSTypeAliasDeclaration(_)
             | Statement::TSInterfaceDeclaration(_)
@@ -129,13 +131,8 @@ impl<'a> Compiler<'a> {
             Statement::WithStatement(with) => self.reject(Construct::With, with.span),
             Statement::ClassDeclaration(class) if class.declare => {}
             Statement::ClassDeclaration(class) => self.class_declaration(class),
-            Statement::TSNamespaceDeclaration(namespace) if namespace.declare => {}
-            Statement::TSNamespaceDeclaration(namespace) => {
-                self.reject(Construct::Namespace, namespace.span);
-            }
-            Statement::TSImportEqualsDeclaration(import) => {
-                self.reject(Construct::ImportEquals, import.span);
-            }
+            Statement::TSNamespaceDeclaration(namespace) => self.namespace(namespace),
+            Statement::TSImportEqualsDeclaration(alias) => self.alias(alias),
             other => {
                 let message = "imports and exports are only allowed at the top level of a module";
                 self.report(Diagnostic::error(
@@ -144,6 +141,16 @@ impl<'a> Compiler<'a> {
                     message,
                 ));
             }
+        }
+    }
+
+    /// Copies a hoisted function to the `var` that it also has if it is in a block of sloppy code.
+    fn copy_block_function(&mut self, function: &Function<'a>) {
+        let own = function.id.as_ref().and_then(|id| id.symbol_id.get());
+        let variable = own.and_then(|own| self.variables.twins.block_functions.get(&own));
+        if let Some(variable) = variable.copied() {
+            self.read_hidden(own);
+            self.initialise(Some(variable));
         }
     }
 
@@ -170,27 +177,26 @@ impl<'a> Compiler<'a> {
         self.expression(&if_statement.test);
         self.set_span(if_statement.test.span());
         let otherwise = self.jump(Instruction::JumpIfFalse);
-        self.statement(&if_statement.consequent);
+        self.branch(&if_statement.consequent);
         match &if_statement.alternate {
             Some(alternate) => {
                 let end = self.jump(Instruction::Jump);
                 self.patch_jump(otherwise);
-                self.statement(alternate);
+                self.branch(alternate);
                 self.patch_jump(end);
             }
             None => self.patch_jump(otherwise),
         }
     }
 
+    /// Compiles a branch of `if`, which in sloppy code can be a function declaration.
+    fn branch(&mut self, statement: &Statement<'a>) {
+        self.statements(std::slice::from_ref(statement));
+    }
+
     pub(super) fn variable_declaration(&mut self, declaration: &VariableDeclaration<'a>) {
         if declaration.declare {
             return;
-        }
-        if matches!(
-            declaration.kind,
-            VariableDeclarationKind::Using | VariableDeclarationKind::AwaitUsing
-        ) {
-            self.reject(Construct::Using, declaration.span);
         }
         for declarator in &declaration.declarations {
             let name = declarator.id.get_identifier_name();
@@ -198,6 +204,7 @@ impl<'a> Compiler<'a> {
                 Some(init) => {
                     self.named_expression(init, name.as_ref().map_or("", |name| name.as_str()));
                     self.set_span(declarator.span);
+                    self.add_resource(declaration);
                     self.bind(&declarator.id);
                 }
                 None if declaration.kind != VariableDeclarationKind::Var => {
@@ -214,46 +221,9 @@ impl<'a> Compiler<'a> {
             Declaration::VariableDeclaration(variables) => self.variable_declaration(variables),
             Declaration::TSEnumDeclaration(declaration) => self.enum_declaration(declaration),
             Declaration::ClassDeclaration(class) if !class.declare => self.class_declaration(class),
-            Declaration::TSNamespaceDeclaration(namespace) if !namespace.declare => {
-                self.reject(Construct::Namespace, namespace.span);
-            }
-            Declaration::TSImportEqualsDeclaration(import) => {
-                self.reject(Construct::ImportEquals, import.span);
-            }
+            Declaration::TSNamespaceDeclaration(namespace) => self.namespace(namespace),
+            Declaration::TSImportEqualsDeclaration(alias) => self.alias(alias),
             _ => {}
         }
-    }
-
-    /// Compiles an enum to an object that maps names to values, and numeric values back to names.
-    fn enum_declaration(&mut self, declaration: &TSEnumDeclaration<'a>) {
-        if declaration.declare {
-            return;
-        }
-        self.emit(Instruction::NewObject);
-        let scope = declaration.body.scope_id.get();
-        for member in &declaration.body.members {
-            let name = member.id.static_name();
-            let scoping = self.variables.semantic.scoping();
-            let symbol = scope.and_then(|scope| scoping.get_binding(scope, name.as_str().into()));
-            let value = symbol.and_then(|symbol| scoping.get_enum_member_value(symbol));
-            let key = self.key(name.as_str());
-            match value {
-                Some(oxc_syntax::constant_value::ConstantValue::Number(number)) => {
-                    let number = *number;
-                    self.emit_number(number);
-                    self.emit(Instruction::DefineProperty(key));
-                    self.emit_text(name.as_str().into());
-                    let back = self.key_of(vm::text::number::number_to_text(number));
-                    self.emit(Instruction::DefineProperty(back));
-                }
-                Some(oxc_syntax::constant_value::ConstantValue::String(text)) => {
-                    let text = text.to_string();
-                    self.emit_text(text.into());
-                    self.emit(Instruction::DefineProperty(key));
-                }
-                _ => self.reject(Construct::EnumValue, member.span),
-            }
-        }
-        self.initialise(declaration.id.symbol_id.get());
     }
 }

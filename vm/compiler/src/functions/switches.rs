@@ -17,7 +17,8 @@ impl<'a> Compiler<'a> {
             let value = compiler.new_slot();
             compiler.emit(Instruction::SetSlot(value));
             compiler.scoped(switch.scope_id.get(), |compiler| {
-                compiler.cases(switch, labels, value);
+                let statements = switch.cases.iter().flat_map(|case| &case.consequent);
+                compiler.disposing(statements, |compiler| compiler.cases(switch, labels, value));
             });
         });
     }

@@ -32,7 +32,7 @@ fn unsupported_constructs_are_rejected_by_name() {
         ("class A { @Object #b = 1 }", "E0102", "decorator"),
         ("const f = name => import(name)", "E0102", "import"),
         ("const x = import.meta.url", "E0102", "import.meta"),
-        ("namespace N { export const x = 1 }", "E0102", "namespace"),
+        ("import x = require('x'); x()", "E0102", "require"),
         ("export * from './x.js'", "E0120", "./x.js"),
         ("import { x } from 'node:fs'; x()", "E0109", "node:fs"),
         ("const x = SharedArrayBuffer", "E0103", "SharedArrayBuffer"),

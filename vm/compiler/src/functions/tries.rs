@@ -3,11 +3,9 @@
 //! `finally` runs once on every path (normal completion, throw, `return`, `break`, `continue`), and a jump inside it
 //! overrides the pending one. Exceeding a limit cannot be caught.
 
-use oxc_ast::ast::{BindingPattern, BlockStatement, CatchClause, TryStatement};
+use oxc_ast::ast::{BlockStatement, CatchClause, TryStatement};
 use vm::bytecode::Instruction;
-use vm::codes;
 use vm::source::Span;
-use vm::source::diagnostic::Diagnostic;
 
 use super::Compiler;
 use super::jumps::{Context, Exit, Finally};
@@ -58,7 +56,7 @@ impl<'a> Compiler<'a> {
 
     /// Compiles a `catch` or `finally` block. In an async function, however the block ends, a cancellation in the slot
     /// `thrown` is thrown again, so that no loop can swallow it.
-    fn cleanup(&mut self, thrown: u16, span: Span, block: impl FnOnce(&mut Self)) {
+    pub(super) fn cleanup(&mut self, thrown: u16, span: Span, block: impl FnOnce(&mut Self)) {
         if !self.current().details.kind.is_async() {
             return block(self);
         }
@@ -76,10 +74,7 @@ impl<'a> Compiler<'a> {
             // The parameter may belong to the scope of the clause or to that of its body.
             compiler.enter_scope(handler.body.scope_id.get());
             match &handler.param {
-                Some(parameter) => {
-                    compiler.reject_redeclared_parameter(&parameter.pattern);
-                    compiler.bind(&parameter.pattern);
-                }
+                Some(parameter) => compiler.bind(&parameter.pattern),
                 None => {
                     compiler.emit(Instruction::Pop);
                 }
@@ -88,26 +83,8 @@ impl<'a> Compiler<'a> {
         });
     }
 
-    /// Rejects a `var` that redeclares the `catch` parameter: ECMAScript defines two variables, but scope analysis sees
-    /// one.
-    fn reject_redeclared_parameter(&mut self, parameter: &BindingPattern<'a>) {
-        for identifier in parameter.get_binding_identifiers() {
-            let Some(symbol) = identifier.symbol_id.get() else {
-                continue;
-            };
-            if self.variables.is_redeclared(symbol) && !self.is_foreign() {
-                let name = &identifier.name;
-                let message = format!(
-                    "redeclaring the `catch` parameter `{name}` with `var` is not supported"
-                );
-                let diagnostic = Diagnostic::error(codes::REFUSED, identifier.span.into(), message);
-                self.report(diagnostic.with_hint("rename the variable or the parameter"));
-            }
-        }
-    }
-
     /// Compiles `body`, and `finalizer` to run on every path out of it. The finalizer gets the slot of the thrown value.
-    fn try_finally(
+    pub(super) fn try_finally(
         &mut self,
         span: Span,
         body: impl FnOnce(&mut Self),

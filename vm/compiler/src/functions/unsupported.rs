@@ -17,7 +17,6 @@ pub(super) enum Construct {
     With,
     DynamicImport,
     ImportMeta,
-    Namespace,
     Decorator,
     ParameterDecorator,
     Accessor,
@@ -63,11 +62,6 @@ const TEXTS: &[(Construct, &str, &str)] = &[
         "scripts have no module metadata; use a constant",
     ),
     (
-        Construct::Namespace,
-        "`namespace`",
-        "export the values from a separate module",
-    ),
-    (
         Construct::Decorator,
         "a decorator in this position",
         "decorate a class or a public member, or call the function: `const f = decorate(g)`",
@@ -90,7 +84,7 @@ const TEXTS: &[(Construct, &str, &str)] = &[
     ),
     (
         Construct::ImportEquals,
-        "`import … = …`",
+        "`import … = require(…)` or `export =`",
         "use `import { f } from './f.js'`",
     ),
     (
@@ -105,7 +99,7 @@ const TEXTS: &[(Construct, &str, &str)] = &[
     ),
     (
         Construct::EnumValue,
-        "a non-constant enum member",
+        "an enum member without a value after a computed one",
         "initialize it with a number or a string",
     ),
     (

@@ -8,7 +8,11 @@ use std::collections::BTreeMap;
 use oxc_ast::AstKind;
 use oxc_ast::ast::{BindingPattern, Expression};
 use oxc_semantic::{NodeId, ScopeId, Semantic, SymbolFlags, SymbolId};
-use oxc_span::GetSpan;
+use oxc_span::{GetSpan, Span};
+
+use super::scopes::{Twins, contains};
+use super::standard::ArgumentsUse;
+use crate::syntax::namespaces::Members;
 
 /// How a variable is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,7 +21,7 @@ pub(super) struct Storage {
     pub(super) cell: bool,
     /// Whether the variable may be read before its declaration runs, so its slot must start out as uninitialized.
     pub(super) marked: bool,
-    /// Whether the variable has a value from the start of its scope, as a `var`, parameter or function does.
+    /// Whether the variable has a value before any code can read it, as a `var`, a function and most parameters do.
     pub(super) hoisted: bool,
 }
 
@@ -28,8 +32,11 @@ pub(super) struct Variables<'a> {
     function_of: Vec<ScopeId>,
     /// The keywords that each function other than an arrow function uses, by its start offset.
     uses: BTreeMap<u32, Uses>,
-    /// The field initialisers and static blocks, which are functions although scope analysis does not treat them so.
-    initialisers: Vec<oxc_span::Span>,
+    /// The innermost field initialiser or static block around an identifier, by its offset. They are functions, although
+    /// scope analysis does not treat them so.
+    initialisers: BTreeMap<u32, Span>,
+    pub(super) twins: Twins,
+    pub(super) members: Members,
 }
 
 /// The keywords that a function uses, including in its arrow functions.
@@ -37,13 +44,13 @@ pub(super) struct Variables<'a> {
 pub(super) struct Uses {
     pub(super) this: bool,
     pub(super) new_target: bool,
-    pub(super) arguments: bool,
+    pub(super) arguments: ArgumentsUse,
     /// `super`
     pub(super) home: bool,
 }
 
 /// Returns the source range of a field's initialiser or of a static block.
-fn initialiser_span(kind: AstKind<'_>) -> Option<oxc_span::Span> {
+fn initialiser_span(kind: AstKind<'_>) -> Option<Span> {
     match kind {
         AstKind::PropertyDefinition(field) => field.value.as_ref().map(GetSpan::span),
         AstKind::StaticBlock(block) => Some(block.span),
@@ -54,12 +61,14 @@ fn initialiser_span(kind: AstKind<'_>) -> Option<oxc_span::Span> {
 fn find_uses(semantic: &Semantic<'_>) -> BTreeMap<u32, Uses> {
     let mut found: BTreeMap<u32, Uses> = BTreeMap::new();
     for node in semantic.nodes().iter() {
+        let mut arguments = ArgumentsUse::None;
         let mark: fn(&mut Uses) = match node.kind() {
             AstKind::ThisExpression(_) => |uses| uses.this = true,
             AstKind::Super(_) => |uses| (uses.this, uses.home) = (true, true),
             AstKind::NewTarget(_) => |uses| uses.new_target = true,
             AstKind::IdentifierReference(name) if name.name == "arguments" => {
-                |uses| uses.arguments = true
+                arguments = ArgumentsUse::at(semantic.nodes(), node.id());
+                |_| {}
             }
             _ => continue,
         };
@@ -71,14 +80,47 @@ fn find_uses(semantic: &Semantic<'_>) -> BTreeMap<u32, Uses> {
         if let Some(AstKind::Function(function)) =
             semantic.nodes().ancestor_kinds(node.id()).find(is_owner)
         {
-            mark(found.entry(function.span.start).or_default());
+            let uses = found.entry(function.span.start).or_default();
+            mark(uses);
+            uses.arguments = uses.arguments.max(arguments);
         }
     }
     found
 }
 
+fn find_initialisers(semantic: &Semantic<'_>) -> BTreeMap<u32, Span> {
+    let (mut open, mut found) = (Vec::<Span>::new(), BTreeMap::new());
+    for node in semantic.nodes().iter() {
+        open.extend(initialiser_span(node.kind()));
+        if let AstKind::IdentifierReference(name) = node.kind() {
+            let offset = name.span.start;
+            while open.pop_if(|span| span.end <= offset).is_some() {}
+            let around = open.iter().rfind(|span| contains(**span, offset));
+            found.extend(around.map(|span| (offset, *span)));
+        }
+    }
+    found
+}
+
+/// Returns whether `offset` is in a default value that runs before `pattern` binds the name at `name`.
+fn is_in_default(pattern: &BindingPattern<'_>, name: Span, offset: u32) -> bool {
+    let inner = |part| is_in_default(part, name, offset);
+    pattern.span().contains_inclusive(name)
+        && match pattern {
+            BindingPattern::BindingIdentifier(_) => false,
+            BindingPattern::AssignmentPattern(it) => {
+                contains(it.right.span(), offset) || inner(&it.left)
+            }
+            BindingPattern::ObjectPattern(it) => it.properties.iter().any(|it| inner(&it.value)),
+            BindingPattern::ArrayPattern(it) => {
+                let rest = it.rest.iter().map(|rest| &rest.argument);
+                it.elements.iter().flatten().chain(rest).any(inner)
+            }
+        }
+}
+
 impl<'a> Variables<'a> {
-    pub(super) fn new(semantic: &'a Semantic<'a>) -> Variables<'a> {
+    pub(super) fn new(semantic: &'a Semantic<'a>, twins: Twins) -> Variables<'a> {
         let scoping = semantic.scoping();
         let mut function_of: Vec<ScopeId> = Vec::with_capacity(scoping.scopes_len());
         for scope in scoping.scope_descendants_from_root() {
@@ -91,41 +133,40 @@ impl<'a> Variables<'a> {
             };
             function_of.push(function);
         }
-        let initialisers = semantic
-            .nodes()
-            .iter()
-            .filter_map(|node| initialiser_span(node.kind()))
-            .collect();
         Variables {
             semantic,
             function_of,
             uses: find_uses(semantic),
-            initialisers,
+            initialisers: find_initialisers(semantic),
+            twins,
+            members: Members::of(semantic),
         }
     }
 
-    pub(super) fn uses(&self, function: oxc_span::Span) -> Uses {
+    pub(super) fn uses(&self, function: Span) -> Uses {
         self.uses.get(&function.start).copied().unwrap_or_default()
     }
 
     /// Returns whether a symbol is a variable of this file, as opposed to a type or an import.
     pub(super) fn has_storage(&self, symbol: SymbolId) -> bool {
-        let values =
-            SymbolFlags::Variable | SymbolFlags::Function | SymbolFlags::Enum | SymbolFlags::Class;
+        let values = SymbolFlags::Variable
+            | SymbolFlags::Function
+            | SymbolFlags::Enum
+            | SymbolFlags::Class
+            | SymbolFlags::ValueModule;
         self.flags(symbol).intersects(values) && !self.flags(symbol).contains(SymbolFlags::Ambient)
     }
 
     /// Returns whether `offset` is inside the class that a symbol names. There, the name is a constant.
     pub(super) fn is_inside_own_class(&self, symbol: SymbolId, offset: u32) -> bool {
-        matches!(self.kind(self.semantic.scoping().symbol_declaration(symbol)), AstKind::Class(class) if (class.span.start..class.span.end).contains(&offset))
+        matches!(self.kind(self.semantic.scoping().symbol_declaration(symbol)), AstKind::Class(class) if contains(class.span, offset))
     }
 
     /// Returns whether `offset` is in a field initialiser or static block that does not declare the symbol.
     fn is_in_initialiser(&self, symbol: SymbolId, offset: u32) -> bool {
         let declared = self.semantic.scoping().symbol_span(symbol);
-        self.initialisers.iter().any(|span| {
-            (span.start..span.end).contains(&offset) && !span.contains_inclusive(declared)
-        })
+        let around = self.initialisers.get(&offset);
+        around.is_some_and(|span| !span.contains_inclusive(declared))
     }
 
     pub(super) fn function_of(&self, scope: ScopeId) -> ScopeId {
@@ -133,11 +174,6 @@ impl<'a> Variables<'a> {
             .get(scope.index())
             .copied()
             .unwrap_or(scope)
-    }
-
-    pub(super) fn is_redeclared(&self, symbol: SymbolId) -> bool {
-        let scoping = self.semantic.scoping();
-        !scoping.symbol_redeclarations(symbol).is_empty()
     }
 
     pub(super) fn flags(&self, symbol: SymbolId) -> SymbolFlags {
@@ -191,18 +227,30 @@ impl<'a> Variables<'a> {
             || flags.contains(SymbolFlags::CatchVariable)
     }
 
-    fn in_switch(&self, symbol: SymbolId) -> bool {
+    /// Returns the case that declares a variable of a `switch`. A jump to another case skips the declaration.
+    fn declaring_case(&self, symbol: SymbolId) -> Option<Span> {
         let scoping = self.semantic.scoping();
         let node = scoping.get_node_id(scoping.symbol_scope_id(symbol));
-        matches!(self.kind(node), AstKind::SwitchStatement(_))
+        let AstKind::SwitchStatement(switch) = self.kind(node) else {
+            return None;
+        };
+        let mut cases = switch.cases.iter().map(|case| case.span);
+        cases.find(|case| case.contains_inclusive(scoping.symbol_span(symbol)))
     }
 
     /// Returns whether a read at `offset` in the declaring function may precede the declaration.
     pub(super) fn needs_check(&self, symbol: SymbolId, offset: u32) -> bool {
-        !self.is_hoisted(symbol)
-            && (offset < self.declaration_end(symbol)
-                || self.in_switch(symbol)
-                || self.in_iterable(symbol, offset))
+        if self.is_hoisted(symbol) {
+            return self.precedes_parameter(symbol, offset);
+        }
+        !self.follows_declaration(symbol, offset) || self.declaring_case(symbol).is_some()
+    }
+
+    /// Returns whether the declaration of a variable has always run when its function reaches `offset`.
+    fn follows_declaration(&self, symbol: SymbolId, offset: u32) -> bool {
+        offset >= self.declaration_end(symbol)
+            && !self.in_iterable(symbol, offset)
+            && (self.declaring_case(symbol)).is_none_or(|case| contains(case, offset))
     }
 
     /// Returns whether `offset` is in the iterable of a `for…of` or `for…in`, where the loop variable is uninitialized.
@@ -214,21 +262,24 @@ impl<'a> Variables<'a> {
             AstKind::ForInStatement(for_in) => for_in.right.span(),
             _ => return false,
         };
-        (right.start..right.end).contains(&offset)
+        contains(right, offset)
     }
 
-    /// Returns whether `offset` is in the default of this or an earlier parameter, where this parameter is
-    /// uninitialized.
-    pub(super) fn is_early_parameter(&self, symbol: SymbolId, offset: u32) -> bool {
+    /// Returns whether the code at `offset` runs before a parameter has its value. Returns false for other variables.
+    fn precedes_parameter(&self, symbol: SymbolId, offset: u32) -> bool {
         let scoping = self.semantic.scoping();
-        let AstKind::FormalParameter(parameter) = self.kind(scoping.symbol_declaration(symbol))
-        else {
-            return false;
+        let (pattern, default) = match self.kind(scoping.symbol_declaration(symbol)) {
+            AstKind::FormalParameter(it) => (&it.pattern, it.initializer.as_deref()),
+            AstKind::FormalParameterRest(it) => (&it.rest.argument, None),
+            AstKind::CatchParameter(it) if self.flags(symbol).is_catch_variable() => {
+                (&it.pattern, None)
+            }
+            _ => return false,
         };
-        let is_whole = matches!(parameter.pattern, BindingPattern::BindingIdentifier(_));
-        let default = parameter.initializer.as_ref().map(|default| default.span());
-        let in_own = default.is_some_and(|span| (span.start..span.end).contains(&offset));
-        offset < scoping.symbol_span(symbol).start || (is_whole && in_own)
+        let name = scoping.symbol_span(symbol);
+        offset < name.start
+            || default.is_some_and(|default| contains(default.span(), offset))
+            || is_in_default(pattern, name, offset)
     }
 
     /// Returns whether a symbol is the name that a function expression has inside itself.
@@ -236,30 +287,29 @@ impl<'a> Variables<'a> {
         self.flags(symbol).contains(SymbolFlags::FunctionExpression)
     }
 
-    /// Returns whether `body` redeclares the function's name, or a parameter captured by a closure in a default. The
-    /// symbol then represents two variables.
-    pub(super) fn is_split_by(&self, symbol: SymbolId, body: oxc_span::Span) -> bool {
+    /// Returns whether `body` redeclares a parameter that a closure in a default captures. The symbol then represents two
+    /// variables.
+    pub(super) fn is_split_by(&self, symbol: SymbolId, body: Span) -> bool {
         let scoping = self.semantic.scoping();
-        let in_body = |span: oxc_span::Span| (body.start..body.end).contains(&span.start);
+        let in_body = |span: Span| contains(body, span.start);
         let mut again = scoping.symbol_redeclarations(symbol).iter();
         if !again.any(|declared| in_body(declared.span)) || in_body(scoping.symbol_span(symbol)) {
             return false;
-        }
-        if self.is_own_name(symbol) {
-            return true;
         }
         let owner = self.owner(symbol);
         let mut references = scoping.get_resolved_references(symbol);
         references.any(|reference| {
             let at = self.kind(reference.node_id()).span();
-            reference.is_value() && !in_body(at) && self.function_of(reference.scope_id()) != owner
+            let is_captured = self.function_of(reference.scope_id()) != owner
+                || self.is_in_initialiser(symbol, at.start);
+            reference.is_value() && !in_body(at) && is_captured
         })
     }
 
     pub(super) fn storage(&self, symbol: SymbolId) -> Storage {
         let scoping = self.semantic.scoping();
         let owner = self.owner(symbol);
-        let hoisted = self.is_hoisted(symbol);
+        let mut hoisted = self.is_hoisted(symbol);
         let mut captured = false;
         let mut copyable = self.is_copyable(symbol);
         let mut marked = false;
@@ -268,6 +318,7 @@ impl<'a> Variables<'a> {
             .filter(|reference| reference.is_value())
         {
             let offset = self.kind(reference.node_id()).span().start;
+            hoisted &= !self.precedes_parameter(symbol, offset);
             if self.is_in_initialiser(symbol, offset) {
                 (captured, copyable) = (true, false);
                 continue;
@@ -277,8 +328,8 @@ impl<'a> Variables<'a> {
                 continue;
             }
             captured = true;
-            copyable &=
-                self.is_created_after(reference.scope_id(), owner, self.declaration_end(symbol));
+            let created = self.creation(reference.scope_id(), owner);
+            copyable &= created.is_some_and(|offset| self.follows_declaration(symbol, offset));
         }
         Storage {
             cell: captured && !copyable,
@@ -287,10 +338,16 @@ impl<'a> Variables<'a> {
         }
     }
 
+    /// Returns whether an assignment or a second declaration can change a variable.
+    pub(super) fn is_reassigned(&self, symbol: SymbolId) -> bool {
+        let scoping = self.semantic.scoping();
+        scoping.symbol_is_mutated(symbol) || !scoping.symbol_redeclarations(symbol).is_empty()
+    }
+
     /// Returns whether a variable never changes after its declaration has run.
     fn is_copyable(&self, symbol: SymbolId) -> bool {
         let scoping = self.semantic.scoping();
-        if scoping.symbol_is_mutated(symbol) || !scoping.symbol_redeclarations(symbol).is_empty() {
+        if self.is_reassigned(symbol) {
             return false;
         }
         let flags = self.flags(symbol);
@@ -306,9 +363,9 @@ impl<'a> Variables<'a> {
         !(is_var && matches!(self.kind(node), AstKind::VariableDeclarator(_)))
     }
 
-    /// Returns whether the closure that contains `scope` is created after the function `owner` reaches source position
-    /// `offset`. Returns false for function declarations, because they are hoisted.
-    fn is_created_after(&self, scope: ScopeId, owner: ScopeId, offset: u32) -> bool {
+    /// Returns the offset at which the function `owner` creates the closure that contains `scope`. Returns `None` for a
+    /// function declaration, because it is hoisted.
+    fn creation(&self, scope: ScopeId, owner: ScopeId) -> Option<u32> {
         let scoping = self.semantic.scoping();
         let mut function = self.function_of(scope);
         while let Some(parent) = scoping.scope_parent_id(function) {
@@ -319,10 +376,8 @@ impl<'a> Variables<'a> {
             function = outer;
         }
         match self.kind(scoping.get_node_id(function)) {
-            AstKind::Function(function) if function.is_function_declaration() => false,
-            // The name of a function expression is initialized before its body runs.
-            AstKind::Function(made) => made.span.start >= offset || made.span.end == offset,
-            kind => kind.span().start >= offset,
+            AstKind::Function(function) if function.is_function_declaration() => None,
+            kind => Some(kind.span().start),
         }
     }
 }

@@ -3,6 +3,7 @@
 //! No input can make the parser overflow the stack, and every syntax error has a source location.
 
 mod directives;
+pub(crate) mod namespaces;
 mod nesting;
 mod parameters;
 pub(crate) mod parsed;

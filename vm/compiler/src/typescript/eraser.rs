@@ -6,10 +6,12 @@ use vm::codes;
 use vm::source::diagnostic::Diagnostic;
 
 use super::edits::Edits;
+use crate::syntax::namespaces::Members;
 
 pub(super) struct Eraser<'t> {
     pub(super) text: &'t str,
     pub(super) scoping: &'t Scoping,
+    pub(super) members: Members,
     pub(super) edits: Edits,
     pub(super) errors: Vec<Diagnostic>,
 }

@@ -1,7 +1,7 @@
 //! Converts TypeScript test files and their imports to JavaScript for the engine that runs `troupe test`.
 //!
-//! Types are replaced with spaces, which preserves all line numbers and nearly all columns. Enums and parameter
-//! properties become single-line JavaScript. Worker scripts do not use this module: `functions` skips their types
+//! Types are replaced with spaces, which preserves all line numbers and nearly all columns. Enums, namespaces and
+//! parameter properties become single-line JavaScript. Worker scripts do not use this module: `functions` skips their types
 //! directly.
 
 mod classes;
@@ -9,6 +9,7 @@ mod edits;
 mod enums;
 mod eraser;
 mod modules;
+mod namespaces;
 #[cfg(test)]
 mod tests;
 mod visitor;
@@ -52,7 +53,7 @@ pub struct Import {
 /// Parses a module and erases its types if it has a TypeScript file name.
 ///
 /// # Errors
-/// Fails on a syntax error, or on syntax that cannot be erased: `namespace`, `import … =` and `export =`.
+/// Fails on a syntax error, or on syntax that cannot be erased: `import … = require(…)` and `export =`.
 pub fn erase(source: &Source, limits: &BuildLimits) -> Result<ErasedModule, Vec<Diagnostic>> {
     crate::syntax::check_nesting(source, limits)?;
     let allocator = Allocator::default();
@@ -76,6 +77,7 @@ pub fn erase(source: &Source, limits: &BuildLimits) -> Result<ErasedModule, Vec<
         return Err(errors);
     }
     let built = SemanticBuilder::new()
+        .with_build_nodes(true)
         .with_check_syntax_error(true)
         .build(&parsed.program);
     let errors: Vec<Diagnostic> = built
@@ -97,7 +99,7 @@ pub fn erase(source: &Source, limits: &BuildLimits) -> Result<ErasedModule, Vec<
         defines_workers: reads_act || modules::imports_act(&parsed.program),
     };
     plain.text = if source.is_typescript() {
-        visitor::without_types(&source.text, &parsed.program, scoping)?
+        visitor::without_types(&source.text, &parsed.program, &built.semantic)?
     } else {
         source.text.clone()
     };

@@ -6,6 +6,7 @@ use oxc_span::{GetSpan, Span};
 
 use super::Import;
 use super::eraser::Eraser;
+use crate::syntax::namespaces::has_value;
 
 /// Returns the modules that are imported or re-exported. In TypeScript, names used only as types are omitted.
 pub(super) fn imports(
@@ -56,7 +57,7 @@ fn named_import(specifier: &ImportDeclarationSpecifier<'_>) -> Option<(String, v
     }
 }
 
-fn is_value(scoping: &Scoping, binding: &BindingIdentifier<'_>) -> bool {
+pub(super) fn is_value(scoping: &Scoping, binding: &BindingIdentifier<'_>) -> bool {
     let symbol = binding.symbol_id.get();
     symbol.is_some_and(|symbol| {
         let mut references = scoping.get_resolved_references(symbol);
@@ -119,13 +120,16 @@ fn declared(declaration: &Declaration<'_>, names: &mut Vec<String>) {
         Declaration::FunctionDeclaration(function) if function.body.is_some() => {
             names.extend(function.id.iter().map(|id| id.name.to_string()));
         }
-        Declaration::ClassDeclaration(class) if !class.declare => {
-            names.extend(class.id.iter().map(|id| id.name.to_string()));
+        Declaration::FunctionDeclaration(_) => {}
+        other => {
+            let name = other
+                .id()
+                .filter(|_| has_value(other))
+                .map(|id| id.name.to_string());
+            // Declarations of the same name merge.
+            let name = name.filter(|name| !names.contains(name));
+            names.extend(name);
         }
-        Declaration::TSEnumDeclaration(enumeration) if !enumeration.declare => {
-            names.push(enumeration.id.name.to_string());
-        }
-        _ => {}
     }
 }
 

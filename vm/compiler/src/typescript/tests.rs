@@ -193,8 +193,8 @@ fn columns_are_preserved() {
 fn non_erasable_syntax_is_rejected() {
     let error = |text: &str| plain(text).unwrap_err().remove(0);
     assert_eq!(
-        error("namespace A { export const b = 1 }").message,
-        "a `namespace` is not supported because it cannot be erased like a type"
+        error("export = 1").message,
+        "`export =` is not supported because it cannot be erased like a type"
     );
     assert_eq!(error("import a = require('a'); a();").code.code, "E0102");
     assert_eq!(error("let x: = 1").code.code, "E0101");

@@ -2,7 +2,7 @@
 
 use oxc_ast::ast::*;
 use oxc_ast_visit::{Visit, walk};
-use oxc_semantic::Scoping;
+use oxc_semantic::Semantic;
 use oxc_span::{GetSpan, Span};
 use oxc_syntax::scope::ScopeFlags;
 use vm::source::diagnostic::Diagnostic;
@@ -10,16 +10,18 @@ use vm::source::diagnostic::Diagnostic;
 use super::edits::Edits;
 use super::eraser::Eraser;
 use super::{classes, enums, modules};
+use crate::syntax::namespaces::{Members, is_instantiated};
 
 /// Returns the text of a module with its types erased.
 pub(super) fn without_types(
     text: &str,
     program: &Program<'_>,
-    scoping: &Scoping,
+    semantic: &Semantic<'_>,
 ) -> Result<String, Vec<Diagnostic>> {
     let mut eraser = Eraser {
         text,
-        scoping,
+        scoping: semantic.scoping(),
+        members: Members::of(semantic),
         edits: Edits::default(),
         errors: Vec::new(),
     };
@@ -33,7 +35,7 @@ pub(super) fn without_types(
 
 impl Eraser<'_> {
     /// Erases a declaration if it has no run-time effect, and returns whether it did.
-    fn is_type(&mut self, declaration: &Declaration<'_>, whole: Span) -> bool {
+    pub(super) fn is_type(&mut self, declaration: &Declaration<'_>, whole: Span) -> bool {
         let is_type = match declaration {
             Declaration::TSTypeAliasDeclaration(_)
             | Declaration::TSInterfaceDeclaration(_)
@@ -45,17 +47,16 @@ impl Eraser<'_> {
             }
             Declaration::ClassDeclaration(class) => class.declare,
             Declaration::TSEnumDeclaration(node) => node.declare,
-            Declaration::TSNamespaceDeclaration(node) => {
-                if !node.declare {
-                    let hint = "export the namespace's members from a separate module";
-                    self.reject(node.span, "a `namespace`", hint);
-                }
+            Declaration::TSNamespaceDeclaration(node) => node.declare || !is_instantiated(node),
+            Declaration::TSImportEqualsDeclaration(node) if node.module_reference.is_external() => {
+                let hint = "use `import … from`";
+                self.reject(node.span, "`import … = require(…)`", hint);
                 true
             }
             Declaration::TSImportEqualsDeclaration(node) => {
-                let hint = "use `import … from`";
-                self.reject(node.span, "`import … =`", hint);
-                true
+                let is_exported = whole != node.span;
+                node.import_kind.is_type()
+                    || !is_exported && !modules::is_value(self.scoping, &node.id)
             }
         };
         if is_type {
@@ -75,6 +76,13 @@ impl<'a> Visit<'a> for Eraser<'_> {
         match statement {
             Statement::ExportDeclaration(export)
                 if self.is_type(&export.declaration, export.span) => {}
+            Statement::ExportDeclaration(export)
+                if let Declaration::TSNamespaceDeclaration(node) = &export.declaration
+                    && self.is_merged(&node.id) =>
+            {
+                self.edits.blank(export.span.start, node.span.start);
+                self.namespace(node);
+            }
             Statement::ExportDefaultDeclaration(export)
                 if modules::is_default_type(&export.declaration) =>
             {
@@ -99,6 +107,33 @@ impl<'a> Visit<'a> for Eraser<'_> {
                 self.edits.blank_statement(export.span);
             }
             _ => walk::walk_statement(self, statement),
+        }
+    }
+
+    fn visit_ts_namespace_declaration(&mut self, node: &TSNamespaceDeclaration<'a>) {
+        self.namespace(node);
+    }
+
+    fn visit_ts_import_equals_declaration(&mut self, node: &TSImportEqualsDeclaration<'a>) {
+        self.alias(node);
+        walk::walk_ts_import_equals_declaration(self, node);
+    }
+
+    fn visit_identifier_reference(&mut self, name: &IdentifierReference<'a>) {
+        if let Some(member) = self.merged_member(name) {
+            self.edits.replace(name.span.start, name.span.end, member);
+        }
+    }
+
+    fn visit_object_property(&mut self, property: &ObjectProperty<'a>) {
+        match &property.value {
+            Expression::Identifier(name)
+                if let Some(member) = self.merged_member(name).filter(|_| property.shorthand) =>
+            {
+                let text = format!("{}: {member}", name.name);
+                self.edits.replace(name.span.start, name.span.end, text);
+            }
+            _ => walk::walk_object_property(self, property),
         }
     }
 

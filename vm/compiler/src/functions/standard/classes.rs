@@ -82,8 +82,19 @@ impl<'a> Compiler<'a> {
             compiler.initialise(Some(sides[0].holder));
             compiler.members(class, sides);
             compiler.finish_class(class, sides[1].holder, decorations);
+            if let (outer, Some(_)) = compiler.class_variables(class) {
+                compiler.emit(Instruction::Duplicate);
+                compiler.initialise(outer);
+            }
         });
         self.private_names.truncate(outer_names);
+    }
+
+    /// Returns the variable that a class declares, and the constant of that name inside it if that is a separate one.
+    fn class_variables(&self, class: &Class<'a>) -> (Option<SymbolId>, Option<SymbolId>) {
+        let outer = class.id.as_ref().and_then(|id| id.symbol_id.get());
+        let inner = outer.and_then(|outer| self.variables.twins.inner_classes.get(&outer));
+        (outer, inner.copied())
     }
 
     /// Declares the holder, the private names and the brand of one side.
@@ -205,9 +216,10 @@ impl<'a> Compiler<'a> {
             self.apply_decorators(class, statics.holder, "decorate");
             self.write_hidden(statics.decorations);
         }
-        if let Some(id) = &class.id {
+        if class.id.is_some() {
+            let (outer, inner) = self.class_variables(class);
             self.read_class(statics.holder, statics.decorations);
-            self.initialise(id.symbol_id.get());
+            self.initialise(inner.or(outer));
         }
         if has_initialiser(class, statics) {
             self.read_class(statics.holder, statics.decorations);

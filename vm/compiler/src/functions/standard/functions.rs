@@ -59,14 +59,7 @@ impl<'a> Compiler<'a> {
             true => self.lexical.new_target = Some(self.pop_hidden("new.target")),
             false => drop(self.emit(Instruction::Pop)),
         }
-        let scope = self.current().scope;
-        if !self
-            .variables
-            .semantic
-            .scoping()
-            .scope_flags(scope)
-            .is_strict_mode()
-        {
+        if !self.is_strict() {
             let is_given = self.jump(Instruction::JumpIfNotNullishKeep);
             self.operation("#global", 0);
             self.patch_jump(is_given);

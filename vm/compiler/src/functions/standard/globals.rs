@@ -163,13 +163,7 @@ impl<'a> Compiler<'a> {
                 self.write_hidden(Some(symbol));
             }
             _ => {
-                let scope = self.current().scope;
-                let is_strict = self
-                    .variables
-                    .semantic
-                    .scoping()
-                    .scope_flags(scope)
-                    .is_strict_mode();
+                let is_strict = self.is_strict();
                 self.emit_text(name.into());
                 self.emit(if is_strict {
                     Instruction::False

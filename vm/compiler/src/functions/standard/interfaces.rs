@@ -18,6 +18,7 @@ use super::super::exports::{Binding, Exports};
 use super::super::linker::Linker;
 use super::super::parse::parse;
 use crate::modules::{FileFormat, Graph};
+use crate::syntax::namespaces::has_value;
 
 /// The number of passes after which re-exports that still have no target count as missing.
 const PASSES_MAX: usize = 64;
@@ -313,7 +314,7 @@ fn declared_names(declaration: &Declaration<'_>) -> Vec<(String, bool, Span)> {
             .collect(),
         other => Vec::from_iter(other.id()),
     };
-    let is_value = !declaration.declare() && !declaration.is_type();
+    let is_value = has_value(declaration);
     ids.into_iter()
         .map(|id| (id.name.to_string(), is_value, id.span.into()))
         .collect()

@@ -3,6 +3,7 @@
 //! `this`, private names and the like are hidden variables, which closures capture like any other. Operations without
 //! an instruction are calls to the built-ins whose names start with `#`.
 
+mod arguments;
 mod classes;
 mod coroutines;
 mod decorators;
@@ -12,7 +13,9 @@ mod globals;
 mod interfaces;
 mod literals;
 mod modules;
+mod namespaces;
 mod references;
+mod using;
 
 use oxc_semantic::SymbolId;
 use vm::bytecode::Instruction;
@@ -21,6 +24,7 @@ use vm::data::ErrorKind;
 
 use super::Compiler;
 
+pub(super) use arguments::{ArgumentsUse, LinkedArgument};
 pub(super) use functions::{FunctionSpec, Lexical};
 pub(super) use references::Reference;
 

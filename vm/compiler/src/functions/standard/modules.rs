@@ -59,16 +59,37 @@ impl<'a> Compiler<'a> {
         }
         self.linker.linking.next_declarations = Some(self.jump(Instruction::Jump));
         if self.file.kind.format == FileFormat::Module {
-            let (pending, start) = (
-                self.linker.linking.next_statements.take(),
-                self.jump_target(),
-            );
-            self.linker.linking.first_statement.get_or_insert(start);
-            pending.into_iter().for_each(|jump| self.patch_jump(jump));
-            self.keeping_failure(|compiler| compiler.module_statements(program, whole));
-            self.linker.linking.next_statements =
-                (!self.is_entry()).then(|| self.jump(Instruction::Jump));
+            self.append_statements(|compiler| {
+                compiler.disposing(&program.body, |compiler| {
+                    compiler.module_statements(program, whole);
+                });
+            });
+        } else if (self.linker.linking.imported_common_js).contains(&self.file.index) {
+            self.append_statements(Compiler::require_in_order);
         }
+    }
+
+    /// Adds code to the chain that runs after the declarations of all files.
+    fn append_statements(&mut self, statements: impl FnOnce(&mut Self)) {
+        let (pending, start) = (
+            self.linker.linking.next_statements.take(),
+            self.jump_target(),
+        );
+        self.linker.linking.first_statement.get_or_insert(start);
+        pending.into_iter().for_each(|jump| self.patch_jump(jump));
+        self.keeping_failure(statements);
+        self.linker.linking.next_statements =
+            (!self.is_entry()).then(|| self.jump(Instruction::Jump));
+    }
+
+    /// Runs a CommonJS file before the modules that are imported after it, which may rely on it as a polyfill. This adds
+    /// no unit and no dependency, so that a migration still finds the file unchanged.
+    fn require_in_order(&mut self) {
+        self.enter_last_unit();
+        let variable = self.linker.variable(self.file.index, MODULE);
+        self.append(Instruction::GetModule(variable));
+        self.operation("#require", 1);
+        self.emit(Instruction::Pop);
     }
 
     /// Starts a unit of top-level code, to which a migration attributes the objects that it creates. Outside the
@@ -90,8 +111,13 @@ impl<'a> Compiler<'a> {
         );
         let statements = &mut self.linker.code.standard.get_or_insert_default().statements;
         statements.push(unit);
-        let index = statements.len() as i32 - 1;
         self.set_span(span);
+        self.enter_last_unit();
+    }
+
+    fn enter_last_unit(&mut self) {
+        let standard = self.linker.code.standard.get_or_insert_default();
+        let index = standard.statements.len() as i32 - 1;
         self.emit(Instruction::Integer(index));
         self.operation("#statement", 1);
         self.emit(Instruction::Pop);

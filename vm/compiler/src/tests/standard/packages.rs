@@ -185,3 +185,63 @@ fn the_hash_does_not_depend_on_the_directory() {
     let hash = |directory| compile(directory, &files, imports, "error.stack + stack").hash();
     assert_eq!(hash(""), hash("deep/er/"));
 }
+
+#[test]
+fn an_imported_common_js_file_runs_before_later_imports() {
+    let files = [
+        ("a.mjs", "globalThis.order = 'a'"),
+        (
+            "b.cjs",
+            "order += 'b'; exports.lazy = () => require('./d.cjs')",
+        ),
+        ("c.mjs", "order += 'c'"),
+        ("d.cjs", "order += 'd'"),
+    ];
+    let imports = "import 'p/a.mjs'; import 'p/b.cjs'; import 'p/c.mjs'; import 'p/d.cjs'";
+    let files = [&files[..], &[("package.json", "{}")]].concat();
+    assert_eq!(evaluate(&files, imports, "globalThis.order"), "abcd");
+}
+
+#[test]
+fn sloppy_code_has_the_variables_of_annex_b() {
+    for (body, expected) in [
+        (
+            "var before = typeof f; if (false) { function f() { return 1 } } else { function f() { return 2 } } return [before, f()]",
+            "undefined,2",
+        ),
+        (
+            "var all = []; for (let i = 0; i < 2; i++) { function f() { return i } all.push(() => f()) } return all.map(g => g())",
+            "0,1",
+        ),
+        ("let f = 1; { function f() {} } return f", "1"),
+        ("if (true) function f() { return 3 } return f()", "3"),
+        (
+            "function f() {} try { var f = 4 } catch (e) {} return f",
+            "4",
+        ),
+        (
+            "return (function own() { own = 1; return typeof own })()",
+            "function",
+        ),
+    ] {
+        let text = format!("module.exports = (function () {{ {body} }})()");
+        assert_eq!(exported(&text), expected, "{body}");
+    }
+}
+
+#[test]
+fn sloppy_parameters_are_linked_to_the_passed_arguments() {
+    for (body, expected) in [
+        ("a = 5; c = 6; return [].join.call(arguments)", "5,2"),
+        ("var a = a + 1; return arguments[0]", "2"),
+        (
+            "arguments[1] = 7; arguments[2] = 8; return (function () { return [b, c] })()",
+            "7,",
+        ),
+        ("[].shift.call(arguments); return [a, b]", "2,2"),
+        ("'use strict'; a = 5; return arguments[0]", "1"),
+    ] {
+        let text = format!("module.exports = (function (a, b, c) {{ {body} }})(1, 2)");
+        assert_eq!(exported(&text), expected, "{body}");
+    }
+}
