@@ -123,7 +123,7 @@ fn compile_file(
     let mut built = builder.with_enum_eval(true).build(&program);
     let errors = built.diagnostics.errors();
     let errors: Vec<Diagnostic> = errors
-        .filter(|error| !super::scopes::is_legal_redeclaration(&built.semantic, error))
+        .filter(|error| !syntax::is_false_error(&built.semantic, error))
         .map(|error| parser_diagnostic(error, &source.text))
         .collect();
     if !errors.is_empty() {

@@ -10,7 +10,6 @@ use oxc_ast::ast::{
     BindingPattern, CatchClause, Class, ClassElement, FormalParameters, Function,
     IdentifierReference,
 };
-use oxc_diagnostics::OxcDiagnostic;
 use oxc_semantic::{
     AstNodes, NodeId, Reference, ScopeId, Scoping, Semantic, SymbolFlags, SymbolId,
 };
@@ -59,34 +58,6 @@ pub(super) fn correct(semantic: &mut Semantic<'_>) -> Twins {
     }
     corrector.resolve_again();
     corrector.twins
-}
-
-/// Returns whether an error is about a `var` in a block that repeats a function at the top level of the same function.
-pub(super) fn is_legal_redeclaration(semantic: &Semantic<'_>, error: &OxcDiagnostic) -> bool {
-    let (scoping, nodes) = (semantic.scoping(), semantic.nodes());
-    let error = error.clone().inner_owned();
-    let Some(first) = error
-        .labels
-        .first()
-        .filter(|_| error.message.contains("already been declared"))
-    else {
-        return false;
-    };
-    let is_like_var = |flags: SymbolFlags, declaration: NodeId| {
-        let scope = scoping.scope_flags(nodes.get_node(declaration).scope_id());
-        let is_top = scope.is_var() && !(scope.is_top() && semantic.source_type().is_module());
-        flags == SymbolFlags::FunctionScopedVariable || flags.is_function() && is_top
-    };
-    let mut all = scoping
-        .symbol_ids()
-        .map(|it| scoping.symbol_redeclarations(it));
-    all.any(|declarations| {
-        declarations
-            .iter()
-            .all(|it| is_like_var(it.flags, it.declaration))
-            && (declarations.iter())
-                .any(|it| it.flags.is_function() && it.span.start == first.offset())
-    })
 }
 
 pub(super) fn contains(span: Span, offset: u32) -> bool {

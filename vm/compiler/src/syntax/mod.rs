@@ -3,6 +3,7 @@
 //! No input can make the parser overflow the stack, and every syntax error has a source location.
 
 mod directives;
+mod false_errors;
 pub(crate) mod namespaces;
 mod nesting;
 mod parameters;
@@ -18,6 +19,7 @@ use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
 
 pub(crate) use directives::EditionDirective;
+pub(crate) use false_errors::is_false_error;
 pub(crate) use parameters::{HELPERS, parameter_for};
 pub(crate) use requests::{
     ModuleRequest, RequestKind, Requests, literal_text, parse_leniently, requests,

@@ -22,7 +22,7 @@ use vm::limits::BuildLimits;
 use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
 
-use crate::syntax::syntax_error;
+use crate::syntax::{is_false_error, syntax_error};
 
 /// A module with its types erased, and its imports and exports.
 #[derive(Clone, Debug, PartialEq)]
@@ -83,6 +83,7 @@ pub fn erase(source: &Source, limits: &BuildLimits) -> Result<ErasedModule, Vec<
     let errors: Vec<Diagnostic> = built
         .diagnostics
         .errors()
+        .filter(|error| !is_false_error(&built.semantic, error))
         .map(|error| syntax_error(error, &source.text))
         .collect();
     if !errors.is_empty() {
