@@ -438,7 +438,7 @@ impl<'a> Visit<'a> for Scanner<'_, 'a> {
                 self.property(it.name.static_name().as_deref());
             }
             AstKind::AssignmentTargetPropertyIdentifier(it) => {
-                self.property(Some(&it.binding.name))
+                self.property(Some(&it.binding.name));
             }
             AstKind::ImportSpecifier(it) => self.property(Some(&it.imported.name())),
             AstKind::ExportSpecifier(it) => self.property(Some(&it.local.name())),

@@ -52,7 +52,7 @@ impl Eraser<'_> {
                     self.export_member(export, namespace.scope_id());
                 }
                 Statement::ExportNamedDeclaration(export) => {
-                    self.edits.blank_statement(export.span)
+                    self.edits.blank_statement(export.span);
                 }
                 other => self.visit_statement(other),
             }
