@@ -34,7 +34,7 @@ const PASSIVE = 256;
 const NO_LISTENERS: Listener[] = [];
 
 let stateOf: (event: Event) => { type: string; flags: number; target: EventTarget | null };
-let listenersOf: (target: EventTarget) => Listener[];
+let listenersOf: (target: EventTarget) => Iterable<Listener>;
 let dispatch: (target: EventTarget, event: Event, trust: number) => boolean;
 
 /** Makes an error uncaught without interrupting the current code. */
@@ -46,7 +46,8 @@ export function reportError(error: unknown): void {
 }
 
 export function hasListeners(target: EventTarget, type: string): boolean {
-  return listenersOf(target).some(listener => listener.type === type);
+  for (const listener of listenersOf(target)) if (listener.type === type) return true;
+  return false;
 }
 
 /** Dispatches an event of the runtime itself. */
@@ -168,19 +169,22 @@ function listenerOptions(options: ListenerOptions | undefined): Exclude<Listener
 }
 
 export class EventTarget {
-  /** Replaced on each change, so that a dispatch sees the listeners that existed when it began. */
-  #listeners = NO_LISTENERS;
+  /** In the order of their addition. Most targets have none, so both collections are created on demand. */
+  #listeners?: Set<Listener>;
+  /** Avoids a search, because a signal that all tasks of a queue share can have thousands of listeners. */
+  #byCallback?: Map<Callback | null, Listener[]>;
 
   static {
-    listenersOf = target => target.#listeners;
+    listenersOf = target => target.#listeners ?? NO_LISTENERS;
     dispatch = (target, event, trust) => {
       const state = stateOf(event);
       if (state.flags & DISPATCHING) throw new DOMException("the event is being dispatched", "InvalidStateError");
       state.target = target;
       state.flags = (state.flags & ~TRUSTED) | DISPATCHING | trust;
-      for (const listener of state.flags & STOPPED ? NO_LISTENERS : target.#listeners) {
+      // A listener that is added during the dispatch does not receive the event.
+      for (const listener of state.flags & STOPPED ? NO_LISTENERS : [...listenersOf(target)]) {
         if (state.flags & STOPPED_IMMEDIATELY) break;
-        if (listener.type !== state.type || !target.#listeners.includes(listener)) continue;
+        if (listener.type !== state.type || !target.#listeners!.has(listener)) continue;
         if (listener.once) target.#remove(listener);
         state.flags = listener.passive ? state.flags | PASSIVE : state.flags & ~PASSIVE;
         try {
@@ -204,7 +208,9 @@ export class EventTarget {
     if (!isObject(callback)) throw new TypeError("a listener must be a function or have `handleEvent`");
     if (signal?.aborted || this.#find(`${type}`, callback, !!capture)) return;
     const listener: Listener = { type: `${type}`, callback, capture: !!capture, once: !!once, passive: !!passive };
-    this.#listeners = [...this.#listeners, listener];
+    (this.#listeners ??= new Set()).add(listener);
+    this.#byCallback ??= new Map();
+    this.#byCallback.set(callback, [...(this.#byCallback.get(callback) ?? NO_LISTENERS), listener]);
     if (!signal) return;
     const remove = (): void => this.removeEventListener(type, callback, listener.capture);
     signal.addEventListener("abort", remove);
@@ -222,11 +228,14 @@ export class EventTarget {
   }
 
   #find(type: string, callback: Callback | null, capture: boolean): Listener | undefined {
-    return this.#listeners.find(it => it.callback === callback && it.type === type && it.capture === capture);
+    return this.#byCallback?.get(callback)?.find(it => it.type === type && it.capture === capture);
   }
 
   #remove(listener: Listener): void {
-    this.#listeners = this.#listeners.filter(known => known !== listener);
+    this.#listeners!.delete(listener);
+    const others = this.#byCallback!.get(listener.callback)!.filter(known => known !== listener);
+    if (others.length > 0) this.#byCallback!.set(listener.callback, others);
+    else this.#byCallback!.delete(listener.callback);
     listener.release?.();
   }
 }
