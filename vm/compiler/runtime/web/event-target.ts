@@ -17,6 +17,7 @@ interface Listener {
   once: boolean;
   passive: boolean;
   /** Detaches the listener from the signal that would remove it. */
+  isRemoved?: boolean;
   release?: () => void;
 }
 
@@ -34,8 +35,20 @@ const PASSIVE = 256;
 const NO_LISTENERS: Listener[] = [];
 
 let stateOf: (event: Event) => { type: string; flags: number; target: EventTarget | null };
-let listenersOf: (target: EventTarget) => Iterable<Listener>;
+let listenersOf: (target: EventTarget) => Listener[];
 let dispatch: (target: EventTarget, event: Event, trust: number) => boolean;
+
+/** The number of listeners up to which a search reads them all. */
+const UNINDEXED_MAX = 32;
+/** The callbacks that a long list has had. It is kept beside the list, because stored targets have only that. */
+const callbacksOf = new WeakMap<Listener[], WeakSet<object>>();
+
+/** Saves a search for each new listener, because a signal that the tasks of a queue share can have thousands. */
+function mayHaveCallback(listeners: Listener[], callback: Callback | null): boolean {
+  if (listeners.length <= UNINDEXED_MAX) return true;
+  if (!callbacksOf.has(listeners)) callbacksOf.set(listeners, new WeakSet(listeners.map(it => it.callback)));
+  return callback !== null && callbacksOf.get(listeners)!.has(callback);
+}
 
 /** Makes an error uncaught without interrupting the current code. */
 export function reportError(error: unknown): void {
@@ -46,8 +59,7 @@ export function reportError(error: unknown): void {
 }
 
 export function hasListeners(target: EventTarget, type: string): boolean {
-  for (const listener of listenersOf(target)) if (listener.type === type) return true;
-  return false;
+  return listenersOf(target).some(listener => listener.type === type);
 }
 
 /** Dispatches an event of the runtime itself. */
@@ -169,22 +181,19 @@ function listenerOptions(options: ListenerOptions | undefined): Exclude<Listener
 }
 
 export class EventTarget {
-  /** In the order of their addition. Most targets have none, so both collections are created on demand. */
-  #listeners?: Set<Listener>;
-  /** Avoids a search, because a signal that all tasks of a queue share can have thousands of listeners. */
-  #byCallback?: Map<Callback | null, Listener[]>;
+  #listeners = NO_LISTENERS;
 
   static {
-    listenersOf = target => target.#listeners ?? NO_LISTENERS;
+    listenersOf = target => target.#listeners;
     dispatch = (target, event, trust) => {
       const state = stateOf(event);
       if (state.flags & DISPATCHING) throw new DOMException("the event is being dispatched", "InvalidStateError");
       state.target = target;
       state.flags = (state.flags & ~TRUSTED) | DISPATCHING | trust;
       // A listener that is added during the dispatch does not receive the event.
-      for (const listener of state.flags & STOPPED ? NO_LISTENERS : [...listenersOf(target)]) {
+      for (const listener of state.flags & STOPPED ? NO_LISTENERS : target.#listeners.slice()) {
         if (state.flags & STOPPED_IMMEDIATELY) break;
-        if (listener.type !== state.type || !target.#listeners!.has(listener)) continue;
+        if (listener.type !== state.type || listener.isRemoved) continue;
         if (listener.once) target.#remove(listener);
         state.flags = listener.passive ? state.flags | PASSIVE : state.flags & ~PASSIVE;
         try {
@@ -208,9 +217,9 @@ export class EventTarget {
     if (!isObject(callback)) throw new TypeError("a listener must be a function or have `handleEvent`");
     if (signal?.aborted || this.#find(`${type}`, callback, !!capture)) return;
     const listener: Listener = { type: `${type}`, callback, capture: !!capture, once: !!once, passive: !!passive };
-    (this.#listeners ??= new Set()).add(listener);
-    this.#byCallback ??= new Map();
-    this.#byCallback.set(callback, [...(this.#byCallback.get(callback) ?? NO_LISTENERS), listener]);
+    if (this.#listeners.length === 0) this.#listeners = [];
+    this.#listeners.push(listener);
+    callbacksOf.get(this.#listeners)?.add(callback);
     if (!signal) return;
     const remove = (): void => this.removeEventListener(type, callback, listener.capture);
     signal.addEventListener("abort", remove);
@@ -228,14 +237,13 @@ export class EventTarget {
   }
 
   #find(type: string, callback: Callback | null, capture: boolean): Listener | undefined {
-    return this.#byCallback?.get(callback)?.find(it => it.type === type && it.capture === capture);
+    if (!mayHaveCallback(this.#listeners, callback)) return undefined;
+    return this.#listeners.find(it => it.callback === callback && it.type === type && it.capture === capture);
   }
 
   #remove(listener: Listener): void {
-    this.#listeners!.delete(listener);
-    const others = this.#byCallback!.get(listener.callback)!.filter(known => known !== listener);
-    if (others.length > 0) this.#byCallback!.set(listener.callback, others);
-    else this.#byCallback!.delete(listener.callback);
+    this.#listeners.splice(this.#listeners.indexOf(listener), 1);
+    listener.isRemoved = true;
     listener.release?.();
   }
 }
