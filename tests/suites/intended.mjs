@@ -31,13 +31,6 @@ const REASONS = [
     /^luxon\/.*RangeError: the calendar "(coptic|islamic)" in the locale/,
     /^luxon\/.*expected 'be' to be 'be-u-ca-coptic-/,
   ],
-  [
-    "`getWeekInfo` follows the standard, which has dropped `minimalDays`, so luxon assumes 4 days even for `en-US`",
-    /^luxon\/.* Info\.(getMinimumDaysInFirstWeek reports|getStartOfWeek honors) .*expected 4 to be 1 /,
-    /^luxon\/.* DateTime#set\(\{ localWeek(Year|Number) \}\) .*\(en-US\): AssertionError/,
-    /^luxon\/.* 2022 should have 53 weeks in en-US: .*expected 52 to be 53/,
-    /^luxon\/.* w\/(locale weeks handles fully specified dates|localWeekYears handles skew with Gregorian years): AssertionError/,
-  ],
   ["`Intl.Segmenter` has no dictionary for Chinese", /^diff\/.* supports tokenizing with an Intl\.Segmenter: .*word\.js:334:/],
   [
     "the clock stands still within a turn",

@@ -197,5 +197,7 @@ predicates! {
         applies_in_parallel,
     }
     6 => {
+        /// A control escape such as `\cJ` is one character also inside a class of a regular expression.
+        reads_controls_in_classes,
     }
 }

@@ -41,10 +41,11 @@ function regional(table: string, tag: Tag): string {
   return lookUp(table, `${tag.language}-${region}`) ?? lookUp(table, `${region}`) ?? lookUp(table, "001")!;
 }
 
-function weekInfo(tag: Tag): { firstDay: number; weekend: number[] } {
+function weekInfo(tag: Tag): { firstDay: number; weekend: number[]; minimalDays: number } {
   const firstDay = WEEKDAYS.indexOf(tag.keywords.get("fw")!) + 1 || Number(regional(regions.firstDay, tag));
   const weekend = [regions.weekendStart, regions.weekendEnd].map(table => Number(regional(table, tag)));
-  return { firstDay, weekend: [...new Set(weekend)].sort() };
+  // The standard has dropped `minimalDays`, but date libraries need it for week numbers.
+  return { firstDay, weekend: [...new Set(weekend)].sort(), minimalDays: Number(regional(regions.minDays, tag)) };
 }
 
 function textInfo(tag: Tag): object {
@@ -187,7 +188,7 @@ class Locale {
     return timeZones(this.#tag);
   }
   get weekInfo(): object {
-    return { ...weekInfo(this.#tag), minimalDays: Number(regional(regions.minDays, this.#tag)) };
+    return weekInfo(this.#tag);
   }
 }
 

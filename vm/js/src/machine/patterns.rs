@@ -67,7 +67,7 @@ impl<'p> Machine<'p> {
         mut from: SearchStart,
     ) -> Result<Option<Captures>, Trap> {
         self.spend(SEARCH_INSTRUCTIONS + expression.source().len() as u64 / 16)?;
-        let program = match expression.program() {
+        let program = match expression.program(self.semantics) {
             Ok(program) => program,
             Err(error) => {
                 let message = format!("Invalid regular expression: {error}");

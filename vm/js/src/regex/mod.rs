@@ -19,6 +19,7 @@ use std::sync::{Arc, OnceLock};
 use oxc_allocator::Allocator;
 use thiserror::Error;
 
+use crate::semantics;
 use crate::text::Text;
 
 pub(crate) use matcher::{Budget, Captures, Exhausted, Scratch, SearchStart, search};
@@ -48,6 +49,8 @@ pub struct PatternError {
 pub struct RegExpData {
     source: Text,
     flags: Flags,
+    /// The program of a pattern that has control escapes, from the semantics version that reads them inside classes.
+    with_controls: OnceLock<Option<Box<RegExpData>>>,
     compiled: OnceLock<Result<Arc<Program>, PatternError>>,
     /// The value of the `source` property.
     escaped_source: OnceLock<Text>,
@@ -136,6 +139,7 @@ impl RegExpData {
         RegExpData {
             source,
             flags,
+            with_controls: OnceLock::new(),
             compiled: OnceLock::new(),
             escaped_source: OnceLock::new(),
         }
@@ -169,14 +173,22 @@ impl RegExpData {
 
     /// Returns the syntax error in the pattern, if any.
     pub fn error(&self) -> Option<&PatternError> {
-        self.program().err()
+        self.program(semantics::LATEST).err()
     }
 
     /// Returns the program, compiling it on first use.
-    pub(crate) fn program(&self) -> Result<&Arc<Program>, &PatternError> {
-        let made = self
+    pub(crate) fn program(&self, semantics: u32) -> Result<&Arc<Program>, &PatternError> {
+        let rewritten = self.with_controls.get_or_init(|| {
+            let source = parse::without_controls(&self.source, self.flags)?;
+            Some(Box::new(RegExpData::new(source, self.flags)))
+        });
+        let pattern = match rewritten {
+            Some(rewritten) if semantics::reads_controls_in_classes(semantics) => rewritten,
+            _ => self,
+        };
+        let made = pattern
             .compiled
-            .get_or_init(|| Program::compile(&self.source, self.flags).map(Arc::new));
+            .get_or_init(|| Program::compile(&pattern.source, self.flags).map(Arc::new));
         made.as_ref()
     }
 

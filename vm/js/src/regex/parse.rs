@@ -87,6 +87,35 @@ fn escaped(source: &Text, flags: Flags) -> Result<String, PatternError> {
     Ok(pattern)
 }
 
+/// Replaces control escapes such as `\cJ` with hexadecimal ones, because the parser reads them as three characters
+/// inside a class. Returns `None` if the pattern has none.
+pub(super) fn without_controls(source: &Text, flags: Flags) -> Option<Text> {
+    let (mut units, mut rewritten) = (source.iter_units().peekable(), Vec::new());
+    let (mut is_in_class, mut is_changed) = (false, false);
+    let is = |unit: u16, character: u8| unit == u16::from(character);
+    while let Some(unit) = units.next() {
+        rewritten.push(unit);
+        is_in_class = is(unit, b'[') || is_in_class && !is(unit, b']');
+        let Some(escaped) = units.next_if(|_| is(unit, b'\\')) else {
+            continue;
+        };
+        let is_control = |next: &u16| {
+            u8::try_from(*next).is_ok_and(|byte| {
+                let is_legacy = is_in_class && !flags.by_code_points();
+                byte.is_ascii_alphabetic() || is_legacy && (byte.is_ascii_digit() || byte == b'_')
+            })
+        };
+        match units.next_if(|next| is(escaped, b'c') && is_control(next)) {
+            Some(letter) => {
+                rewritten.extend(format!("x{:02x}", letter % 32).encode_utf16());
+                is_changed = true;
+            }
+            None => rewritten.push(escaped),
+        }
+    }
+    is_changed.then(|| Text::from_units(&rewritten))
+}
+
 /// Decodes the Unicode escapes in a group name, which the parser leaves as written.
 pub(super) fn group_name(written: &str) -> Text {
     let mut units: Vec<u16> = Vec::with_capacity(written.len());

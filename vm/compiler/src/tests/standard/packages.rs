@@ -245,3 +245,15 @@ fn sloppy_parameters_are_linked_to_the_passed_arguments() {
         assert_eq!(exported(&text), expected, "{body}");
     }
 }
+
+#[test]
+fn a_package_sees_the_time_of_a_deploy_also_through_intl() {
+    let text = "module.exports = new Intl.DateTimeFormat('en', { year: 'numeric' }).format()";
+    assert_eq!(exported(text), "1970");
+}
+
+#[test]
+fn a_control_escape_in_a_class_is_one_character() {
+    let text = r"module.exports = [/[\cX]/, /[\ca-\cz]/u, /[\c8]/, /[\c]/].map(it => +it.test('\x18') + 2 * it.test('c'))";
+    assert_eq!(exported(text), "1,1,1,2");
+}

@@ -136,7 +136,7 @@ pub(in crate::builtins) fn named_groups<'p>(
     expression: &RegExpData,
     values: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
-    let Ok(program) = expression.program() else {
+    let Ok(program) = expression.program(machine.semantics) else {
         return Ok(Value::Undefined);
     };
     if program.names().is_empty() {

@@ -156,7 +156,7 @@ pub(super) fn compile<'p>(
     let data = RegExpData::new(pattern, known);
     machine.spend(COMPILING.0 + COMPILING.1 * data.source().len() as u64)?;
     machine.charge(data.byte_count() as usize)?;
-    if let Err(error) = data.program() {
+    if let Err(error) = data.program(machine.semantics) {
         let shown = data.source().slice(0, 80);
         let message = format!("Invalid regular expression: /{shown}/: {error}");
         return Err(machine.error(ErrorKind::SyntaxError, message));

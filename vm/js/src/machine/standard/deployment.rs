@@ -29,6 +29,20 @@ impl<'p> Machine<'p> {
     /// Returns whether a package is running at deployment. It then sees fixed values for the time and for randomness,
     /// because many packages read them when they load.
     pub(crate) fn is_deploying_package(&self) -> bool {
+        self.is_deploying_in_package(self.frame.code.index)
+    }
+
+    /// Like `is_deploying_package`, but also if the package has called an API of the runtime, such as `Intl`.
+    fn is_deploying_for_package(&self) -> bool {
+        let is_caller = |function: &FunctionIndex| {
+            let details = self.code.details(*function);
+            details.is_none_or(|details| details.origin != FileOrigin::Runtime)
+        };
+        let caller = self.running_functions().find(is_caller);
+        caller.is_some_and(|function| self.is_deploying_in_package(function))
+    }
+
+    fn is_deploying_in_package(&self, function: FunctionIndex) -> bool {
         let (Some(standard), true) = (
             &self.code.standard,
             self.heap.nodes.base().origins.is_empty(),
@@ -40,7 +54,7 @@ impl<'p> Machine<'p> {
             .rare
             .as_ref()
             .and_then(|rare| rare.statements.last());
-        let origin = match self.frame.code.index {
+        let origin = match function {
             FunctionIndex(0) => statement
                 .and_then(|(_, at)| standard.statements.get(*at as usize))
                 .map(|statement| statement.origin),
@@ -55,7 +69,7 @@ impl<'p> Machine<'p> {
         now_ms
             .map(|now_ms| self.host.clock(self, now_ms))
             .or_else(|trap| {
-                if self.is_deploying_package() {
+                if self.is_deploying_for_package() {
                     Ok(0.0)
                 } else {
                     Err(trap)
