@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
+use compiler::Compiled;
 use compiler::functions::compile_standard;
 use rquickjs::{CatchResultExt, Context, Runtime};
 use vm::bytecode::standard::FileOrigin;
@@ -20,7 +21,7 @@ use vm::program::Program;
 use vm::source::diagnostic::Diagnostic;
 use vm::turn::{self, Effect, Input, TurnContext, turn};
 use vm::worker::{Identity, Worker};
-use vm::{BuildLimits, Data, Source};
+use vm::{BuildLimits, Data, Limits, Source};
 
 use crate::engines::{Engine, Outcome, limits};
 use crate::generate::{Node, async_program};
@@ -164,23 +165,31 @@ fn evaluate(machine: &mut Machine<'_>, at: usize) -> Result<String, Trap> {
     Ok(machine.to_text(&log)?.to_string())
 }
 
-fn in_workers(programs: &[String]) -> Vec<Outcome> {
+/// Compiles the worker `Run`, whose configuration selects one of the programs.
+pub(crate) fn workers(programs: &[String]) -> Result<Compiled, Vec<Diagnostic>> {
     let worker = "export const Run = act(async (self, { config }) => {
         start(programs[config]);
         await sleep('1h');
         return log.join(' ');
     });";
-    match compiler::compile(&source(programs, worker), &BuildLimits::default()) {
+    compiler::compile(&source(programs, worker), &BuildLimits::default())
+}
+
+fn in_workers(programs: &[String]) -> Vec<Outcome> {
+    match workers(programs) {
         Ok(compiled) => (0..programs.len())
-            .map(|at| run_worker(&compiled.program, at))
+            .map(|at| run_worker([&compiled.program; 2], at, &limits()))
             .collect(),
         Err(diagnostics) => separately(programs, &diagnostics, in_workers),
     }
 }
 
-/// Runs a worker to its end. A copy that is decoded before each turn must have the same turns and the same bytes.
-fn run_worker(program: &Program, at: usize) -> Outcome {
-    let limits = limits();
+/// The start of the outcome of a worker whose copy has behaved differently.
+pub(crate) const DIVERGED: &str = "the decoded worker differs";
+
+/// Runs a worker to its end. A copy that is decoded before each turn, and runs on `other`, must have the same turns,
+/// including their costs, and the same bytes.
+pub(crate) fn run_worker([program, other]: [&Program; 2], at: usize, limits: &Limits) -> Outcome {
     let identity = Identity {
         address: Address::keyed("Run", "default"),
         run: [7; 16],
@@ -198,17 +207,17 @@ fn run_worker(program: &Program, at: usize) -> Outcome {
         let context = TurnContext {
             now_ms,
             seed: [3; 16],
-            limits: &limits,
+            limits,
             input: Some([4; 16]),
             cause: None,
             semantics: vm::semantics::LATEST,
         };
-        let mut stored = Worker::decode(&bytes, program, &limits).unwrap();
+        let mut stored = Worker::decode(&bytes, other, limits).unwrap();
         let done = turn(program, &mut hot, input.clone(), &context);
-        let is_same_turn = turn(program, &mut stored, input, &context) == done;
-        bytes = stored.encode(program);
-        if !is_same_turn || bytes != hot.encode(program) {
-            return Outcome::Shown(format!("the decoded worker differs at {now_ms} ms"));
+        let copied = turn(other, &mut stored, input, &context);
+        bytes = stored.encode(other);
+        if copied != done || bytes != hot.encode(program) {
+            return Outcome::Shown(format!("{DIVERGED} at {now_ms} ms: {done:?}, {copied:?}"));
         }
         for effect in done.effects {
             match effect {

@@ -11,7 +11,7 @@ use rquickjs::{CatchResultExt, Context, Runtime};
 use vm::bytecode::standard::FileOrigin;
 use vm::data::value::Value;
 use vm::error::Trap;
-use vm::machine::Machine;
+use vm::machine::{Machine, Used};
 use vm::machine::host::NoHost;
 use vm::machine::memory::Memory;
 use vm::{BuildLimits, Limits, Source};
@@ -30,7 +30,7 @@ pub(crate) enum Outcome {
 /// Runs each of a batch of programs in one of the ways that Troupe has.
 pub(crate) type Engine = fn(&[String]) -> Vec<Outcome>;
 
-const PRELUDE: &str = r"
+pub(crate) const PRELUDE: &str = r"
 const show = (v, d = 0) => {
   if (v === undefined) return 'undefined'
   if (v === null) return 'null'
@@ -109,7 +109,7 @@ pub(crate) fn limits() -> Limits {
     }
 }
 
-fn module(programs: &[String], is_standard: bool) -> Result<Module, String> {
+pub(crate) fn module(programs: &[String], is_standard: bool) -> Result<Module, String> {
     let mut text = PRELUDE.to_owned();
     text.push_str("export default [run");
     for program in programs {
@@ -146,7 +146,7 @@ pub(crate) fn standard(programs: &[String]) -> Vec<Outcome> {
 fn ours(programs: &[String], is_standard: bool) -> Vec<Outcome> {
     match module(programs, is_standard) {
         Ok(module) => (0..programs.len())
-            .map(|at| ours_of(&module, at + 1))
+            .map(|at| evaluate(&module, at, &limits()).0)
             .collect(),
         Err(error) if programs.len() == 1 => vec![Outcome::Rejected(error)],
         // One invalid program fails the whole batch, so compile each program separately.
@@ -164,16 +164,16 @@ fn item<'p>(machine: &mut Machine<'p>, array: &Value<'p>, at: usize) -> Result<V
     }
 }
 
-fn ours_of(module: &Module, at: usize) -> Outcome {
-    let limits = limits();
+/// Evaluates one of the programs of a module.
+pub(crate) fn evaluate(module: &Module, at: usize, limits: &Limits) -> (Outcome, Used) {
     let memory = Memory::default();
-    let mut machine = Machine::new(&module.code, &NoHost, &limits, &memory);
+    let mut machine = Machine::new(&module.code, &NoHost, limits, &memory);
     let result = machine.run_modules().and_then(|exports| {
         let all = exports[0];
-        let (run, function) = (item(&mut machine, &all, 0)?, item(&mut machine, &all, at)?);
+        let (run, function) = (item(&mut machine, &all, 0)?, item(&mut machine, &all, at + 1)?);
         machine.call(&run, &[function])
     });
-    match result {
+    let outcome = match result {
         Ok(shown) => match shown.as_text() {
             Some(text) => Outcome::Shown(text.to_string()),
             None => Outcome::Rejected("not a string".to_owned()),
@@ -186,7 +186,8 @@ fn ours_of(module: &Module, at: usize) -> Outcome {
                 Outcome::Rejected(format!("{} {}", error.code, error.message))
             }
         }
-    }
+    };
+    (outcome, machine.used())
 }
 
 /// A QuickJS context shared by many programs.

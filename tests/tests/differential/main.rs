@@ -12,6 +12,8 @@ mod generate;
 mod grammar;
 mod intended;
 mod patterns;
+#[cfg(debug_assertions)]
+mod shortcuts;
 
 use std::collections::BTreeMap;
 

@@ -93,6 +93,12 @@ impl Code {
         }
     }
 
+    /// Makes the interpreter run every step with its general method, so that a test can compare the shortcuts with it.
+    #[cfg(debug_assertions)]
+    pub fn disable_shortcuts(&mut self) {
+        self.links.has_no_shortcuts = true;
+    }
+
     /// Decodes the base of a standard program, or creates the one on which its modules are evaluated.
     pub fn link_base(&mut self) -> Result<(), DecodeError> {
         let Some(standard) = &self.standard else {

@@ -228,6 +228,15 @@ impl Program {
         })
     }
 
+    /// Returns a copy that takes none of the interpreter's shortcuts, and must behave and cost the same. For tests.
+    #[cfg(debug_assertions)]
+    #[must_use]
+    pub fn without_shortcuts(&self) -> Program {
+        let mut program = self.clone();
+        program.content.code.disable_shortcuts();
+        program
+    }
+
     /// Returns whether the program uses standard JavaScript, which needs semantics version 4.
     pub fn is_standard(&self) -> bool {
         self.content.code.standard.is_some()

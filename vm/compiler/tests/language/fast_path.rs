@@ -1,10 +1,11 @@
-//! Tests that the interpreter's fast path for standard programs has the results and the costs of its general path.
+//! Tests that the interpreter's shortcuts for standard programs have the results and the costs of its general methods.
 //!
-//! A function with more than 64 registers runs on the general path alone.
+//! Only a debug build can disable the shortcuts.
+#![cfg(debug_assertions)]
 
 use compiler::compile;
 use vm::{
-    Address, BuildLimits, Data, Identity, Input, Limits, Outcome, Source, TurnContext, Worker, turn,
+    Address, BuildLimits, Data, Identity, Input, Limits, Outcome, Program, Source, Turn, TurnContext, Worker, turn,
 };
 
 const VALUES: &str = r#"
@@ -16,7 +17,7 @@ const VALUES: &str = r#"
       Object.create([7]), Object.create(null), function named() {}, new String("ab"), new Uint8Array(1), new Proxy(object, {})];
     const keys = [0, 1, 9, "0", "length", "name", "own", "method", "getter", "missing", "NaN", long, symbol];"#;
 
-const OPERATIONS: [&str; 21] = [
+const OPERATIONS: [&str; 28] = [
     "[a.own, a.method, a.getter, a.missing, a.length, a.name, a[0]]",
     "a.constructor.prototype.constructor",
     "a.own === 'own'",
@@ -29,6 +30,13 @@ const OPERATIONS: [&str; 21] = [
     "(() => long)() === a",
     "a.toString()",
     "Object.create(Object(a))[key] ??= b",
+    "((target) => (target[key] = b, target))(Object.create(Object(a)))",
+    "((target) => (target.own = target.setter = target.added = b, target))(Object.create(Object(a)))",
+    "(a[key] = at, a[key])",
+    "(a.length = 2, a.own = b)",
+    "Reflect.set(Object(a), key, at) && Reflect.get(Object(a), key)",
+    "((it) => it.method)(a)",
+    "[a[key](b), (0, a)(b), Math.max(at, 1), Math.floor(at / 2), Base.read.call(null, a)]",
     "a instanceof b",
     "[a instanceof Base, a instanceof Object, a instanceof Base.bind(), a instanceof Custom]",
     "key in a",
@@ -40,41 +48,42 @@ const OPERATIONS: [&str; 21] = [
     "[]; for (const item of a) { let copy = item; results[at].push((() => copy ??= 0)()) }",
 ];
 
-/// Applies an operation to many values `rounds` times. Returns the results, the instructions and the allocated bytes.
-fn run(operation: &str, registers: usize, rounds: u32) -> (Data, [u64; 2]) {
-    let unused: String = (0..registers)
-        .map(|at| format!("unused{at} = 0, "))
-        .collect();
-    let text = format!(
+/// Returns a program that applies an operation to many values, and keeps them and the results across a wait.
+fn applying(operation: &str) -> Program {
+    program(&format!(
         "{VALUES}
         function apply() {{
-          let {unused} counter, results = [];
-          for (let round = 0; round < {rounds}; round++) for (let at = 0; at < values.length ** 2; at++) {{
+          let counter, results = [];
+          for (let at = 0; at < values.length ** 2; at++) {{
             const a = values[at % values.length], b = values[Math.floor(at / values.length)], key = keys[at % keys.length];
             try {{ results[at] = {operation} }} catch (error) {{ results[at] = error.message }}
           }}
           return results;
         }}
-        const shown = value => Array.isArray(value) ? value.map(shown) : Object(value) === value ? typeof value : String(value);
-        export const Test = act(async () => shown(apply()));"
-    );
-    run_script(&text)
+        export const Test = act(async () => {{
+          const results = apply();
+          await sleep(1);
+          return [results, values].length;
+        }});"
+    ))
 }
 
-/// Runs the worker `Test` for one turn.
-fn run_script(text: &str) -> (Data, [u64; 2]) {
-    let program = compile(&Source::new("test.js", text), &BuildLimits::default())
-        .unwrap()
-        .program;
+fn program(text: &str) -> Program {
+    let compiled = compile(&Source::new("test.js", text), &BuildLimits::default());
+    compiled.unwrap().program
+}
+
+/// Runs the first turn of the worker `Test`. Returns it with the stored worker.
+fn first_turn(program: &Program, limits: &Limits) -> (Turn, Vec<u8>) {
     let identity = Identity {
         address: Address::keyed("Test", "a"),
         run: [1; 16],
     };
-    let mut worker = Worker::new(&program, "Test", identity).unwrap();
+    let mut worker = Worker::new(program, "Test", identity).unwrap();
     let context = TurnContext {
         now_ms: 0,
         seed: [0; 16],
-        limits: &Limits::default(),
+        limits,
         input: None,
         cause: None,
         semantics: vm::semantics::LATEST,
@@ -83,26 +92,44 @@ fn run_script(text: &str) -> (Data, [u64; 2]) {
         config: Data::Null,
         outbox: None,
     };
-    let ended = turn(&program, &mut worker, input, &context);
-    let Outcome::Completed { result: results } = ended.outcome else {
-        panic!("{text}: {:?}", ended.outcome)
-    };
-    (
-        results,
-        [ended.used.instructions, ended.used.allocated_bytes],
-    )
+    let ended = turn(program, &mut worker, input, &context);
+    (ended, worker.encode(program))
 }
 
 #[test]
-fn a_round_has_the_same_results_and_costs_on_both_paths() {
+fn every_operation_has_the_same_results_costs_and_heap_without_shortcuts() {
     for operation in OPERATIONS {
-        let [fast, general] = [0, 70].map(|registers| {
-            let [(results, once), (_, twice)] =
-                [1, 2].map(|rounds| run(operation, registers, rounds));
-            (results, twice[0] - once[0], twice[1] - once[1])
-        });
+        let program = applying(operation);
+        let (fast, fast_heap) = first_turn(&program, &Limits::default());
+        let (general, heap) = first_turn(&program.without_shortcuts(), &Limits::default());
         assert_eq!(fast, general, "{operation}");
-        assert!(fast.1 > 1_000, "{operation}");
+        assert!(fast_heap == heap, "{operation}: the stored heaps differ");
+        assert_eq!(fast.outcome, Outcome::Waiting, "{operation}");
+        assert!(heap.len() > 441, "{operation}: the results are not stored");
+    }
+}
+
+#[test]
+fn a_limit_ends_every_operation_at_the_same_point_without_shortcuts() {
+    for operation in OPERATIONS {
+        let program = applying(operation);
+        let general = program.without_shortcuts();
+        // Consecutive limits end the turn at each point of a round.
+        for step in 0..100 {
+            let instructions = Limits {
+                turn_instructions: 700 + step,
+                ..Limits::default()
+            };
+            let memory = Limits {
+                turn_allocated_bytes: 3_000 + 16 * step,
+                ..Limits::default()
+            };
+            for limits in [instructions, memory] {
+                let (fast, _) = first_turn(&program, &limits);
+                assert_eq!(fast, first_turn(&general, &limits).0, "{operation}");
+                assert_ne!(fast.outcome, Outcome::Waiting, "{operation}");
+            }
+        }
     }
 }
 
@@ -129,7 +156,7 @@ fn a_repeated_lookup_sees_every_change_to_the_objects_of_a_module() {
     ];
     for key in ["'short'", "'aLongerName'", "Symbol()", "7"] {
         for (change, expected) in changes {
-            let (result, _) = run_script(&format!(
+            let program = program(&format!(
                 "const key = {key}, root = {{ [key]: 'old' }}, middle = Object.create(root), leaf = Object.create(middle);
                 function read() {{
                   const seen = new Set();
@@ -138,9 +165,10 @@ fn a_repeated_lookup_sees_every_change_to_the_objects_of_a_module() {
                 }}
                 export const Test = act(async () => {{ const before = read(); {change}; return before + ' ' + read() }});"
             ));
+            let result = Data::text(format!("old {expected}"));
             assert_eq!(
-                result,
-                Data::text(format!("old {expected}")),
+                first_turn(&program, &Limits::default()).0.outcome,
+                Outcome::Completed { result },
                 "{key}: {change}"
             );
         }

@@ -71,6 +71,8 @@ pub struct Links {
     pub(crate) steps: Vec<Steps>,
     /// Whether the `groups` objects of matches have no prototype.
     pub(crate) has_bare_objects: bool,
+    /// Whether a test has disabled the interpreter's shortcuts. Only a debug build reads it.
+    pub(crate) has_no_shortcuts: bool,
     /// For a standard program, each entry of `keys` as a property key.
     pub(crate) property_keys: Vec<Key>,
     /// For a standard program, the nodes that its instances share.

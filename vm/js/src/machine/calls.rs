@@ -8,7 +8,7 @@ use super::frames::Captured;
 use crate::bytecode::steps::Steps;
 use crate::codes;
 use crate::data::Data;
-use crate::data::value::{HostRef, NativeIndex, Value};
+use crate::data::value::{HostRef, NativeIndex, NodeId, Value};
 use crate::error::Trap;
 use crate::limits::Limit;
 use crate::machine::host::Misuse;
@@ -225,6 +225,47 @@ impl<'p> Machine<'p> {
         }
     }
 
+    /// The shortcut of `start_call`. Calls `function arguments…` at stack position `at`.
+    #[inline(always)]
+    pub(super) fn call_step(&mut self, at: usize, arguments: usize, counted: u32) -> Result<(), Trap> {
+        if let Value::Node(id) = self.stack[at]
+            && let Some(steps) = self.steps_of(id)
+        {
+            return self.enter((steps, id), at, arguments, counted);
+        }
+        self.set_frame_top();
+        self.other_call_step(at, arguments, Value::Undefined)
+    }
+
+    /// Like `call_step`, for any function but a closure.
+    #[inline(always)]
+    fn other_call_step(
+        &mut self,
+        at: usize,
+        arguments: usize,
+        receiver: Value<'p>,
+    ) -> Result<(), Trap> {
+        match self.stack[at].as_node() {
+            Some(id) if self.try_call_native((id, receiver), at, (at + 1, arguments))? => Ok(()),
+            _ => self.start_call(at, arguments, receiver).map(drop),
+        }
+    }
+
+    /// Makes the closure at stack position `at` the current call. Its caller is at instruction offset `counted`.
+    #[inline(always)]
+    fn enter(
+        &mut self,
+        (steps, id): (&'p Steps, NodeId),
+        at: usize,
+        arguments: usize,
+        counted: u32,
+    ) -> Result<(), Trap> {
+        let call = self.prepare((steps, Captured::Node(id)), at, arguments, counted)?;
+        self.frames.push(self.suspended(counted));
+        self.switch_to(&call);
+        Ok(())
+    }
+
     /// Calls a value that is not a script function, with arguments from the stack.
     #[inline(never)]
     pub(super) fn call_non_script(
@@ -348,6 +389,26 @@ impl<'p> Machine<'p> {
         self.start_call(at, arguments, receiver)
     }
 
+    /// The shortcut of `call_method`. Calls a method of `receiver arguments…` at stack position `at`.
+    #[inline(never)]
+    pub(super) fn method_call_step(&mut self, at: usize, arguments: usize, key: u32) -> Result<(), Trap> {
+        let (receiver, meter) = (self.stack[at].by_words(), self.meter);
+        self.set_frame_top();
+        let id = match self.try_property(receiver, key) {
+            Some(Value::Node(id)) if id.is_marked() => id,
+            _ => {
+                self.meter = meter;
+                return self.call_method(key, at, arguments).map(drop);
+            }
+        };
+        self.stack[at] = Value::Node(id);
+        let Some(steps) = self.steps_of(id) else {
+            return self.other_call_step(at, arguments, receiver);
+        };
+        self.pass_receiver(steps, receiver, Value::Undefined);
+        self.enter((steps, id), at, arguments, self.frame.counted())
+    }
+
     /// Starts a call with the stack layout `receiver function arguments…` at position `at`.
     pub(super) fn call_with_receiver_at(
         &mut self,
@@ -364,6 +425,25 @@ impl<'p> Machine<'p> {
         })?;
         self.stack.set_result(at, &result);
         Ok(Flow::Next)
+    }
+
+    /// The shortcut of `call_with_receiver_at`. Calls `receiver function arguments…` at stack position `at`.
+    #[inline(never)]
+    pub(super) fn receiver_call_step(&mut self, at: usize, arguments: usize) -> Result<(), Trap> {
+        let receiver = self.stack[at].by_words();
+        // The position of a callback's frame affects the memory that the stack is charged.
+        self.stack.set_known_top(at + 1 + arguments);
+        if let Value::Node(id) = self.stack[at + 1] {
+            if let Some(steps) = self.steps_of(id) {
+                self.stack.shift_down(at, 1 + arguments);
+                self.pass_receiver(steps, receiver, Value::Undefined);
+                return self.enter((steps, id), at, arguments, self.frame.counted());
+            }
+            if self.try_call_native((id, receiver), at, (at + 2, arguments))? {
+                return Ok(());
+            }
+        }
+        self.call_with_receiver_at(at, arguments).map(drop)
     }
 
     /// Starts a call with `receiver function arguments…` on top of the stack.

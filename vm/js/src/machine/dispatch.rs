@@ -237,7 +237,7 @@ impl<'p> Machine<'p> {
             }
             GetModule { to, index } => self.stack[r(to)] = self.read_module(index)?,
             TypeOf { to, from } => {
-                self.stack[r(to)] = super::standard::fast::type_name(self.stack[r(from)]);
+                self.stack[r(to)] = super::standard::comparison::type_name(self.stack[r(from)]);
             }
             GetCapture { to, capture, name } => self.get_capture(r(to), capture, name)?,
             GetCell { to, slot, name } => self.get_cell(r(to), slot, name)?,

@@ -14,7 +14,7 @@ use super::memory::Memory;
 use super::meter::Meter;
 use super::properties::{get_element, get_path, get_property, property_is_constant};
 use super::stack::{WINDOW, Window};
-use super::standard::{Reader, fast};
+use super::standard::{Reader, comparison};
 use super::variables::get_cell;
 use crate::bytecode::Code;
 use crate::bytecode::steps::{Register, Step, Steps, Target};
@@ -39,9 +39,16 @@ struct Cursor<'m, 'p> {
 }
 
 impl<'p> Machine<'p> {
+    /// Returns false if a test has disabled the shortcuts. In a release build, it is the constant `true`.
+    #[inline(always)]
+    pub(super) fn takes_shortcuts(&self) -> bool {
+        !(cfg!(debug_assertions) && self.code.links.has_no_shortcuts)
+    }
+
     /// Runs the fast path, and returns the first step that it cannot handle.
     #[inline(always)]
     pub(super) fn run_fast<const STANDARD: bool>(&mut self, call: &mut Frame<'p>) -> &'p Step {
+        let takes_shortcuts = self.takes_shortcuts();
         let mut fast = FastPath {
             code: self.code,
             function: call.code,
@@ -55,7 +62,7 @@ impl<'p> Machine<'p> {
             meter: &mut self.meter,
         };
         let mut step = cursor.step();
-        if call.code.registers as usize <= WINDOW {
+        if takes_shortcuts && call.code.registers as usize <= WINDOW {
             let mut window = self.stack.window(call.base as usize);
             while if STANDARD {
                 fast.execute_standard(step, &mut cursor, &mut window)
@@ -144,13 +151,13 @@ impl<'p> FastPath<'_, 'p> {
                 value => w.set_declared(to, value),
             },
             GetModule { to, index } => w.set_some(to, read.module(index)),
-            TypeOf { to, from } => w.set(to, fast::type_name(w[from])),
-            Compare(how, to, a, b) => w.set_known(to, fast::compare(how, w[a], w[b]), true),
-            EqualConstant(when, to, a, b) => w.set_known(to, fast::is_constant(w[a], code, b), when),
+            TypeOf { to, from } => w.set(to, comparison::type_name(w[from])),
+            Compare(how, to, a, b) => w.set_known(to, comparison::compare(how, w[a], w[b]), true),
+            EqualConstant(when, to, a, b) => w.set_known(to, comparison::is_constant(w[a], code, b), when),
             PropertyEqual(when, to, object, key, b) =>
                 w.set_known(to, read.property_is(cursor.meter, w[object], code, (key, b)), when),
-            JumpEqual(when, how, a, b, to) => cursor.jump_if(fast::equal(how, w[a], w[b]), when, to),
-            JumpEqualConstant(when, a, b, to) => cursor.jump_if(fast::is_constant(w[a], code, b), when, to),
+            JumpEqual(when, how, a, b, to) => cursor.jump_if(comparison::equal(how, w[a], w[b]), when, to),
+            JumpEqualConstant(when, a, b, to) => cursor.jump_if(comparison::is_constant(w[a], code, b), when, to),
             MovePair { to, from, second } => w.set_declared(to, w[from]) && cursor.skip_if(w.set_declared(second.0, w[second.1])),
             GetGlobal { to, key } => w.set_some(to, read.global(&code.links.property_keys[key as usize])),
             InstanceOf { at, .. } => w.set_known(at, read.instance_of(cursor.meter, w[at], w[at + 1].as_node()), true),

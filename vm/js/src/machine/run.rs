@@ -171,6 +171,7 @@ impl<'p> Machine<'p> {
         let number = |register: Register| value(register).as_number();
         let result = match *step {
             Step::Return { from, .. } => return Some(value(from)),
+            _ if !self.takes_shortcuts() => return None,
             Step::ReturnAdd { left, right, .. } => number(left)? + number(right)?,
             Step::ReturnSubtract { left, right, .. } => number(left)? - number(right)?,
             Step::ReturnMultiply { left, right, .. } => number(left)? * number(right)?,

@@ -1,11 +1,12 @@
-//! Assigns ordinary properties and elements: a shortcut of `[[Set]]` in `properties`, with the same charges.
+//! Assigns properties: `[[Set]]`, and its shortcut for ordinary properties and elements, which has the same charges.
 
-use super::Machine;
-use super::lookup::paid;
+use super::lookup::{key_of, paid};
+use super::properties::Own;
+use super::{Descriptor, Machine};
 use super::search::{find, uses_table};
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
-use crate::image::{Attributes, Class, Entry, Flags, KeyRef, Slot};
+use crate::image::{Attributes, Class, Entry, Flags, Key, KeyRef, Slot};
 
 #[inline(always)]
 fn is_assignable(entry: &Entry) -> bool {
@@ -16,16 +17,164 @@ fn is_assignable(entry: &Entry) -> bool {
 }
 
 impl<'p> Machine<'p> {
+    /// Executes `target.key = value`, whose first operand had stack position `to`.
+    #[inline(never)]
+    pub(in crate::machine) fn set_property_step(
+        &mut self,
+        to: usize,
+        target: usize,
+        key: u32,
+        value: usize,
+    ) -> Result<(), Trap> {
+        let (code, target, value) = (
+            self.code,
+            self.stack[target].by_words(),
+            self.stack[value].by_words(),
+        );
+        // The position of a setter's frame affects the memory that the stack is charged.
+        self.stack.set_known_top(to);
+        let key = &code.links.property_keys[key as usize];
+        match target {
+            Value::Node(object)
+                if let Some(key) = key.borrowed()
+                    && self.try_assign(object, key, value)? => {}
+            _ => self.write_member(&target, key, value)?,
+        }
+        self.stack[to] = value;
+        Ok(())
+    }
+
+    /// Like `set_property_step`, for `target[key] = value`.
+    #[inline(never)]
+    pub(in crate::machine) fn set_element_step(
+        &mut self,
+        to: usize,
+        operands: [usize; 3],
+    ) -> Result<(), Trap> {
+        let [target, key, value] = operands.map(|at| self.stack[at].by_words());
+        self.stack.set_known_top(to);
+        match (target, key_of(key)) {
+            (Value::Node(object), Some(key))
+                if !key.is_private() && self.try_assign(object, key, value)? => {}
+            _ => {
+                let key = self.member_key(&target, &key)?;
+                self.write_member(&target, &key, value)?;
+            }
+        }
+        self.stack[to] = value;
+        Ok(())
+    }
+
+    /// `Set`, which throws if the property cannot be written.
+    pub fn set(
+        &mut self,
+        object: NodeId,
+        key: impl Into<Key>,
+        value: Value<'p>,
+    ) -> Result<(), Trap> {
+        self.set_by(object, &key.into(), value)
+    }
+
+    /// Like `set`, without copying the key.
+    pub fn set_by(&mut self, object: NodeId, key: &Key, value: Value<'p>) -> Result<(), Trap> {
+        match self.try_set(object, key, value, Value::Node(object))? {
+            true => Ok(()),
+            false => Err(self.cannot_modify(object, "set", key)),
+        }
+    }
+
+    /// `[[Set]]`
+    pub fn try_set(
+        &mut self,
+        object: NodeId,
+        key: &Key,
+        value: Value<'p>,
+        receiver: Value<'p>,
+    ) -> Result<bool, Trap> {
+        if receiver.as_node() == Some(object)
+            && let Some(key) = key.borrowed()
+            && self.try_assign(object, key, value)?
+        {
+            return Ok(true);
+        }
+        let mut holder = object;
+        loop {
+            let node = self.node(holder);
+            let (prototype, is_receiver) = (node.prototype, receiver.as_node() == Some(holder));
+            if node.class == Class::Proxy {
+                return self
+                    .through_proxy(|machine| machine.proxy_set(holder, key, value, receiver));
+            }
+            if node.class == Class::TypedArray && is_receiver && self.typed_own(node, key).is_some()
+            {
+                return self.set_typed(holder, key, value).map(|()| true);
+            }
+            holder = match (self.own(holder, key)?, prototype) {
+                (Own::Data(_, attributes), _) if !attributes.has(Attributes::WRITABLE) => {
+                    return Ok(false);
+                }
+                (Own::Data(..), _) if is_receiver && self.overwrite(holder, key, value) => {
+                    return Ok(true);
+                }
+                (Own::Accessor(id, _), _) => {
+                    return match self.field(id, 1) {
+                        Value::Undefined => Ok(false),
+                        setter => self
+                            .call_with_receiver(&setter, &receiver, &[value])
+                            .map(|_| true),
+                    };
+                }
+                (Own::OutOfBounds, _) => return Ok(true),
+                (Own::Absent, Some(prototype)) => prototype,
+                _ => return self.set_on_receiver(receiver, key, value),
+            };
+            self.spend(1)?;
+        }
+    }
+
+    /// Replaces the value of an existing writable property. Returns false if it needs the general path.
+    fn overwrite(&mut self, object: NodeId, key: &Key, value: Value<'p>) -> bool {
+        let node = self.node_mut(object);
+        let slot = match key.as_index() {
+            Some(index) if node.class == Class::Array && !node.has(Flags::SPARSE) => {
+                node.slots.get_mut(index as usize)
+            }
+            _ => node.properties.value_mut(key.slot()),
+        };
+        slot.map(|slot| *slot = Slot::from(value)).is_some()
+    }
+
+    fn set_on_receiver(
+        &mut self,
+        receiver: Value<'p>,
+        key: &Key,
+        value: Value<'p>,
+    ) -> Result<bool, Trap> {
+        let Some(receiver) = receiver.as_node() else {
+            return Ok(false);
+        };
+        let descriptor = match self.own_descriptor(receiver, key)? {
+            None => Descriptor::data(value, Attributes::ALL),
+            Some(current) if current.writable == Some(true) => Descriptor {
+                value: Some(value),
+                ..Descriptor::default()
+            },
+            Some(_) => return Ok(false),
+        };
+        self.try_define(receiver, key, descriptor)
+    }
+
     /// Assigns an object's own data property, or a new one that no prototype intercepts. Returns false, and changes
     /// nothing, for any other. The frequent kinds of key have their own copies of the code.
     #[inline(always)]
-    pub(super) fn try_assign(
+    fn try_assign(
         &mut self,
         object: NodeId,
         key: KeyRef<'_>,
         value: Value<'p>,
     ) -> Result<bool, Trap> {
         match key {
+            _ if !self.takes_shortcuts() => Ok(false),
             KeyRef::Short(word) => self.assign_short(object, word, value),
             KeyRef::Index(index) => self.assign_index(object, index, value),
             _ => self.assign_other(object, key, value),
@@ -97,7 +246,7 @@ impl<'p> Machine<'p> {
             return Some(());
         };
         let (_, steps) =
-            find(&self.heap.nodes, prototype, key).filter(|(entry, _)| is_assignable(entry))?;
+            find(self.reader().nodes, prototype, key).filter(|(entry, _)| is_assignable(entry))?;
         paid(&mut self.meter, ((), steps + 1))
     }
 

@@ -1,11 +1,9 @@
 //! Conversions and operators whose operands may be objects, symbols or BigInts.
 
-use std::cmp::Ordering;
-
 use super::{Completion, Machine, bigints};
 use crate::bytecode::Instruction;
 use crate::data::Data;
-use crate::data::value::{NodeId, Value, strict_equal};
+use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
 use crate::image::{Class, Intrinsic, Key, Node, Slot};
 use crate::machine::Preferred;
@@ -197,84 +195,4 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// Applies an equality or relational operator, or `in`.
-    pub(in crate::machine) fn standard_comparison(
-        &mut self,
-        operator: Instruction,
-        left: &Value<'p>,
-        right: &Value<'p>,
-    ) -> Result<bool, Trap> {
-        use Instruction::*;
-        match operator {
-            StrictEqual | StrictNotEqual => {
-                Ok(self.strict_equal_counted(left, right)? == (operator == StrictEqual))
-            }
-            Equal | NotEqual => Ok(self.loosely_equal(*left, *right)? == (operator == Equal)),
-            In => self.has_in(left, right),
-            _ => {
-                let left = self.to_primitive_value(left, Preferred::Number)?;
-                let right = self.to_primitive_value(right, Preferred::Number)?;
-                Ok(self
-                    .order(left, right)?
-                    .is_some_and(|order| match operator {
-                        Less => order.is_lt(),
-                        LessOrEqual => order.is_le(),
-                        Greater => order.is_gt(),
-                        _ => order.is_ge(),
-                    }))
-            }
-        }
-    }
-
-    fn has_in(&mut self, key: &Value<'p>, object: &Value<'p>) -> Result<bool, Trap> {
-        if object.is_primitive() {
-            let (key, object) = (self.describe(key), self.describe(object));
-            return Err(self.type_error(format!("cannot use 'in' to search for {key} in {object}")));
-        }
-        let id = self.to_object(object)?;
-        match self.to_property_key(key)? {
-            key if key.is_private() => Ok(key
-                .as_symbol()
-                .is_some_and(|name| self.has_private(object, name))),
-            key => self.has(id, key),
-        }
-    }
-
-    fn loosely_equal(&mut self, left: Value<'p>, right: Value<'p>) -> Result<bool, Trap> {
-        if left.is_nullish() || right.is_nullish() {
-            return Ok(left.is_nullish() && right.is_nullish());
-        }
-        if !left.is_primitive() && !right.is_primitive() {
-            return Ok(strict_equal(&left, &right));
-        }
-        let left = self.to_primitive_value(&left, Preferred::Either)?;
-        let right = self.to_primitive_value(&right, Preferred::Either)?;
-        match (left, right) {
-            (Value::Symbol(_) | Value::Undefined | Value::Null, _)
-            | (_, Value::Symbol(_) | Value::Undefined | Value::Null) => {
-                Ok(strict_equal(&left, &right))
-            }
-            _ => Ok(self.order(left, right)? == Some(Ordering::Equal)),
-        }
-    }
-
-    /// Compares two primitives as `<` does. Returns `None` if one is not a number.
-    fn order(&mut self, left: Value<'p>, right: Value<'p>) -> Result<Option<Ordering>, Trap> {
-        Ok(match (left, right) {
-            (Value::Text(left), Value::Text(right)) => {
-                self.spend_on_units(left.len().min(right.len()))?;
-                Some(left.cmp(right))
-            }
-            (Value::BigInt(left), Value::BigInt(right)) => {
-                self.spend(left.bits().min(right.bits()) / 512)?;
-                Some(left.cmp(right))
-            }
-            (Value::BigInt(left), Value::Text(right)) => self
-                .text_to_bigint(right)?
-                .map(|right| (**left).cmp(&right)),
-            (Value::BigInt(left), right) => bigints::compare(left, self.to_number(&right)?),
-            (left, Value::BigInt(_)) => self.order(right, left)?.map(Ordering::reverse),
-            _ => self.to_number(&left)?.partial_cmp(&self.to_number(&right)?),
-        })
-    }
 }

@@ -1,12 +1,13 @@
 //! Executes the stack instructions whose meaning depends on the object model.
 
-use super::lookup::key_of;
+use super::lookup::Reader;
+use super::search::find;
 use super::{Completion, Machine};
 use crate::bytecode::Instruction;
 use crate::data::ErrorKind;
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
-use crate::image::{Class, Intrinsic, Key, Node, Slot, Table};
+use crate::image::{Class, Intrinsic, Key, KeyRef, Node, Slot, Table};
 use crate::machine::calls::Flow;
 
 impl<'p> Machine<'p> {
@@ -95,51 +96,50 @@ impl<'p> Machine<'p> {
         Ok(Some(value))
     }
 
-    /// Executes `target.key = value`, whose first operand had stack position `to`.
-    #[inline(never)]
-    pub(in crate::machine) fn set_property_step(
+    /// The shortcut of `stack_step`, which pushes and pops nothing. `top` is the first free stack position.
+    #[inline(always)]
+    pub(super) fn stack_shortcut(
         &mut self,
-        to: usize,
-        target: usize,
-        key: u32,
-        value: usize,
+        instruction: &Instruction,
+        top: usize,
     ) -> Result<(), Trap> {
-        let (code, target, value) = (
-            self.code,
-            self.stack[target].by_words(),
-            self.stack[value].by_words(),
-        );
-        // The position of a setter's frame affects the memory that the stack is charged.
-        self.stack.set_known_top(to);
-        let key = &code.links.property_keys[key as usize];
-        match target {
-            Value::Node(object)
-                if let Some(key) = key.borrowed()
-                    && self.try_assign(object, key, value)? => {}
-            _ => self.write_member(&target, key, value)?,
-        }
-        self.stack[to] = value;
-        Ok(())
-    }
-
-    /// Like `set_property_step`, for `target[key] = value`.
-    #[inline(never)]
-    pub(in crate::machine) fn set_element_step(
-        &mut self,
-        to: usize,
-        operands: [usize; 3],
-    ) -> Result<(), Trap> {
-        let [target, key, value] = operands.map(|at| self.stack[at].by_words());
-        self.stack.set_known_top(to);
-        match (target, key_of(key)) {
-            (Value::Node(object), Some(key))
-                if !key.is_private() && self.try_assign(object, key, value)? => {}
+        use Instruction::*;
+        match *instruction {
+            Receiver => (self.stack[top], self.stack[top + 1]) = self.state.take_receiver(),
+            ClearSlot(slot) => self.set_slot(slot, Value::Uninitialised),
+            SetSlotChecked { slot, .. } if !matches!(self.slot(slot), Value::Uninitialised) => {
+                self.set_slot(slot, self.stack[top - 1]);
+            }
+            DuplicatePair => {
+                self.stack[top] = self.stack[top - 2];
+                self.stack[top + 1] = self.stack[top - 1];
+            }
+            RequireObject if !self.stack[top - 1].is_nullish() => {}
+            ToNumber if self.stack[top - 1].as_number().is_some() => {}
+            Negate if let Some(number) = self.stack[top - 1].as_number() => {
+                self.stack[top - 1] = Value::number(-number);
+            }
+            In if let Some(has) = self.try_has(self.stack[top - 1], self.stack[top - 2]) => {
+                self.stack[top - 2] = Value::boolean(has);
+            }
+            FinishConstruct
+                if let Some(object) = self.stack[top - 1]
+                    .as_node()
+                    .or(self.stack[top - 2].as_node()) =>
+            {
+                self.stack[top - 2] = Value::Node(object);
+            }
+            PopHandler => self.pop_handler(),
+            NewArray(0) => self.empty_array_step(top)?,
+            ObjectLiteral(template) => self.object_literal_step(template, top)?,
+            ClearCell(slot) => self.make_cell(slot, Value::Uninitialised)?,
+            RenewCell(slot) => self.renew_cell(slot)?,
+            InitCell(slot) => self.init_cell(slot, self.stack[top - 1])?,
             _ => {
-                let key = self.member_key(&target, &key)?;
-                self.write_member(&target, &key, value)?;
+                self.stack.set_known_top(top);
+                self.stack_step(*instruction)?;
             }
         }
-        self.stack[to] = value;
         Ok(())
     }
 
@@ -183,6 +183,30 @@ impl<'p> Machine<'p> {
             self.copy_data_properties(object, &source, &excluded)?;
         }
         Ok(object)
+    }
+
+    /// Replaces the values of an object literal, which end at stack position `top`, with the object.
+    #[inline(never)]
+    fn object_literal_step(&mut self, template: u32, top: usize) -> Result<(), Trap> {
+        let (keys, names) = (
+            &self.code.templates[template as usize],
+            &self.code.links.property_keys,
+        );
+        let from = top - keys.len();
+        let pairs = keys.iter().zip(self.stack.values(from, keys.len()));
+        let properties = Table::of_distinct(
+            pairs.map(|(key, value)| (names[*key as usize].to_slot(), Slot::from_inline(*value))),
+        );
+        let object = self.allocate_inline((0, keys.len()), || Node::object(properties))?;
+        self.stack[from] = Value::Node(object);
+        Ok(())
+    }
+
+    #[inline(never)]
+    fn empty_array_step(&mut self, to: usize) -> Result<(), Trap> {
+        let array = || Node::new(Class::Array, Some(Intrinsic::ArrayPrototype.id()));
+        self.stack[to] = Value::Node(self.allocate_inline((0, 0), array)?);
+        Ok(())
     }
 
     /// Adds to the object or array below the operands, and returns it.
@@ -241,5 +265,33 @@ impl<'p> Machine<'p> {
             return Err(self.error(ErrorKind::ReferenceError, format!("{name} is not defined")));
         }
         Ok(value)
+    }
+}
+
+/// The shortcuts of `read_module` and `read_global`.
+impl<'p> Reader<'_, 'p> {
+    /// Reads a module variable.
+    #[inline(always)]
+    pub(in crate::machine) fn module(self, index: u32) -> Option<Value<'p>> {
+        self.variable(
+            self.nodes
+                .base()
+                .variables
+                .get(index as usize)?
+                .reference()?,
+        )
+    }
+
+    /// Reads a global that is not `undefined`, which may also mean that it does not exist.
+    #[inline(always)]
+    pub(in crate::machine) fn global(self, key: &Key) -> Option<Value<'p>> {
+        match find(
+            self.nodes,
+            Intrinsic::GlobalObject.id(),
+            KeyRef::name(key.slot().as_text()?),
+        )? {
+            (entry, 0) => self.data(entry).filter(|value| !value.is_undefined()),
+            _ => None,
+        }
     }
 }

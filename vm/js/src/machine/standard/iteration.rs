@@ -1,6 +1,7 @@
 //! The iterator protocol. A *cursor* holds the state of one loop or destructuring, and is stored like any other node.
 
 use super::{Completion, Machine};
+use crate::bytecode::steps::Target;
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
 use crate::image::layout::cursor;
@@ -108,6 +109,50 @@ impl<'p> Machine<'p> {
         (index < u64::from(self.node(array).word))
             .then(|| self.get(array, index))
             .transpose()
+    }
+
+    /// The shortcut of `next_element`. Advances a cursor over an array, unless it is at a hole or the end.
+    #[inline(always)]
+    fn try_next_element(&mut self, cursor: Value<'p>) -> Option<Value<'p>> {
+        let id = cursor.as_node()?;
+        let node = self.heap.nodes.get(id);
+        if node.word != cursor::OF_ARRAY || node.has(Flags::DONE) {
+            return None;
+        }
+        let array = self
+            .heap
+            .nodes
+            .get_inline(node.slot(cursor::SOURCE).as_node()?);
+        let position = node.slot(cursor::NEXT).as_number()?;
+        let index = Some(position as u32)
+            .filter(|index| array.class == Class::Array && *index < array.word)?;
+        let value = self.reader().value(array.slots.get(index as usize)?)?;
+        if let Some(Slot::Number(next)) = self.node_mut(id).slots.get_mut(cursor::NEXT) {
+            *next = position + 1.0;
+        }
+        Some(value)
+    }
+
+    /// Stores the next value of the cursor in a slot at stack position `to`. Jumps if its presence equals `when`.
+    #[inline(never)]
+    pub(super) fn iterate_step(
+        &mut self,
+        to: usize,
+        slot: u16,
+        when: bool,
+        target: Target,
+    ) -> Result<(), Trap> {
+        let has_value = if let Some(value) = self.try_next_element(self.slot(slot)) {
+            self.stack[to] = value;
+            true
+        } else {
+            self.set_frame_top();
+            self.iterate_into(to, slot)?
+        };
+        if has_value == when {
+            self.jump(target)?;
+        }
+        Ok(())
     }
 
     /// Returns the next key that has not been deleted since the loop began.

@@ -1,9 +1,12 @@
-//! Reads properties and variables when that runs no script code.
+//! Reads properties: `[[Get]]` and `HasProperty`, and their shortcuts for reads that run no script code.
 //!
-//! These are shortcuts of the internal methods in `properties`, with the same results and the same charges. Each returns
-//! `None`, and changes nothing, if the general method is needed.
+//! A shortcut has the results and the charges of the general method. It returns `None`, and changes nothing, if that
+//! method is needed.
 
-use super::Machine;
+use super::properties::Own;
+use super::{Completion, Machine};
+use crate::bytecode::Code;
+use crate::error::Trap;
 use super::search::{LENGTH, find};
 use crate::data::value::{NodeId, Value};
 use crate::image::layout::symbol;
@@ -127,6 +130,24 @@ impl<'p> Reader<'_, 'p> {
         paid(meter, self.peek(target, key)?)
     }
 
+    /// Reads a chain of properties.
+    #[inline(always)]
+    pub(in crate::machine) fn path(
+        self,
+        meter: &mut Meter,
+        mut value: Value<'p>,
+        code: &Code,
+        path: &[u32],
+    ) -> Option<Value<'p>> {
+        let mut cost = 0u32;
+        for key in path {
+            let steps;
+            (value, steps) = self.peek(value, &code.links.property_keys[*key as usize])?;
+            cost = cost.saturating_add(steps);
+        }
+        paid(meter, (value, cost))
+    }
+
     /// Reads `object[key]`.
     #[inline(always)]
     pub(in crate::machine) fn element(
@@ -204,14 +225,62 @@ pub(super) fn key_of(key: Value<'_>) -> Option<KeyRef<'_>> {
 impl<'p> Machine<'p> {
     #[inline(always)]
     pub(super) fn reader(&self) -> Reader<'_, 'p> {
+        debug_assert!(self.takes_shortcuts(), "a shortcut ignores the switch");
         Reader {
             nodes: &self.heap.nodes,
             memory: self.memory,
         }
     }
 
+    /// `Get`
+    #[inline]
+    pub fn get(&mut self, object: NodeId, key: impl Into<Key>) -> Completion<'p> {
+        self.get_by(object, &key.into())
+    }
+
+    /// Like `get`, without copying the key.
+    #[inline]
+    pub fn get_by(&mut self, object: NodeId, key: &Key) -> Completion<'p> {
+        self.get_for(object, key, Value::Node(object))
+    }
+
+    /// `[[Get]]`
+    pub fn get_for(
+        &mut self,
+        mut object: NodeId,
+        key: &Key,
+        receiver: Value<'p>,
+    ) -> Completion<'p> {
+        if let Some(value) = self.try_get(object, key) {
+            return Ok(value);
+        }
+        loop {
+            let node = self.node(object);
+            let prototype = node.prototype;
+            if node.class == Class::Proxy {
+                return self.through_proxy(|machine| machine.proxy_get(object, key, receiver));
+            }
+            object = match (self.own(object, key)?, prototype) {
+                (Own::Data(value, _), _) => return Ok(value),
+                (Own::Accessor(id, _), _) => {
+                    return match self.field(id, 0) {
+                        Value::Undefined => Ok(Value::Undefined),
+                        getter => self.call_with_receiver(&getter, &receiver, &[]),
+                    };
+                }
+                (Own::Absent, Some(prototype)) => prototype,
+                _ => return Ok(Value::Undefined),
+            };
+            self.spend(1)?;
+        }
+    }
+
+    /// The shortcut of `get_for`.
     #[inline(always)]
-    pub(super) fn try_get(&mut self, object: NodeId, key: &Key) -> Option<Value<'p>> {
+    fn try_get(&mut self, object: NodeId, key: &Key) -> Option<Value<'p>> {
+        if !self.takes_shortcuts() {
+            return None;
+        }
         let found = self.reader().get(object, key.borrowed()?)?;
         paid(&mut self.meter, found)
     }
@@ -229,11 +298,42 @@ impl<'p> Machine<'p> {
         paid(&mut self.meter, found)
     }
 
+    /// `HasProperty`
+    pub fn has(&mut self, mut object: NodeId, key: impl Into<Key>) -> Result<bool, Trap> {
+        let key = &key.into();
+        loop {
+            if self.node(object).class == Class::Proxy {
+                return self.through_proxy(|machine| machine.proxy_has(object, key));
+            }
+            object = match (self.own(object, key)?, self.node(object).prototype) {
+                (Own::Data(..) | Own::Accessor(..), _) => return Ok(true),
+                (Own::Absent, Some(prototype)) => prototype,
+                _ => return Ok(false),
+            };
+            self.spend(1)?;
+        }
+    }
+
     /// `key in object`
+    pub(super) fn has_in(&mut self, key: &Value<'p>, object: &Value<'p>) -> Result<bool, Trap> {
+        if object.is_primitive() {
+            let (key, object) = (self.describe(key), self.describe(object));
+            return Err(self.type_error(format!("cannot use 'in' to search for {key} in {object}")));
+        }
+        let id = self.to_object(object)?;
+        match self.to_property_key(key)? {
+            key if key.is_private() => Ok(key
+                .as_symbol()
+                .is_some_and(|name| self.has_private(object, name))),
+            key => self.has(id, key),
+        }
+    }
+
+    /// The shortcut of `has_in`.
     #[inline(never)]
     pub(super) fn try_has(&mut self, object: Value<'p>, key: Value<'p>) -> Option<bool> {
         let key = key_of(key).filter(|key| !key.is_private())?;
-        let (entry, steps) = find(&self.heap.nodes, object.as_node()?, key)?;
+        let (entry, steps) = find(self.reader().nodes, object.as_node()?, key)?;
         // An export that is not initialised throws.
         let has = (!matches!(entry.value, Slot::Variable(_))).then_some(!entry.key.is_empty())?;
         paid(&mut self.meter, (has, steps))

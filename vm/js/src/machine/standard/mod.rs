@@ -9,13 +9,14 @@ mod assignment;
 mod bigints;
 mod bugs;
 mod calls;
+pub(super) mod comparison;
 mod conversion;
 mod coroutines;
 mod data;
 mod deployment;
 mod errors;
-pub(super) mod fast;
 mod functions;
+mod instances;
 mod instructions;
 mod iteration;
 mod lookup;
@@ -27,7 +28,6 @@ mod proxies;
 mod reviving;
 mod run;
 mod search;
-mod shortcuts;
 mod tagging;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -251,6 +251,12 @@ impl<'p> Machine<'p> {
     ) -> Result<NodeId, Trap> {
         self.charge(node_bytes(slots, properties))?;
         Ok(self.heap.nodes.add_with(node, false))
+    }
+
+    /// Creates a variable that closures share.
+    pub(in crate::machine) fn new_variable(&mut self, value: Value<'p>) -> Result<NodeId, Trap> {
+        let slots = vec![Slot::from_inline(value)];
+        self.allocate_inline((1, 0), || Node::internal(Class::Variable, slots))
     }
 
     /// Separates a thrown value, which the caller handles, from a fatal error, which it must propagate.

@@ -225,44 +225,6 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// `InstanceofOperator`
-    pub fn instance_of(&mut self, value: &Value<'p>, class: &Value<'p>) -> Result<bool, Trap> {
-        self.require_node(class, "the right operand of `instanceof`")?;
-        match self.method(class, Intrinsic::SymbolHasInstance)? {
-            Some(method) if method.as_node() != Some(Intrinsic::FunctionHasInstance.id()) => Ok(
-                is_truthy(&self.call_with_receiver(&method, class, &[*value])?),
-            ),
-            Some(_) => self.ordinary_has_instance(value, class),
-            None => self
-                .require_function(class)
-                .and_then(|()| self.ordinary_has_instance(value, class)),
-        }
-    }
-
-    /// `OrdinaryHasInstance`
-    pub fn ordinary_has_instance(
-        &mut self,
-        value: &Value<'p>,
-        class: &Value<'p>,
-    ) -> Result<bool, Trap> {
-        if let Some(bound) = self.node_of(class, Class::Bound) {
-            return self.nested(|machine| machine.instance_of(value, &machine.field(bound, 0)));
-        }
-        let (true, Some(mut object)) = (class.is_function(), value.as_node()) else {
-            return Ok(false);
-        };
-        let prototype = self.read_member(class, &NAMES.prototype)?;
-        let prototype = self.require_node(&prototype, "the `prototype` of a class")?;
-        while let Some(ancestor) = self.prototype(object)? {
-            if ancestor == prototype {
-                return Ok(true);
-            }
-            self.spend(1)?;
-            object = ancestor;
-        }
-        Ok(false)
-    }
-
     /// Returns whether an object has an enumerable own property.
     pub fn is_enumerable(&mut self, object: NodeId, key: &Key) -> Result<bool, Trap> {
         Ok(self

@@ -1,6 +1,6 @@
-//! The internal methods of objects: reading, writing, defining, deleting and listing properties.
+//! The internal methods of objects: describing, defining, deleting and listing properties.
 
-use super::{Completion, Machine};
+use super::Machine;
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
 use crate::image::{Attributes, Class, Flags, Intrinsic, Key, Node, Slot};
@@ -192,164 +192,6 @@ impl<'p> Machine<'p> {
         })
     }
 
-    /// `Get`
-    #[inline]
-    pub fn get(&mut self, object: NodeId, key: impl Into<Key>) -> Completion<'p> {
-        self.get_by(object, &key.into())
-    }
-
-    /// Like `get`, without copying the key.
-    #[inline]
-    pub fn get_by(&mut self, object: NodeId, key: &Key) -> Completion<'p> {
-        self.get_for(object, key, Value::Node(object))
-    }
-
-    /// `[[Get]]`
-    pub fn get_for(
-        &mut self,
-        mut object: NodeId,
-        key: &Key,
-        receiver: Value<'p>,
-    ) -> Completion<'p> {
-        if let Some(value) = self.try_get(object, key) {
-            return Ok(value);
-        }
-        loop {
-            let node = self.node(object);
-            let prototype = node.prototype;
-            if node.class == Class::Proxy {
-                return self.through_proxy(|machine| machine.proxy_get(object, key, receiver));
-            }
-            object = match (self.own(object, key)?, prototype) {
-                (Own::Data(value, _), _) => return Ok(value),
-                (Own::Accessor(id, _), _) => {
-                    return match self.field(id, 0) {
-                        Value::Undefined => Ok(Value::Undefined),
-                        getter => self.call_with_receiver(&getter, &receiver, &[]),
-                    };
-                }
-                (Own::Absent, Some(prototype)) => prototype,
-                _ => return Ok(Value::Undefined),
-            };
-            self.spend(1)?;
-        }
-    }
-
-    /// `HasProperty`
-    pub fn has(&mut self, mut object: NodeId, key: impl Into<Key>) -> Result<bool, Trap> {
-        let key = &key.into();
-        loop {
-            if self.node(object).class == Class::Proxy {
-                return self.through_proxy(|machine| machine.proxy_has(object, key));
-            }
-            object = match (self.own(object, key)?, self.node(object).prototype) {
-                (Own::Data(..) | Own::Accessor(..), _) => return Ok(true),
-                (Own::Absent, Some(prototype)) => prototype,
-                _ => return Ok(false),
-            };
-            self.spend(1)?;
-        }
-    }
-
-    /// `Set`, which throws if the property cannot be written.
-    pub fn set(
-        &mut self,
-        object: NodeId,
-        key: impl Into<Key>,
-        value: Value<'p>,
-    ) -> Result<(), Trap> {
-        self.set_by(object, &key.into(), value)
-    }
-
-    /// Like `set`, without copying the key.
-    pub fn set_by(&mut self, object: NodeId, key: &Key, value: Value<'p>) -> Result<(), Trap> {
-        match self.try_set(object, key, value, Value::Node(object))? {
-            true => Ok(()),
-            false => Err(self.cannot_modify(object, "set", key)),
-        }
-    }
-
-    /// `[[Set]]`
-    pub fn try_set(
-        &mut self,
-        object: NodeId,
-        key: &Key,
-        value: Value<'p>,
-        receiver: Value<'p>,
-    ) -> Result<bool, Trap> {
-        if receiver.as_node() == Some(object)
-            && let Some(key) = key.borrowed()
-            && self.try_assign(object, key, value)?
-        {
-            return Ok(true);
-        }
-        let mut holder = object;
-        loop {
-            let node = self.node(holder);
-            let (prototype, is_receiver) = (node.prototype, receiver.as_node() == Some(holder));
-            if node.class == Class::Proxy {
-                return self
-                    .through_proxy(|machine| machine.proxy_set(holder, key, value, receiver));
-            }
-            if node.class == Class::TypedArray && is_receiver && self.typed_own(node, key).is_some()
-            {
-                return self.set_typed(holder, key, value).map(|()| true);
-            }
-            holder = match (self.own(holder, key)?, prototype) {
-                (Own::Data(_, attributes), _) if !attributes.has(Attributes::WRITABLE) => {
-                    return Ok(false);
-                }
-                (Own::Data(..), _) if is_receiver && self.overwrite(holder, key, value) => {
-                    return Ok(true);
-                }
-                (Own::Accessor(id, _), _) => {
-                    return match self.field(id, 1) {
-                        Value::Undefined => Ok(false),
-                        setter => self
-                            .call_with_receiver(&setter, &receiver, &[value])
-                            .map(|_| true),
-                    };
-                }
-                (Own::OutOfBounds, _) => return Ok(true),
-                (Own::Absent, Some(prototype)) => prototype,
-                _ => return self.set_on_receiver(receiver, key, value),
-            };
-            self.spend(1)?;
-        }
-    }
-
-    /// Replaces the value of an existing writable property. Returns false if it needs the general path.
-    fn overwrite(&mut self, object: NodeId, key: &Key, value: Value<'p>) -> bool {
-        let node = self.node_mut(object);
-        let slot = match key.as_index() {
-            Some(index) if node.class == Class::Array && !node.has(Flags::SPARSE) => {
-                node.slots.get_mut(index as usize)
-            }
-            _ => node.properties.value_mut(key.slot()),
-        };
-        slot.map(|slot| *slot = Slot::from(value)).is_some()
-    }
-
-    fn set_on_receiver(
-        &mut self,
-        receiver: Value<'p>,
-        key: &Key,
-        value: Value<'p>,
-    ) -> Result<bool, Trap> {
-        let Some(receiver) = receiver.as_node() else {
-            return Ok(false);
-        };
-        let descriptor = match self.own_descriptor(receiver, key)? {
-            None => Descriptor::data(value, Attributes::ALL),
-            Some(current) if current.writable == Some(true) => Descriptor {
-                value: Some(value),
-                ..Descriptor::default()
-            },
-            Some(_) => return Ok(false),
-        };
-        self.try_define(receiver, key, descriptor)
-    }
-
     /// `DefinePropertyOrThrow`
     pub fn define(
         &mut self,
@@ -372,7 +214,8 @@ impl<'p> Machine<'p> {
         value: Value<'p>,
     ) -> Result<(), Trap> {
         let (key, node) = (key.into(), self.node(object));
-        if is_ordinary(node)
+        if self.takes_shortcuts()
+            && is_ordinary(node)
             && !node.has(Flags::NOT_EXTENSIBLE)
             && node.properties.get(key.slot()).is_none()
         {

@@ -8,8 +8,7 @@ use crate::bytecode::steps::{Register, Step, Steps};
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
 use crate::image::Class;
-use crate::machine::frames::{Captured, Frame};
-use crate::machine::stack::WINDOW;
+use crate::machine::frames::Frame;
 
 impl<'p> Machine<'p> {
     /// Runs from `call` until the number of frames is back at `floor`. If `waiting` is set, the caller's frame has not
@@ -72,13 +71,17 @@ impl<'p> Machine<'p> {
         use Step::*;
         let r = |register: Register| base + usize::from(register);
         match *step {
+            Call { at, arguments, .. } if !self.takes_shortcuts() => {
+                self.set_frame_top();
+                self.start_call(r(at), arguments.into(), Value::Undefined).map(drop)
+            }
             Call { at, arguments, counted } => self.call_step(r(at), arguments.into(), counted),
-            CallWithReceiver { at, arguments } => self.receiver_call_step(r(at), arguments.into()),
-            CallMethod { at, arguments, key } if self.has_shortcuts() => self.method_call_step(r(at), arguments.into(), key),
+            CallWithReceiver { at, arguments } if self.takes_shortcuts() => self.receiver_call_step(r(at), arguments.into()),
+            CallMethod { at, arguments, key } if self.takes_shortcuts() => self.method_call_step(r(at), arguments.into(), key),
             SetProperty { to, object, value, key } => self.set_property_step(r(to), r(object), key, r(value)),
             SetElement { to, object, key, value } => self.set_element_step(r(to), [r(object), r(key), r(value)]),
-            IterateNext { when, to, slot, target } if self.has_shortcuts() => self.iterate_step(r(to), slot, when, target),
-            Stack { ref instruction, height } if self.has_shortcuts() =>
+            IterateNext { when, to, slot, target } if self.takes_shortcuts() => self.iterate_step(r(to), slot, when, target),
+            Stack { ref instruction, height } if self.takes_shortcuts() =>
                 self.stack_shortcut(instruction, r(self.frame.code.slots) + usize::from(height)),
             _ => {
                 self.set_frame_top();
@@ -87,96 +90,11 @@ impl<'p> Machine<'p> {
         }
     }
 
-    /// A function without a fast path takes no shortcuts either, which lets tests compare them with the general steps.
-    #[inline(always)]
-    fn has_shortcuts(&self) -> bool {
-        self.frame.code.registers as usize <= WINDOW
-    }
-
     /// Returns the code of a script function.
     #[inline(always)]
-    pub(super) fn steps_of(&self, id: NodeId) -> Option<&'p Steps> {
+    pub(in crate::machine) fn steps_of(&self, id: NodeId) -> Option<&'p Steps> {
         let (node, code) = (self.heap.nodes.get_inline(id), self.code);
         (node.class == Class::Closure).then(|| code.links.steps.get(node.word as usize))?
     }
 
-    /// Makes the closure at stack position `at` the current call. Its caller is at instruction offset `counted`.
-    #[inline(always)]
-    fn enter(
-        &mut self,
-        (steps, id): (&'p Steps, NodeId),
-        at: usize,
-        arguments: usize,
-        counted: u32,
-    ) -> Result<(), Trap> {
-        let call = self.prepare((steps, Captured::Node(id)), at, arguments, counted)?;
-        self.frames.push(self.suspended(counted));
-        self.switch_to(&call);
-        Ok(())
-    }
-
-    /// Calls `function arguments…` at stack position `at`.
-    #[inline(always)]
-    fn call_step(&mut self, at: usize, arguments: usize, counted: u32) -> Result<(), Trap> {
-        if let Value::Node(id) = self.stack[at]
-            && let Some(steps) = self.steps_of(id)
-        {
-            return self.enter((steps, id), at, arguments, counted);
-        }
-        self.set_frame_top();
-        self.other_call_step(at, arguments, Value::Undefined)
-    }
-
-    /// Like `call_step`, for any function but a closure.
-    #[inline(always)]
-    fn other_call_step(
-        &mut self,
-        at: usize,
-        arguments: usize,
-        receiver: Value<'p>,
-    ) -> Result<(), Trap> {
-        match self.stack[at].as_node() {
-            Some(id) if self.try_call_native((id, receiver), at, (at + 1, arguments))? => Ok(()),
-            _ => self.start_call(at, arguments, receiver).map(drop),
-        }
-    }
-
-    /// Calls `receiver function arguments…` at stack position `at`.
-    #[inline(never)]
-    fn receiver_call_step(&mut self, at: usize, arguments: usize) -> Result<(), Trap> {
-        let receiver = self.stack[at].by_words();
-        // The position of a callback's frame affects the memory that the stack is charged.
-        self.stack.set_known_top(at + 1 + arguments);
-        if let Value::Node(id) = self.stack[at + 1] {
-            if let Some(steps) = self.steps_of(id) {
-                self.stack.shift_down(at, 1 + arguments);
-                self.pass_receiver(steps, receiver, Value::Undefined);
-                return self.enter((steps, id), at, arguments, self.frame.counted());
-            }
-            if self.try_call_native((id, receiver), at, (at + 2, arguments))? {
-                return Ok(());
-            }
-        }
-        self.call_with_receiver_at(at, arguments).map(drop)
-    }
-
-    /// Calls a method of `receiver arguments…` at stack position `at`.
-    #[inline(never)]
-    fn method_call_step(&mut self, at: usize, arguments: usize, key: u32) -> Result<(), Trap> {
-        let (receiver, meter) = (self.stack[at].by_words(), self.meter);
-        self.set_frame_top();
-        let id = match self.try_property(receiver, key) {
-            Some(Value::Node(id)) if id.is_marked() => id,
-            _ => {
-                self.meter = meter;
-                return self.call_method(key, at, arguments).map(drop);
-            }
-        };
-        self.stack[at] = Value::Node(id);
-        let Some(steps) = self.steps_of(id) else {
-            return self.other_call_step(at, arguments, receiver);
-        };
-        self.pass_receiver(steps, receiver, Value::Undefined);
-        self.enter((steps, id), at, arguments, self.frame.counted())
-    }
 }

@@ -1,18 +1,87 @@
-//! The parts of the interpreter's fast path that only standard programs use. Each returns `None`, and changes
-//! nothing, if its step needs the slow path.
+//! Comparisons and `typeof`, and the shortcuts of comparisons, which return `None` if the general method is needed.
 
+use std::cmp::Ordering;
 use std::sync::LazyLock;
 
 use super::lookup::{FREE_UNITS, Reader, paid};
-use super::search::{CHAIN_MAX, find};
-use crate::bytecode::Code;
+use super::{Machine, bigints};
 use crate::bytecode::steps::Comparison;
+use crate::bytecode::{Code, Instruction};
 use crate::data::Data;
-use crate::data::value::{NodeId, Value};
-use crate::image::{Class, Intrinsic, Key, KeyRef, NAMES};
-use crate::machine::calls::NATIVE_INSTRUCTIONS;
+use crate::data::value::{Value, strict_equal};
+use crate::error::Trap;
+use crate::machine::Preferred;
 use crate::machine::meter::Meter;
 use crate::text::Text;
+
+impl<'p> Machine<'p> {
+    /// Applies an equality or relational operator, or `in`.
+    pub(in crate::machine) fn standard_comparison(
+        &mut self,
+        operator: Instruction,
+        left: &Value<'p>,
+        right: &Value<'p>,
+    ) -> Result<bool, Trap> {
+        use Instruction::*;
+        match operator {
+            StrictEqual | StrictNotEqual => {
+                Ok(self.strict_equal_counted(left, right)? == (operator == StrictEqual))
+            }
+            Equal | NotEqual => Ok(self.loosely_equal(*left, *right)? == (operator == Equal)),
+            In => self.has_in(left, right),
+            _ => {
+                let left = self.to_primitive_value(left, Preferred::Number)?;
+                let right = self.to_primitive_value(right, Preferred::Number)?;
+                Ok(self
+                    .order(left, right)?
+                    .is_some_and(|order| match operator {
+                        Less => order.is_lt(),
+                        LessOrEqual => order.is_le(),
+                        Greater => order.is_gt(),
+                        _ => order.is_ge(),
+                    }))
+            }
+        }
+    }
+
+    fn loosely_equal(&mut self, left: Value<'p>, right: Value<'p>) -> Result<bool, Trap> {
+        if left.is_nullish() || right.is_nullish() {
+            return Ok(left.is_nullish() && right.is_nullish());
+        }
+        if !left.is_primitive() && !right.is_primitive() {
+            return Ok(strict_equal(&left, &right));
+        }
+        let left = self.to_primitive_value(&left, Preferred::Either)?;
+        let right = self.to_primitive_value(&right, Preferred::Either)?;
+        match (left, right) {
+            (Value::Symbol(_) | Value::Undefined | Value::Null, _)
+            | (_, Value::Symbol(_) | Value::Undefined | Value::Null) => {
+                Ok(strict_equal(&left, &right))
+            }
+            _ => Ok(self.order(left, right)? == Some(Ordering::Equal)),
+        }
+    }
+
+    /// Compares two primitives as `<` does. Returns `None` if one is not a number.
+    fn order(&mut self, left: Value<'p>, right: Value<'p>) -> Result<Option<Ordering>, Trap> {
+        Ok(match (left, right) {
+            (Value::Text(left), Value::Text(right)) => {
+                self.spend_on_units(left.len().min(right.len()))?;
+                Some(left.cmp(right))
+            }
+            (Value::BigInt(left), Value::BigInt(right)) => {
+                self.spend(left.bits().min(right.bits()) / 512)?;
+                Some(left.cmp(right))
+            }
+            (Value::BigInt(left), Value::Text(right)) => self
+                .text_to_bigint(right)?
+                .map(|right| (**left).cmp(&right)),
+            (Value::BigInt(left), right) => bigints::compare(left, self.to_number(&right)?),
+            (left, Value::BigInt(_)) => self.order(right, left)?.map(Ordering::reverse),
+            _ => self.to_number(&left)?.partial_cmp(&self.to_number(&right)?),
+        })
+    }
+}
 
 /// Returns the result of `typeof`.
 #[inline(never)]
@@ -128,24 +197,6 @@ pub(in crate::machine) fn is_constant(
 }
 
 impl<'p> Reader<'_, 'p> {
-    /// Reads a chain of properties.
-    #[inline(always)]
-    pub(in crate::machine) fn path(
-        self,
-        meter: &mut Meter,
-        mut value: Value<'p>,
-        code: &Code,
-        path: &[u32],
-    ) -> Option<Value<'p>> {
-        let mut cost = 0u32;
-        for key in path {
-            let steps;
-            (value, steps) = self.peek(value, &code.links.property_keys[*key as usize])?;
-            cost = cost.saturating_add(steps);
-        }
-        paid(meter, (value, cost))
-    }
-
     /// Compares a property with a constant by `===`.
     #[inline(never)]
     pub(in crate::machine) fn property_is(
@@ -159,66 +210,4 @@ impl<'p> Reader<'_, 'p> {
         paid(meter, (is_constant(value, code, constant)?, steps))
     }
 
-    /// Reads a global that is not `undefined`, which may also mean that it does not exist.
-    #[inline(always)]
-    pub(in crate::machine) fn global(self, key: &Key) -> Option<Value<'p>> {
-        match find(
-            self.nodes,
-            Intrinsic::GlobalObject.id(),
-            KeyRef::name(key.slot().as_text()?),
-        )? {
-            (entry, 0) => self.data(entry).filter(|value| !value.is_undefined()),
-            _ => None,
-        }
-    }
-
-    /// Reads a module variable.
-    #[inline(always)]
-    pub(in crate::machine) fn module(self, index: u32) -> Option<Value<'p>> {
-        self.variable(
-            self.nodes
-                .base()
-                .variables
-                .get(index as usize)?
-                .reference()?,
-        )
-    }
-
-    /// `value instanceof class`, for a function that has the default `Symbol.hasInstance`.
-    #[inline(never)]
-    pub(in crate::machine) fn instance_of(
-        self,
-        meter: &mut Meter,
-        value: Value<'p>,
-        class: Option<NodeId>,
-    ) -> Option<bool> {
-        let class = class
-            .filter(|id| id.is_marked() && self.nodes.get_inline(*id).class != Class::Bound)?;
-        let (method, mut cost) = find(
-            self.nodes,
-            class,
-            KeyRef::Symbol(Intrinsic::SymbolHasInstance.id()),
-        )?;
-        if self.data(method)?.as_node()? != Intrinsic::FunctionHasInstance.id() {
-            return None;
-        }
-        let mut is_instance = false;
-        if let Value::Node(mut object) = value {
-            let (prototype, steps) = find(self.nodes, class, NAMES.prototype.borrowed()?)?;
-            let prototype = self.data(prototype)?.as_node()?;
-            cost += steps;
-            is_instance = loop {
-                let node = self.nodes.get_inline(object);
-                object = match node.prototype {
-                    _ if node.class == Class::Proxy || cost > CHAIN_MAX => return None,
-                    Some(ancestor) if ancestor != prototype => ancestor,
-                    ancestor => break ancestor.is_some(),
-                };
-                cost += 1;
-            };
-        }
-        meter
-            .try_add(NATIVE_INSTRUCTIONS as u32 + cost)
-            .then_some(is_instance)
-    }
 }

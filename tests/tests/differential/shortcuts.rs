@@ -1,0 +1,108 @@
+//! Runs random programs with and without the interpreter's shortcuts, and compares results, costs and stored heaps.
+//!
+//! Each program also runs under a low instruction limit, which must end it at the same point.
+
+use vm::{BuildLimits, Limits, Program, Source};
+
+use crate::async_programs::{DIVERGED, run_worker, workers};
+use crate::engines::{self, Outcome, PRELUDE, limits};
+use crate::generate::{self, Node, Random};
+use crate::{BATCH, batches, setting};
+
+/// The default time budget of each test.
+const SECONDS: u64 = 2;
+
+/// Calls `compare` with batches of programs and their first seed. It returns how many of them have run to their end.
+fn for_batches(generate: fn(u64) -> Node, compare: impl Fn(&[String], u64) -> usize) {
+    let first = setting("TROUPE_TEST_SEED").unwrap_or(1);
+    let (mut tried, mut ran) = (0, 0);
+    for seed in batches(first, SECONDS) {
+        let programs = (seed..seed + BATCH).map(|seed| generate(seed).render());
+        let texts: Vec<String> = programs.collect();
+        ran += compare(&texts, seed);
+        tried += texts.len();
+    }
+    println!("{ran} of {tried} programs from seed {first} ran with and without shortcuts");
+    assert!(ran * 10 > tried * 8, "only {ran} of {tried} programs ran");
+}
+
+/// Returns the usual limits, after a random instruction limit that most programs exceed.
+fn limits_of(seed: u64) -> [Limits; 2] {
+    let low = Limits {
+        turn_instructions: 20 + Random::new(seed).below(400) as u64,
+        ..limits()
+    };
+    [low, limits()]
+}
+
+/// Compares the workers that `compile` makes of a batch. If it rejects the batch, compares each program by itself.
+fn compare_workers(texts: &[String], first: u64, compile: fn(&[String]) -> Option<Program>) -> usize {
+    let Some(program) = compile(texts) else {
+        let single = texts.chunks(1).zip(first..).filter(|_| texts.len() > 1);
+        return single.map(|(text, seed)| compare_workers(text, seed, compile)).sum();
+    };
+    let (general, mut ran) = (program.without_shortcuts(), 0);
+    for ((at, text), seed) in texts.iter().enumerate().zip(first..) {
+        let outcomes = limits_of(seed).map(|limits| run_worker([&program, &general], at, &limits));
+        for outcome in &outcomes {
+            let has_diverged = matches!(outcome, Outcome::Shown(shown) if shown.starts_with(DIVERGED));
+            assert!(!has_diverged, "seed {seed}: {text}\n{outcome:?}");
+        }
+        ran += usize::from(matches!(outcomes[1], Outcome::Shown(_)));
+    }
+    ran
+}
+
+fn compare_restricted(texts: &[String], first: u64) -> usize {
+    let [Ok(fast), Ok(mut general)] = [(); 2].map(|()| engines::module(texts, false)) else {
+        let single = texts.chunks(1).zip(first..).filter(|_| texts.len() > 1);
+        return single.map(|(text, seed)| compare_restricted(text, seed)).sum();
+    };
+    general.code.disable_shortcuts();
+    let mut ran = 0;
+    for ((at, text), seed) in texts.iter().enumerate().zip(first..) {
+        let [_, outcome] = limits_of(seed).map(|limits| {
+            let result = engines::evaluate(&fast, at, &limits);
+            assert_eq!(result, engines::evaluate(&general, at, &limits), "seed {seed}: {text}");
+            result.0
+        });
+        ran += usize::from(matches!(outcome, Outcome::Shown(_)));
+    }
+    ran
+}
+
+/// Compiles a worker that keeps the value of an expression across a wait.
+fn expression_workers(texts: &[String]) -> Option<Program> {
+    let functions: String = texts.iter().map(|text| format!("() => ({text}),\n")).collect();
+    let text = format!(
+        "{PRELUDE}const programs = [{functions}];
+        export const Run = act(async (self, {{ config }}) => {{
+          let value;
+          const shown = run(() => value = programs[config]());
+          await sleep(1);
+          return shown + run(() => value);
+        }});"
+    );
+    let limits = BuildLimits {
+        nesting_depth: 1_000,
+        ..BuildLimits::default()
+    };
+    let compiled = compiler::compile(&Source::new("module.js", text), &limits);
+    Some(compiled.ok()?.program)
+}
+
+#[test]
+fn shortcuts_do_not_change_restricted_expressions() {
+    for_batches(generate::program, compare_restricted);
+}
+
+#[test]
+fn shortcuts_do_not_change_standard_expressions() {
+    for_batches(generate::program, |texts, seed| compare_workers(texts, seed, expression_workers));
+}
+
+#[test]
+fn shortcuts_do_not_change_async_workers() {
+    let compile = |texts: &[String]| Some(workers(texts).ok()?.program);
+    for_batches(generate::async_program, |texts, seed| compare_workers(texts, seed, compile));
+}
