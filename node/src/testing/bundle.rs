@@ -8,15 +8,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use compiler::Rejected;
-use compiler::modules::{FileFormat, LinkTarget, LinkedFile, Linker, Project, Variables};
+use compiler::modules::{Linker, Project, Variables};
 use compiler::typescript::{ErasedModule, Import, erase};
 use sandbox::testing::Script;
 use vm::Diagnostic;
 use vm::source::Span;
-use vm::{BuildLimits, Source, codes};
+use vm::{BuildLimits, Source, WorkerDefinition, codes};
 
 use super::discovery::{modules_below, plain};
 use super::language::{LANGUAGE, language_names};
+use super::packages::Packages;
 use crate::arguments::ProjectArguments;
 use crate::output;
 use crate::sources::{ScriptRoot, is_test, manifest_of};
@@ -26,8 +27,7 @@ pub(super) struct Bundle {
     /// The path of the test file.
     pub(super) entry: String,
     pub(super) modules: BTreeMap<String, Module>,
-    /// The files of the packages that the modules import, and CommonJS files, by name.
-    pub(super) packages: BTreeMap<String, LinkedFile>,
+    pub(super) packages: Packages,
     pub(super) scripts: Vec<TestScript>,
     /// Whether the scripts were found by searching the directory, because the test file imports none.
     pub(super) discovered_scripts: bool,
@@ -39,7 +39,7 @@ pub(super) struct Bundle {
 pub(super) struct Module {
     pub(super) source: Source,
     pub(super) plain: ErasedModule,
-    /// The resolved path of each import specifier.
+    /// The path of each imported module of the bundle, by its specifier.
     pub(super) links: BTreeMap<String, String>,
     /// The index in `Bundle::scripts`, if the module defines workers.
     pub(super) script: Option<usize>,
@@ -64,6 +64,20 @@ impl TestScript {
         let worker = self.script.program().worker(name);
         worker.is_some_and(|worker| worker.exported)
     }
+
+    /// Returns the worker that one of the `exports` of the script's entry file is, if any.
+    pub(super) fn worker_of(&self, export: &str, exports: &[String]) -> Option<&WorkerDefinition> {
+        let program = self.script.program();
+        let exported = |name: &str| program.worker(name).filter(|worker| worker.exported);
+        if export != "default" {
+            return exported(export);
+        }
+        // A default export is named after its file. The compiler normalizes accents, so try each Unicode form.
+        let stem = program.source().stem();
+        let spellings = vm::data::spellings(stem);
+        let mut names = [stem].into_iter().chain(spellings.iter().map(String::as_str));
+        names.find_map(exported).filter(|worker| !exports.contains(&worker.name))
+    }
 }
 
 /// The rendered errors of a test file that cannot be loaded, and the files to watch for a fix.
@@ -82,7 +96,7 @@ impl Bundle {
             bundle: Bundle {
                 entry: name_of(path),
                 modules: BTreeMap::new(),
-                packages: BTreeMap::new(),
+                packages: Packages::default(),
                 scripts: Vec::new(),
                 discovered_scripts: false,
                 variables: None,
@@ -102,20 +116,48 @@ impl Bundle {
             loading.bundle.variables = variables_of(path, project);
         }
         if loading.errors.is_empty() {
-            match packages(loading.linker) {
+            loading.bundle.link_packages(&mut loading.linker);
+            match Packages::link(loading.linker, &limits) {
                 Ok(packages) => {
                     return Ok(Bundle {
                         packages,
                         ..loading.bundle
                     });
                 }
-                Err(errors) => loading.errors = errors,
+                Err(rejected) => loading.errors.extend(rejected.rendered(output::colours())),
             }
         }
         Err(LoadError {
             files: loading.bundle.files(),
             errors: loading.errors,
         })
+    }
+
+    /// Returns whether the test's engine evaluates a module. It need not evaluate a script that exports only workers.
+    pub(super) fn evaluates(&self, module: &Module) -> bool {
+        let Some(script) = module.script else {
+            return true;
+        };
+        let exports = &module.plain.exports;
+        let is_other = |export: &String| self.scripts[script].worker_of(export, exports).is_none();
+        module.plain.has_star_export || exports.iter().any(is_other)
+    }
+
+    /// Passes the modules that the engine evaluates to the linker, with their imports of packages and of Node.js.
+    fn link_packages(&self, linker: &mut Linker<'_>) {
+        let (mut seen, mut open) = (BTreeSet::new(), vec![&self.entry]);
+        while let Some(name) = open.pop() {
+            let module = self.modules.get(name).filter(|module| self.evaluates(module));
+            let Some(module) = module.filter(|_| !name.ends_with(".json") && seen.insert(name)) else {
+                continue;
+            };
+            open.extend(module.links.values());
+            let imports = module.plain.imports.iter().filter(|import| {
+                !LANGUAGE.contains(&import.specifier.as_str()) && !module.links.contains_key(&import.specifier)
+            });
+            let imports = imports.map(|import| (import.specifier.as_str(), import.span));
+            linker.add(&linker_path(Path::new(name)), module.source.clone(), imports);
+        }
     }
 
     /// Returns all files that were read.
@@ -256,7 +298,7 @@ impl Loader<'_> {
         self.bundle.modules.insert(name, module);
     }
 
-    /// Resolves an import, queues its file, and returns the file's name.
+    /// Resolves an import. If it refers to a module of the bundle, queues that file and returns its name.
     fn link(
         &mut self,
         from: &Path,
@@ -268,14 +310,8 @@ impl Loader<'_> {
         let target = if is_relative && !specifier.ends_with(".cjs") {
             resolve(from, import)?
         } else {
-            let from = std::fs::canonicalize(from).unwrap_or_default();
-            let from = from.to_string_lossy();
-            match self
-                .linker
-                .import(from.trim_start_matches('/'), specifier, import.span)?
-            {
-                Some(LinkTarget::Own(path)) => from_here(&Path::new("/").join(path)),
-                Some(LinkTarget::Linked(name)) => return Ok(Some(name)),
+            match self.linker.own_path(&linker_path(from), specifier, import.span)? {
+                Some(path) => from_here(&Path::new("/").join(path)),
                 None => return Ok(None),
             }
         };
@@ -403,25 +439,10 @@ fn variables_of(path: &Path, project: &ProjectArguments) -> Option<Variables> {
     Some(variables)
 }
 
-/// Returns the linked files by name, with their types erased, or the rendered errors.
-fn packages(linker: Linker<'_>) -> Result<BTreeMap<String, LinkedFile>, Vec<String>> {
-    let rendered =
-        |rejected: Box<Rejected>| -> Vec<String> { rejected.rendered(output::colours()).collect() };
-    let mut packages = BTreeMap::new();
-    for mut file in linker.finish().map_err(rendered)? {
-        if file.format == FileFormat::Module && file.source.is_typescript() {
-            let erased = erase(&file.source, &BuildLimits::default()).map_err(|diagnostics| {
-                let sources = file.source.clone().into();
-                rendered(Box::new(Rejected {
-                    sources,
-                    diagnostics,
-                }))
-            })?;
-            file.source.text = erased.text;
-        }
-        packages.insert(file.source.name.clone(), file);
-    }
-    Ok(packages)
+/// Returns the path of a file from the root of the file system, by which the linker finds its packages.
+fn linker_path(path: &Path) -> String {
+    let path = std::fs::canonicalize(path).unwrap_or_default();
+    path.to_string_lossy().trim_start_matches('/').to_owned()
 }
 
 /// Makes an absolute path relative, if it is within the current directory.

@@ -16,7 +16,7 @@ use super::modules::{Modules, placeholders};
 use super::outcome::{Failure, FileOutcome, SourceLocation, Status, TestOutcome};
 use super::settings::Settings;
 use super::workers::{Shared, install};
-use super::{mock_services, recordings};
+use super::{mock_services, platform, recordings};
 use crate::output;
 
 struct DeclaredTest {
@@ -105,7 +105,7 @@ impl Engine<'_> {
         recordings::install(ctx, &self.shared, &self.bundle)?;
         self.deadline.start(self.settings.timeout);
         let main = self.main(ctx)?;
-        let read = self.read(ctx);
+        let read = self.read(ctx, &main);
         let output = self.shared.take_output();
         let done = outcome.tests.len();
         if done == 0 {
@@ -168,12 +168,6 @@ impl Engine<'_> {
 
     /// Loads the built-in modules and defines the workers as globals.
     fn main<'js>(&self, ctx: &Ctx<'js>) -> rquickjs::Result<Object<'js>> {
-        if let Some(variables) = &self.bundle.variables {
-            let variables = serde_json::json!(variables);
-            ctx.eval::<(), _>(format!(
-                "globalThis.process = {{ env: {{ NODE_ENV: 'production', ...{variables} }} }};"
-            ))?;
-        }
         let (module, promise) = Module::declare(
             ctx.clone(),
             "troupe:start",
@@ -202,10 +196,11 @@ impl Engine<'_> {
     }
 
     /// Evaluates the test file, which declares its tests.
-    fn read(&self, ctx: &Ctx<'_>) -> Result<(), Failure> {
+    fn read<'js>(&self, ctx: &Ctx<'js>, main: &Object<'js>) -> Result<(), Failure> {
         let entry = &self.bundle.entry;
         let text = self.bundle.modules[entry].plain.text.clone();
-        let evaluated = Module::declare(ctx.clone(), entry.as_str(), text)
+        let evaluated = platform::install(ctx, main, &self.bundle)
+            .and_then(|()| Module::declare(ctx.clone(), entry.as_str(), text))
             .and_then(|module| module.eval().map(|(_, promise)| promise));
         let settled = settle(ctx, evaluated, &self.deadline, &self.rejections);
         let failed = settled.map_err(|error| self.failure(ctx, error, "the file"));

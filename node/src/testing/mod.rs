@@ -16,6 +16,7 @@ mod mock_services;
 mod modules;
 mod outcome;
 mod packages;
+mod platform;
 mod recordings;
 pub mod report;
 mod runner;

@@ -12,11 +12,13 @@ use vm::WorkerDefinition;
 
 use super::bundle::Bundle;
 use super::language::{COMMANDS, LANGUAGE, language_names};
-use super::packages;
 
 /// The built-in modules. Their names cannot collide with file paths.
-const BUILT_IN: [(&str, &str); 11] = [
+const BUILT_IN: [(&str, &str); 14] = [
     ("troupe:main", include_str!("js/main.js")),
+    ("troupe:platform", include_str!("js/platform.js")),
+    ("troupe:forwarding", include_str!("js/forwarding.js")),
+    ("troupe:clone", include_str!("js/clone.js")),
     ("troupe:suite", include_str!("js/suite.js")),
     ("troupe:expect", include_str!("js/expect.js")),
     ("troupe:equality", include_str!("js/equality.js")),
@@ -57,6 +59,10 @@ impl Resolver for Modules {
         name: &str,
         _: Option<ImportAttributes<'js>>,
     ) -> Result<String> {
+        let linked = self.bundle.packages.files.get(file_of(base));
+        if let Some(target) = linked.and_then(|file| file.imports.get(name)) {
+            return Ok(target.clone());
+        }
         if name.starts_with(BUILT_IN_PREFIX) && base.starts_with(BUILT_IN_PREFIX)
             || name.ends_with(TEXT)
         {
@@ -70,16 +76,8 @@ impl Resolver for Modules {
             return Ok(name.to_owned());
         }
         let module = self.bundle.modules.get(file_of(base));
-        let package = || Some(&self.bundle.packages.get(base)?.imports);
-        let links = module.map(|module| &module.links).or_else(package);
-        let target = links.and_then(|links| links.get(name));
-        let hint = match name.starts_with("node:") {
-            true => {
-                "only workers can use the modules of Node.js; move the exports that are not workers to a file that \
-                 does not import them"
-            }
-            false => "tests support only static imports",
-        };
+        let target = module.and_then(|module| module.links.get(name));
+        let hint = "tests support only static imports";
         target
             .cloned()
             .ok_or_else(|| Error::new_resolving_message(base, name, hint))
@@ -97,13 +95,13 @@ impl Loader for Modules {
             (*text).to_owned()
         } else if name == LANGUAGE_MODULE {
             language()
-        } else if let Some(file) = self.bundle.packages.get(name) {
-            packages::module_text(ctx, &self.bundle.packages, file)?
+        } else if let Some(text) = self.text(name) {
+            text
+        } else if let Some(file) = self.bundle.packages.files.get(name) {
+            self.bundle.packages.module_text(ctx, file)?
         } else {
-            let text = self.text(name);
-            text.ok_or_else(|| {
-                Error::new_loading_message(name, "the test does not import this module")
-            })?
+            let message = "the test does not import this module";
+            return Err(Error::new_loading_message(name, message));
         };
         Module::declare(ctx.clone(), name, text)
     }
@@ -121,34 +119,18 @@ impl Modules {
     /// Generates the module through which a test imports a script.
     fn script_module(&self, name: &str, script: usize) -> String {
         let program = self.bundle.scripts[script].script.program();
-        let exported_worker = |name: &str| program.worker(name).filter(|worker| worker.exported);
         let mut text =
             "import { reactiveFunction, workerClass } from \"troupe:worker\";\n".to_owned();
         let exports = &self.bundle.modules[name].plain.exports;
-        // A default export is named after its file. The compiler normalizes accents, so try each Unicode form.
-        let stem = program.source().stem();
-        let spellings = vm::data::spellings(stem);
-        let mut names = [stem]
-            .into_iter()
-            .chain(spellings.iter().map(String::as_str));
-        let default = names
-            .find(|name| exported_worker(name).is_some())
-            .unwrap_or(stem);
-        let mut others = false;
         for export in exports {
-            let worker = if export == "default" { default } else { export };
-            let is_twice = export == "default" && exports.iter().any(|each| each == worker);
-            let value = match exported_worker(worker).filter(|_| !is_twice) {
-                Some(found) => as_tested(found, script),
-                None => {
-                    others = true;
-                    format!("module[{}]", quoted(export))
-                }
+            let value = match self.bundle.scripts[script].worker_of(export, exports) {
+                Some(worker) => as_tested(worker, script),
+                None => format!("module[{}]", quoted(export)),
             };
             text.push_str(&exported(export, &value));
         }
         let own = quoted(&format!("{name}{TEXT}"));
-        if others {
+        if self.bundle.evaluates(&self.bundle.modules[name]) {
             text.push_str(&format!("import * as module from {own};\n"));
         }
         if self.bundle.modules[name].plain.has_star_export {

@@ -31,5 +31,6 @@ pub const TESTING_TYPES: &str = include_str!("../types/troupe-testing.d.ts");
 
 pub use fixes::{AppliedFix, FixedFile, apply_fixes};
 pub use modules::{FileError, Files, Rejected};
+pub use runtime::{LinkedFiles, link};
 pub use stage::{Compiled, PACKAGE_PROGRAM_FACTOR, compile, compile_files};
 pub use variables::manifest_of;

@@ -1,7 +1,10 @@
 // The first module that the runner loads. It defines the globals of a test file.
 
+import { structuredClone } from "troupe:clone";
 import { expect } from "troupe:expect";
 import { show } from "troupe:format";
+import { forwarded } from "troupe:forwarding";
+import { install } from "troupe:platform";
 import { play } from "troupe:recording";
 import { refuse, working } from "troupe:services";
 import { clock, effect, stateOf, worker } from "troupe:sources";
@@ -22,7 +25,11 @@ Object.assign(globalThis, {
   console: { log: print, info: print, warn: print, error: print, debug: print },
   setTimeout: noTimers("setTimeout"),
   setInterval: noTimers("setInterval"),
+  clearTimeout() {},
+  clearInterval() {},
+  structuredClone,
 });
 
 export { defineGlobals };
+export const installPlatform = (send, settings) => install((owner, name) => forwarded(send, owner, name), settings);
 export const { close, choose, run } = suite;

@@ -1,9 +1,5 @@
 // Runs the CommonJS and JSON files of packages for the test engine. It is evaluated as a script, once for each engine.
 (() => {
-  globalThis.global ??= globalThis;
-  globalThis.self ??= globalThis;
-  globalThis.process ??= { env: { NODE_ENV: "production" } };
-
   const definitions = new Map();
   const modules = new Map();
 
@@ -28,5 +24,5 @@
     return module.exports;
   }
 
-  Object.defineProperty(globalThis, "troupe:require", { value: { definitions, load } });
+  Object.defineProperty(globalThis, "troupe:require", { value: { definitions, modules, load } });
 })();

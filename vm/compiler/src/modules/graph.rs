@@ -140,7 +140,7 @@ impl Graph {
             path: entry.to_owned(),
         };
         loader.add(location, text, true);
-        loader.follow();
+        loader.follow_all();
         loader.select_edition();
         Ok((loader.graph, loader.diagnostics))
     }
@@ -294,8 +294,13 @@ impl<'f> Loader<'f> {
         }
     }
 
-    pub(super) fn follow(&mut self) {
+    /// Follows the imports of all open files, and their uses of `import(…)`.
+    pub(super) fn follow_all(&mut self) {
         self.follow_above(0);
+        // Without an open entry file, nothing has followed the deferred imports yet.
+        while let Some((file, from, request)) = self.deferred.pop_front() {
+            self.import(file, &from, &request);
+        }
     }
 
     /// Follows the imports of the open files after the first `depth`.
@@ -343,7 +348,7 @@ impl<'f> Loader<'f> {
     }
 
     /// Resolves an import, and opens its file if that is new.
-    fn add_import(&mut self, file: usize, from: &Location, request: &ModuleRequest) {
+    pub(super) fn add_import(&mut self, file: usize, from: &Location, request: &ModuleRequest) {
         // A package often imports a module for code that a worker never runs. Using it throws.
         let is_provided = self.graph.has_platform
             && (from.package.is_some() && !request.is_optional
@@ -364,7 +369,7 @@ impl<'f> Loader<'f> {
     }
 
     /// Resolves an import, loading the file if it is new. Returns `None` if that would exceed a limit.
-    pub(super) fn load(
+    fn load(
         &mut self,
         from: &Location,
         request: &ModuleRequest,
@@ -401,8 +406,7 @@ impl<'f> Loader<'f> {
             matches!(reason, Unresolved::NodeModule) && built_ins::is_supported(&request.specifier);
         let mut diagnostic = errors::unresolved(request, reason, from, &self.resolver);
         if is_too_new {
-            diagnostic = diagnostic
-                .with_hint("only workers can import it, and only under semantics version 5");
+            diagnostic = diagnostic.with_hint("importing it needs semantics version 5");
         }
         if from.package.is_some() || (is_about_package && self.open.len() > 1) {
             let files = self.open.iter();

@@ -2,27 +2,19 @@
 
 use std::collections::BTreeMap;
 
+use vm::Edition;
 use vm::limits::BuildLimits;
 use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
 
 use super::files::Files;
-use super::graph::{FileFormat, Loader};
-use super::resolve::Location;
-use super::{Rejected, errors};
+use super::graph::{FileFormat, FileKind, Graph, Loader};
+use super::resolve::{Location, Unresolved};
+use super::{built_ins, errors};
 use crate::syntax::ModuleRequest;
 
 /// Resolves single imports, and collects the packages and CommonJS files that they lead to.
 pub struct Linker<'f>(Loader<'f>);
-
-/// The file that an import refers to.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LinkTarget {
-    /// The path of a file outside any package, which the caller loads.
-    Own(String),
-    /// The name of a [`LinkedFile`].
-    Linked(String),
-}
 
 /// A file with its resolved imports.
 #[derive(Clone, Debug)]
@@ -38,62 +30,66 @@ pub struct LinkedFile {
 impl<'f> Linker<'f> {
     /// Creates a linker that has loaded nothing.
     pub fn new(files: &'f dyn Files, limits: &'f BuildLimits) -> Linker<'f> {
-        Linker(Loader::new(files, limits))
+        let mut loader = Loader::new(files, limits);
+        (loader.graph.has_platform, loader.graph.edition) = (true, Edition::LATEST);
+        Linker(loader)
     }
 
-    /// Resolves an `import` in the file at the path `from`. Returns `None` if it exceeds a limit, which `finish` reports.
+    /// Resolves an `import` in the file at the path `from`. Returns the path of an ES module or JSON file outside any
+    /// package, which the caller loads, and `None` for an import that `add` links.
     ///
     /// # Errors
     /// Fails with a diagnostic at `span` if the specifier cannot be resolved.
-    pub fn import(
+    pub fn own_path(
         &mut self,
         from: &str,
         specifier: &str,
         span: Span,
-    ) -> Result<Option<LinkTarget>, Box<Diagnostic>> {
-        let loader = &mut self.0;
-        let from = Location {
-            package: None,
-            path: from.to_owned(),
-        };
-        let request = ModuleRequest {
-            specifier: specifier.to_owned(),
-            span,
-            ..ModuleRequest::default()
-        };
-        let resolved = loader.resolver.resolve(&from, specifier, request.kind);
-        let linked = resolved.and_then(|target| {
-            if target.package.is_none() && !target.path.ends_with(".cjs") {
-                return Ok(Some(LinkTarget::Own(target.path)));
+    ) -> Result<Option<String>, Box<Diagnostic>> {
+        let (from, request, resolver) = (own(from), request(specifier, span), &mut self.0.resolver);
+        match resolver.resolve(&from, specifier, request.kind) {
+            Ok(target) => {
+                Ok((target.package.is_none() && !target.path.ends_with(".cjs")).then_some(target.path))
             }
-            let file = loader.load(&from, &request)?;
-            loader.follow();
-            Ok(file.map(|_| LinkTarget::Linked(loader.resolver.name(&target))))
-        });
-        linked.map_err(|why| Box::new(errors::unresolved(&request, why, &from, &loader.resolver)))
+            Err(Unresolved::NodeModule) if built_ins::is_supported(specifier) => Ok(None),
+            Err(why) => Err(Box::new(errors::unresolved(&request, why, &from, resolver))),
+        }
     }
 
-    /// Returns the files that the imports lead to.
-    ///
-    /// # Errors
-    /// Fails if one of their own imports cannot be resolved, or if a limit is exceeded.
-    pub fn finish(self) -> Result<Vec<LinkedFile>, Box<Rejected>> {
-        let (graph, diagnostics) = (self.0.graph, self.0.diagnostics);
-        if !diagnostics.is_empty() {
-            let sources = graph.sources;
-            return Err(Box::new(Rejected {
-                sources,
-                diagnostics,
-            }));
+    /// Adds the caller's module at `path`, and loads those of its imports for which `own_path` has returned `None`.
+    pub fn add<'i>(
+        &mut self,
+        path: &str,
+        source: Source,
+        imports: impl Iterator<Item = (&'i str, Span)>,
+    ) {
+        let loader = &mut self.0;
+        let (file, base) = (loader.graph.sources.len(), loader.graph.sources.add(source));
+        loader.graph.imports.push(BTreeMap::new());
+        loader.graph.kinds.push(FileKind::default());
+        for (specifier, span) in imports {
+            loader.add_import(file, &own(path), &request(specifier, span.shifted(base)));
+            loader.follow_all();
         }
-        let names: Vec<&String> = graph.sources.iter().map(|source| &source.name).collect();
-        let link = |(specifier, file): (String, usize)| (specifier, names[file].clone());
-        let files = graph.sources.iter().zip(graph.kinds).zip(graph.imports);
-        let files = files.map(|((source, kind), imports)| LinkedFile {
-            source: source.clone(),
-            format: kind.format,
-            imports: imports.into_iter().map(link).collect(),
-        });
-        Ok(files.collect())
+    }
+
+    /// Returns the files that have been added and loaded, and the errors of their imports.
+    pub(crate) fn finish(self) -> (Graph, Vec<Diagnostic>) {
+        (self.0.graph, self.0.diagnostics)
+    }
+}
+
+fn own(path: &str) -> Location {
+    Location {
+        package: None,
+        path: path.to_owned(),
+    }
+}
+
+fn request(specifier: &str, span: Span) -> ModuleRequest {
+    ModuleRequest {
+        specifier: specifier.to_owned(),
+        span,
+        ..ModuleRequest::default()
     }
 }

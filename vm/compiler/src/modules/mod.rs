@@ -26,7 +26,7 @@ pub(crate) use built_ins::is_supported as is_supported_built_in;
 pub use files::{FileError, FileSet, Files, Variables};
 pub use graph::FileFormat;
 pub(crate) use graph::{FileKind, Graph, with_relative_names};
-pub use linker::{LinkTarget, LinkedFile, Linker};
+pub use linker::{LinkedFile, Linker};
 pub use path::{normalize, package_name};
 pub use project::{MANIFEST, Project, add_variables};
 pub(crate) use tsconfig::ClassSettings;

@@ -4,6 +4,7 @@
 
 mod catalog;
 mod generated;
+mod linked;
 mod loader;
 mod mentions;
 mod released;
@@ -15,6 +16,7 @@ use vm::source::diagnostic::Diagnostic;
 
 use crate::modules::Graph;
 use catalog::CATALOG;
+pub use linked::{LinkedFiles, link};
 use loader::Loader;
 use mentions::Mentions;
 pub(crate) use released::{defines, mentions};

@@ -65,6 +65,12 @@ pub(crate) fn defines(name: &str) -> bool {
     FILES.iter().any(|file| file.globals.contains(&name))
 }
 
+/// Returns whether the source with this name implements the script API, which needs a running worker.
+pub(super) fn is_script_api(name: &str) -> bool {
+    let path = name.strip_prefix(vm::source::RUNTIME_PREFIX);
+    (FILES.iter()).any(|file| Some(file.name) == path && file.globals.is_empty())
+}
+
 /// Returns whether a name occurs as a whole word. That also finds `globalThis.crypto` and `globalThis["crypto"]`.
 pub(crate) fn mentions(text: &str, name: &str) -> bool {
     let is_part = |character: char| character.is_alphanumeric() || matches!(character, '_' | '$');
