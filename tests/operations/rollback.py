@@ -23,7 +23,7 @@ from transfers import SCRIPT as ACCOUNTS
 from transfers import RoamingClient, Transfers
 from upgrade import read_options, released_binary
 
-RELEASE, HELD_VERSION = "cbd9366c", 4
+RELEASE, HELD_VERSION = "15f80d26", 5
 ORDERS = Path(__file__).with_name("rollback_orders.js")
 HOLD = "TROUPE_HOLD_UPGRADE=true"
 FINALIZE = "troupe cluster finalize"
@@ -127,7 +127,7 @@ class Drill:
         return path
 
     def operate_held(self) -> None:
-        """Does a held cluster's daily work, and tries what needs the next semantics version."""
+        """Does a held cluster's daily work, with the features of the last release."""
         cluster = self.cluster
         until("the hold", lambda: cluster.status().get("upgrade_held"))
         for command in ("troupe cluster status", "troupe cluster semantics"):
@@ -141,14 +141,10 @@ class Drill:
         accounts = ACCOUNTS.read_text().replace("daemon: true", f'daemon: true, retention: "{self.revision + 1}d"')
         cluster.command("deploy", "--migrate", self.write(ACCOUNTS.name, accounts))
         self.trade()
-        # This logs a plan that moves no async run, which the old release must be able to apply.
-        if FINALIZE not in (report := cluster.command("deploy", "--migrate", orders, "--output", "json")):
-            raise Failure(f"the migration does not say why async runs stay: {report}")
-        self.expect_refusal(FINALIZE, "deploy", "--migrate", "--restart", orders)
-        self.expect_refusal(FINALIZE, "deploy", self.second_edition())
-        idle = 'export const Idle = act(async () => {}, { idle: "1h", onIdle: "complete" });'
-        self.expect_refusal(FINALIZE, "deploy", self.write("idle.js", idle))
-        self.expect_refusal(FINALIZE, "send", "Account/account-0", "{}", "--delay", "1h")
+        # The old release must be able to apply the plan and its verdicts.
+        cluster.command("deploy", "--migrate", orders)
+        cluster.command("deploy", self.second_edition())
+        cluster.command("start", "Second", "--key", str(self.revision))
         self.compare_replicas()
 
     def second_edition(self) -> Path:

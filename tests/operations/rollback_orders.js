@@ -1,4 +1,4 @@
-// The workers of rollback.py. They use the features whose stored form differs between semantics versions 4 and 5.
+// The workers of rollback.py. They use the features whose stored form is most likely to differ between releases.
 
 const REVISION = 0;
 const retry = { attempts: 50, backoff: 100, most: 1000 };

@@ -37,7 +37,7 @@ pub(super) fn apply(state: &mut SystemState, store: &mut dyn StateStore, restore
     // A hold outlasts the restore, unless the new cluster needs a later version for its groups or its pause.
     if state.is_upgrade_held()
         && vm::semantics::groups_shards(state.semantics)
-        && !restored.is_paused
+        && (!restored.is_paused || vm::semantics::pauses_restores(state.semantics))
     {
         own.semantics = super::state::Semantics::held_at(state.semantics);
     }

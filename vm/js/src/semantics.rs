@@ -6,7 +6,7 @@
 //! to it at a `SetSemantics` entry in its own log.
 
 /// The newest version that this binary supports.
-pub const LATEST: u32 = 5;
+pub const LATEST: u32 = 6;
 
 /// The oldest version that this binary supports.
 pub const OLDEST: u32 = 1;
@@ -195,5 +195,7 @@ predicates! {
         compresses_entries,
         /// The shards of a group can apply their commands of one entry at the same time.
         applies_in_parallel,
+    }
+    6 => {
     }
 }
