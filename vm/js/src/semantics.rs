@@ -197,5 +197,7 @@ predicates! {
         applies_in_parallel,
     }
     6 => {
+        /// A regular expression counts towards memory and state by the constructs of its pattern, not by its length.
+        bounds_patterns_closely,
     }
 }

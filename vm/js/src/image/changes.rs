@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 use super::collector::Marker;
 use super::copies::{Copies, Location};
 use super::lookups::LookupCache;
-use super::{Base, Class, INTRINSICS_MAX, Image, Node, Origin, Slot};
+use super::{Base, Class, Flags, INTRINSICS_MAX, Image, Node, Origin, Slot};
 use crate::data::value::NodeId;
 
 /// Room for the nodes of a typical turn, which saves growing the list twice.
@@ -39,6 +39,9 @@ pub struct Nodes<'p> {
     checkpoint: Option<Box<Checkpoint>>,
     /// Whether a slot may hold a string that shares its memory with a longer one.
     pub(crate) has_builders: bool,
+    /// Whether the regular expressions that this turn stores get [`Flags::CLOSE_BOUND`]. The nodes of earlier semantics
+    /// versions and of the base lack it, so their sizes do not change.
+    pub(crate) bounds_patterns_closely: bool,
 }
 
 /// The information that `roll_back` needs.
@@ -77,6 +80,7 @@ impl<'p> Nodes<'p> {
             lookups: LookupCache::default(),
             checkpoint: None,
             has_builders: false,
+            bounds_patterns_closely: false,
         }
     }
 
@@ -349,6 +353,9 @@ impl<'p> Nodes<'p> {
                         *id = id.moved_to(numbering.index(*id));
                     }
                 });
+            }
+            if self.bounds_patterns_closely && node.class == Class::RegExp {
+                node.set_flag(Flags::CLOSE_BOUND, true);
             }
             node.seal();
             Arc::new(node)

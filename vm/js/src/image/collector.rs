@@ -149,8 +149,10 @@ impl Image {
             .overlay()
             .iter()
             .map(|(index, node)| (*index, relocated(node)));
-        let overlay =
-            overlay.filter(|(index, node)| base.nodes.get(*index as usize) != Some(&**node));
+        let overlay = overlay.filter(|(index, node)| {
+            let original = base.nodes.get(*index as usize);
+            !original.is_some_and(|original| node.is_unchanged_copy_of(original))
+        });
         *self = Image::of(nodes, overlay.collect());
         for root in roots {
             **root = root.moved_to(numbering.index(**root));

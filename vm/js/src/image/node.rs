@@ -137,6 +137,8 @@ impl Flags {
     pub const ABANDONED: Flags = Flags(1 << 9);
     /// It did so because a timer won a race.
     pub const TIMED_OUT: Flags = Flags(1 << 10);
+    /// The regular expression counts towards the state with the closer of the two bounds on its size.
+    pub const CLOSE_BOUND: Flags = Flags(1 << 11);
 }
 
 /// The contents of a node that are not values.
@@ -306,6 +308,14 @@ impl Node {
         }
     }
 
+    /// Returns whether this copy of a base node differs from it only in how its size is counted, if at all.
+    pub(super) fn is_unchanged_copy_of(&self, original: &Node) -> bool {
+        if self.has(Flags::CLOSE_BOUND) {
+            return *self == original.clone().with_flag(Flags::CLOSE_BOUND);
+        }
+        self == original
+    }
+
     pub(super) fn is_weak(&self) -> bool {
         matches!(self.class, Class::WeakMap | Class::WeakSet)
     }
@@ -394,6 +404,7 @@ impl Node {
             Payload::None => 0,
             Payload::Entries(entries) => entries.table.entries.stored_bytes(),
             Payload::Bytes(bytes) => bytes.len() as u64,
+            Payload::RegExp(expression) if self.has(Flags::CLOSE_BOUND) => u64::from(expression.close_byte_count()),
             Payload::RegExp(expression) => u64::from(expression.byte_count()),
             Payload::Data(data) => u64::from(data.shape().byte_count),
         };

@@ -12,6 +12,7 @@ use crate::data::value::Value;
 use crate::error::Trap;
 use crate::limits::Limit;
 use crate::regex::{Budget, Captures, Exhausted, Flags, RegExpData, SearchStart, search};
+use crate::semantics;
 use crate::text::Text;
 
 /// The nonzero `lastIndex` values of frozen regular expressions, by pattern and flags.
@@ -59,6 +60,11 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
+    /// Records that the turn creates or uses a regular expression, which it may then store.
+    pub(crate) fn note_pattern(&mut self) {
+        self.heap.nodes.bounds_patterns_closely = semantics::bounds_patterns_closely(self.semantics);
+    }
+
     /// Returns the first match at or after a position, or only at that position if the search is anchored.
     pub(crate) fn search(
         &mut self,
@@ -66,6 +72,7 @@ impl<'p> Machine<'p> {
         text: &Text,
         mut from: SearchStart,
     ) -> Result<Option<Captures>, Trap> {
+        self.note_pattern();
         self.spend(SEARCH_INSTRUCTIONS + expression.source().len() as u64 / 16)?;
         let program = match expression.program() {
             Ok(program) => program,

@@ -94,6 +94,7 @@ impl Set {
                 _ => merged.push((first, last)),
             }
         }
+        merged.shrink_to_fit();
         Set::Ranges(merged)
     }
 

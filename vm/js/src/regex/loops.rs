@@ -141,6 +141,7 @@ impl Emitter {
             return Ok((Set::ranges(ranges), all_texts));
         }
         sets.insert(0, Set::ranges(ranges));
+        sets.shrink_to_fit();
         Ok((Set::Union(sets), all_texts))
     }
 

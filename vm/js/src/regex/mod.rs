@@ -12,6 +12,7 @@ mod matcher;
 mod parse;
 mod program;
 mod property;
+mod size;
 mod units;
 
 use std::sync::{Arc, OnceLock};
@@ -51,6 +52,8 @@ pub struct RegExpData {
     compiled: OnceLock<Result<Arc<Program>, PatternError>>,
     /// The value of the `source` property.
     escaped_source: OnceLock<Text>,
+    /// The result of `close_byte_count`, which a commit needs whenever `lastIndex` changes.
+    close_byte_count: OnceLock<u32>,
 }
 
 impl Flags {
@@ -124,6 +127,7 @@ impl Program {
         let allocator = Allocator::default();
         let pattern = parse::parse(&allocator, source, flags)?;
         let mut program = emit::emit(&pattern, flags)?;
+        program.shrink_to_fit();
         program.first = first::first(&program);
         program.starts_at_beginning = first::starts_at_beginning(&program);
         Ok(program)
@@ -138,6 +142,7 @@ impl RegExpData {
             flags,
             compiled: OnceLock::new(),
             escaped_source: OnceLock::new(),
+            close_byte_count: OnceLock::new(),
         }
     }
 
@@ -182,9 +187,12 @@ impl RegExpData {
 
     /// Returns an upper bound on the compiled size, which is the size that counts towards value size limits.
     pub(crate) fn byte_count(&self) -> u32 {
-        (self.source.len() as u32)
-            .saturating_mul(program::BYTES_PER_UNIT)
-            .saturating_add(256)
+        size::by_length(&self.source)
+    }
+
+    /// Returns a closer bound than `byte_count`, for the limits on memory and state from semantics version 6.
+    pub(crate) fn close_byte_count(&self) -> u32 {
+        *self.close_byte_count.get_or_init(|| size::by_constructs(&self.source, self.flags))
     }
 }
 

@@ -6,9 +6,6 @@ use super::Flags;
 use super::class::Class;
 use crate::text::Text;
 
-/// An upper bound on the program size per unit of the pattern, including all tables.
-pub(super) const BYTES_PER_UNIT: u32 = 192;
-
 /// The value of a register that holds no position.
 pub(super) const NOWHERE: u32 = u32::MAX;
 
@@ -131,6 +128,14 @@ impl Program {
     /// Returns the group names with their groups, in source order.
     pub(crate) fn names(&self) -> &[(Text, Vec<u32>)] {
         &self.names
+    }
+
+    /// Frees spare capacity, for which the bounds in `size` leave no room.
+    pub(super) fn shrink_to_fit(&mut self) {
+        self.ops.shrink_to_fit();
+        self.classes.shrink_to_fit();
+        self.loops.shrink_to_fit();
+        self.runs.shrink_to_fit();
     }
 
     #[cfg(test)]

@@ -143,7 +143,7 @@ fn programs_stay_in_proportion_to_their_patterns() {
         };
         let program = Program::compile(&Text::from(source.as_str()), flags).unwrap();
         let bytes = program.byte_size();
-        let max = source.chars().count() * program::BYTES_PER_UNIT as usize + 256;
+        let max = size::by_constructs(&Text::from(source.as_str()), flags) as usize;
         assert!(bytes <= max, "{part}: {bytes} bytes, at most {max}");
     }
 }
@@ -198,6 +198,26 @@ const PIECES: &[&str] = &[
     "(?i:",
     "{",
 ];
+
+#[test]
+fn the_bound_by_constructs_covers_every_compiled_pattern() {
+    let more = ["[", "[^", "\\S", "\\s", "\\c", "\\x4b", "\\u0416", "\\u04", "\\.", "ж", "k", "Z", "a-z"];
+    let (pieces, mut compiled) = ([PIECES, &more].concat(), 0);
+    for seed in 0..20_000 {
+        let mut numbers = Numbers(seed);
+        let count = 1 + numbers.below(5);
+        let part: String = (0..count).map(|_| numbers.pick(&pieces)).collect();
+        // With repetitions, the fixed part of the bound cannot hide a low price.
+        let source = Text::from(part.repeat(if seed % 8 == 0 { 40 } else { 1 }));
+        let flags = Flags::parse(numbers.pick(&["", "i", "u", "iu", "s"])).unwrap();
+        if let Ok(program) = Program::compile(&source, flags) {
+            let (bytes, max) = (program.byte_size(), size::by_constructs(&source, flags));
+            assert!(bytes <= max as usize, "/{part}/{flags}: {bytes} bytes, at most {max}");
+            compiled += 1;
+        }
+    }
+    assert!(compiled > 5_000, "{compiled}");
+}
 
 #[test]
 fn random_patterns_never_panic_and_cost_the_same_each_time() {

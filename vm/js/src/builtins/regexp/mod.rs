@@ -19,6 +19,7 @@ use crate::image::{Attributes, Intrinsic, NAMES, Payload, Slot};
 use crate::machine::natives::Family;
 use crate::machine::{Machine, is_truthy};
 use crate::regex::{Flags, RegExpData};
+use crate::semantics;
 use crate::text::Text;
 
 pub(crate) static FAMILIES: [&Family; 2] = [&FAMILY, &methods::FAMILY];
@@ -155,7 +156,12 @@ pub(super) fn compile<'p>(
     };
     let data = RegExpData::new(pattern, known);
     machine.spend(COMPILING.0 + COMPILING.1 * data.source().len() as u64)?;
-    machine.charge(data.byte_count() as usize)?;
+    let bytes = if semantics::bounds_patterns_closely(machine.semantics) {
+        data.close_byte_count()
+    } else {
+        data.byte_count()
+    };
+    machine.charge(bytes as usize)?;
     if let Err(error) = data.program() {
         let shown = data.source().slice(0, 80);
         let message = format!("Invalid regular expression: /{shown}/: {error}");

@@ -110,6 +110,7 @@ fn allocate<'p>(
         Slot::Number(0.0),
         Attributes::WRITABLE,
     );
+    machine.note_pattern();
     machine.allocate(node).map(Value::Node)
 }
 
