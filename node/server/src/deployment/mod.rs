@@ -22,6 +22,7 @@ use cluster::message::ProgramId;
 use cluster::system::{ActivateNames, SystemCommand, SystemOutcome};
 use futures::future::try_join_all;
 use transport::{Address, Namespace};
+use vm::BuildLimits;
 use vm::Program;
 
 use crate::administration::Administration;
@@ -75,17 +76,6 @@ pub struct Deployed {
     names_edition: bool,
 }
 
-impl Deployed {
-    /// Compiles scripts without installing them.
-    ///
-    /// # Errors
-    /// If a script does not compile or two files define a worker with the same name.
-    pub async fn compiled(scripts: &Scripts) -> Result<Vec<Deployed>, GatewayError> {
-        let programs = compile(scripts).await?;
-        names(&programs).map(|_| programs)
-    }
-}
-
 /// Deploys scripts, and migrates running instances to them.
 pub struct Deployment {
     gateway: Arc<Gateway>,
@@ -115,7 +105,7 @@ impl Deployment {
         let span = operation!("deploy", troupe.namespace = namespace.as_str());
         traced(span, async {
             let upgraded = self.gateway.await_upgrade().await;
-            let programs = compile(&self.for_active_semantics(scripts)).await?;
+            let programs = self.compiled(scripts).await?;
             let names = names(&programs)?;
             let replaced = self.replaced(namespace, &names, &programs).await;
             // The general error suggests a node of the earlier release, which would ignore the edition.
@@ -143,9 +133,21 @@ impl Deployment {
         .await
     }
 
+    /// Compiles scripts as a deploy would, without installing them.
+    ///
+    /// # Errors
+    /// If a script does not compile or two files define a worker with the same name.
+    pub async fn compiled(&self, scripts: &Scripts) -> Result<Vec<Deployed>, GatewayError> {
+        let limits = BuildLimits {
+            program_bytes: self.gateway.limits().program_bytes,
+            ..BuildLimits::default()
+        };
+        let programs = compile(&self.for_active_semantics(scripts), limits).await?;
+        names(&programs).map(|_| programs)
+    }
+
     /// Returns a copy of scripts that compiles to programs which every node can run, also during a held upgrade.
-    #[must_use]
-    pub fn for_active_semantics(&self, scripts: &Scripts) -> Scripts {
+    fn for_active_semantics(&self, scripts: &Scripts) -> Scripts {
         let mut scripts = scripts.clone();
         let system = self.gateway.system();
         scripts.files.semantics = system.is_upgrade_held().then_some(system.semantics);
@@ -259,7 +261,7 @@ impl Deployment {
 /// # Errors
 /// If a script does not compile or none defines the worker.
 pub async fn program_with(scripts: &Scripts, worker: &str) -> Result<Bytes, GatewayError> {
-    let compiled = compile(scripts).await?;
+    let compiled = compile(scripts, BuildLimits::default()).await?;
     let mut programs = compiled.iter().map(|each| &each.program);
     let found = programs.find(|program| program.worker(worker).is_some());
     let missing =
@@ -270,24 +272,24 @@ pub async fn program_with(scripts: &Scripts, worker: &str) -> Result<Bytes, Gate
 }
 
 /// Compiles on a blocking thread, because packages can take seconds, during which raft's tasks must keep running.
-async fn compile(scripts: &Scripts) -> Result<Vec<Deployed>, GatewayError> {
+async fn compile(scripts: &Scripts, limits: BuildLimits) -> Result<Vec<Deployed>, GatewayError> {
     /// Bounds the memory and processor time of concurrent deploys.
     static PERMITS: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(4);
     let permit = PERMITS.acquire().await;
     let scripts = scripts.clone();
     let compiled = tokio::task::spawn_blocking(move || {
         let _permit = permit;
-        compile_entries(&scripts)
+        compile_entries(&scripts, &limits)
     });
     compiled
         .await
         .map_err(|error| GatewayError::Script(vec![format!("the compiler failed: {error}")]))?
 }
 
-fn compile_entries(scripts: &Scripts) -> Result<Vec<Deployed>, GatewayError> {
+fn compile_entries(scripts: &Scripts, limits: &BuildLimits) -> Result<Vec<Deployed>, GatewayError> {
     let (mut deployed, mut errors) = (Vec::new(), Vec::new());
     for entry in &scripts.entries {
-        match compiler::compile_files(entry, &scripts.files, &vm::BuildLimits::default()) {
+        match compiler::compile_files(entry, &scripts.files, limits) {
             Ok(compiled) => deployed.push(Deployed {
                 file: entry.clone(),
                 program: compiled.program,

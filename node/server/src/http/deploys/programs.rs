@@ -78,7 +78,7 @@ async fn dry_run(
     scripts: &Scripts,
     migrate: &MigrateRequest,
 ) -> Result<Json<DeployResponse>, GatewayError> {
-    let programs = Deployed::compiled(&context.deployment()?.for_active_semantics(scripts)).await?;
+    let programs = context.deployment()?.compiled(scripts).await?;
     context.deployment()?.check_editions(&programs)?;
     let obsolete = context
         .deployment()?
