@@ -75,6 +75,14 @@ pub(crate) fn inspect(bytes: &[u8], semantics: u32) -> Result<Inspected, Rejecti
         );
         return Err(Rejection::new(codes::SEMANTICS, message));
     }
+    if bytes.first() == Some(&vm::program::DEFLATED_PROGRAM_VERSION)
+        && !vm::semantics::deflates_programs(semantics)
+    {
+        // A node of the previous release gives this reason.
+        return Err(invalid(
+            "unsupported program format 7; this version reads formats 3 to 6",
+        ));
+    }
     match script::decode(bytes) {
         Ok(program) => {
             check_semantics(program.is_standard(), program.edition(), semantics)?;

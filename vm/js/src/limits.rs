@@ -217,7 +217,7 @@ limits! {
     /// Files of packages in a program. They do not count towards `modules`.
     package_modules: u32, PackageModules, 16_384, "files of packages in one program";
     /// Total source size of the packages in a program. They do not count towards the other limits on source size.
-    package_source_bytes: u64, PackageSourceBytes, 16 << 20, "bytes of source in the packages of one program";
+    package_source_bytes: u64, PackageSourceBytes, 24 << 20, "bytes of source in the packages of one program";
 }
 
 impl BuildLimits {

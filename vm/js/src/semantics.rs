@@ -199,5 +199,7 @@ predicates! {
     6 => {
         /// A regular expression counts towards memory and state by the constructs of its pattern, not by its length.
         bounds_patterns_closely,
+        /// A program that is too large for a log entry with LZ4 can be stored in format 7.
+        deflates_programs,
     }
 }

@@ -37,6 +37,9 @@ pub const EDITION_PROGRAM_VERSION: u8 = 5;
 /// The version of a large program: the size of its plain encoding, followed by that encoding as an LZ4 block.
 pub const COMPRESSED_PROGRAM_VERSION: u8 = 6;
 
+/// The version of a program that is too large for that: its plain encoding with relative spans, as a DEFLATE stream.
+pub const DEFLATED_PROGRAM_VERSION: u8 = 7;
+
 /// The identity of a program: the BLAKE3 hash of its encoding.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ProgramHash(pub [u8; 32]);
@@ -112,7 +115,7 @@ pub enum ProgramError {
     TooLarge(String),
     /// The program has an unsupported format version.
     #[error(
-        "unsupported program format {found}; this version reads formats {PROGRAM_VERSION} to {COMPRESSED_PROGRAM_VERSION}"
+        "unsupported program format {found}; this version reads formats {PROGRAM_VERSION} to {DEFLATED_PROGRAM_VERSION}"
     )]
     Version {
         /// The version found.
@@ -144,7 +147,10 @@ impl Program {
     /// Verifies a program and computes its hash.
     pub fn new(mut content: Content, limits: &Limits) -> Result<Program, ProgramError> {
         js::bytecode::verify::verify(&mut content.code)?;
-        let bytes = compression::compress_if_large(encode(&content)?)?;
+        let bytes = match compression::compress_if_large(encode(&content)?) {
+            Some(bytes) => bytes,
+            None => encode_deflated(&mut content)?,
+        };
         Program::checked(content, &bytes, limits)
     }
 
@@ -242,6 +248,12 @@ impl Program {
         self.content.code.standard.is_some()
     }
 
+    /// Returns whether the program has format 7, which needs semantics version 6.
+    pub fn is_deflated(&self) -> bool {
+        let version = self.compressed.as_ref().and_then(|bytes| bytes.first());
+        version == Some(&DEFLATED_PROGRAM_VERSION)
+    }
+
     /// Returns the program's edition. Editions do not affect restricted programs, which all have the first.
     pub fn edition(&self) -> Edition {
         let standard = self.content.code.standard.as_ref();
@@ -276,6 +288,9 @@ impl Program {
         let decoded = postcard::take_from_bytes::<Content>(content);
         let malformed = |error: postcard::Error| ProgramError::Malformed(error.to_string());
         let (mut content, mut rest) = decoded.map_err(malformed)?;
+        if bytes.first() == Some(&DEFLATED_PROGRAM_VERSION) {
+            compression::make_spans_absolute(&mut content.code);
+        }
         if *version >= STANDARD_PROGRAM_VERSION {
             let mut standard: Standard;
             (standard, rest) = postcard::take_from_bytes(rest).map_err(malformed)?;
@@ -410,6 +425,13 @@ fn encode(content: &Content) -> Result<Vec<u8>, ProgramError> {
         None => postcard::to_extend(content, vec![PROGRAM_VERSION]),
     };
     encoded.map_err(|error| ProgramError::Malformed(error.to_string()))
+}
+
+fn encode_deflated(content: &mut Content) -> Result<Vec<u8>, ProgramError> {
+    compression::make_spans_relative(&mut content.code);
+    let plain = encode(content);
+    compression::make_spans_absolute(&mut content.code);
+    compression::deflate(&plain?)
 }
 
 /// Iterates over the constants and functions in a worker's control code and options.

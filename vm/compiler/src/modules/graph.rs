@@ -15,6 +15,7 @@ use vm::{Edition, codes};
 use super::files::{FileError, Files, Variables};
 use super::project::{Project, add_variables};
 use super::resolve::{Location, Resolver, Unresolved};
+use super::sizes::PackageSizes;
 use super::tsconfig::ClassSettings;
 use super::{Rejected, built_ins, errors, path};
 
@@ -442,7 +443,12 @@ impl<'f> Loader<'f> {
             return true;
         };
         if !std::mem::replace(&mut usage.is_full, true) {
-            let diagnostic = Diagnostic::error(code, request.span, limit.message(self.limits));
+            let mut diagnostic = Diagnostic::error(code, request.span, limit.message(self.limits));
+            if file.package.is_some() {
+                let mut sizes = PackageSizes::of(&self.graph.sources);
+                sizes.add(&self.resolver.name(file), bytes);
+                diagnostic = sizes.explain(diagnostic);
+            }
             self.diagnostics.push(diagnostic.with_hint(hint));
         }
         false

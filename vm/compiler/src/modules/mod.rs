@@ -13,6 +13,7 @@ mod manifest;
 mod path;
 mod project;
 mod resolve;
+mod sizes;
 #[cfg(test)]
 mod tests;
 mod tsconfig;
@@ -29,6 +30,7 @@ pub(crate) use graph::{FileKind, Graph, with_relative_names};
 pub use linker::{LinkedFile, Linker};
 pub use path::{normalize, package_name};
 pub use project::{MANIFEST, Project, add_variables};
+pub(crate) use sizes::PackageSizes;
 pub(crate) use tsconfig::ClassSettings;
 
 /// The error message for a program that never calls `act`.

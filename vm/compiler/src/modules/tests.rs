@@ -254,6 +254,30 @@ fn packages_have_their_own_limits() {
 }
 
 #[test]
+fn an_error_about_size_names_the_largest_packages() {
+    let package = |bytes: usize| format!("export default () => '{}'", "x".repeat(bytes));
+    let files = texts(&format!(
+        "src/main.js import a from 'small'; import b from '@large/one'; export const W = act(async () => a() + b())
+        node_modules/small/index.js {}
+        node_modules/@large/one/index.js {}",
+        package(2_000),
+        package(9_000)
+    ));
+    let (mut by_source, mut by_program) = (BuildLimits::default(), BuildLimits::default());
+    (by_source.package_source_bytes, by_program.program_bytes) = (5_000, 5_000);
+    for (limits, code) in [(by_source, "E0421"), (by_program, "E0407")] {
+        let rejected = crate::compile_files("src/main.js", &files, &limits).unwrap_err();
+        let error = rejected
+            .diagnostics
+            .iter()
+            .find(|error| error.code.code == code)
+            .unwrap();
+        let note = "the largest packages are `@large/one` (9 KiB of source in 1 file), `small` (2 KiB of source in 1 file)";
+        assert_eq!(error.notes, [note]);
+    }
+}
+
+#[test]
 fn the_nesting_check_accepts_minified_code_and_cannot_be_misled() {
     let check = |text: &str| {
         let source = Source::new("npm:a/index.js", text);

@@ -27,7 +27,7 @@ use vm::codes;
 use vm::data::Data;
 use vm::data::value::Value;
 use vm::error::{Trap, TrapData, TrapKind};
-use vm::limits::{BuildLimit, BuildLimits, Limits};
+use vm::limits::{BuildLimits, Limits};
 use vm::machine::Machine;
 use vm::machine::freeze::Purpose;
 use vm::machine::memory::Memory;
@@ -38,7 +38,7 @@ use vm::source::{Source, Sources, Span};
 use crate::fixes;
 use crate::functions::{Module, compile_graph};
 use crate::lints::{self, ignores};
-use crate::modules::{Files, Graph, Project, Rejected, with_relative_names};
+use crate::modules::{Files, Graph, PackageSizes, Project, Rejected, with_relative_names};
 use crate::trees::lowering::{LowerError, lower};
 use crate::trees::{Command, CommandKind, FunctionId};
 use build_errors::BuildErrors;
@@ -172,7 +172,7 @@ pub fn compile_files(
         )
     });
     module
-        .and_then(|module| build(&graph, module, &limits))
+        .and_then(|module| build(&graph, module, &limits, files.semantics()))
         .map_err(|mut diagnostics| {
             fixes::attach(&mut diagnostics, &graph.sources);
             Box::new(Rejected {
@@ -186,6 +186,7 @@ fn build(
     graph: &Graph,
     mut module: Module,
     limits: &BuildLimits,
+    semantics: u32,
 ) -> Result<Compiled, Vec<Diagnostic>> {
     let sources = module.code.sources.clone();
     if module.code.standard.is_some() {
@@ -215,26 +216,12 @@ fn build(
     if let Some(deployed) = deployed {
         deployed.store(&mut code, &mut workers);
     }
-    let everything = Span::new(
-        0,
-        code.sources
-            .iter()
-            .next()
-            .map_or(0, |entry| entry.text.len()) as u32,
-    );
-    let program_limits = Limits {
-        program_bytes: limits.program_bytes,
-        ..Limits::default()
+    let content = Content {
+        code,
+        workers,
+        names_used,
     };
-    let program = Program::new(
-        Content {
-            code,
-            workers,
-            names_used,
-        },
-        &program_limits,
-    );
-    let program = program.map_err(|error| vec![program_diagnostic(error, everything, limits)])?;
+    let program = encode(content, limits, semantics).map_err(|error| vec![*error])?;
     Ok(Compiled {
         program,
         lints,
@@ -242,6 +229,35 @@ fn build(
         project: graph.project.clone(),
         names_edition: graph.names_edition,
     })
+}
+
+/// Verifies and encodes a program. If it is too large, the error names its largest packages.
+fn encode(
+    content: Content,
+    limits: &BuildLimits,
+    semantics: u32,
+) -> Result<Program, Box<Diagnostic>> {
+    let entry = content.code.sources.iter().next();
+    let everything = Span::new(0, entry.map_or(0, |entry| entry.text.len()) as u32);
+    let error = |message: String| Diagnostic::error(codes::LIMIT_PROGRAM, everything, message);
+    let sizes = PackageSizes::of(&content.code.sources);
+    let program_limits = Limits {
+        program_bytes: limits.program_bytes,
+        ..Limits::default()
+    };
+    Err(Box::new(match Program::new(content, &program_limits) {
+        Ok(program) if program.is_deflated() && !vm::semantics::deflates_programs(semantics) => {
+            let message = format!(
+                "a program of this size needs semantics version 6, but version {semantics} is active"
+            );
+            sizes.explain(
+                error(message).with_hint("finish the upgrade of all nodes and deploy again"),
+            )
+        }
+        Ok(program) => return Ok(program),
+        Err(reason @ ProgramError::TooLarge(_)) => sizes.explain(error(reason.to_string())),
+        Err(other) => error(other.to_string()),
+    }))
 }
 
 type Evaluated = Result<(Vec<WorkerDefinition>, Vec<Data>, Option<pruning::Deployed>), BuildErrors>;
@@ -467,14 +483,6 @@ fn lowering_diagnostic<'p>(stage: &Stage<'_, 'p>, error: &LowerError) -> Diagnos
         "move the command into the function that receives the handle or the loop"
     };
     Diagnostic::error(codes::OUTSIDE_BLOCK, span, message).with_hint(hint)
-}
-
-fn program_diagnostic(error: ProgramError, everything: Span, limits: &BuildLimits) -> Diagnostic {
-    let message = match error {
-        ProgramError::TooLarge(_) => BuildLimit::ProgramBytes.message(limits),
-        other => other.to_string(),
-    };
-    Diagnostic::error(codes::LIMIT_PROGRAM, everything, message)
 }
 
 /// Returns a warning for each command that the script creates but that no worker runs.
