@@ -75,8 +75,12 @@ impl TestScript {
         // A default export is named after its file. The compiler normalizes accents, so try each Unicode form.
         let stem = program.source().stem();
         let spellings = vm::data::spellings(stem);
-        let mut names = [stem].into_iter().chain(spellings.iter().map(String::as_str));
-        names.find_map(exported).filter(|worker| !exports.contains(&worker.name))
+        let mut names = [stem]
+            .into_iter()
+            .chain(spellings.iter().map(String::as_str));
+        names
+            .find_map(exported)
+            .filter(|worker| !exports.contains(&worker.name))
     }
 }
 
@@ -147,16 +151,25 @@ impl Bundle {
     fn link_packages(&self, linker: &mut Linker<'_>) {
         let (mut seen, mut open) = (BTreeSet::new(), vec![&self.entry]);
         while let Some(name) = open.pop() {
-            let module = self.modules.get(name).filter(|module| self.evaluates(module));
-            let Some(module) = module.filter(|_| !name.ends_with(".json") && seen.insert(name)) else {
+            let module = self
+                .modules
+                .get(name)
+                .filter(|module| self.evaluates(module));
+            let Some(module) = module.filter(|_| !name.ends_with(".json") && seen.insert(name))
+            else {
                 continue;
             };
             open.extend(module.links.values());
             let imports = module.plain.imports.iter().filter(|import| {
-                !LANGUAGE.contains(&import.specifier.as_str()) && !module.links.contains_key(&import.specifier)
+                !LANGUAGE.contains(&import.specifier.as_str())
+                    && !module.links.contains_key(&import.specifier)
             });
             let imports = imports.map(|import| (import.specifier.as_str(), import.span));
-            linker.add(&linker_path(Path::new(name)), module.source.clone(), imports);
+            linker.add(
+                &linker_path(Path::new(name)),
+                module.source.clone(),
+                imports,
+            );
         }
     }
 
@@ -310,7 +323,10 @@ impl Loader<'_> {
         let target = if is_relative && !specifier.ends_with(".cjs") {
             resolve(from, import)?
         } else {
-            match self.linker.own_path(&linker_path(from), specifier, import.span)? {
+            match self
+                .linker
+                .own_path(&linker_path(from), specifier, import.span)?
+            {
                 Some(path) => from_here(&Path::new("/").join(path)),
                 None => return Ok(None),
             }

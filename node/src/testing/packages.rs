@@ -35,18 +35,27 @@ pub(super) struct Packages {
 
 impl Packages {
     /// Returns the files of a linker, together with the runtime files that they need.
-    pub(super) fn link(linker: Linker<'_>, limits: &BuildLimits) -> std::result::Result<Packages, Box<Rejected>> {
+    pub(super) fn link(
+        linker: Linker<'_>,
+        limits: &BuildLimits,
+    ) -> std::result::Result<Packages, Box<Rejected>> {
         let linked = compiler::link(linker, limits)?;
         let mut packages = Packages {
             prelude: linked.prelude,
             ..Packages::default()
         };
         for mut file in linked.files {
-            let uses_runtime = file.imports.values().any(|name| name.starts_with(RUNTIME_PREFIX));
+            let uses_runtime = file
+                .imports
+                .values()
+                .any(|name| name.starts_with(RUNTIME_PREFIX));
             if file.format == FileFormat::Module && (uses_runtime || file.source.is_typescript()) {
                 let erased = erase(&file.source, limits).map_err(|diagnostics| {
                     let sources = file.source.clone().into();
-                    Box::new(Rejected { sources, diagnostics })
+                    Box::new(Rejected {
+                        sources,
+                        diagnostics,
+                    })
                 })?;
                 for import in erased.imports {
                     let target = file.imports.get(&import.specifier);
@@ -79,17 +88,35 @@ impl Packages {
     /// Returns the text of the ES module that stands for one of the files.
     pub(super) fn module_text(&self, ctx: &Ctx<'_>, file: &LinkedFile) -> Result<String> {
         if file.format == FileFormat::Module {
-            let header = if file.source.is_runtime() { RUNTIME_HEADER } else { "" };
+            let header = if file.source.is_runtime() {
+                RUNTIME_HEADER
+            } else {
+                ""
+            };
             return Ok(format!("{header}{}", file.source.text));
         }
-        let load = format!("globalThis[{}].load({})", json!(REGISTRY), json!(file.source.name));
+        let load = format!(
+            "globalThis[{}].load({})",
+            json!(REGISTRY),
+            json!(file.source.name)
+        );
         let own: Vec<String> = ctx.eval(format!("Object.keys(Object({load}))"))?;
-        let imported = self.imported_names.get(&file.source.name).into_iter().flatten();
+        let imported = self
+            .imported_names
+            .get(&file.source.name)
+            .into_iter()
+            .flatten();
         let names: BTreeSet<&String> = own.iter().chain(imported).collect();
         let mut text = format!("const all = {load};\nexport default all;\n");
-        for (at, name) in names.into_iter().filter(|name| *name != "default").enumerate() {
+        for (at, name) in names
+            .into_iter()
+            .filter(|name| *name != "default")
+            .enumerate()
+        {
             let name = json!(name);
-            text.push_str(&format!("const _{at} = all[{name}]; export {{ _{at} as {name} }};\n"));
+            text.push_str(&format!(
+                "const _{at} = all[{name}]; export {{ _{at} as {name} }};\n"
+            ));
         }
         Ok(text)
     }

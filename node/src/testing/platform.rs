@@ -25,15 +25,22 @@ static FORWARDER: LazyLock<Module> = LazyLock::new(|| {
         include_str!("js/forwarding.js")
     );
     let source = Source::new("forwarder.js", text);
-    compile_standard(&source, FileOrigin::Runtime, &BuildLimits::default()).expect("the forwarder is a valid module")
+    compile_standard(&source, FileOrigin::Runtime, &BuildLimits::default())
+        .expect("the forwarder is a valid module")
 });
 
 /// Defines the globals and loads the runtime files that a test file and its imports mention.
-pub(super) fn install<'js>(ctx: &Ctx<'js>, main: &Object<'js>, bundle: &Bundle) -> rquickjs::Result<()> {
+pub(super) fn install<'js>(
+    ctx: &Ctx<'js>,
+    main: &Object<'js>,
+    bundle: &Bundle,
+) -> rquickjs::Result<()> {
     let programs = bundle.scripts.iter().map(|each| each.script.program());
     let workers = bundle.globals();
     let addresses = programs.flat_map(|program| program.names_used());
-    let reserved: Vec<&str> = addresses.chain(workers.keys().map(String::as_str)).collect();
+    let reserved: Vec<&str> = addresses
+        .chain(workers.keys().map(String::as_str))
+        .collect();
     let settings = json!({ "variables": bundle.variables, "reserved": reserved });
     let forward = Function::new(ctx.clone(), |ctx: Ctx<'_>, request: String| {
         forward(&request).map_err(|message| Exception::throw_message(&ctx, &message))
@@ -65,7 +72,8 @@ struct RandomHost;
 
 impl Host<'_> for RandomHost {
     fn secure_bytes(&self, bytes: &mut [u8]) -> Result<(), Trap> {
-        getrandom::fill(bytes).map_err(|error| Trap::fatal(codes::STAGE, format!("cannot get random bytes: {error}")))
+        getrandom::fill(bytes)
+            .map_err(|error| Trap::fatal(codes::STAGE, format!("cannot get random bytes: {error}")))
     }
 
     fn now_ms(&self) -> Result<f64, Trap> {

@@ -76,6 +76,63 @@ fn the_tests_of_the_test_api_pass() {
 }
 
 #[test]
+fn scripts_helpers_and_packages_can_use_the_platform_in_a_test() {
+    let directory = Project::new(&[
+        ("limits.json", r#"{ "items": 3 }"#),
+        (
+            "node_modules/old/index.js",
+            "const { EventEmitter } = require('events'), fs = require('fs');
+exports.Bus = class extends EventEmitter { read() { return fs.readFileSync('x') } };",
+        ),
+        ("node_modules/new/package.json", r#"{ "type": "module" }"#),
+        (
+            "node_modules/new/index.js",
+            "import { readFile } from 'node:fs/promises';
+export const hex = text => Buffer.from(text).toString('hex'), read = () => readFile('x');",
+        ),
+        (
+            "shop.ts",
+            "import { createHash } from 'node:crypto';
+import { hex } from 'new';
+import limits from './limits.json';
+export const HOST = new URL('https://shop.example/a/../b').pathname + hex('a') + limits.items;
+export const digest = (text: string) => createHash('sha256').update(text).digest('hex');
+export class Price { static format = new Intl.NumberFormat('de-DE').format }
+export const Event = act(async () => digest(HOST));",
+        ),
+        (
+            "helper.js",
+            "import { join } from 'node:path';
+export { Bus } from 'old';
+export const fixture = name => join('fixtures', '..', name);",
+        ),
+        (
+            "shop.test.js",
+            "import assert from 'node:assert/strict';
+import { HOST, Price, digest } from './shop.ts';
+import { Bus, fixture } from './helper.js';
+test('exports', () => assert.deepEqual([HOST, Price.format(1234.5), fixture('a')], ['/b613', '1.234,5', 'a']));
+test('a worker keeps its name, and agrees with the test', () => expect(new Event().result).toBe(digest(HOST)));
+test('packages', () => {
+  expect(new Bus().on('a', () => {}).emit('a')).toBe(true);
+  expect(() => new Bus().read()).toThrow('readFileSync');
+});
+test('errors of built-ins', () => expect(() => new URL('nowhere')).toThrow(TypeError));
+test('no network', () => expect(fetch('http://127.0.0.1:1')).rejects.toThrow());
+test('clones', () => {
+  const value = { map: new Map([[1, new Uint8Array([2])]]), id: crypto.randomUUID() };
+  expect(structuredClone(value)).toEqual(value);
+  expect(structuredClone(value).map).not.toBe(value.map);
+});",
+        ),
+    ]);
+    directory
+        .troupe(&["test"])
+        .expect_code(0)
+        .prints(&["6 passed"]);
+}
+
+#[test]
 fn reactive_functions_are_sources_without_an_import_and_an_unset_one_is_computed() {
     let directory = Project::new(&[
         (

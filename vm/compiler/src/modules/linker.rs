@@ -49,7 +49,8 @@ impl<'f> Linker<'f> {
         let (from, request, resolver) = (own(from), request(specifier, span), &mut self.0.resolver);
         match resolver.resolve(&from, specifier, request.kind) {
             Ok(target) => {
-                Ok((target.package.is_none() && !target.path.ends_with(".cjs")).then_some(target.path))
+                Ok((target.package.is_none() && !target.path.ends_with(".cjs"))
+                    .then_some(target.path))
             }
             Err(Unresolved::NodeModule) if built_ins::is_supported(specifier) => Ok(None),
             Err(why) => Err(Box::new(errors::unresolved(&request, why, &from, resolver))),

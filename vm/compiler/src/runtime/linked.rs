@@ -30,9 +30,12 @@ pub fn link(linker: Linker<'_>, limits: &BuildLimits) -> Result<LinkedFiles, Box
         }));
     }
     let names: Vec<&String> = graph.sources.iter().map(|source| &source.name).collect();
-    let prelude = graph.order[..graph.runtime_files.len()].iter().filter(|file| {
-        graph.kinds[**file].format == FileFormat::Module && !released::is_script_api(names[**file])
-    });
+    let prelude = graph.order[..graph.runtime_files.len()]
+        .iter()
+        .filter(|file| {
+            graph.kinds[**file].format == FileFormat::Module
+                && !released::is_script_api(names[**file])
+        });
     let prelude = prelude.map(|file| names[*file].clone()).collect();
     let link = |(specifier, file): (String, usize)| (specifier, names[file].clone());
     let files = graph.sources.iter().zip(graph.kinds).zip(graph.imports);
