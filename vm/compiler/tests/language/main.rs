@@ -8,3 +8,4 @@ mod commands;
 mod fast_path;
 mod limits;
 mod redelivery;
+mod stored_patterns;

@@ -404,7 +404,9 @@ impl Node {
             Payload::None => 0,
             Payload::Entries(entries) => entries.table.entries.stored_bytes(),
             Payload::Bytes(bytes) => bytes.len() as u64,
-            Payload::RegExp(expression) if self.has(Flags::CLOSE_BOUND) => u64::from(expression.close_byte_count()),
+            Payload::RegExp(expression) if self.has(Flags::CLOSE_BOUND) => {
+                u64::from(expression.close_byte_count())
+            }
             Payload::RegExp(expression) => u64::from(expression.byte_count()),
             Payload::Data(data) => u64::from(data.shape().byte_count),
         };

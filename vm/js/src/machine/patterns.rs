@@ -62,7 +62,8 @@ impl<'p> Machine<'p> {
 
     /// Records that the turn creates or uses a regular expression, which it may then store.
     pub(crate) fn note_pattern(&mut self) {
-        self.heap.nodes.bounds_patterns_closely = semantics::bounds_patterns_closely(self.semantics);
+        self.heap.nodes.bounds_patterns_closely =
+            semantics::bounds_patterns_closely(self.semantics);
     }
 
     /// Returns the first match at or after a position, or only at that position if the search is anchored.

@@ -192,7 +192,9 @@ impl RegExpData {
 
     /// Returns a closer bound than `byte_count`, for the limits on memory and state from semantics version 6.
     pub(crate) fn close_byte_count(&self) -> u32 {
-        *self.close_byte_count.get_or_init(|| size::by_constructs(&self.source, self.flags))
+        *self
+            .close_byte_count
+            .get_or_init(|| size::by_constructs(&self.source, self.flags))
     }
 }
 

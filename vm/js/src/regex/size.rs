@@ -24,7 +24,9 @@ const QUANTIFIER: u32 = 96;
 
 /// Returns the bound that takes every unit for the most expensive one.
 pub(super) fn by_length(source: &Text) -> u32 {
-    (source.len() as u32).saturating_mul(UNIT_MAX).saturating_add(FIXED)
+    (source.len() as u32)
+        .saturating_mul(UNIT_MAX)
+        .saturating_add(FIXED)
 }
 
 /// Returns the bound that prices each construct, and includes the text. Most of a long pattern consists of words or of
@@ -36,7 +38,9 @@ pub(super) fn by_constructs(source: &Text, flags: Flags) -> u32 {
         letters: 0,
     };
     let bytes = (!flags.has(Flags::UNICODE_SETS)).then(|| scanner.pattern());
-    let bytes = bytes.flatten().map(|bytes| bytes + u64::from(FIXED) + 2 * source.len() as u64);
+    let bytes = bytes
+        .flatten()
+        .map(|bytes| bytes + u64::from(FIXED) + 2 * source.len() as u64);
     bytes.unwrap_or(u64::MAX).min(by_length(source).into()) as u32
 }
 
@@ -119,7 +123,9 @@ impl<I: Iterator<Item = u16>> Scanner<I> {
 
     /// Skips the digits of `\uXXXX`. Returns the number of characters, which is one unless digits are missing.
     fn code_unit(&mut self) -> u32 {
-        let digits = (0..4).take_while(|_| self.skip(|unit| unit.is_ascii_hexdigit())).count() as u32;
+        let digits = (0..4)
+            .take_while(|_| self.skip(|unit| unit.is_ascii_hexdigit()))
+            .count() as u32;
         if digits == 4 { 1 } else { 1 + digits }
     }
 }

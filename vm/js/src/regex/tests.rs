@@ -201,7 +201,9 @@ const PIECES: &[&str] = &[
 
 #[test]
 fn the_bound_by_constructs_covers_every_compiled_pattern() {
-    let more = ["[", "[^", "\\S", "\\s", "\\c", "\\x4b", "\\u0416", "\\u04", "\\.", "ж", "k", "Z", "a-z"];
+    let more = [
+        "[", "[^", "\\S", "\\s", "\\c", "\\x4b", "\\u0416", "\\u04", "\\.", "ж", "k", "Z", "a-z",
+    ];
     let (pieces, mut compiled) = ([PIECES, &more].concat(), 0);
     for seed in 0..20_000 {
         let mut numbers = Numbers(seed);
@@ -212,7 +214,10 @@ fn the_bound_by_constructs_covers_every_compiled_pattern() {
         let flags = Flags::parse(numbers.pick(&["", "i", "u", "iu", "s"])).unwrap();
         if let Ok(program) = Program::compile(&source, flags) {
             let (bytes, max) = (program.byte_size(), size::by_constructs(&source, flags));
-            assert!(bytes <= max as usize, "/{part}/{flags}: {bytes} bytes, at most {max}");
+            assert!(
+                bytes <= max as usize,
+                "/{part}/{flags}: {bytes} bytes, at most {max}"
+            );
             compiled += 1;
         }
     }
