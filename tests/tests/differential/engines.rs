@@ -11,9 +11,9 @@ use rquickjs::{CatchResultExt, Context, Runtime};
 use vm::bytecode::standard::FileOrigin;
 use vm::data::value::Value;
 use vm::error::Trap;
-use vm::machine::{Machine, Used};
 use vm::machine::host::NoHost;
 use vm::machine::memory::Memory;
+use vm::machine::{Machine, Used};
 use vm::{BuildLimits, Limits, Source};
 
 /// The result of an expression.
@@ -170,7 +170,10 @@ pub(crate) fn evaluate(module: &Module, at: usize, limits: &Limits) -> (Outcome,
     let mut machine = Machine::new(&module.code, &NoHost, limits, &memory);
     let result = machine.run_modules().and_then(|exports| {
         let all = exports[0];
-        let (run, function) = (item(&mut machine, &all, 0)?, item(&mut machine, &all, at + 1)?);
+        let (run, function) = (
+            item(&mut machine, &all, 0)?,
+            item(&mut machine, &all, at + 1)?,
+        );
         machine.call(&run, &[function])
     });
     let outcome = match result {

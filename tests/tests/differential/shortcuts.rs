@@ -36,16 +36,23 @@ fn limits_of(seed: u64) -> [Limits; 2] {
 }
 
 /// Compares the workers that `compile` makes of a batch. If it rejects the batch, compares each program by itself.
-fn compare_workers(texts: &[String], first: u64, compile: fn(&[String]) -> Option<Program>) -> usize {
+fn compare_workers(
+    texts: &[String],
+    first: u64,
+    compile: fn(&[String]) -> Option<Program>,
+) -> usize {
     let Some(program) = compile(texts) else {
         let single = texts.chunks(1).zip(first..).filter(|_| texts.len() > 1);
-        return single.map(|(text, seed)| compare_workers(text, seed, compile)).sum();
+        return single
+            .map(|(text, seed)| compare_workers(text, seed, compile))
+            .sum();
     };
     let (general, mut ran) = (program.without_shortcuts(), 0);
     for ((at, text), seed) in texts.iter().enumerate().zip(first..) {
         let outcomes = limits_of(seed).map(|limits| run_worker([&program, &general], at, &limits));
         for outcome in &outcomes {
-            let has_diverged = matches!(outcome, Outcome::Shown(shown) if shown.starts_with(DIVERGED));
+            let has_diverged =
+                matches!(outcome, Outcome::Shown(shown) if shown.starts_with(DIVERGED));
             assert!(!has_diverged, "seed {seed}: {text}\n{outcome:?}");
         }
         ran += usize::from(matches!(outcomes[1], Outcome::Shown(_)));
@@ -56,14 +63,20 @@ fn compare_workers(texts: &[String], first: u64, compile: fn(&[String]) -> Optio
 fn compare_restricted(texts: &[String], first: u64) -> usize {
     let [Ok(fast), Ok(mut general)] = [(); 2].map(|()| engines::module(texts, false)) else {
         let single = texts.chunks(1).zip(first..).filter(|_| texts.len() > 1);
-        return single.map(|(text, seed)| compare_restricted(text, seed)).sum();
+        return single
+            .map(|(text, seed)| compare_restricted(text, seed))
+            .sum();
     };
     general.code.disable_shortcuts();
     let mut ran = 0;
     for ((at, text), seed) in texts.iter().enumerate().zip(first..) {
         let [_, outcome] = limits_of(seed).map(|limits| {
             let result = engines::evaluate(&fast, at, &limits);
-            assert_eq!(result, engines::evaluate(&general, at, &limits), "seed {seed}: {text}");
+            assert_eq!(
+                result,
+                engines::evaluate(&general, at, &limits),
+                "seed {seed}: {text}"
+            );
             result.0
         });
         ran += usize::from(matches!(outcome, Outcome::Shown(_)));
@@ -73,7 +86,10 @@ fn compare_restricted(texts: &[String], first: u64) -> usize {
 
 /// Compiles a worker that keeps the value of an expression across a wait.
 fn expression_workers(texts: &[String]) -> Option<Program> {
-    let functions: String = texts.iter().map(|text| format!("() => ({text}),\n")).collect();
+    let functions: String = texts
+        .iter()
+        .map(|text| format!("() => ({text}),\n"))
+        .collect();
     let text = format!(
         "{PRELUDE}const programs = [{functions}];
         export const Run = act(async (self, {{ config }}) => {{
@@ -98,11 +114,15 @@ fn shortcuts_do_not_change_restricted_expressions() {
 
 #[test]
 fn shortcuts_do_not_change_standard_expressions() {
-    for_batches(generate::program, |texts, seed| compare_workers(texts, seed, expression_workers));
+    for_batches(generate::program, |texts, seed| {
+        compare_workers(texts, seed, expression_workers)
+    });
 }
 
 #[test]
 fn shortcuts_do_not_change_async_workers() {
     let compile = |texts: &[String]| Some(workers(texts).ok()?.program);
-    for_batches(generate::async_program, |texts, seed| compare_workers(texts, seed, compile));
+    for_batches(generate::async_program, |texts, seed| {
+        compare_workers(texts, seed, compile)
+    });
 }

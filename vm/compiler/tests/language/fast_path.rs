@@ -5,7 +5,8 @@
 
 use compiler::compile;
 use vm::{
-    Address, BuildLimits, Data, Identity, Input, Limits, Outcome, Program, Source, Turn, TurnContext, Worker, turn,
+    Address, BuildLimits, Data, Identity, Input, Limits, Outcome, Program, Source, Turn,
+    TurnContext, Worker, turn,
 };
 
 const VALUES: &str = r#"

@@ -227,7 +227,12 @@ impl<'p> Machine<'p> {
 
     /// The shortcut of `start_call`. Calls `function arguments…` at stack position `at`.
     #[inline(always)]
-    pub(super) fn call_step(&mut self, at: usize, arguments: usize, counted: u32) -> Result<(), Trap> {
+    pub(super) fn call_step(
+        &mut self,
+        at: usize,
+        arguments: usize,
+        counted: u32,
+    ) -> Result<(), Trap> {
         if let Value::Node(id) = self.stack[at]
             && let Some(steps) = self.steps_of(id)
         {
@@ -391,7 +396,12 @@ impl<'p> Machine<'p> {
 
     /// The shortcut of `call_method`. Calls a method of `receiver arguments…` at stack position `at`.
     #[inline(never)]
-    pub(super) fn method_call_step(&mut self, at: usize, arguments: usize, key: u32) -> Result<(), Trap> {
+    pub(super) fn method_call_step(
+        &mut self,
+        at: usize,
+        arguments: usize,
+        key: u32,
+    ) -> Result<(), Trap> {
         let (receiver, meter) = (self.stack[at].by_words(), self.meter);
         self.set_frame_top();
         let id = match self.try_property(receiver, key) {

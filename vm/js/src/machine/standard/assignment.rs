@@ -2,8 +2,8 @@
 
 use super::lookup::{key_of, paid};
 use super::properties::Own;
-use super::{Descriptor, Machine};
 use super::search::{find, uses_table};
+use super::{Descriptor, Machine};
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
 use crate::image::{Attributes, Class, Entry, Flags, Key, KeyRef, Slot};

@@ -209,5 +209,4 @@ impl<'p> Reader<'_, 'p> {
         let (value, steps) = self.peek(target, &code.links.property_keys[key as usize])?;
         paid(meter, (is_constant(value, code, constant)?, steps))
     }
-
 }

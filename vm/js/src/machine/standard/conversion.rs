@@ -1,6 +1,6 @@
 //! Conversions and operators whose operands may be objects, symbols or BigInts.
 
-use super::{Completion, Machine, bigints};
+use super::{Completion, Machine};
 use crate::bytecode::Instruction;
 use crate::data::Data;
 use crate::data::value::{NodeId, Value};
@@ -194,5 +194,4 @@ impl<'p> Machine<'p> {
             )),
         }
     }
-
 }

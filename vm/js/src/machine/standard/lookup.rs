@@ -4,11 +4,11 @@
 //! method is needed.
 
 use super::properties::Own;
+use super::search::{LENGTH, find};
 use super::{Completion, Machine};
 use crate::bytecode::Code;
-use crate::error::Trap;
-use super::search::{LENGTH, find};
 use crate::data::value::{NodeId, Value};
+use crate::error::Trap;
 use crate::image::layout::symbol;
 use crate::image::{Attributes, Class, Entry, Key, KeyRef, Nodes, Slot};
 use crate::machine::memory::Memory;

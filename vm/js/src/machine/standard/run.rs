@@ -9,6 +9,7 @@ use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
 use crate::image::Class;
 use crate::machine::frames::Frame;
+use crate::machine::stack::WINDOW;
 
 impl<'p> Machine<'p> {
     /// Runs from `call` until the number of frames is back at `floor`. If `waiting` is set, the caller's frame has not
@@ -77,11 +78,11 @@ impl<'p> Machine<'p> {
             }
             Call { at, arguments, counted } => self.call_step(r(at), arguments.into(), counted),
             CallWithReceiver { at, arguments } if self.takes_shortcuts() => self.receiver_call_step(r(at), arguments.into()),
-            CallMethod { at, arguments, key } if self.takes_shortcuts() => self.method_call_step(r(at), arguments.into(), key),
+            CallMethod { at, arguments, key } if self.has_shortcuts() => self.method_call_step(r(at), arguments.into(), key),
             SetProperty { to, object, value, key } => self.set_property_step(r(to), r(object), key, r(value)),
             SetElement { to, object, key, value } => self.set_element_step(r(to), [r(object), r(key), r(value)]),
-            IterateNext { when, to, slot, target } if self.takes_shortcuts() => self.iterate_step(r(to), slot, when, target),
-            Stack { ref instruction, height } if self.takes_shortcuts() =>
+            IterateNext { when, to, slot, target } if self.has_shortcuts() => self.iterate_step(r(to), slot, when, target),
+            Stack { ref instruction, height } if self.has_shortcuts() =>
                 self.stack_shortcut(instruction, r(self.frame.code.slots) + usize::from(height)),
             _ => {
                 self.set_frame_top();
@@ -90,11 +91,16 @@ impl<'p> Machine<'p> {
         }
     }
 
+    /// A function without a fast path does not take these shortcuts either.
+    #[inline(always)]
+    fn has_shortcuts(&self) -> bool {
+        self.takes_shortcuts() && self.frame.code.registers as usize <= WINDOW
+    }
+
     /// Returns the code of a script function.
     #[inline(always)]
     pub(in crate::machine) fn steps_of(&self, id: NodeId) -> Option<&'p Steps> {
         let (node, code) = (self.heap.nodes.get_inline(id), self.code);
         (node.class == Class::Closure).then(|| code.links.steps.get(node.word as usize))?
     }
-
 }
