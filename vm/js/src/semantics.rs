@@ -199,5 +199,9 @@ predicates! {
     6 => {
         /// A control escape such as `\cJ` is one character also inside a class of a regular expression.
         reads_controls_in_classes,
+        /// A regular expression counts towards memory and state by the constructs of its pattern, not by its length.
+        bounds_patterns_closely,
+        /// A program that is too large for a log entry with LZ4 can be stored in format 7.
+        deflates_programs,
     }
 }

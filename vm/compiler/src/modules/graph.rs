@@ -15,6 +15,7 @@ use vm::{Edition, codes};
 use super::files::{FileError, Files, Variables};
 use super::project::{Project, add_variables};
 use super::resolve::{Location, Resolver, Unresolved};
+use super::sizes::PackageSizes;
 use super::tsconfig::ClassSettings;
 use super::{Rejected, built_ins, errors, path};
 
@@ -144,7 +145,7 @@ impl Graph {
             path: entry.to_owned(),
         };
         loader.add(location, text, true);
-        loader.follow();
+        loader.follow_all();
         loader.select_edition();
         Ok((loader.graph, loader.diagnostics))
     }
@@ -298,8 +299,13 @@ impl<'f> Loader<'f> {
         }
     }
 
-    pub(super) fn follow(&mut self) {
+    /// Follows the imports of all open files, and their uses of `import(…)`.
+    pub(super) fn follow_all(&mut self) {
         self.follow_above(0);
+        // Without an open entry file, nothing has followed the deferred imports yet.
+        while let Some((file, from, request)) = self.deferred.pop_front() {
+            self.import(file, &from, &request);
+        }
     }
 
     /// Follows the imports of the open files after the first `depth`.
@@ -347,7 +353,7 @@ impl<'f> Loader<'f> {
     }
 
     /// Resolves an import, and opens its file if that is new.
-    fn add_import(&mut self, file: usize, from: &Location, request: &ModuleRequest) {
+    pub(super) fn add_import(&mut self, file: usize, from: &Location, request: &ModuleRequest) {
         // A package often imports a module for code that a worker never runs. Using it throws.
         let is_provided = self.graph.has_platform
             && (from.package.is_some() && !request.is_optional
@@ -368,7 +374,7 @@ impl<'f> Loader<'f> {
     }
 
     /// Resolves an import, loading the file if it is new. Returns `None` if that would exceed a limit.
-    pub(super) fn load(
+    fn load(
         &mut self,
         from: &Location,
         request: &ModuleRequest,
@@ -412,8 +418,7 @@ impl<'f> Loader<'f> {
             matches!(reason, Unresolved::NodeModule) && built_ins::is_supported(&request.specifier);
         let mut diagnostic = errors::unresolved(request, reason, from, &self.resolver);
         if is_too_new {
-            diagnostic = diagnostic
-                .with_hint("only workers can import it, and only under semantics version 5");
+            diagnostic = diagnostic.with_hint("importing it needs semantics version 5");
         }
         if from.package.is_some() || (is_about_package && self.open.len() > 1) {
             let files = self.open.iter();
@@ -449,7 +454,12 @@ impl<'f> Loader<'f> {
             return true;
         };
         if !std::mem::replace(&mut usage.is_full, true) {
-            let diagnostic = Diagnostic::error(code, request.span, limit.message(self.limits));
+            let mut diagnostic = Diagnostic::error(code, request.span, limit.message(self.limits));
+            if file.package.is_some() {
+                let mut sizes = PackageSizes::of(&self.graph.sources);
+                sizes.add(&self.resolver.name(file), bytes);
+                diagnostic = sizes.explain(diagnostic);
+            }
             self.diagnostics.push(diagnostic.with_hint(hint));
         }
         false

@@ -13,6 +13,7 @@ mod manifest;
 mod path;
 mod project;
 mod resolve;
+mod sizes;
 #[cfg(test)]
 mod tests;
 mod tsconfig;
@@ -26,9 +27,10 @@ pub(crate) use built_ins::is_supported as is_supported_built_in;
 pub use files::{FileError, FileSet, Files, Variables};
 pub use graph::FileFormat;
 pub(crate) use graph::{FileKind, Graph, with_relative_names};
-pub use linker::{LinkTarget, LinkedFile, Linker};
+pub use linker::{LinkedFile, Linker};
 pub use path::{normalize, package_name};
 pub use project::{MANIFEST, Project, add_variables};
+pub(crate) use sizes::PackageSizes;
 pub(crate) use tsconfig::ClassSettings;
 
 /// The error message for a program that never calls `act`.

@@ -9,3 +9,4 @@ mod fast_path;
 mod limits;
 mod natives;
 mod redelivery;
+mod stored_patterns;
