@@ -21,6 +21,7 @@ use vm::bytecode::standard::FileOrigin;
 use vm::limits::BuildLimits;
 
 use super::catalog::{Forms, WORDS};
+use super::locales::Tags;
 use crate::modules::{FileFormat, Graph};
 use crate::syntax::parse_leniently;
 
@@ -43,8 +44,7 @@ pub(super) struct Mentions {
     required: BTreeSet<String>,
     /// The names that the script's own files use as classes.
     classes: BTreeSet<String>,
-    /// The strings in the script's own files and settings that may be language tags.
-    pub(super) tags: BTreeSet<String>,
+    pub(super) tags: Tags,
 }
 
 impl Forms for Mentions {
@@ -81,7 +81,7 @@ impl Mentions {
         }
         let listed = graph.project.iter().flat_map(|project| &project.locales);
         for text in listed.chain(graph.variables.values()) {
-            mentions.add_tag(text);
+            mentions.tags.add(text);
         }
         mentions
     }
@@ -91,20 +91,6 @@ impl Mentions {
         name.starts_with(char::is_uppercase)
             && !FORMERLY_REJECTED.contains(&name)
             && !self.classes.contains(name)
-    }
-
-    fn add_tag(&mut self, text: &str) {
-        const TAG_BYTES_MAX: usize = 64;
-        let language = text.split('-').next().unwrap_or_default();
-        if matches!(language.len(), 2 | 3)
-            && text.len() <= TAG_BYTES_MAX
-            && language.bytes().all(|byte| byte.is_ascii_lowercase())
-            && text
-                .bytes()
-                .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
-        {
-            self.tags.insert(text.to_owned());
-        }
     }
 }
 
@@ -133,6 +119,7 @@ impl<'a> Scanner<'_, 'a> {
     }
 
     fn finish(self) {
+        self.mentions.tags.end_file();
         let required = self.used.difference(&self.excused);
         self.mentions
             .required
@@ -207,6 +194,7 @@ impl<'a> Scanner<'_, 'a> {
 
 impl<'a> Visit<'a> for Scanner<'_, 'a> {
     fn enter_node(&mut self, node: AstKind<'a>) {
+        self.mentions.tags.visit(node, self.is_own);
         match node {
             AstKind::IdentifierReference(it) if WORDS.contains(it.name.as_str()) => {
                 self.add(it.name.as_str());
@@ -218,13 +206,8 @@ impl<'a> Visit<'a> for Scanner<'_, 'a> {
             AstKind::UnaryExpression(it) if it.operator.is_typeof() => {
                 self.excused.extend(name_of(&it.argument));
             }
-            AstKind::StringLiteral(it) => {
-                if WORDS.contains(it.value.as_str()) {
-                    self.add(it.value.as_str());
-                }
-                if self.is_own {
-                    self.mentions.add_tag(&it.value);
-                }
+            AstKind::StringLiteral(it) if WORDS.contains(it.value.as_str()) => {
+                self.add(it.value.as_str());
             }
             AstKind::StaticMemberExpression(it) => {
                 self.member(Some(&it.object), it.property.name.as_str());

@@ -5,6 +5,7 @@
 mod catalog;
 mod generated;
 mod loader;
+pub(crate) mod locales;
 mod mentions;
 mod released;
 
