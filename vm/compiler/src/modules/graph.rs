@@ -18,8 +18,10 @@ use super::resolve::{Location, Resolver, Unresolved};
 use super::tsconfig::ClassSettings;
 use super::{Rejected, built_ins, errors, path};
 
+mod builds;
 mod optional;
 use crate::syntax::{EditionDirective, ModuleRequest, RequestKind, Requests, requests};
+pub(crate) use builds::NodeBuild;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Graph {
@@ -53,6 +55,8 @@ pub(crate) struct Graph {
     pub(crate) runtime_files: BTreeMap<String, usize>,
     /// The globals of the newer runtime files that the script's own files can name.
     pub(crate) globals: BTreeSet<&'static str>,
+    /// The Node.js builds of the packages that resolve to their browser builds, by the directory in the program.
+    pub(crate) node_builds: BTreeMap<String, NodeBuild>,
 }
 
 /// The format and the source of a file.
@@ -135,6 +139,7 @@ impl Graph {
         }
         add_variables(&mut loader.graph.variables, files.variables());
         loader.graph.has_platform = vm::semantics::has_platform(files.semantics());
+        loader.resolver.has_platform = loader.graph.has_platform;
         let location = Location {
             package: None,
             path: entry.to_owned(),
@@ -142,7 +147,18 @@ impl Graph {
         loader.add(location, text, true);
         loader.follow();
         loader.select_edition();
+        if loader.graph.has_platform {
+            loader.compare_builds();
+        }
         Ok((loader.graph, loader.diagnostics))
+    }
+
+    /// Returns whether `Function` works in a file. It throws in the packages that the manifest lists.
+    pub(crate) fn generates_code(&self, file: usize) -> bool {
+        let source = self.sources.file(file);
+        let package = source.and_then(|(source, _)| path::Package::of(&source.name));
+        let mut listed = self.project.iter().flat_map(|it| &it.no_code_generation);
+        !package.is_some_and(|package| listed.any(|name| name == package.name()))
     }
 }
 
@@ -159,7 +175,7 @@ pub(crate) fn with_relative_names(mut sources: Sources) -> Sources {
 impl<'f> Loader<'f> {
     pub(super) fn new(files: &'f dyn Files, limits: &'f BuildLimits) -> Loader<'f> {
         Loader {
-            resolver: Resolver::new(files),
+            resolver: Resolver::new(files, limits),
             limits,
             graph: Graph::default(),
             numbers: BTreeMap::new(),

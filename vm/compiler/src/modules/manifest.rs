@@ -10,6 +10,9 @@ use crate::syntax::RequestKind;
 /// The maximum length of a subpath and of a target, which bounds the size of an expanded pattern.
 const PATH_BYTES_MAX: usize = 1024;
 
+/// The condition that replaces `node` if that is to hold.
+const SELECTED: &str = "node (selected)";
+
 /// The parts of a `package.json` that resolution uses. A field of the wrong type counts as absent.
 #[derive(Debug, Default)]
 pub(super) struct Manifest {
@@ -18,6 +21,8 @@ pub(super) struct Manifest {
     pub(super) is_module: bool,
     /// The candidates for the entry point of a package without `exports`: `browser`, perhaps `module`, then `main`.
     pub(super) entries: Vec<String>,
+    /// Whether listing the package in `nodeBuilds` could select other files.
+    pub(super) has_node_build: bool,
     pub(super) exports: Option<Subpaths>,
     pub(super) imports: Option<Subpaths>,
     /// The replacements that `browser` gives for files, by normalized path.
@@ -56,8 +61,19 @@ impl Manifest {
     pub(super) fn parse(text: &str, node_builds: &[String]) -> Result<Manifest, serde_json::Error> {
         let mut fields: Map<String, Value> = serde_json::from_str(text)?;
         let name = fields.get("name").and_then(Value::as_str);
-        if node_builds.iter().any(|listed| Some(&**listed) == name) {
-            remove_browser(&mut fields);
+        let is_listed = node_builds.iter().any(|listed| Some(&**listed) == name);
+        let mut has_node_build = fields.contains_key("browser");
+        for (_, map) in fields
+            .iter_mut()
+            .filter(|(name, _)| matches!(name.as_str(), "exports" | "imports"))
+        {
+            has_node_build |= has_condition(map, "browser") || has_condition(map, "node");
+            if is_listed {
+                select_node(map);
+            }
+        }
+        if is_listed {
+            fields.shift_remove("browser");
         }
         let string = |name: &str| fields.get(name).and_then(Value::as_str).map(str::to_owned);
         let module = string("module");
@@ -65,6 +81,7 @@ impl Manifest {
             name: string("name"),
             is_module: string("type").as_deref() == Some("module"),
             entries: ["browser", "main"].into_iter().filter_map(string).collect(),
+            has_node_build: has_node_build && !is_listed,
             ..Manifest::default()
         };
         manifest.exports = match fields.remove("exports") {
@@ -158,18 +175,43 @@ impl Subpaths {
         (is_short && !escapes(matched)).then(|| target.replace('*', matched))
     }
 
+    /// Returns whether the package's main entry has the condition `browser`.
+    pub(super) fn has_browser_entry(&self) -> bool {
+        let entry = self.exact.get(".");
+        entry.is_some_and(|entry| has_condition(entry, "browser"))
+    }
+
     /// Returns the subpaths that are not patterns.
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {
         self.exact.keys().map(String::as_str)
     }
 }
 
-fn remove_browser(fields: &mut Map<String, Value>) {
-    fields.shift_remove("browser");
-    fields
-        .values_mut()
-        .filter_map(Value::as_object_mut)
-        .for_each(remove_browser);
+fn has_condition(target: &Value, name: &str) -> bool {
+    let mut conditions = target.as_object().into_iter().flatten();
+    conditions.any(|(key, target)| key == name || has_condition(target, name))
+}
+
+/// Removes the condition `browser`. `node` holds unless that already leaves a portable build, which suits workers better.
+fn select_node(target: &mut Value) {
+    let Value::Object(conditions) = target else {
+        return;
+    };
+    let has_browser = conditions.shift_remove("browser").is_some();
+    let is_portable = |name: &String| matches!(name.as_str(), "import" | "require" | "default");
+    let keeps_node = has_browser && conditions.keys().any(is_portable);
+    for (name, mut target) in std::mem::take(conditions) {
+        select_node(&mut target);
+        let is_selected = name == "node" && !keeps_node;
+        conditions.insert(
+            if is_selected {
+                SELECTED.to_owned()
+            } else {
+                name
+            },
+            target,
+        );
+    }
 }
 
 /// Picks the first target whose conditions hold. The JSON parser limits the depth of the recursion.
@@ -187,7 +229,9 @@ fn select(target: &Value, kind: RequestKind) -> Selection<'_> {
             .find(|selection| matches!(selection, Selection::Target(_))),
         Value::Object(conditions) => conditions
             .iter()
-            .filter(|(name, _)| ["worker", "browser", own, "default"].contains(&name.as_str()))
+            .filter(|(name, _)| {
+                ["worker", "browser", SELECTED, own, "default"].contains(&name.as_str())
+            })
             .map(|(_, target)| select(target, kind))
             .find(|selection| !matches!(selection, Selection::NoMatch)),
         _ => None,

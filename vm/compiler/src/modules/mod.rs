@@ -22,13 +22,17 @@ use vm::limits::BuildLimits;
 use vm::source::Sources;
 use vm::source::diagnostic::Diagnostic;
 
-pub(crate) use built_ins::is_supported as is_supported_built_in;
+pub(crate) use built_ins::{
+    is_missing as is_missing_built_in, is_supported as is_supported_built_in,
+};
 pub use files::{FileError, FileSet, Files, Variables};
 pub use graph::FileFormat;
-pub(crate) use graph::{FileKind, Graph, with_relative_names};
+pub(crate) use graph::{FileKind, Graph, NodeBuild, with_relative_names};
 pub use linker::{LinkTarget, LinkedFile, Linker};
+pub(crate) use path::Package;
 pub use path::{normalize, package_name};
 pub use project::{MANIFEST, Project, add_variables};
+pub(crate) use resolve::{imported_built_ins, is_empty};
 pub(crate) use tsconfig::ClassSettings;
 
 /// The error message for a program that never calls `act`.

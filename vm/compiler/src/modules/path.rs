@@ -150,6 +150,34 @@ fn is_within(path: &str, directory: &str) -> bool {
         .is_some_and(|rest| rest.starts_with('/'))
 }
 
+/// An installed copy of a package. It is displayed as its name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Package<'n>(&'n str);
+
+impl<'n> Package<'n> {
+    /// Returns the package of a file in a program, given a name such as `npm:zod/index.js`.
+    pub(crate) fn of(file: &'n str) -> Option<Package<'n>> {
+        let is_scoped = file.strip_prefix(PACKAGE_PREFIX)?.starts_with('@');
+        let (end, _) = file.match_indices('/').nth(usize::from(is_scoped))?;
+        Some(Package(&file[..end]))
+    }
+
+    /// Returns its directory in the program, such as `npm:zod:2` for a second copy.
+    pub(crate) fn directory(self) -> &'n str {
+        self.0
+    }
+
+    pub(crate) fn name(self) -> &'n str {
+        self.0.split(':').nth(1).unwrap_or_default()
+    }
+}
+
+impl std::fmt::Display for Package<'_> {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str(self.name())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -71,6 +71,8 @@ struct Manifest {
     locales: Vec<String>,
     #[serde(default, rename = "nodeBuilds")]
     node_builds: Vec<String>,
+    #[serde(default, rename = "noCodeGeneration")]
+    no_code_generation: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -99,6 +101,8 @@ pub struct Project {
     pub locales: Vec<String>,
     /// The packages whose `browser` field and conditions do not apply.
     pub node_builds: Vec<String>,
+    /// The packages in which `Function` throws, so that they use their fallbacks.
+    pub no_code_generation: Vec<String>,
 }
 
 impl Project {
@@ -243,6 +247,7 @@ impl Manifest {
                 .collect::<Result<_, _>>()?,
             locales: self.locales,
             node_builds: self.node_builds,
+            no_code_generation: self.no_code_generation,
             environments,
         })
     }

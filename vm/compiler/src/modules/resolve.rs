@@ -3,17 +3,28 @@
 //! Packages are resolved as in Node, with additions that packages written for bundlers rely on: the `browser`
 //! field applies, and an `import` may omit the extension or name a directory.
 
+mod builds;
+
 use std::collections::BTreeMap;
 use std::rc::Rc;
+
+use vm::limits::BuildLimits;
+use vm::source::Source;
 
 use super::files::{FileError, Files};
 use super::manifest::{Manifest, Replacement};
 use super::tsconfig::TsConfig;
 use super::{built_ins, path};
 use crate::syntax::RequestKind;
+pub(crate) use builds::imported_built_ins;
 
 /// The path in a package of the module that replaces whatever `browser` maps to `false`.
 const EMPTY_MODULE: &str = "(empty).cjs";
+
+/// Returns whether a file is that module.
+pub(crate) fn is_empty(source: &Source) -> bool {
+    source.is_package() && source.name.ends_with(EMPTY_MODULE)
+}
 
 /// A file or directory of the script or of a package.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,6 +94,9 @@ pub(super) struct Resolver<'f> {
     pub(super) files: &'f dyn Files,
     /// The packages whose `browser` field and conditions do not apply.
     pub(super) node_builds: Vec<String>,
+    /// Whether the modules of Node.js are available, so that a package's Node.js build can run.
+    pub(super) has_platform: bool,
+    limits: &'f BuildLimits,
     packages: Vec<Package>,
     texts: BTreeMap<Location, Result<Rc<str>, FileError>>,
     manifests: BTreeMap<Location, Result<Option<Rc<Manifest>>, Unresolved>>,
@@ -90,10 +104,12 @@ pub(super) struct Resolver<'f> {
 }
 
 impl<'f> Resolver<'f> {
-    pub(super) fn new(files: &'f dyn Files) -> Resolver<'f> {
+    pub(super) fn new(files: &'f dyn Files, limits: &'f BuildLimits) -> Resolver<'f> {
         Resolver {
             files,
             node_builds: Vec::new(),
+            has_platform: false,
+            limits,
             packages: Vec::new(),
             texts: BTreeMap::new(),
             manifests: BTreeMap::new(),
@@ -305,6 +321,9 @@ impl<'f> Resolver<'f> {
             packages.push(Package { directory, name });
             packages.len() - 1
         });
+        if known.is_none() && self.has_platform {
+            self.keep_async_context(index);
+        }
         Ok(Location {
             package: Some(index),
             path: String::new(),

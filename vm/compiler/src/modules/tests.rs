@@ -149,6 +149,40 @@ fn the_manifest_can_choose_the_node_build_of_a_package() {
 }
 
 #[test]
+fn a_listed_package_gets_the_condition_node_unless_it_has_a_portable_build() {
+    let names = order(
+        r#"src/main.js import 'a'; import 'b'; import 'c'
+        troupe.project.json {"edition": 1, "nodeBuilds": ["a", "b", "c"]}
+        node_modules/a/package.json {"name": "a", "exports": {"node": "./n.js", "default": "./w.js"}}
+        node_modules/a/n.js
+        node_modules/b/package.json {"name": "b", "exports": {"browser": "./w.js", "node": "./n.js"}}
+        node_modules/b/n.js
+        node_modules/c/package.json {"name": "c", "exports": {"browser": "./w.js", "node": "./n.js", "import": "./p.js"}}
+        node_modules/c/p.js"#,
+    );
+    assert_eq!(names, ["npm:a/n.js", "npm:b/n.js", "npm:c/p.js"]);
+}
+
+#[test]
+fn a_node_build_is_chosen_if_only_it_has_async_context() {
+    let chosen = |node: &str, browser: &str| {
+        let names = order(&format!(
+            r#"src/main.js import 'a'
+            node_modules/a/package.json {{"name": "a", "exports": {{"browser": "./w.js", "default": "./n.js"}}}}
+            node_modules/a/n.js import './setup.js'
+            node_modules/a/setup.js {node}
+            node_modules/a/w.js {browser}"#
+        ));
+        names.last().unwrap().clone()
+    };
+    let hooks = "import 'node:async_hooks';";
+    assert_eq!(chosen(hooks, ""), "npm:a/n.js");
+    assert_eq!(chosen(hooks, hooks), "npm:a/w.js");
+    assert_eq!(chosen(&format!("{hooks} import 'fs'"), ""), "npm:a/w.js");
+    assert_eq!(chosen("import 'events' // async_hooks", ""), "npm:a/w.js");
+}
+
+#[test]
 fn each_installed_copy_of_a_package_is_loaded_once() {
     let names = order(
         "src/main.js import 'a'; import 'b'; import 'c'
