@@ -13,6 +13,7 @@ pub mod functions;
 mod fuzz;
 mod lints;
 pub mod modules;
+mod portability;
 mod runtime;
 pub mod stage;
 mod syntax;

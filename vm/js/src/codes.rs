@@ -139,6 +139,12 @@ codes! {
     RETRY_JOINS_ATTEMPT = "W0032" "retry waits for the attempt that timed out";
     VARIABLE_UNSET = "W0033" "environment variable may be missing";
     KEY_IN_SOURCE = "W0034" "API key in source code";
+    UNDECLARED_VALUE = "W0035" "undeclared name used as a value";
+    SHARED_RANDOM_VALUE = "W0036" "random value shared by all runs";
+    BROWSER_BUILD = "W0037" "browser build lacks a feature";
+    LOCALE_MISSING = "W0038" "locale may be missing";
+    GENERATED_CODE = "W0039" "package prefers generated code to its fallback";
+    NEEDS_SERVICE = "W0040" "code needs sockets, files or processes";
 }
 
 /// The code of the error with which a cancelled run ends.

@@ -27,6 +27,7 @@ pub(super) struct Linker {
     pub(super) names_used: Vec<(String, Span)>,
     /// Spans of `troupe-ignore` comments.
     pub(super) ignores: Vec<Span>,
+    pub(super) facts: crate::portability::Facts,
     /// The exports of the entry file, with their bindings.
     pub(super) exported: Vec<(Export, Binding)>,
     /// The module body (function 0). It runs the top-level code of all files in order, so they can share variables.
@@ -177,6 +178,7 @@ impl Linker {
             names_used: self.names_used,
             lints: self.diagnostics,
             ignores: self.ignores,
+            facts: self.facts,
         })
     }
 

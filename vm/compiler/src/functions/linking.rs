@@ -15,6 +15,8 @@ pub(super) struct Linking {
     pub(super) has_process: bool,
     /// The names of the variables in `process.env`.
     pub(super) environment: BTreeSet<String>,
+    /// The files in which `Function` throws.
+    pub(super) without_code_generation: BTreeSet<usize>,
     /// These four are as in `Graph`.
     pub(super) dynamic_roots: BTreeMap<usize, usize>,
     pub(super) has_platform: bool,

@@ -80,6 +80,8 @@ pub struct Module {
     pub lints: Vec<Diagnostic>,
     /// Spans of `troupe-ignore` comments.
     pub ignores: Vec<Span>,
+    /// What the lints about differences from Node.js need to know.
+    pub(crate) facts: crate::portability::Facts,
 }
 
 /// A value that the entry file exports.

@@ -45,6 +45,9 @@ pub(super) fn compile(
             .runtime_files
             .clone_from(&graph.runtime_files);
         linked.linking.environment = graph.variables.keys().cloned().collect();
+        let files = 0..graph.sources.len();
+        linked.linking.without_code_generation =
+            files.filter(|file| !graph.generates_code(*file)).collect();
         linked.link_exports(graph, limits);
     }
     for file in &graph.order {
@@ -137,6 +140,13 @@ fn compile_file(
     if source.is_own() && linked.linking.has_platform {
         super::environment::check(&built.semantic, &mut linked);
     }
+    linked.facts.scan(&crate::portability::File {
+        semantic: &built.semantic,
+        index: file.index,
+        source,
+        sources: &linked.code.sources,
+        targets: file.imports,
+    });
     let variables = Variables::new(&built.semantic);
     linked = Compiler::new(file, names, limits, &variables, linked).compile(&program);
     linked

@@ -186,7 +186,18 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
         ))
     }
 
+    fn draw(&self, machine: &Machine<'p>, bytes: &mut [u8], is_secure: bool) {
+        if !is_secure && let Ok(bytes) = <&mut [u8; 8]>::try_from(bytes) {
+            *bytes = self.randomness.bits(machine).to_be_bytes();
+        }
+    }
+
     fn random_bits(&self) -> Result<u64, Trap> {
+        if self.randomness.is_trial {
+            // `draw` supplies the value, because it can see the caller.
+            return Ok(0);
+        }
+        self.randomness.is_requested.set(true);
         Err(Trap::fatal(
             codes::STAGE,
             "randomness is not available at deploy time; use it inside a worker, or in a tree with `withState(() \

@@ -14,6 +14,7 @@ mod misuse;
 mod names;
 mod options;
 mod pruning;
+mod randomness;
 mod runtime_functions;
 mod spans;
 mod tables;
@@ -39,10 +40,12 @@ use crate::fixes;
 use crate::functions::{Module, compile_graph};
 use crate::lints::{self, ignores};
 use crate::modules::{Files, Graph, Project, Rejected, with_relative_names};
+use crate::portability;
 use crate::trees::lowering::{LowerError, lower};
 use crate::trees::{Command, CommandKind, FunctionId};
 use build_errors::BuildErrors;
 use expand::Expander;
+use randomness::Randomness;
 use tables::{FunctionSpec, Tables, WorkerSpec};
 
 /// How much larger a program with packages may be. It must still fit in one log entry.
@@ -75,10 +78,11 @@ struct Stage<'s, 'p> {
     is_standard: bool,
     /// The workers of a standard program, once they have their names.
     outlines: RefCell<Vec<lints::tasks::Worker>>,
+    randomness: &'s Randomness,
 }
 
 impl<'s, 'p> Stage<'s, 'p> {
-    fn new(code: &'s vm::bytecode::Code) -> Stage<'s, 'p> {
+    fn new(code: &'s vm::bytecode::Code, randomness: &'s Randomness) -> Stage<'s, 'p> {
         Stage {
             sources: &code.sources,
             is_standard: code.standard.is_some(),
@@ -87,6 +91,7 @@ impl<'s, 'p> Stage<'s, 'p> {
             errors: RefCell::new(BuildErrors::default()),
             sealed: Cell::new(false),
             outlines: RefCell::default(),
+            randomness,
         }
     }
 
@@ -174,6 +179,7 @@ pub fn compile_files(
     module
         .and_then(|module| build(&graph, module, &limits))
         .map_err(|mut diagnostics| {
+            portability::explain_errors(&mut diagnostics, &graph, &limits);
             fixes::attach(&mut diagnostics, &graph.sources);
             Box::new(Rejected {
                 sources: graph.sources.clone(),
@@ -192,14 +198,21 @@ fn build(
         // The stack of an error that is created at deploy time becomes part of the base, and so of the hash.
         module.code.sources = with_relative_names(module.code.sources);
     }
-    let memory = Memory::default();
-    let stage = Stage::new(&module.code);
+    let (memory, randomness) = (Memory::default(), Randomness::default());
+    let stage = Stage::new(&module.code, &randomness);
     let evaluated = evaluate(&module, &stage, limits, &memory);
-    let ((mut workers, cells, deployed), names_used) =
-        async_checks::check(graph, &module, &stage, evaluated)?;
+    let (built, names_used) = async_checks::check(graph, &module, &stage, evaluated)?;
     let mut lints = stage.lints.take();
     lints.extend(unused_commands(&stage.tables.borrow()));
+    lints.extend(portability_lints(
+        graph,
+        &module,
+        &built,
+        &randomness,
+        limits,
+    ));
     lints.extend(module.lints);
+    let mut workers = built.workers;
     lints = ignores::apply(lints, &module.ignores, &module.code.sources);
     lints.sort_by_key(|lint| lint.span);
     lints.dedup();
@@ -210,9 +223,9 @@ fn build(
         .filter(|name| !own.contains(&name.as_str()))
         .collect();
     let mut code = module.code;
-    code.cells = cells;
+    code.cells = built.cells;
     code.sources = with_relative_names(code.sources);
-    if let Some(deployed) = deployed {
+    if let Some(deployed) = built.deployed {
         deployed.store(&mut code, &mut workers);
     }
     let everything = Span::new(
@@ -244,7 +257,38 @@ fn build(
     })
 }
 
-type Evaluated = Result<(Vec<WorkerDefinition>, Vec<Data>, Option<pruning::Deployed>), BuildErrors>;
+/// The result of an evaluation.
+struct Built {
+    workers: Vec<WorkerDefinition>,
+    cells: Vec<Data>,
+    deployed: Option<pruning::Deployed>,
+}
+
+/// Returns the lints about differences from Node.js.
+fn portability_lints(
+    graph: &Graph,
+    module: &Module,
+    built: &Built,
+    randomness: &Randomness,
+    limits: &BuildLimits,
+) -> Vec<Diagnostic> {
+    let mut program = portability::Program::new(graph, module.facts.imports(), limits);
+    let workers = built.workers.iter().map(|worker| worker.name.as_str());
+    program.set_names(&module.names_used, workers.collect());
+    if let Some(deployed) = &built.deployed {
+        program.set_reachable(&module.code, &deployed.is_used);
+    }
+    let mut lints = module.facts.check(&program);
+    if randomness.is_requested.get() {
+        let repeat = |randomness: &Randomness| {
+            let memory = Memory::default();
+            let stage = Stage::new(&module.code, randomness);
+            evaluate(module, &stage, limits, &memory).ok()
+        };
+        lints.extend(randomness::check(module, &program, built, repeat).unwrap_or_default());
+    }
+    lints
+}
 
 /// Evaluates the module, expands its workers, and freezes the values that their functions captured. Independent errors
 /// are all reported.
@@ -253,7 +297,7 @@ fn evaluate<'p>(
     stage: &'p Stage<'_, 'p>,
     limits: &'p BuildLimits,
     memory: &'p Memory,
-) -> Evaluated {
+) -> Result<Built, BuildErrors> {
     let mut machine = Machine::new(&module.code, stage, &limits.run, memory);
     let expanded = expand_all(&mut machine, module, stage, limits);
     let (specs, trees) = expanded.map_err(|last| stage.errors.take().and(*last))?;
@@ -281,7 +325,11 @@ fn evaluate<'p>(
         let deployed = machine
             .is_standard()
             .then(|| pruning::Deployed::of(&mut machine, &crate::runtime::optional_globals()));
-        Ok((workers, machine.take_cells(), deployed))
+        Ok(Built {
+            workers,
+            cells: machine.take_cells(),
+            deployed,
+        })
     } else {
         Err(errors)
     }

@@ -101,5 +101,6 @@ fn compile_copy(module: &Module) -> Module {
         names_used: Vec::new(),
         lints: Vec::new(),
         ignores: Vec::new(),
+        facts: crate::portability::Facts::default(),
     }
 }

@@ -96,7 +96,10 @@ impl<'a> Compiler<'a> {
         &mut self,
         name: &IdentifierReference<'_>,
     ) -> bool {
-        if name.name != "Function" || self.file.source.is_runtime() {
+        if name.name != "Function"
+            || self.file.source.is_runtime()
+            || (self.linker.linking.without_code_generation).contains(&self.file.index)
+        {
             return false;
         }
         let semantic = self.variables.semantic;

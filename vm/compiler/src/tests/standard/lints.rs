@@ -7,7 +7,7 @@ use vm::limits::BuildLimits;
 use crate::compile_files;
 
 /// Compiles `main.ts`, and returns each diagnostic as its code and the text that it marks.
-fn diagnostics(files: &[(&str, &str)]) -> Vec<String> {
+pub(super) fn diagnostics(files: &[(&str, &str)]) -> Vec<String> {
     let files = files
         .iter()
         .map(|(name, text)| ((*name).to_owned(), (*text).to_owned()));
@@ -27,7 +27,7 @@ fn diagnostics(files: &[(&str, &str)]) -> Vec<String> {
 
 /// Checks scripts that are made by putting each case in place of `BODY`. In a case, `«CODE text»` marks the text for
 /// which a diagnostic is expected.
-fn check(template: &str, cases: &[&str]) {
+pub(super) fn check(template: &str, cases: &[&str]) {
     let mut mismatches = Vec::new();
     for case in cases {
         let mut parts = case.split('«');

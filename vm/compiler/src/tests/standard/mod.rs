@@ -4,6 +4,7 @@ mod arrays;
 mod lints;
 mod objects;
 mod packages;
+mod portability;
 mod syntax;
 mod text;
 mod web;

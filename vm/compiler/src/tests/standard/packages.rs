@@ -22,7 +22,7 @@ fn compile(directory: &str, files: &[(&str, &str)], imports: &str, expression: &
     }
 }
 
-fn evaluate(files: &[(&str, &str)], imports: &str, expression: &str) -> String {
+pub(super) fn evaluate(files: &[(&str, &str)], imports: &str, expression: &str) -> String {
     let program = compile("", files, imports, expression);
     let identity = Identity {
         address: Address::keyed("W", "default"),

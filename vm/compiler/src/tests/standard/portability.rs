@@ -1,0 +1,225 @@
+//! Tests of the lints about differences from Node.js, and of their remedies.
+
+use super::lints::{check, diagnostics};
+use super::packages::evaluate;
+
+const WORKER: &str = "export const Main = act(async (self, { config }) => { BODY });";
+const INDEX: &str = "node_modules/p/index.js";
+const PACKAGE: &str = "node_modules/p/package.json";
+const MANIFEST: &str = "troupe.project.json";
+const NONE: [&str; 0] = [];
+
+/// Returns the diagnostics of a worker that calls the export `f` of the package `p`.
+fn calling(files: &[(&str, &str)]) -> Vec<String> {
+    let main = "import { f } from 'p'; export const Main = act(async () => f());";
+    diagnostics(&[&[("main.ts", main)], files].concat())
+}
+
+#[test]
+fn undeclared_names_as_values() {
+    check(
+        WORKER,
+        &[
+            "return [config.n > «W0035 LIMIT», «W0035 Rate» * 2, -«W0035 Fee», `${«W0035 Host»}/a`, «W0035 Status».Paid]",
+            "if («W0035 Debug») throw new «W0035 Failure»(); return config instanceof «W0035 Order» ? «W0035 YES» : 0",
+            "await sleep(«W0035 Pause»); await call(Bank, { at: «W0035 MAX_AGE» }, { timeout: «W0035 Patience» })",
+            "const twice = n => n * 2, limit = «W0035 Limit»; return twice(«W0035 Size») < limit + Math.abs(«W0035 Step»)",
+            "for (const x of «W0035 Items») if (x === «W0035 Active») «W0035 Format»(x); return «W0035 Bank».pay(send(Bank, 1))",
+            "send(Bank, { replyTo: Ledger }); await remote(CRM).add(`${CRM}`); await call(config.eu ? EU : US, 1)",
+            "const m = await receive(); if (sender(m) === Bank || m.from !== Ledger) return [Audit, Main, Log]",
+            "const tell = to => to && send(to, 1), target = SMS; tell(PUSH); tell(target); await waitForValue(Total(1), n => n)",
+            "\n// troupe-ignore W0035: the name is the text\nreturn `${Bank}`",
+        ],
+    );
+    check(
+        "BODY",
+        &[
+            "export const A = act(() => waitFor(m => m.n > «W0035 LIMIT», m => send(Bank, m)))",
+            "declare const Bank: any; type T = typeof Other; export const A = act(() => send(Bank, 1))",
+        ],
+    );
+}
+
+#[test]
+fn undeclared_names_are_followed_into_other_files() {
+    let main = "import { tell, add } from './tools.ts';
+        export const Main = act(async () => [tell(SMS), add(Fee), Limits, Bank])";
+    let tools = "export const tell = to => send(to, 1), Limits = {}; export function add(n) { return n - 1 }";
+    let found = diagnostics(&[("main.ts", main), ("tools.ts", tools)]);
+    assert_eq!(found, ["W0035 Fee", "W0035 Limits"]);
+}
+
+#[test]
+fn random_values_that_are_kept() {
+    for (text, is_kept) in [
+        ("const id = Math.random(); export const f = () => id", true),
+        (
+            "const side = Math.random() < 0.5; export const f = () => side",
+            true,
+        ),
+        (
+            "const id = Math.random(); export const f = () => 1, g = () => id",
+            false,
+        ),
+        (
+            "const works = Math.random() < 1; export const f = () => works",
+            false,
+        ),
+        (
+            "const id = 'k' + Math.random(), seen = { [id]: 1 }; export const f = () => [id, seen]",
+            false,
+        ),
+        (
+            "const key = `k${Math.random()}`; export const f = o => o[key]",
+            false,
+        ),
+        (
+            "const s = Symbol(Math.random()),\nid = Math.random(); export const f = () => [s, id]",
+            true,
+        ),
+    ] {
+        let expected = Vec::from_iter(is_kept.then_some("W0036 'p'"));
+        assert_eq!(calling(&[(INDEX, text)]), expected, "{text}");
+    }
+    let main =
+        "import f from 'p'; f(); const id = f(); export const Main = act(async () => [id, f()])";
+    let found = diagnostics(&[
+        ("main.ts", main),
+        (INDEX, "module.exports = () => Math.random()"),
+    ]);
+    assert_eq!(found, ["W0036 f()"]);
+}
+
+#[test]
+fn a_comment_at_the_import_suppresses_a_lint_about_a_package() {
+    let main = "// troupe-ignore W0036: its ids are not used\nimport p from 'p'; export const Main = act(async () => p)";
+    let found = diagnostics(&[("main.ts", main), (INDEX, "exports.id = Math.random()")]);
+    assert_eq!(found, NONE);
+}
+
+#[test]
+fn browser_builds_that_lack_something() {
+    let package =
+        r#"{ "name": "p", "browser": { "./index.js": "./web.js", "crypto": false, "fs": false } }"#;
+    let listed = (MANIFEST, r#"{ "edition": 1, "nodeBuilds": ["p"] }"#);
+    let node = "exports.f = () => 1";
+    for (web, expected) in [
+        ("exports.g = 1", Some("W0037 f")),
+        ("exports.f = () => { throw 1 }", Some("W0037 f")),
+        ("exports.f = () => document.title", Some("W0037 'p'")),
+        (
+            "exports.f = () => require('crypto').createHash()",
+            Some("W0037 'p'"),
+        ),
+        (
+            "exports.f = () => typeof document === 'object' && document.title",
+            None,
+        ),
+        (
+            "const c = require('crypto'); exports.f = () => c.hash ? c.hash() : 0",
+            None,
+        ),
+        ("exports.f = () => require('fs').readFileSync()", None),
+    ] {
+        let mut files = vec![
+            (PACKAGE, package),
+            (INDEX, node),
+            ("node_modules/p/web.js", web),
+        ];
+        assert_eq!(calling(&files), Vec::from_iter(expected), "{web}");
+        files.push(listed);
+        assert_eq!(calling(&files), NONE, "{web}");
+    }
+    let same = "exports.f = () => document.title";
+    let found = calling(&[
+        (PACKAGE, package),
+        (INDEX, same),
+        ("node_modules/p/web.js", same),
+    ]);
+    assert_eq!(found, NONE);
+}
+
+#[test]
+fn the_locales_that_a_package_names_are_included() {
+    let text = "const TAG = 'fr-FR';
+        export const f = (n, tag = 'de-ch') => [n.toLocaleString('de-DE'), n.toLocaleString(TAG), n.toLocaleString(tag)]";
+    let result = evaluate(
+        &[("index.js", text)],
+        "import { f } from 'p'",
+        "f(0.5).join(' ')",
+    );
+    assert_eq!(result, "0,5 0,5 0.5");
+}
+
+#[test]
+fn locales_that_may_be_missing() {
+    let body = "const tags = { a: 'de', b: 'fr' }, n = 1, format = tag => n.toLocaleString(tag);
+        n.toLocaleString(«W0038 config.locale»); n.toLocaleString(«W0038 'haw'»); n.toLocaleString(tags[config.a]);
+        format('it'); n.toLocaleString(undefined); n.toLocaleString(['haw', 'en']); 'a'.localeCompare('b', config.tag)";
+    check(WORKER, &[body]);
+    let main = "import { f } from 'p'; export const Main = act(async (_, { config }) => f({ locale: config.tag }))";
+    let mut files = vec![
+        ("main.ts", main),
+        (INDEX, "export const f = o => (1).toLocaleString(o.locale)"),
+    ];
+    assert_eq!(diagnostics(&files), ["W0038 config.tag"]);
+    files.push((MANIFEST, r#"{ "edition": 1, "locales": ["de"] }"#));
+    assert_eq!(diagnostics(&files), NONE);
+}
+
+#[test]
+fn generated_code_with_a_fallback() {
+    let text = |handler: &str| {
+        format!(
+            "function make(s) {{ try {{ return new Function(s) }} catch (e) {{ {handler} }} }} export const f = () => make('')"
+        )
+    };
+    assert_eq!(calling(&[(INDEX, &text("return () => {}"))]), ["W0039 'p'"]);
+    assert_eq!(calling(&[(INDEX, &text("throw e"))]), NONE);
+    let main = "import { f } from 'p'; if (f() !== 'EvalError') throw 1; export const Main = act(async () => f());";
+    let listed = (MANIFEST, r#"{ "edition": 1, "noCodeGeneration": ["p"] }"#);
+    assert_eq!(
+        diagnostics(&[("main.ts", main), (INDEX, &text("return e.name")), listed]),
+        NONE
+    );
+}
+
+#[test]
+fn code_that_needs_a_service() {
+    let driver = "const net = require('net'); exports.f = () => new net.Socket()";
+    for (text, is_reported) in [
+        (driver, true),
+        ("export { f } from 'driver'", true),
+        (
+            "import { spawn } from 'node:child_process'; export const f = () => spawn('a')",
+            true,
+        ),
+        (
+            "import fs from 'fs'; export const f = () => fs.promises.readFile('a')",
+            true,
+        ),
+        (
+            "import net from 'net'; export const f = () => net.isIP(''), g = () => net.connect()",
+            false,
+        ),
+        (
+            "import fs from 'fs'; export function f() { try { fs.statSync('a') } catch {} }",
+            false,
+        ),
+        (
+            "import fs from 'fs'; import d from 'driver'; export const f = () => fetch(d.f(), fs.statSync())",
+            false,
+        ),
+    ] {
+        let found = calling(&[(INDEX, text), ("node_modules/driver/index.js", driver)]);
+        assert_eq!(
+            found,
+            Vec::from_iter(is_reported.then_some("W0040 'p'")),
+            "{text}"
+        );
+    }
+    check(
+        &format!("import net, {{ isIP }} from 'node:net'; {WORKER}"),
+        &["«W0040 net.connect»(1); return isIP(net.isIPv4(''))"],
+    );
+}
