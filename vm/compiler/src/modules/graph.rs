@@ -19,8 +19,10 @@ use super::sizes::PackageSizes;
 use super::tsconfig::ClassSettings;
 use super::{Rejected, built_ins, errors, path};
 
+mod builds;
 mod optional;
 use crate::syntax::{EditionDirective, ModuleRequest, RequestKind, Requests, requests};
+pub(crate) use builds::NodeBuild;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Graph {
@@ -58,6 +60,8 @@ pub(crate) struct Graph {
     pub(crate) globals: BTreeSet<&'static str>,
     /// The globals that the program loses if its reachable code does not name them.
     pub(crate) optional_globals: Vec<&'static str>,
+    /// The Node.js builds of the packages that resolve to their browser builds, by the directory in the program.
+    pub(crate) node_builds: BTreeMap<String, NodeBuild>,
 }
 
 /// The format and the source of a file.
@@ -140,6 +144,7 @@ impl Graph {
         }
         add_variables(&mut loader.graph.variables, files.variables());
         loader.graph.has_platform = vm::semantics::has_platform(files.semantics());
+        loader.resolver.has_platform = loader.graph.has_platform;
         let location = Location {
             package: None,
             path: entry.to_owned(),
@@ -147,7 +152,18 @@ impl Graph {
         loader.add(location, text, true);
         loader.follow_all();
         loader.select_edition();
+        if loader.graph.has_platform {
+            loader.compare_builds();
+        }
         Ok((loader.graph, loader.diagnostics))
+    }
+
+    /// Returns whether `Function` works in a file. It throws in the packages that the manifest lists.
+    pub(crate) fn generates_code(&self, file: usize) -> bool {
+        let source = self.sources.file(file);
+        let package = source.and_then(|(source, _)| path::Package::of(&source.name));
+        let mut listed = self.project.iter().flat_map(|it| &it.no_code_generation);
+        !package.is_some_and(|package| listed.any(|name| name == package.name()))
     }
 }
 
@@ -164,7 +180,7 @@ pub(crate) fn with_relative_names(mut sources: Sources) -> Sources {
 impl<'f> Loader<'f> {
     pub(super) fn new(files: &'f dyn Files, limits: &'f BuildLimits) -> Loader<'f> {
         Loader {
-            resolver: Resolver::new(files),
+            resolver: Resolver::new(files, limits),
             limits,
             graph: Graph::default(),
             numbers: BTreeMap::new(),

@@ -14,17 +14,16 @@
 //! | `Timeout.a` | calls such a method, declared or not, on a name to which the file assigns a new timer |
 //! | `x[]` | reads a computed name from the variable `x` |
 //! | `[]()` | calls a method by a computed name, in one of the script's own files |
-//! | `xx-XX` | has a language tag with a region in its own files or its settings |
+//! | `xx-XX` | has a language tag with a region |
 //! | `Function()` | calls `Function`, unless that only fetches the global object |
 //! | `*`, `@`, `using()` | has a generator, a decorator, a `using` declaration |
-
-use std::collections::BTreeSet;
 
 use oxc_allocator::Allocator;
 use vm::bytecode::standard::FileOrigin;
 use vm::limits::BuildLimits;
 
 use super::catalog::Forms;
+use super::locales::Tags;
 use super::scanner::{self, Findings};
 use crate::modules::{FileFormat, Graph};
 use crate::syntax::parse_leniently;
@@ -44,8 +43,7 @@ const FORMERLY_REJECTED: [&str; 8] = [
 #[derive(Default)]
 pub(super) struct Mentions {
     all: Findings,
-    /// The strings in the script's own files and settings that may be language tags.
-    pub(super) tags: BTreeSet<String>,
+    pub(super) tags: Tags,
 }
 
 impl Forms for Mentions {
@@ -65,7 +63,7 @@ impl Forms for Mentions {
                     || forms.contains(&format!("{holder}[]"))
                     || aliased.contains(holder) && forms.contains(&format!(".{name}"))
             }
-            _ if form == "xx-XX" => self.tags.iter().any(|tag| has_region(tag)),
+            _ if form == "xx-XX" => self.tags.has_region(),
             _ => forms.contains(form),
         }
     }
@@ -73,11 +71,6 @@ impl Forms for Mentions {
     fn requires(&self, name: &str) -> bool {
         self.all.required.contains(name)
     }
-}
-
-fn has_region(tag: &str) -> bool {
-    let mut parts = tag.split('-').skip(1);
-    parts.any(|part| part.len() == 2 && part.bytes().all(|byte| byte.is_ascii_uppercase()))
 }
 
 impl Mentions {
@@ -91,9 +84,12 @@ impl Mentions {
                 .then(|| parse_leniently(&allocator, source, limits))
                 .flatten()
             {
-                for text in scanner::scan(&parsed.program, is_own, &mut mentions.all) {
-                    mentions.add_tag(text);
-                }
+                scanner::scan(
+                    &parsed.program,
+                    is_own,
+                    &mut mentions.all,
+                    &mut mentions.tags,
+                );
             } else if is_own {
                 // A JSON file can hold the name of a method or a global.
                 for text in source.text.split('"') {
@@ -103,7 +99,7 @@ impl Mentions {
         }
         let listed = graph.project.iter().flat_map(|project| &project.locales);
         for text in listed.chain(graph.variables.values()) {
-            mentions.add_tag(text);
+            mentions.tags.add(text);
         }
         mentions
     }
@@ -118,19 +114,5 @@ impl Mentions {
         name.starts_with(char::is_uppercase)
             && !FORMERLY_REJECTED.contains(&name)
             && !self.all.classes.contains(name)
-    }
-
-    fn add_tag(&mut self, text: &str) {
-        const TAG_BYTES_MAX: usize = 64;
-        let language = text.split('-').next().unwrap_or_default();
-        if matches!(language.len(), 2 | 3)
-            && text.len() <= TAG_BYTES_MAX
-            && language.bytes().all(|byte| byte.is_ascii_lowercase())
-            && text
-                .bytes()
-                .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
-        {
-            self.tags.insert(text.to_owned());
-        }
     }
 }

@@ -6,6 +6,7 @@ mod catalog;
 mod generated;
 mod linked;
 mod loader;
+pub(crate) mod locales;
 mod mentions;
 mod released;
 mod scanner;

@@ -13,6 +13,7 @@ use oxc_ast_visit::Visit;
 use oxc_span::{GetSpan, Span};
 
 use super::catalog::WORDS;
+use super::locales::Tags;
 
 /// The known characters that a computed string needs to count as a name: as a key, and anywhere else.
 const KEY_PATTERN_MIN: usize = 2;
@@ -53,6 +54,7 @@ enum Usage {
 
 struct Scanner<'f, 'a> {
     findings: &'f mut Findings,
+    tags: &'f mut Tags,
     is_own: bool,
     /// The usage of the expressions whose parent has been visited, unless it is `Other`.
     usages: BTreeMap<Span, Usage>,
@@ -70,14 +72,11 @@ struct Scanner<'f, 'a> {
     indexes_global_object: bool,
 }
 
-/// Adds the forms of a file. Returns its strings if it is one of the script's own.
-pub(super) fn scan<'a>(
-    program: &Program<'a>,
-    is_own: bool,
-    findings: &mut Findings,
-) -> Vec<&'a str> {
+/// Adds the forms and the language tags of a file.
+pub(super) fn scan(program: &Program<'_>, is_own: bool, findings: &mut Findings, tags: &mut Tags) {
     let mut scanner = Scanner {
         findings,
+        tags,
         is_own,
         usages: BTreeMap::new(),
         used: BTreeSet::new(),
@@ -89,6 +88,7 @@ pub(super) fn scan<'a>(
         indexes_global_object: false,
     };
     scanner.visit_program(program);
+    scanner.tags.end_file();
     if scanner.indexes_global_object {
         (scanner.used).extend(scanner.strings.iter().filter_map(|text| word(text)));
     }
@@ -104,7 +104,6 @@ pub(super) fn scan<'a>(
             }
         }
     }
-    scanner.strings
 }
 
 /// Adds the forms of a string, which the program may use as any name.
@@ -391,6 +390,7 @@ impl<'a> Scanner<'_, 'a> {
 
 impl<'a> Visit<'a> for Scanner<'_, 'a> {
     fn enter_node(&mut self, node: AstKind<'a>) {
+        self.tags.visit(node, self.is_own);
         match node {
             AstKind::IdentifierReference(it) if let Some(name) = word(&it.name) => {
                 self.identifier(name, it.span);
