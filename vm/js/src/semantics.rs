@@ -197,5 +197,11 @@ predicates! {
         applies_in_parallel,
     }
     6 => {
+        /// Steps, requests and undos find their records by index, and are not charged for the completed ones.
+        indexes_ledger,
+        /// Discarded changes, collections, and the values that the scheduler copies or compares are charged by their size.
+        meters_copies,
+        /// Searches of deeply nested scopes and of many waits are charged for the cache misses that they cause.
+        meters_scope_walks,
     }
 }

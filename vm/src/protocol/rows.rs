@@ -15,6 +15,9 @@ use js::segments::Output;
 /// The maximum number of rows in a chunk.
 const CHUNK_ROWS: usize = 64;
 
+/// The number of rows up to which they are encoded with their neighbours.
+const INLINE_ROWS: usize = 4;
+
 /// An item of [`Rows`].
 pub(crate) trait Row: Clone {
     /// Returns the size that counts towards the state size limit.
@@ -173,6 +176,10 @@ impl<T: Row> Rows<T> {
 impl<T: Serialize + Send + Sync + 'static> Rows<T> {
     /// Appends the same bytes as `Serialize`, with a segment for each chunk. The output must be segmented.
     pub(crate) fn serialize_segments(&self, out: &mut Output<'_>) {
+        // Each keyed step has a list of a few counts, and each segment is a row in the store.
+        if self.len() <= INLINE_ROWS {
+            return out.serialize(self);
+        }
         out.serialize(&self.len());
         for (_, chunk) in &self.chunks {
             out.shared(chunk, |out| {

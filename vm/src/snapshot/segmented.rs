@@ -5,7 +5,7 @@
 
 use super::Stored;
 use crate::tasks::Table;
-use crate::tasks::table::{KeySpace, Ledger};
+use crate::tasks::table::{KeyLog, KeySpace, Ledger, Saga};
 use crate::trees::{Branch, Slot};
 use js::segments::Output;
 
@@ -89,12 +89,42 @@ pub(super) fn write_table(table: &Table, out: &mut Output<'_>) {
         rejected,
         ending,
         ledger: _,
+        scopes: _,
     } = table;
     out.serialize(waits);
     calls.serialize_segments(out);
     out.serialize(&(timers, suspended, states, handlers, questions, doubts));
-    out.serialize(&(key_logs, attempts, sagas, cancellations));
-    out.serialize(&(cancelled_children, rejected, ending));
+    out.serialize(&key_logs.len());
+    for KeyLog {
+        scope,
+        current,
+        keys,
+    } in key_logs
+    {
+        out.serialize(&(scope, current));
+        keys.serialize_segments(out);
+    }
+    out.serialize(&(attempts, sagas.len()));
+    sagas.iter().for_each(|saga| write_saga(saga, out));
+    out.serialize(&(cancellations, cancelled_children, rejected, ending));
+}
+
+fn write_saga(saga: &Saga, out: &mut Output<'_>) {
+    let Saga {
+        scope,
+        undos,
+        attempts,
+        targets,
+        in_doubt,
+        undo_scope,
+        last_undo,
+        last_undo_call,
+    } = saga;
+    out.serialize(scope);
+    undos.serialize_segments(out);
+    out.serialize(attempts);
+    targets.serialize_segments(out);
+    out.serialize(&(in_doubt, undo_scope, last_undo, last_undo_call));
 }
 
 /// Writes `Some(ledger)`.
@@ -110,24 +140,29 @@ pub(super) fn write_ledger(ledger: &Ledger, out: &mut Output<'_>) {
         last_message_turn,
         has_abandoned,
     } = ledger;
-    out.serialize(&Some(spaces.len()));
-    for space in spaces {
-        let KeySpace {
-            scope,
-            cause,
-            epoch,
-            kind_epochs,
-            has_committed,
-            has_undone,
-            has_effect,
-            generated,
-            counts,
-        } = space;
-        out.serialize(&(scope, cause, epoch, kind_epochs, has_committed, has_undone));
-        out.serialize(&(has_effect, generated));
-        counts.serialize_segments(out);
-    }
+    out.serialize(&Some(()));
+    spaces.write_segments(out, write_space);
     requests.serialize_segments(out);
-    out.serialize(&(steps, causes, library_keys, messages));
-    out.serialize(&(cancelled_calls, last_message_turn, has_abandoned));
+    steps.serialize_segments(out);
+    out.serialize(causes);
+    library_keys.serialize_segments(out);
+    out.serialize(&(messages, cancelled_calls, last_message_turn, has_abandoned));
+}
+
+fn write_space(space: &KeySpace, out: &mut Output<'_>) {
+    let KeySpace {
+        scope,
+        cause,
+        epoch,
+        kind_epochs,
+        has_committed,
+        has_undone,
+        has_effect,
+        generated,
+        counts,
+        has_step: _,
+    } = space;
+    out.serialize(&(scope, cause, epoch, kind_epochs, has_committed, has_undone));
+    out.serialize(&(has_effect, generated));
+    counts.serialize_segments(out);
 }

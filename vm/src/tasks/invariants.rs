@@ -143,7 +143,7 @@ fn check_ledger(table: &Table) -> Result<(), String> {
         "a recorded request must be closed exactly if its call has ended",
     )?;
     require(
-        (table.ledger.steps).is_sorted_by(|a, b| a.scope.index() < b.scope.index()),
+        (table.ledger.steps.iter()).is_sorted_by(|a, b| a.scope.index() < b.scope.index()),
         "steps must be sorted by scope, without duplicates",
     )
 }

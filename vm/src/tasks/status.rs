@@ -1,6 +1,6 @@
 //! Answers the host's questions about an async or class worker, without running its code.
 
-use super::table::{Call, Caller, Link, SentRequest, StepInDoubt};
+use super::table::{Call, Caller, SentRequest, StepInDoubt};
 use super::{Kind, Tasks};
 use crate::program::Program;
 use crate::protocol::{CallId, Unresolved, UnresolvedKind};
@@ -83,19 +83,15 @@ impl Tasks {
             .map(|call| call.unresolved(program, "was in flight"))
             .collect();
         if program.edition().never_guesses_keys() {
-            let closed = table
-                .ledger
-                .requests
-                .iter()
-                .filter(|sent| sent.link == Link::Closed);
-            let unknown = closed.filter(|sent| sent.is_in_doubt() && !sent.is_reported);
+            let requests = table.ledger.requests.iter();
+            let unknown = requests.filter(|sent| sent.needs_report());
             entries.extend(unknown.map(|sent| sent.unresolved(program)));
         }
         for saga in &table.sagas {
             entries.extend(saga.in_doubt.iter().map(|step| step.unresolved(program)));
             let running = saga.last_undo.iter();
             let running = running.map(|at| (at, "the undo had not finished"));
-            let pending = saga.undos.iter().rev();
+            let pending = saga.undos.latest();
             let pending = pending.map(|undo| (&undo.at, "the run ended before the undo"));
             entries.extend(running.chain(pending).map(|(at, reason)| {
                 Unresolved::new(UnresolvedKind::NotUndone, at.line(program), reason.into())

@@ -7,4 +7,5 @@ mod combinations;
 mod commands;
 mod fast_path;
 mod limits;
+mod metering;
 mod redelivery;

@@ -17,6 +17,8 @@ const CREATED_CAPACITY: usize = 16;
 /// The list of created nodes quadruples until it grows by this many, because each growth copies it. Then it doubles.
 const GROWTH_MAX: usize = 1 << 14;
 const WRITTEN_CAPACITY: usize = 8;
+/// The scan steps for saving and restoring an empty node.
+const SAVE_STEPS: usize = 256;
 
 static EMPTY_BASE: Base = Base::new();
 static EMPTY_IMAGE: Image = Image::new();
@@ -276,25 +278,33 @@ impl<'p> Nodes<'p> {
         self.checkpoint = Some(Box::new(Checkpoint { created, saved }));
     }
 
-    /// Undoes all changes since `set_checkpoint`, and drops the nodes created since.
-    pub(crate) fn roll_back(&mut self) {
+    /// Undoes all changes since `set_checkpoint`, and drops the nodes created since. Returns the
+    /// [`copy_steps`](Node::copy_steps) of the restored nodes.
+    pub(crate) fn roll_back(&mut self) -> usize {
         let Some(checkpoint) = self.checkpoint.take() else {
-            return;
+            return 0;
         };
         self.created.truncate(checkpoint.created);
+        let mut steps = 0;
         for (index, saved) in checkpoint.saved {
+            let id = NodeId::new(index, false);
             match saved {
-                Some(node) => *self.get_mut(NodeId::new(index, false)) = node,
+                Some(node) => *self.get_mut(id) = node,
                 None => self.discard(index),
             }
+            steps += SAVE_STEPS + self.get(id).copy_steps();
         }
+        steps
     }
 
-    /// Undoes all changes to the base and the image, but keeps the created nodes.
-    pub(crate) fn discard_writes(&mut self) {
-        while let Some((index, _)) = self.written.last() {
-            self.discard(*index);
+    /// Undoes all changes to the base and the image, but keeps the created nodes. Returns the same as `roll_back`.
+    pub(crate) fn discard_writes(&mut self) -> usize {
+        let mut steps = 0;
+        while let Some(&(index, _)) = self.written.last() {
+            self.discard(index);
+            steps += self.get(NodeId::new(index, false)).copy_steps();
         }
+        steps
     }
 
     /// Returns the image after the turn, without the created nodes that are unreachable, and updates the roots. It runs

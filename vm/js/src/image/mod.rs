@@ -35,6 +35,7 @@ pub use slot::{Key, Slot};
 pub(crate) use slot::{KeyRef, NAMES};
 pub use table::{Attributes, Entries, Entry, Table};
 pub use typed::{Bounds, Element};
+pub(crate) use view::counted_view;
 pub use view::{data_property, view};
 
 /// The number of nodes up to which an image is collected after every turn that adds one.

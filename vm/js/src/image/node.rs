@@ -134,6 +134,7 @@ impl Flags {
     /// The bound function or proxy can be called with `new`.
     pub const CONSTRUCTOR: Flags = Flags(1 << 8);
     /// The script has stopped waiting for the promise, or for whatever was to call the record's resolving functions.
+    /// On the scope of an `attempt`: a try that it has given up has begun a step.
     pub const ABANDONED: Flags = Flags(1 << 9);
     /// It did so because a timer won a race.
     pub const TIMED_OUT: Flags = Flags(1 << 10);
@@ -386,6 +387,19 @@ impl Node {
         if let Some(bytes) = self.bytes_mut() {
             bytes.seal();
         }
+    }
+
+    /// Returns the scan steps for copying the node and changing the copy. Even one change may rebuild all of it, for
+    /// example if a table grows, which is not amortized if the copy is then discarded.
+    pub(super) fn copy_steps(&self) -> usize {
+        let entries = self.entries().map_or(0, |own| own.table.entries.len());
+        let bytes = self.bytes().map_or(0, List::len);
+        24 * self.slots.len() + 96 * (self.properties.entries.len() + entries) + bytes
+    }
+
+    /// Returns the number of removed properties and entries that an iteration has to skip.
+    pub fn gaps(&self) -> usize {
+        self.properties.gaps() + self.entries().map_or(0, |entries| entries.table.gaps())
     }
 
     /// Returns the size that counts towards the state size limit.

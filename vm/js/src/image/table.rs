@@ -142,7 +142,12 @@ impl Table {
 
     /// Returns the number of entries.
     pub fn len(&self) -> usize {
-        self.entries.len() - self.index.as_ref().map_or(0, |index| index.gaps)
+        self.entries.len() - self.gaps()
+    }
+
+    #[inline]
+    pub(super) fn gaps(&self) -> usize {
+        self.index.as_ref().map_or(0, |index| index.gaps)
     }
 
     /// Returns whether a search hashes its key, instead of comparing it with every entry.

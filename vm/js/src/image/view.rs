@@ -11,6 +11,10 @@ use crate::data::{Data, ErrorKind, PropertyTable};
 const DEPTH_MAX: usize = 120;
 /// The size at which a view is cut. Objects that are shared many times could otherwise expand exponentially.
 const BYTES_MAX: u64 = 32 << 20;
+/// The scan steps for copying a value, an object, and the key of a property or entry.
+const SLOT_STEPS: usize = 32;
+const OBJECT_STEPS: usize = 256;
+const ENTRY_STEPS: usize = 128;
 /// The maximum length of a prototype chain that `data_property` follows.
 const CHAIN_MAX: usize = 64;
 
@@ -30,13 +34,24 @@ pub fn data_property<'a>(
 /// Copies a value to immutable data: the own enumerable data properties of objects, without functions, symbols and
 /// promises. A reference that closes a cycle becomes `null`, and a BigInt becomes a string of digits.
 pub fn view<'a>(nodes: &dyn Fn(NodeId) -> Option<&'a Node>, value: &Slot) -> Data {
+    counted_view(nodes, value, usize::MAX).0
+}
+
+/// Like [`view`], and also returns the scan steps that it took. Beyond `steps_max`, the view may be incomplete.
+pub(crate) fn counted_view<'a>(
+    nodes: &dyn Fn(NodeId) -> Option<&'a Node>,
+    value: &Slot,
+    steps_max: usize,
+) -> (Data, usize) {
     let mut viewer = Viewer {
         nodes,
         seen: BTreeMap::new(),
         depth: 0,
         bytes: 0,
+        steps: 0,
+        steps_max,
     };
-    viewer.slot(value).unwrap_or_default()
+    (viewer.slot(value).unwrap_or_default(), viewer.steps)
 }
 
 struct Viewer<'n, 'a> {
@@ -45,18 +60,29 @@ struct Viewer<'n, 'a> {
     seen: BTreeMap<u32, Option<Data>>,
     depth: usize,
     bytes: u64,
+    steps: usize,
+    steps_max: usize,
 }
 
 impl Viewer<'_, '_> {
     fn slot(&mut self, slot: &Slot) -> Option<Data> {
         self.bytes += slot.stored_bytes();
+        self.steps += SLOT_STEPS;
         Some(match slot {
             Slot::Undefined | Slot::Empty => Data::Undefined,
             Slot::Null => Data::Null,
             Slot::Boolean(boolean) => Data::Boolean(*boolean),
             Slot::Number(number) => Data::from(*number),
             Slot::Text(text) => Data::Text(text.clone()),
-            Slot::BigInt(integer) => Data::text(integer.to_string()),
+            Slot::BigInt(integer) => {
+                // The conversion takes quadratic time.
+                let words = integer.bits() as usize / 64;
+                self.steps += words * (words + SLOT_STEPS);
+                if self.steps > self.steps_max {
+                    return None;
+                }
+                Data::text(integer.to_string())
+            }
             Slot::Address(address) => Data::Address(Arc::clone(address)),
             Slot::Node(id) if !id.is_marked() => return self.object(*id),
             _ => return None,
@@ -64,7 +90,7 @@ impl Viewer<'_, '_> {
     }
 
     fn object(&mut self, id: NodeId) -> Option<Data> {
-        if self.depth >= DEPTH_MAX || self.bytes > BYTES_MAX {
+        if self.depth >= DEPTH_MAX || self.bytes > BYTES_MAX || self.steps > self.steps_max {
             return Some(Data::Null);
         }
         if let Some(seen) = self.seen.get(&id.index()) {
@@ -83,6 +109,8 @@ impl Viewer<'_, '_> {
 
     fn contents(&mut self, id: NodeId) -> Option<Data> {
         let node = (self.nodes)(id)?;
+        let entries = node.properties.len() + node.entries().map_or(0, |entries| entries.len());
+        self.steps += OBJECT_STEPS + ENTRY_STEPS * entries + node.gaps();
         match (node.class, &node.payload) {
             (Class::Object | Class::Arguments, _) => Data::object(self.properties(node)).ok(),
             (Class::Array, _) => Data::array(self.elements(node)).ok(),

@@ -26,7 +26,10 @@ impl<'p> Machine<'p> {
     #[inline]
     pub fn begin_isolated_call(&mut self) {
         if self.is_standard() {
-            self.heap.nodes.discard_writes();
+            let steps = self.heap.nodes.discard_writes();
+            if steps > 0 {
+                self.spend_on_copy(steps);
+            }
             self.state.protects_modules = true;
         }
         if !self.last_indices.is_empty() {

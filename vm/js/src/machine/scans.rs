@@ -25,6 +25,30 @@ impl Machine<'_> {
             || !semantics::meters_all_work(self.semantics)
     }
 
+    /// Like `scan`, for copies and comparisons of values, which earlier semantics versions did not count.
+    #[inline]
+    pub fn scan_copy(&self, steps: usize) -> bool {
+        !semantics::meters_copies(self.semantics) || self.scan(steps)
+    }
+
+    /// Returns the number of steps beyond which `scan_copy` returns false.
+    pub(super) fn copy_steps_left(&self) -> usize {
+        if !semantics::meters_copies(self.semantics) {
+            return usize::MAX;
+        }
+        let limit =
+            (self.limits.turn_instructions.saturating_add(1)).saturating_mul(STEPS_PER_INSTRUCTION);
+        usize::try_from(limit.saturating_sub(self.scanned.get())).unwrap_or(usize::MAX)
+    }
+
+    /// Charges steps as instructions, for code that does not check the limit of steps. The next call checks the limit.
+    #[cold]
+    pub(super) fn spend_on_copy(&mut self, steps: usize) {
+        if semantics::meters_copies(self.semantics) {
+            self.meter.add(steps as u64 / STEPS_PER_INSTRUCTION);
+        }
+    }
+
     /// Counts steps, and traps if the turn has exceeded their limit.
     #[inline]
     pub fn spend_on_scan(&self, steps: usize) -> Result<(), Trap> {

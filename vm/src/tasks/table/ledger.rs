@@ -3,11 +3,12 @@
 //! It holds the facts from which keys and undos are decided. A record is dropped once no retry, undo or report can
 //! need it, so the ledger does not grow with the age of a run.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::records::{Cached, RecordId, Records, Tag};
 use super::{Location, RECORD_BYTES, RequestHash};
 use crate::protocol::{CallId, Cause, FailedMessage, KeyOrigin, Row, Rows, StepKey};
 use js::data::Data;
@@ -15,14 +16,14 @@ use js::data::value::NodeId;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Ledger {
-    pub(crate) spaces: Vec<KeySpace>,
+    pub(crate) spaces: Records<KeySpace>,
     /// Sorted by sequence number.
-    pub(crate) requests: Rows<SentRequest>,
+    pub(crate) requests: Records<SentRequest>,
     /// Sorted by scope.
-    pub(crate) steps: Vec<StepRecord>,
+    pub(crate) steps: Records<StepRecord>,
     /// The causes of an async function's open waits, oldest first. Earlier waits have the cause of the run.
     pub(crate) causes: Vec<CauseRange>,
-    pub(crate) library_keys: Vec<LibraryKey>,
+    pub(crate) library_keys: Records<LibraryKey>,
     /// The messages of the running handlers that have no caller, by scope.
     pub(crate) messages: Vec<(NodeId, FailedMessage)>,
     /// The calls that were cancelled before their handler started, oldest first.
@@ -52,6 +53,9 @@ pub(crate) struct KeySpace {
     /// The last 48 bits of the first UUIDs that the work has generated. Keys derive from their positions instead.
     pub(crate) generated: Vec<u64>,
     pub(crate) counts: Rows<RequestCount>,
+    /// Whether its scope is known to be that of a recorded step, or of that step's undo.
+    #[serde(skip)]
+    pub(crate) has_step: Cached<bool>,
 }
 
 impl KeySpace {
@@ -66,6 +70,7 @@ impl KeySpace {
             has_effect: false,
             generated: Vec::new(),
             counts: Rows::default(),
+            has_step: Cached::default(),
         }
     }
 }
@@ -152,12 +157,20 @@ pub(crate) struct SentRequest {
     /// Whether it succeeded after the script had received an error for it, and no undo is known to cover it.
     pub(crate) is_missed: bool,
     pub(crate) is_reported: bool,
+    /// Whether an open `attempt` or saga is known to need it.
+    #[serde(skip)]
+    pub(crate) is_held: Cached<bool>,
 }
 
 impl SentRequest {
     /// Returns whether it may have had an effect that the run does not know of.
     pub(crate) fn is_in_doubt(&self) -> bool {
         (self.outcome == RequestOutcome::Unknown || self.is_missed) && !self.is_read
+    }
+
+    /// Returns whether its call has ended in a doubt that has not been reported.
+    pub(crate) fn needs_report(&self) -> bool {
+        self.link == Link::Closed && self.is_in_doubt() && !self.is_reported
     }
 
     /// Iterates over the keys that the script has chosen for it, which only a renewal changes.
@@ -175,17 +188,10 @@ impl SentRequest {
             generation: self.generation,
         }
     }
-}
 
-/// The requests that a cancellation waits for are flagged.
-impl Row for SentRequest {
     fn stored_bytes(&self) -> u64 {
         let values = self.message.iter().chain(&self.reply);
         values.map(Data::stored_bytes).sum()
-    }
-
-    fn is_flagged(&self) -> bool {
-        self.link == Link::Draining
     }
 }
 
@@ -250,6 +256,28 @@ pub(crate) struct StepRecord {
     pub(crate) partial_call: Option<Location>,
     /// Whether a retry must run its function again, even if it has a result.
     pub(crate) must_rerun: bool,
+    /// Whether an open `attempt` or saga is known to need it.
+    #[serde(skip)]
+    pub(crate) is_held: Cached<bool>,
+    #[serde(skip)]
+    pub(crate) signature: Cached<Option<Signature>>,
+}
+
+/// A hash of the primitive inputs of a step. A step that repeats it has the same one, if it omits the same inputs.
+#[derive(Clone, Copy)]
+pub(crate) struct Signature {
+    /// A bit for each input that the step has assigned.
+    pub(crate) omitted: u32,
+    pub(crate) hash: u64,
+}
+
+impl Signature {
+    pub(crate) fn tag(self, path: u64) -> Tag {
+        Tag {
+            variant: self.omitted,
+            ..Tag::of_pair(path, self.hash)
+        }
+    }
 }
 
 impl StepRecord {
@@ -277,6 +305,8 @@ impl StepRecord {
             has_effect: false,
             partial_call: None,
             must_rerun: false,
+            is_held: Cached::default(),
+            signature: Cached::default(),
         }
     }
 }
@@ -313,42 +343,109 @@ impl Ledger {
     }
 
     pub(crate) fn stored_bytes(&self) -> u64 {
-        self.steps.len() as u64 * RECORD_BYTES + self.requests.stored_bytes()
+        self.steps.len() as u64 * RECORD_BYTES + self.requests.total(SentRequest::stored_bytes)
     }
 
-    /// Returns the position of the request whose latest call has this number.
-    pub(crate) fn request_of_call(&self, number: u64) -> Option<usize> {
+    /// Returns the request whose latest call has this number.
+    pub(crate) fn request_of_call(&self, number: u64) -> Option<RecordId> {
         let sequence = CallId::sequence(number);
-        self.requests.find_sorted(&sequence, |sent| sent.sequence)
+        self.requests.find_sorted(sequence, |sent| sent.sequence)
+    }
+
+    pub(crate) fn all_with_key(
+        &self,
+        key: StepKey,
+    ) -> impl Iterator<Item = (RecordId, &SentRequest)> {
+        let found = self
+            .requests
+            .tagged(SentRequest::BY_KEY, Tag::of_hash(&key.0));
+        found.filter(move |(_, sent)| sent.key == key)
     }
 
     pub(crate) fn request_with_key(&self, key: StepKey) -> Option<&SentRequest> {
-        self.requests.iter().rfind(|sent| sent.key == key)
+        Some(self.all_with_key(key).last()?.1)
     }
 
-    pub(crate) fn step_at(&self, scope: NodeId) -> Option<usize> {
-        let steps = &self.steps;
-        let found = steps.binary_search_by_key(&scope.index(), |step| step.scope.index());
-        found.ok()
+    /// Returns the requests that have one of these keys, in order.
+    pub(crate) fn requests_with_keys(&self, keys: &BTreeSet<StepKey>) -> Vec<RecordId> {
+        // Reading a list costs less than searching it for most of its records.
+        if keys.len() > self.requests.len() / 8 {
+            let found = self
+                .requests
+                .entries()
+                .filter(|(_, sent)| keys.contains(&sent.key));
+            return found.map(|(id, _)| id).collect();
+        }
+        let found = keys.iter().flat_map(|key| self.all_with_key(*key));
+        let mut ids: Vec<RecordId> = found.map(|(id, _)| id).collect();
+        ids.sort_unstable();
+        ids
     }
 
-    /// Adds the nodes that the ledger names. With `skips_shared`, omits the requests that this turn has not changed.
-    pub(super) fn add_roots<'a>(&'a mut self, roots: &mut Vec<&'a mut NodeId>, skips_shared: bool) {
-        roots.extend(self.spaces.iter_mut().flat_map(|space| &mut space.scope));
+    pub(crate) fn remove_requests(&mut self, keys: &BTreeSet<StepKey>) {
+        for id in self.requests_with_keys(keys) {
+            self.requests.remove(id);
+        }
+    }
+
+    pub(crate) fn step_at(&self, scope: NodeId) -> Option<RecordId> {
+        self.steps
+            .find_sorted(scope.index(), |step| step.scope.index())
+    }
+
+    /// Returns the first step that is not older than a scope.
+    pub(crate) fn first_step_from(&self, scope: NodeId) -> RecordId {
+        self.steps
+            .lower_bound(scope.index(), |step| step.scope.index())
+    }
+
+    pub(crate) fn running_steps(&self) -> impl Iterator<Item = &StepRecord> {
+        let running = self.steps.tagged(StepRecord::RUNNING, Tag::SET);
+        running.map(|(_, step)| step)
+    }
+
+    /// Returns whether a scope is that of a step or of its undo.
+    pub(crate) fn belongs_to_step(&self, scope: NodeId) -> bool {
+        let mut undone = self
+            .steps
+            .tagged(StepRecord::BY_UNDO_SCOPE, Tag::of_node(Some(scope)));
+        self.step_at(scope).is_some() || undone.next().is_some()
+    }
+
+    /// Removes a step. Its key spaces stay until the next pruning.
+    pub(crate) fn remove_step(&mut self, id: RecordId) -> StepRecord {
+        let step = self.steps.remove(id);
+        self.release_space(Some(step.scope));
+        self.release_space(step.undo_scope);
+        step
+    }
+
+    pub(crate) fn set_undo_scope(&mut self, step: RecordId, scope: Option<NodeId>) {
+        let earlier = std::mem::replace(&mut self.steps[step].undo_scope, scope);
+        self.release_space(earlier);
+    }
+
+    fn release_space(&mut self, scope: Option<NodeId>) {
+        if scope.is_some() {
+            for id in self.spaces.ids(KeySpace::BY_SCOPE, Tag::of_node(scope)) {
+                self.spaces.cache_mut(id).has_step.0 = false;
+            }
+        }
+    }
+
+    /// Iterates over the key spaces of exactly this scope.
+    pub(crate) fn spaces_of(
+        &self,
+        scope: Option<NodeId>,
+    ) -> impl Iterator<Item = (RecordId, &KeySpace)> {
+        self.spaces.tagged(KeySpace::BY_SCOPE, Tag::of_node(scope))
+    }
+
+    /// Adds the nodes that the ledger names; see [`super::Table::roots_from`].
+    pub(super) fn add_roots<'a>(&'a mut self, roots: &mut Vec<&'a mut NodeId>, first: u32) {
         roots.extend(self.messages.iter_mut().map(|(scope, _)| scope));
-        if skips_shared {
-            roots.extend(
-                self.requests
-                    .unshared_mut()
-                    .flat_map(|sent| &mut sent.scope),
-            );
-        } else {
-            roots.extend(self.requests.iter_mut().flat_map(|sent| &mut sent.scope));
-        }
-        for step in &mut self.steps {
-            roots.push(&mut step.scope);
-            roots.extend(step.inputs.iter_mut().chain(&mut step.result));
-            roots.extend(step.undo.iter_mut().chain(&mut step.undo_scope));
-        }
+        self.spaces.add_roots(roots, first);
+        self.requests.add_roots(roots, first);
+        self.steps.add_roots(roots, first);
     }
 }

@@ -2,7 +2,11 @@
 //!
 //! Every node that the table names is a root for the collector.
 
+mod indexes;
 mod ledger;
+mod records;
+mod scopes;
+mod tree;
 
 use std::collections::VecDeque;
 
@@ -16,8 +20,10 @@ use js::data::{Address, Data};
 
 pub(crate) use ledger::{
     CauseRange, Fingerprint, KeySpace, Ledger, LibraryKey, Link, RequestCount, RequestOutcome,
-    SentRequest, StepRecord,
+    SentRequest, Signature, StepRecord,
 };
+pub(crate) use records::{By, Cached, Record, RecordId, Records, Tag, UNINDEXED_MAX};
+pub(crate) use scopes::ScopeIndex;
 
 /// The size at which a record counts towards the state size limit.
 const RECORD_BYTES: u64 = 48;
@@ -53,6 +59,9 @@ pub(crate) struct Table {
     /// It is stored separately, because earlier snapshot formats do not have it.
     #[serde(skip)]
     pub(crate) ledger: Ledger,
+    /// The scopes of the image, as far as a turn has needed them.
+    #[serde(skip)]
+    pub(crate) scopes: Cached<ScopeIndex>,
 }
 
 /// A position in the script.
@@ -208,7 +217,27 @@ pub(crate) struct Doubt {
 pub(crate) struct KeyLog {
     pub(crate) scope: NodeId,
     pub(crate) current: Try,
-    pub(crate) keys: Vec<LoggedKey>,
+    pub(crate) keys: Records<LoggedKey>,
+}
+
+impl KeyLog {
+    pub(crate) fn new(scope: NodeId) -> KeyLog {
+        KeyLog {
+            scope,
+            current: Try::default(),
+            keys: Records::default(),
+        }
+    }
+
+    pub(crate) fn find(&self, key: StepKey) -> Option<(RecordId, &LoggedKey)> {
+        let mut found = self.keys.tagged(LoggedKey::BY_KEY, Tag::of_hash(&key.0));
+        found.find(|(_, logged)| logged.key == key)
+    }
+
+    /// Returns whether an earlier try has used a key, and the current one has not.
+    pub(crate) fn is_unused(&self, logged: &LoggedKey) -> bool {
+        logged.last_use != self.current && logged.last_use.attempt == self.current.attempt
+    }
 }
 
 /// One try of an `attempt`.
@@ -244,11 +273,11 @@ pub(crate) struct Attempt {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Saga {
     pub(crate) scope: NodeId,
-    pub(crate) undos: Vec<Undo>,
+    pub(crate) undos: Records<Undo>,
     /// The number of attempts that have begun within it.
     pub(crate) attempts: u64,
     /// The targets of its steps.
-    pub(crate) targets: Vec<SagaTarget>,
+    pub(crate) targets: Records<SagaTarget>,
     pub(crate) in_doubt: Vec<StepInDoubt>,
     /// The scope in which its undos run, once it has failed.
     pub(crate) undo_scope: Option<NodeId>,
@@ -256,6 +285,13 @@ pub(crate) struct Saga {
     pub(crate) last_undo: Option<Location>,
     /// The [`Undo::next_call`] of that undo.
     pub(crate) last_undo_call: u64,
+}
+
+impl Saga {
+    pub(crate) fn target(&self, name: &str) -> Option<(RecordId, &SagaTarget)> {
+        let mut found = self.targets.tagged(SagaTarget::BY_NAME, Tag::of_name(name));
+        found.find(|(_, target)| target.name == name)
+    }
 }
 
 /// The messages that a saga has sent to one target.
@@ -341,7 +377,7 @@ impl Table {
             + self.ledger.stored_bytes()
     }
 
-    /// Returns every node that the table names.
+    /// Returns every node that the table names. The caller may renumber them, so this clears all caches.
     pub(crate) fn roots(&mut self) -> Vec<&mut NodeId> {
         self.roots_from(0)
     }
@@ -349,6 +385,9 @@ impl Table {
     /// Like `roots`, but may omit the nodes before `first`. Unless `first` is 0, it must be the first node of the turn
     /// that cloned the table, and `suspended` must be sorted.
     pub(crate) fn roots_from(&mut self, first: u32) -> Vec<&mut NodeId> {
+        if first == 0 {
+            self.scopes = Cached::default();
+        }
         let mut roots = Vec::with_capacity(16);
         roots.extend(self.waits.iter_mut().map(|wait| &mut wait.promise));
         match first {
@@ -373,22 +412,31 @@ impl Table {
         }
         for log in &mut self.key_logs {
             roots.push(&mut log.scope);
-            roots.extend(log.keys.iter_mut().map(|key| &mut key.scope));
+            log.keys.add_roots(&mut roots, first);
         }
         for attempt in &mut self.attempts {
             roots.extend(attempt.unless.iter_mut().chain([&mut attempt.scope]));
         }
         for saga in &mut self.sagas {
             roots.extend(saga.undo_scope.iter_mut().chain([&mut saga.scope]));
-            roots.extend(saga.undos.iter_mut().map(|undo| &mut undo.function));
+            saga.undos.add_roots(&mut roots, first);
         }
         for cancellation in &mut self.cancellations {
             roots.extend([&mut cancellation.error, &mut cancellation.promise]);
             roots.extend(&mut cancellation.scope);
             roots.extend(&mut cancellation.suspended);
         }
-        self.ledger.add_roots(&mut roots, first != 0);
+        self.ledger.add_roots(&mut roots, first);
         roots
+    }
+
+    /// Updates the indexes after the nodes from `roots_from` have been renumbered.
+    pub(crate) fn reindex(&mut self) {
+        self.key_logs.iter_mut().for_each(|log| log.keys.reindex());
+        self.sagas.iter_mut().for_each(|saga| saga.undos.reindex());
+        self.ledger.spaces.reindex();
+        self.ledger.requests.reindex();
+        self.ledger.steps.reindex();
     }
 
     /// Returns every position in the script that the table names.

@@ -29,11 +29,7 @@ impl<'p> Scheduler<'_, 'p> {
             current,
         });
         if policy.is_some() {
-            table.key_logs.push(KeyLog {
-                scope,
-                current: Try::default(),
-                keys: Vec::new(),
-            });
+            table.key_logs.push(KeyLog::new(scope));
         }
         Ok(Value::Node(scope))
     }
@@ -41,7 +37,7 @@ impl<'p> Scheduler<'_, 'p> {
     /// Returns the positions of the attempts that enclose a scope, innermost first.
     pub(super) fn attempts_around(&self, scope: Option<NodeId>) -> Vec<usize> {
         let attempts = &self.changes.table.attempts;
-        self.records_of(self.scopes_from(scope), attempts, |attempt| {
+        self.records_of(self.scopes_from(scope), attempts.iter(), |attempt| {
             Some(attempt.scope)
         })
     }
@@ -112,5 +108,6 @@ impl<'p> Scheduler<'_, 'p> {
         table
             .key_logs
             .retain(|log| Some(log.scope) != scope.as_node());
+        self.release_records(scope.as_node());
     }
 }

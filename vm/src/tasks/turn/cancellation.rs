@@ -85,7 +85,7 @@ impl<'p> Scheduler<'_, 'p> {
         };
         let scope = cancellations[at].scope;
         self.machine
-            .spend_on_scan(cancellations.len() + self.ledger().steps.len())?;
+            .spend_on_scan(cancellations.len() + self.unless_indexed(self.ledger().steps.len()))?;
         self.follow_events();
         self.update_waits()?;
         self.shield_steps(scope);
@@ -100,6 +100,9 @@ impl<'p> Scheduler<'_, 'p> {
                 .as_node()
         };
         let mut suspended = self.calls_to_examine(scope);
+        if js::semantics::meters_scope_walks(self.machine.semantics) {
+            self.machine.spend_on_scan(16 * suspended.len())?;
+        }
         suspended.retain(|call| {
             self.is_suspended(*call) && self.is_within(scope_of(self, *call), scope)
         });

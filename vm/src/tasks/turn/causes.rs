@@ -4,9 +4,11 @@
 //! the same keys again. The cause of a handler is its message. The cause of an async function is its start, until it
 //! receives messages in a loop: each of those is the cause of its turn, and of the waits that follow from that turn.
 
+use smallvec::SmallVec;
+
 use super::Scheduler;
 use crate::protocol::{CallId, Cause, Input, StepKey};
-use crate::tasks::table::{CauseRange, Fingerprint, KeySpace, RequestCount};
+use crate::tasks::table::{CauseRange, Fingerprint, KeySpace, RecordId, RequestCount, Tag};
 use js::data::value::NodeId;
 use js::error::Trap;
 use js::image::layout::wait;
@@ -105,22 +107,26 @@ impl Scheduler<'_, '_> {
         Ok(self.ledger_mut().spaces[at].next_key(first, generation, is_sequential))
     }
 
-    /// Returns the position of the space in which a scope counts its requests, and creates it if necessary.
-    pub(super) fn space_of(&mut self, scope: Option<NodeId>) -> usize {
+    /// Returns the space in which a scope counts its requests, and creates it if necessary.
+    pub(super) fn space_of(&mut self, scope: Option<NodeId>) -> RecordId {
         self.store_handler_cause();
         let cause = self.changes.cause.unwrap_or_else(|| self.run_cause());
-        let spaces = || self.ledger().spaces.iter();
-        let own = self.records_of(self.scopes_from(scope), &self.ledger().spaces, |space| {
-            space.scope
+        let found = self.innermost_space(scope).or_else(|| {
+            let mut shared = self.ledger().spaces_of(None);
+            Some(shared.find(|(_, space)| space.cause == cause)?.0)
         });
-        let found = own
-            .first()
-            .copied()
-            .or_else(|| spaces().position(|space| space.scope.is_none() && space.cause == cause));
-        found.unwrap_or_else(|| {
-            self.ledger_mut().spaces.push(KeySpace::new(None, cause));
-            self.ledger().spaces.len() - 1
-        })
+        found.unwrap_or_else(|| self.ledger_mut().spaces.push(KeySpace::new(None, cause)))
+    }
+
+    fn innermost_space(&self, scope: Option<NodeId>) -> Option<RecordId> {
+        let (ledger, scopes) = (self.ledger(), self.scopes_from(scope));
+        if self.has_indexes() {
+            let mut scopes = scopes.take_while(|_| self.count_lookups(1));
+            return Some(scopes.find_map(|id| ledger.spaces_of(Some(id)).next())?.0);
+        }
+        let spaces: SmallVec<[_; 4]> = ledger.spaces.entries().collect();
+        let own = self.records_of(scopes, spaces.iter(), |(_, space)| space.scope);
+        Some(spaces[*own.first()?].0)
     }
 
     /// Gives the handler that this turn has started its space. Most handlers end without needing one.
@@ -133,10 +139,9 @@ impl Scheduler<'_, '_> {
 
     /// Returns whether the current work has run before and failed, so that even a new key may have been used.
     pub(super) fn repeats_cause(&self) -> bool {
-        let mut spaces = self.ledger().spaces.iter();
-        spaces.any(|space| {
-            space.cause.generation > 1 && self.is_within(self.machine.state.scope, space.scope)
-        })
+        let spaces = self.ledger().spaces.tagged(KeySpace::REPEATED, Tag::SET);
+        let mut spaces = spaces.take_while(|_| self.count_lookups(1));
+        spaces.any(|(_, space)| self.is_within(self.machine.state.scope, space.scope))
     }
 
     pub(super) fn run_cause(&self) -> Cause {
@@ -201,7 +206,9 @@ impl Scheduler<'_, '_> {
         open.push(run_cause.id);
         open.sort_unstable();
         let spaces = &mut table.ledger.spaces;
-        spaces.retain(|space| space.scope.is_some() || open.binary_search(&space.cause.id).is_ok());
+        spaces.remove_tagged(KeySpace::BY_SCOPE, Tag::of_node(None), |space| {
+            open.binary_search(&space.cause.id).is_err()
+        });
         table.ledger.causes = ranges;
     }
 }

@@ -6,7 +6,7 @@
 
 use super::Scheduler;
 use crate::protocol::{Effect, Intent, Target};
-use crate::tasks::table::{Call, Link, StepRecord};
+use crate::tasks::table::{Call, Link, SentRequest, StepRecord, Tag};
 use js::data::value::NodeId;
 use js::data::{Address, Data};
 use js::error::Trap;
@@ -132,17 +132,23 @@ impl Scheduler<'_, '_> {
 
     pub(super) fn is_draining(&self, scope: Option<NodeId>) -> bool {
         let requests = &self.ledger().requests;
-        requests.has_flagged()
-            && self.machine.scan(requests.len())
-            && (requests.iter())
-                .any(|sent| sent.link == Link::Draining && self.is_within(sent.scope, scope))
+        let mut draining = requests.tagged(SentRequest::DRAINING, Tag::SET).peekable();
+        draining.peek().is_some()
+            && self.machine.scan(self.unless_indexed(requests.len()))
+            && (draining.take_while(|_| self.count_lookups(1)))
+                .any(|(_, sent)| self.is_within(sent.scope, scope))
+    }
+
+    fn running_steps(&self) -> impl Iterator<Item = &StepRecord> {
+        let running = self.ledger().running_steps();
+        running.take_while(|_| self.count_lookups(1))
     }
 
     /// Returns the calls that a running step with an undo waits for, each with the scopes of those steps.
     fn calls_of_steps(&self) -> Vec<(usize, NodeId)> {
         let ledger = self.ledger();
         let is_open = |step: &&StepRecord| step.is_running && step.undo.is_some();
-        if !ledger.steps.iter().any(|step| is_open(&step)) {
+        if !self.running_steps().any(|step| is_open(&step)) {
             return Vec::new();
         }
         let calls = self.changes.table.calls.iter().enumerate();
@@ -168,8 +174,9 @@ impl Scheduler<'_, '_> {
 
     /// Drains the calls of shielded steps, and cancels those that wait for anything else. Returns whether it has.
     pub(super) fn continue_shielded_steps(&mut self) -> Result<bool, Trap> {
-        self.machine.spend_on_scan(8 * self.ledger().steps.len())?;
-        let steps = self.ledger().steps.iter().filter(|step| step.is_running);
+        self.machine
+            .spend_on_scan(self.unless_indexed(8 * self.ledger().steps.len()))?;
+        let steps = self.running_steps();
         let mut idle: Vec<NodeId> = steps.map(|step| step.scope).collect();
         idle.retain(|step| self.machine.node(*step).word == scope::SHIELDED);
         if idle.is_empty() {

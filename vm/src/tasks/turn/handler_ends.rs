@@ -51,8 +51,10 @@ impl<'p> Scheduler<'_, 'p> {
         let ledger = self.ledger_mut();
         let at = ledger.messages.iter().position(|(own, _)| *own == scope)?;
         let (_, mut message) = ledger.messages.remove(at);
-        let mut spaces = ledger.spaces.iter();
-        if spaces.any(|space| space.scope == Some(scope) && space.has_undone) {
+        if ledger
+            .spaces_of(Some(scope))
+            .any(|(_, space)| space.has_undone)
+        {
             message.cause.generation = message.cause.generation.max(1).saturating_add(1);
         }
         Some(message)
@@ -62,6 +64,7 @@ impl<'p> Scheduler<'_, 'p> {
     pub(super) fn cancel_handlers(&mut self) -> Result<(), Trap> {
         self.store_handler_cause();
         let table = &self.changes.table;
+        self.count_lookups(table.ledger.spaces.len() / 8);
         let spaces = table.ledger.spaces.iter().filter_map(|space| space.scope);
         let scopes = spaces.filter(|id| self.machine.node(*id).word == scope::HANDLER);
         let scopes = scopes.chain(table.handlers.iter().map(|handler| handler.scope));

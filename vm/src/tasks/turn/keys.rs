@@ -35,7 +35,7 @@ use std::collections::BTreeSet;
 use super::Scheduler;
 use super::options::Options;
 use crate::protocol::{Note, StepKey, explicit_key, key_text, request_of, step_hash};
-use crate::tasks::table::{Call, Doubt, LoggedKey, RequestHash};
+use crate::tasks::table::{Call, Doubt, LoggedKey, RecordId, RequestHash, Try};
 use js::codes;
 use js::data::value::NodeId;
 use js::data::{Address, Data};
@@ -56,9 +56,11 @@ pub(super) struct RequestKey {
 impl<'p> Scheduler<'_, 'p> {
     /// Reads the option `key`.
     pub(super) fn key_option(&mut self, options: &Options<'p>) -> Result<Option<String>, Trap> {
-        let key = options
-            .get("key")
-            .map(|key| key_text(&self.machine.view(&key)));
+        let key = options.get("key").map(|key| {
+            self.machine
+                .scan_copy(16 * key.as_text().map_or(0, |text| text.len()));
+            key_text(&self.machine.view(&key))
+        });
         let key = key.transpose();
         key.map_err(|error| self.machine.coded_error(codes::BAD_KEY, error.message))
     }
@@ -95,7 +97,7 @@ impl<'p> Scheduler<'_, 'p> {
             &[service.as_bytes(), &request_of(service, message)],
         );
         let logs = self.open_key_logs();
-        let logged = self.unused_keys(&logs).find(|logged| logged.hash == hash);
+        let logged = self.unused_keys(&logs, Some(hash)).next();
         let used = logged
             .map(|logged| logged.key)
             .or_else(|| self.key_in_doubt(service, hash));
@@ -137,16 +139,43 @@ impl<'p> Scheduler<'_, 'p> {
     pub(super) fn open_key_logs(&self) -> Vec<usize> {
         let logs = &self.changes.table.key_logs;
         let scopes = self.scopes_from(self.machine.state.scope);
-        self.records_of(scopes, logs, |log| Some(log.scope))
+        self.records_of(scopes, logs.iter(), |log| Some(log.scope))
     }
 
-    /// Iterates over the keys of earlier tries that the current ones have not used yet.
-    pub(super) fn unused_keys(&self, logs: &[usize]) -> impl Iterator<Item = &LoggedKey> {
-        logs.iter().flat_map(|at| {
-            let log = &self.changes.table.key_logs[*at];
-            log.keys.iter().filter(|logged| {
-                logged.last_use != log.current && logged.last_use.attempt == log.current.attempt
+    /// Iterates over the keys of earlier tries that the current ones have not used yet: all, or those of one request.
+    pub(super) fn unused_keys(
+        &self,
+        logs: &[usize],
+        hash: Option<RequestHash>,
+    ) -> impl Iterator<Item = &LoggedKey> {
+        let logs = logs.iter().map(|at| &self.changes.table.key_logs[*at]);
+        let unused = logs.flat_map(move |log| {
+            let Try { attempt, number } = log.current;
+            let (by, group) = match hash {
+                Some(hash) => (LoggedKey::BY_HASH, LoggedKey::group(&hash, attempt)),
+                None => (LoggedKey::BY_TRY, attempt),
+            };
+            let mut tries = log.keys.variants(by, group);
+            self.count_lookups(1 + 2 * tries.len());
+            tries.retain(|tag| tag.variant != number);
+            let keys = log
+                .keys
+                .tagged_any(by, tries, RecordId::FIRST)
+                .map(|(_, logged)| logged);
+            keys.filter(move |logged| {
+                log.is_unused(logged) && hash.is_none_or(|hash| logged.hash == hash)
             })
+        });
+        unused.take_while(|_| self.count_lookups(2))
+    }
+
+    /// Returns whether `unused_keys` has a key.
+    pub(super) fn is_unused_key(&self, logs: &[usize], key: StepKey) -> bool {
+        self.count_lookups(logs.len());
+        let mut logs = logs.iter().map(|at| &self.changes.table.key_logs[*at]);
+        logs.any(|log| {
+            log.find(key)
+                .is_some_and(|(_, logged)| log.is_unused(logged))
         })
     }
 
@@ -161,17 +190,23 @@ impl<'p> Scheduler<'_, 'p> {
         };
         for at in logs {
             let log = &mut self.changes.table.key_logs[*at];
-            match log.keys.iter_mut().find(|known| known.key == key) {
-                Some(known) => (known.last_use, known.scope) = (log.current, scope),
-                None => log.keys.push(LoggedKey {
+            let last_use = log.current;
+            if let Some((id, _)) = log.find(key) {
+                let known = &mut log.keys[id];
+                (known.last_use, known.scope) = (last_use, scope);
+            } else {
+                log.keys.push(LoggedKey {
                     hash,
                     key,
-                    last_use: log.current,
+                    last_use,
                     scope,
                     has_succeeded: false,
-                }),
+                });
             }
-            self.machine.spend(1 + log.keys.len() as u64 / 16)?;
+            let searched = log.keys.len() / 16;
+            self.machine
+                .spend(1 + self.unless_indexed(searched) as u64)?;
+            self.count_lookups(8);
         }
         Ok(())
     }
@@ -293,7 +328,6 @@ impl<'p> Scheduler<'_, 'p> {
         table
             .doubts
             .retain(|doubt| doubt.owner.is_none_or(is_active));
-        let spaces = &mut table.ledger.spaces;
-        spaces.retain(|space| space.scope.is_none_or(is_active));
+        self.prune_spaces(|id, is_handler| !is_handler || active.contains(&id.index()));
     }
 }

@@ -16,12 +16,14 @@ mod host;
 mod keys;
 mod messages;
 mod options;
+mod pruning;
 mod queries;
 mod randomness;
 mod replies;
 mod requests;
 mod sagas;
 mod scheduler;
+mod searches;
 mod states;
 mod steps;
 mod streams;
@@ -42,7 +44,7 @@ use crate::protocol::{
     Cause, Effect, End, Input, Note, Notes, Outcome, Phase, RunCore, Turn, TurnContext, Unresolved,
     Used, without_effects,
 };
-use crate::tasks::table::Caller;
+use crate::tasks::table::{Caller, ScopeIndex};
 use crate::tasks::{Kind, Table, Tasks};
 use js::data::Data;
 use js::data::value::{NodeId, Value};
@@ -62,6 +64,10 @@ pub(crate) use queries::{apply_to_state, read_getter};
 pub(crate) use requests::is_key_header;
 pub(crate) use tracer::Tracer;
 
+/// The size of an image whose collection is covered by the fixed cost of a turn.
+const FREE_COLLECTED_BYTES: u64 = 64 << 10;
+const COLLECTED_BYTES_PER_INSTRUCTION: u64 = 4;
+
 /// The parts of a turn that do not change.
 #[derive(Clone, Copy)]
 struct Setting<'a> {
@@ -78,6 +84,8 @@ struct Setting<'a> {
 /// The changes of a turn outside the heap.
 struct Changes {
     table: Table,
+    /// The indexes of the stored scopes, and of those that this turn has created.
+    scopes: RefCell<[ScopeIndex; 2]>,
     root: NodeId,
     spawns: u64,
     timers: u64,
@@ -111,6 +119,8 @@ struct Changes {
     /// The scope of the handler that this turn's message has started.
     new_handler: Option<NodeId>,
     has_finished_handler: bool,
+    /// The work of the collector. It counts towards the worker's share, but not towards the limit of the turn.
+    collector_instructions: u64,
     /// Whether a restart cannot repeat this turn with another result.
     is_input_final: bool,
     is_killed: bool,
@@ -122,6 +132,12 @@ impl Changes {
         let table = tasks.and_then(|tasks| tasks.table.as_deref());
         Changes {
             table: table.cloned().unwrap_or_default(),
+            scopes: RefCell::new([
+                table
+                    .map(|table| table.scopes.0.clone())
+                    .unwrap_or_default(),
+                ScopeIndex::default(),
+            ]),
             root: tasks.map_or(Intrinsic::ObjectPrototype.id(), |tasks| tasks.root),
             spawns: core.spawns,
             timers: core.timers,
@@ -144,6 +160,7 @@ impl Changes {
             has_generator: None,
             new_handler: None,
             has_finished_handler: false,
+            collector_instructions: 0,
             is_input_final: false,
             is_killed: false,
         }
@@ -274,7 +291,7 @@ pub(crate) fn run_tasks(
         });
         let used = machine.used();
         let used = Used {
-            instructions: machine.cost(),
+            instructions: machine.cost() + host.changes.borrow().collector_instructions,
             allocated_bytes: used.allocated_bytes,
         };
         (result, used)
@@ -444,15 +461,21 @@ fn commit(
     let (mut image, is_due) = match changes.table.is_empty() {
         true => nodes.commit_uncollected(&mut [&mut root], bytes_max),
         false => {
+            changes.table.scopes.0 = mem::take(&mut changes.scopes.get_mut()[0]);
             let mut roots = changes.table.roots_from(first);
             roots.push(&mut root);
-            nodes.commit_uncollected(&mut roots, bytes_max)
+            let committed = nodes.commit_uncollected(&mut roots, bytes_max);
+            changes.table.reindex();
+            committed
         }
     };
     if is_due || end != End::Waiting {
-        // The state size limit keeps this far below the limit of the turn, but it counts towards the worker's share.
-        let steps = image.stored_bytes().min(context.limits.turn_instructions);
-        machine.scan(steps as usize);
+        if js::semantics::meters_copies(context.semantics) {
+            let bytes = image.stored_bytes().saturating_sub(FREE_COLLECTED_BYTES);
+            changes.collector_instructions = bytes / COLLECTED_BYTES_PER_INSTRUCTION;
+        } else {
+            machine.scan(image.stored_bytes().min(context.limits.turn_instructions) as usize);
+        }
         let mut roots = changes.table.roots();
         roots.push(&mut root);
         image.collect(host.setting.program.code().shared_base(), &mut roots);

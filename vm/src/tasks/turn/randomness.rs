@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use super::{Changes, Scheduler};
 use crate::tasks::inspect::module_of;
+use crate::tasks::table::{KeySpace, Tag};
 use js::bytecode::standard::FileOrigin;
 use js::data::FunctionIndex;
 use js::data::value::NodeId;
@@ -188,11 +189,11 @@ impl Scheduler<'_, '_> {
 
     /// Returns the UUIDs that the current work has generated in earlier turns.
     pub(super) fn earlier_uuids(&mut self) -> Vec<u64> {
-        if self
-            .ledger()
-            .spaces
-            .iter()
-            .all(|space| space.generated.is_empty())
+        let spaces = &self.ledger().spaces;
+        if spaces
+            .tagged(KeySpace::WITH_UUIDS, Tag::SET)
+            .next()
+            .is_none()
         {
             return Vec::new();
         }

@@ -30,7 +30,9 @@ use super::keys::RequestKey;
 use crate::protocol::{
     CallId, Note, StepKey, Target, Unresolved, UnresolvedKind, is_read, target_of,
 };
-use crate::tasks::table::{Call, KeyLog, LoggedKey, Saga, SagaTarget, StepInDoubt, Try, Undo};
+use crate::tasks::table::{
+    Call, KeyLog, LoggedKey, Records, Saga, SagaTarget, StepInDoubt, Tag, Try, Undo,
+};
 use js::codes;
 use js::data::Data;
 use js::data::value::{NodeId, Value};
@@ -50,15 +52,14 @@ const TARGETS_MAX: usize = 1000;
 /// Returns whether the undos of a saga cover a step in doubt: its target has received an undo for every step, or the
 /// undos for its target precede their steps and one directly precedes this step.
 fn is_undone(saga: &Saga, step: &StepInDoubt) -> bool {
-    let mut targets = saga.targets.iter();
-    let target = targets.find(|target| target.name == step.target);
-    target.is_some_and(|target| {
+    saga.target(&step.target).is_some_and(|(_, target)| {
         target.undos >= target.steps || (target.has_leading_undo && step.follows_undo)
     })
 }
 
 fn count_step(saga: &mut Saga, name: &str, sequence: u64) {
-    if let Some(target) = saga.targets.iter_mut().find(|target| target.name == name) {
+    if let Some((id, _)) = saga.target(name) {
+        let target = &mut saga.targets[id];
         target.steps = target.steps.saturating_add(1);
     } else if saga.targets.len() < TARGETS_MAX {
         saga.targets.push(SagaTarget {
@@ -73,9 +74,10 @@ fn count_step(saga: &mut Saga, name: &str, sequence: u64) {
 }
 
 fn count_undo(saga: &mut Saga, name: &str, is_new: bool) {
-    let Some(target) = saga.targets.iter_mut().find(|target| target.name == name) else {
+    let Some((id, _)) = saga.target(name) else {
         return;
     };
+    let target = &mut saga.targets[id];
     if is_new && !std::mem::replace(&mut target.counts_running_undo, true) {
         target.undos = target.undos.saturating_add(1);
     }
@@ -90,9 +92,9 @@ impl<'p> Scheduler<'_, 'p> {
         let scope = self.new_scope(scope::PLAIN)?;
         self.changes.table.sagas.push(Saga {
             scope,
-            undos: Vec::new(),
+            undos: Records::default(),
             attempts: 0,
-            targets: Vec::new(),
+            targets: Records::default(),
             in_doubt: Vec::new(),
             undo_scope: None,
             last_undo: None,
@@ -113,7 +115,9 @@ impl<'p> Scheduler<'_, 'p> {
     pub(super) fn saga_of(&self, scope: Option<NodeId>) -> Option<usize> {
         let scopes = self.scopes_from(scope);
         let steps = scopes.take_while(|id| self.machine.node(*id).word != scope::UNDO);
-        let sagas = self.records_of(steps, &self.changes.table.sagas, |saga| Some(saga.scope));
+        let sagas = self.records_of(steps, self.changes.table.sagas.iter(), |saga| {
+            Some(saga.scope)
+        });
         sagas.first().copied()
     }
 
@@ -173,13 +177,13 @@ impl<'p> Scheduler<'_, 'p> {
             }
             self.note_bare_undo(&target);
         }
-        let mut searched = 0;
+        let (mut targets, mut in_doubt) = (0, 0);
         if let Some(at) = self.saga_of(scope)
             && !key.is_some_and(|key| key.repeats_step)
         {
             let saga = &mut self.changes.table.sagas[at];
             count_step(saga, &target, self.changes.calls);
-            searched += saga.targets.len();
+            targets += saga.targets.len();
         }
         let scopes: Vec<NodeId> = self.scopes_from(scope).collect();
         let is_new = key.is_none_or(|key| key.hash.is_none() || !key.may_repeat);
@@ -191,18 +195,21 @@ impl<'p> Scheduler<'_, 'p> {
                 .is_some_and(|undos| self.machine.scan(scopes.len()) && scopes.contains(&undos))
             {
                 count_undo(saga, &target, is_new);
-                searched += saga.targets.len() + saga.in_doubt.len();
+                targets += saga.targets.len();
+                in_doubt += saga.in_doubt.len();
             }
         }
-        self.machine.spend(searched as u64 / 8)
+        self.machine
+            .spend((self.unless_indexed(targets) + in_doubt) as u64 / 8)
     }
 
     /// Returns the name under which sagas count the requests to a target. One that began under semantics version 4
     /// counts those to all hosts together.
     fn saga_target(&self, target: &str) -> Option<String> {
-        let sagas = self.changes.table.sagas.iter();
-        let mut known = sagas.flat_map(|saga| &saga.targets);
-        (self.has_ledger() && !known.any(|known| known.name == "Http")).then(|| target.to_owned())
+        let mut sagas = self.changes.table.sagas.iter();
+        self.count_lookups(sagas.len() / 4);
+        (self.has_ledger() && sagas.all(|saga| saga.target("Http").is_none()))
+            .then(|| target.to_owned())
     }
 
     /// Lets a saga count the request of a bare undo, even if it has sent no step to that target.
@@ -212,7 +219,7 @@ impl<'p> Scheduler<'_, 'p> {
             saga.undo_scope.is_some() && self.is_within(self.machine.state.scope, saga.undo_scope)
         });
         if let Some(saga) = undoing.map(|at| &mut self.changes.table.sagas[at])
-            && saga.targets.iter().all(|known| known.name != target)
+            && saga.target(target).is_none()
         {
             count_step(saga, target, self.changes.calls);
         }
@@ -223,7 +230,7 @@ impl<'p> Scheduler<'_, 'p> {
         let table = &self.changes.table;
         let logs = table.key_logs.iter();
         logs.filter(move |log| self.saga_of(Some(log.scope)) == Some(saga))
-            .filter_map(move |log| log.keys.iter().find(|logged| logged.key == key))
+            .filter_map(move |log| Some(log.find(key)?.1))
     }
 
     /// Returns whether the current saga has already sent a step with this key.
@@ -248,11 +255,7 @@ impl<'p> Scheduler<'_, 'p> {
         if let Some(at) = self.find_saga(saga.as_node()) {
             let table = &mut self.changes.table;
             table.sagas[at].undo_scope = Some(scope);
-            table.key_logs.push(KeyLog {
-                scope,
-                current: Try::default(),
-                keys: Vec::new(),
-            });
+            table.key_logs.push(KeyLog::new(scope));
         }
         Ok(Value::Node(scope))
     }
@@ -269,8 +272,8 @@ impl<'p> Scheduler<'_, 'p> {
             return Value::Undefined;
         };
         (saga.last_undo, saga.last_undo_call) = (Some(undo.at), undo.next_call);
-        for target in &mut saga.targets {
-            target.counts_running_undo = false;
+        for id in saga.targets.ids(SagaTarget::COUNTING, Tag::SET) {
+            saga.targets[id].counts_running_undo = false;
         }
         for log in table
             .key_logs
@@ -279,7 +282,8 @@ impl<'p> Scheduler<'_, 'p> {
         {
             log.current = undo.registered_in;
             if log.current == Try::default() {
-                log.keys.retain(|logged| logged.last_use != Try::default());
+                log.keys
+                    .remove_tagged(LoggedKey::BY_TRY, Tag::of(0), |_| true);
             }
         }
         Value::Node(undo.function)
@@ -293,6 +297,9 @@ impl<'p> Scheduler<'_, 'p> {
             .map(|at| at.line(self.setting.program))
             .unwrap_or_default();
         let error = self.machine.uncaught(&error);
+        if js::semantics::meters_copies(self.setting.context.semantics) {
+            self.machine.charge(error.message.len())?;
+        }
         self.changes.notes.push(Note::Console(format!(
             "an undo failed: {}: {}",
             error.code, error.message
@@ -324,6 +331,7 @@ impl<'p> Scheduler<'_, 'p> {
                 self.close_saga(&saga);
             }
         }
+        self.release_records(Some(saga.scope));
         if saga.undo_scope.is_none() {
             return Ok(());
         }
@@ -331,6 +339,7 @@ impl<'p> Scheduler<'_, 'p> {
             .table
             .key_logs
             .retain(|log| Some(log.scope) != saga.undo_scope);
+        self.release_records(saga.undo_scope);
         self.report_pending_undos(&saga);
         let has_undone = saga.last_undo.is_some();
         let steps = saga.in_doubt.iter();
@@ -351,18 +360,30 @@ impl<'p> Scheduler<'_, 'p> {
                 .table
                 .doubts
                 .retain(|doubt| !has_key(&undone, doubt.key));
-            let mut logs = std::mem::take(&mut self.changes.table.key_logs);
-            for log in &mut logs {
-                log.keys.retain(|logged| {
-                    let is_own = |id| id == saga.scope || Some(id) == saga.undo_scope;
-                    !self.scopes_from(Some(logged.scope)).any(is_own)
-                        || has_key(&open, logged.key)
-                        || self.is_decided_by_steps(logged.key)
-                });
-            }
-            self.changes.table.key_logs = logs;
+            self.forget_undone_keys(&saga, |key| has_key(&open, key));
         }
         self.machine.spend(saga.in_doubt.len() as u64)
+    }
+
+    /// Removes the keys of a saga's steps and undos from the logs, unless they are still open.
+    fn forget_undone_keys(&mut self, saga: &Saga, is_open: impl Fn(StepKey) -> bool) {
+        let is_own = |id| id == saga.scope || Some(id) == saga.undo_scope;
+        for at in 0..self.changes.table.key_logs.len() {
+            let keys = &self.changes.table.key_logs[at].keys;
+            let mut candidates =
+                self.candidates_within(keys, LoggedKey::BY_SCOPE, Some(saga.scope));
+            candidates.extend(self.candidates_within(keys, LoggedKey::BY_SCOPE, saga.undo_scope));
+            candidates.sort_by_key(|(id, _)| *id);
+            candidates.dedup_by_key(|(id, _)| *id);
+            candidates.retain(|(_, logged)| {
+                self.scopes_from(Some(logged.scope)).any(is_own)
+                    && !is_open(logged.key)
+                    && !self.is_decided_by_steps(logged.key)
+            });
+            for id in candidates.into_iter().map(|(id, _)| id).collect::<Vec<_>>() {
+                self.changes.table.key_logs[at].keys.remove(id);
+            }
+        }
     }
 
     /// Returns false for the requests of edition 1, and for those from before semantics version 5.
@@ -371,7 +392,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     pub(super) fn report_pending_undos(&mut self, saga: &Saga) {
-        let undos = saga.undos.iter().rev().map(|undo| {
+        let undos = saga.undos.latest().map(|undo| {
             let detail = "the run ended before the undo".to_owned();
             Unresolved::new(
                 UnresolvedKind::NotUndone,
@@ -418,9 +439,17 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Forgets the reports about a request that now has a definite reply.
     pub(super) fn resolve_step(&mut self, key: StepKey, has_succeeded: bool) {
-        let logs = self.changes.table.key_logs.iter_mut();
-        for logged in logs.flat_map(|log| &mut log.keys) {
-            logged.has_succeeded |= has_succeeded && logged.key == key;
+        self.count_lookups(self.changes.table.key_logs.len() / 4);
+        for log in self
+            .changes
+            .table
+            .key_logs
+            .iter_mut()
+            .filter(|_| has_succeeded)
+        {
+            if let Some((id, _)) = log.find(key) {
+                log.keys[id].has_succeeded = true;
+            }
         }
         for saga in &mut self.changes.table.sagas {
             saga.in_doubt.retain(|step| step.key != Some(key));

@@ -9,7 +9,7 @@ use crate::commands::options::RestartPolicy;
 use crate::protocol::{
     End, INCOMPLETE, Input, Note, PendingExit, Phase, Unresolved, UnresolvedKind,
 };
-use crate::tasks::table::Ledger;
+use crate::tasks::table::{Ledger, Records};
 use crate::tasks::{Table, describe_reason};
 use js::codes;
 use js::codes::CANCELLED;
@@ -302,7 +302,9 @@ impl<'s, 'p> Scheduler<'s, 'p> {
             has_work && (ledger.has_abandoned || self.machine.state.has_abandoned);
         if ledger.requests.is_empty() {
             ledger.last_message_turn = 0;
-            ledger.library_keys.retain(|_| has_work);
+            if !has_work {
+                ledger.library_keys = Records::default();
+            }
         }
     }
 
@@ -420,7 +422,9 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         let Some(outer) = outer else { return true };
         // Parents are older, so the search can stop at the first scope that is not younger.
         let mut scopes = self.scopes_from(inner);
-        self.machine.scan(4);
+        // Callers test the scopes of many records, each of which they reach through several nodes.
+        let is_weighted = js::semantics::meters_scope_walks(self.machine.semantics);
+        self.machine.scan(if is_weighted { 64 } else { 4 });
         scopes.find(|id| id.index() <= outer.index()) == Some(outer)
     }
 
@@ -428,10 +432,10 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     pub(super) fn records_of<T>(
         &self,
         scopes: impl Iterator<Item = NodeId>,
-        records: &[T],
-        scope_of: impl Fn(&T) -> Option<NodeId>,
+        records: impl ExactSizeIterator<Item = T>,
+        scope_of: impl Fn(T) -> Option<NodeId>,
     ) -> Vec<usize> {
-        if records.is_empty() || !self.machine.scan(records.len()) {
+        if records.len() == 0 || !self.machine.scan(records.len()) {
             return Vec::new();
         }
         let mut found: SmallVec<[(u32, Option<usize>); 8]> =
@@ -439,7 +443,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         let (Some(&(youngest, _)), Some(&(oldest, _))) = (found.first(), found.last()) else {
             return Vec::new();
         };
-        for (at, record) in records.iter().enumerate() {
+        for (at, record) in records.enumerate() {
             if let Some(index) = scope_of(record).map(NodeId::index)
                 && oldest <= index
                 && index <= youngest
@@ -454,7 +458,12 @@ impl<'s, 'p> Scheduler<'s, 'p> {
 
     /// Charges for the searches of the table that are not counted one by one, and checks the limit of all searches.
     pub(super) fn spend_on_table(&self) -> Result<(), Trap> {
-        let records = self.changes.table.record_count() + self.changes.effects.len();
+        let table = &self.changes.table;
+        // This list grows with each call that ends within the turn, and its searches are counted.
+        let suspended = table.suspended.len();
+        let records = table.record_count() - suspended
+            + self.unless_indexed(suspended)
+            + self.changes.effects.len();
         self.machine.spend_on_scan(records / 8)
     }
 }

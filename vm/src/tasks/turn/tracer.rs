@@ -6,7 +6,6 @@ use super::{Changes, Setting};
 use crate::protocol::{COMMANDS_MAX, Command, Effect};
 use crate::tasks::inspect::Variables;
 use js::data::Data;
-use js::data::value::Value;
 use js::machine::Machine;
 
 /// The total size after which the states are no longer copied for each statement.
@@ -107,7 +106,11 @@ impl Tracer {
         let objects = instance
             .into_iter()
             .chain(changes.table.states.iter().map(|state| state.object));
-        command.states = objects.map(|id| machine.view(&Value::Node(id))).collect();
+        // Unlike the machine's own view, this is not charged, so a traced turn has the same result.
+        let nodes = |id| Some(machine.node(id));
+        command.states = objects
+            .map(|id| js::image::view(&nodes, &id.into()))
+            .collect();
         let sizes = command
             .states
             .iter()

@@ -262,6 +262,10 @@ impl<'p> Scheduler<'_, 'p> {
         }
         // Setting and rolling back the checkpoint costs more than a short predicate.
         self.machine.scan(128);
+        // Earlier predicates may have made large copies.
+        if !self.machine.scan_copy(0) {
+            return Ok(false);
+        }
         self.machine
             .without_effects(|machine| match machine.call(&predicate, arguments) {
                 Ok(result) if machine.node_of(&result, Class::Promise).is_some() => Err(

@@ -6,8 +6,8 @@ use crate::commands::instruction::{Retry, WorkerIndex};
 use crate::commands::options::DEFAULT_BACKOFF;
 use crate::protocol::{CallId, Identity, PendingExit, Phase, RunCore, StepKey, Target};
 use crate::tasks::table::{
-    Attempt, Call, Cancellation, Doubt, Handler, KeyLog, Location, LoggedKey, OpenWait, Retries,
-    Saga, SagaTarget, StepInDoubt, Table, Timer, Try,
+    Attempt, Call, Cancellation, Doubt, Handler, KeyLog, Location, LoggedKey, OpenWait, Record,
+    Records, Retries, Saga, SagaTarget, StepInDoubt, Table, Timer, Try,
 };
 use crate::tasks::{Kind, Tasks};
 use crate::trees::{Branch, Shared, Tree, Wait};
@@ -62,16 +62,16 @@ fn retried_call() -> Call {
 fn saga() -> Saga {
     Saga {
         scope: node(6),
-        undos: Vec::new(),
+        undos: Records::default(),
         attempts: 0,
-        targets: vec![SagaTarget {
+        targets: Records::from_iter([SagaTarget {
             name: "Bank".to_owned(),
             first_step: 0,
             steps: 1,
             undos: 0,
             counts_running_undo: false,
             has_leading_undo: false,
-        }],
+        }]),
         in_doubt: vec![StepInDoubt {
             sequence: 0,
             target: "Bank".to_owned(),
@@ -124,13 +124,13 @@ fn table() -> Table {
         key_logs: vec![KeyLog {
             scope,
             current,
-            keys: vec![LoggedKey {
+            keys: Records::from_iter([LoggedKey {
                 hash,
                 key: KEY,
                 last_use: current,
                 scope,
                 has_succeeded: false,
-            }],
+            }]),
         }],
         attempts: vec![Attempt {
             scope,
@@ -197,6 +197,11 @@ fn corrupt_run(invariant: &str, change: impl FnOnce(&mut Worker)) {
     let mut worker = run(Kind::Function, table());
     change(&mut worker);
     assert_violates(&worker, invariant);
+}
+
+fn repeat_record<T: Record>(records: &mut Records<T>) {
+    let first = records.iter().next().cloned();
+    records.extend(first);
 }
 
 fn repeat_first<T: Clone>(items: &mut Vec<T>) {
@@ -270,13 +275,13 @@ fn corrupt_keys_sagas_and_cancellations_are_reported() {
     });
     corrupt_table("an open attempt", |table| table.attempts.clear());
     corrupt_table("each idempotency key once", |table| {
-        repeat_first(&mut table.key_logs[0].keys);
+        repeat_record(&mut table.key_logs[0].keys);
     });
     corrupt_table("after it has failed", |table| {
         table.sagas[0].last_undo = Some(Location::Offset(0));
     });
     corrupt_table("each target", |table| {
-        repeat_first(&mut table.sagas[0].targets);
+        repeat_record(&mut table.sagas[0].targets);
     });
     corrupt_table("each step in doubt", |table| {
         repeat_first(&mut table.sagas[0].in_doubt);

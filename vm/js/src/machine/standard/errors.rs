@@ -10,7 +10,7 @@ use crate::data::value::{NodeId, Value};
 use crate::data::{Data, ErrorKind, FunctionIndex};
 use crate::error::{CallSites, ScriptError, StackFrame, Trap};
 use crate::image::layout::{coroutine, promise};
-use crate::image::{Attributes, Class, Intrinsic, Key, Node, Slot, data_property, view};
+use crate::image::{Attributes, Class, Intrinsic, Key, Node, Slot, counted_view, data_property};
 use crate::machine::errors::script_stack;
 use crate::text::Text;
 
@@ -214,9 +214,12 @@ impl<'p> Machine<'p> {
         .then_some(id)
     }
 
-    /// Copies a value to data without running script code; see [`view`].
+    /// Copies a value to data without running script code; see [`view`](crate::image::view). It counts scan steps.
     pub fn view(&self, value: &Value<'p>) -> Data {
-        view(&|id| Some(self.node(id)), &Slot::from(*value))
+        let nodes = |id| Some(self.node(id));
+        let (data, steps) = counted_view(&nodes, &Slot::from(*value), self.copy_steps_left());
+        self.scan_copy(steps);
+        data
     }
 
     /// Converts an uncaught value to the error with which a turn fails.
@@ -255,6 +258,8 @@ impl<'p> Machine<'p> {
             .plain_text(error, "stack")
             .map(Text::to_string_lossy)
             .unwrap_or_default();
+        let message = self.plain_text(error, "message").map_or(0, Text::len);
+        self.scan_copy(4 * (stack.len() + message));
         let stack = stack
             .split(FRAME_PREFIX)
             .skip(1)

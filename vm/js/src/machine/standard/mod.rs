@@ -263,13 +263,14 @@ impl<'p> Machine<'p> {
     }
 
     /// Runs a function and then undoes all that it has changed, including the jobs that it has queued. The function's
-    /// result must not refer to nodes.
+    /// result must not refer to nodes. The copies that this takes count as scan steps, whose limit the caller checks.
     pub fn without_effects<T>(&mut self, run: impl FnOnce(&mut Self) -> T) -> T {
         let (jobs, events) = (self.state.jobs.len(), self.state.events.len());
         let errors = self.engine_errors().len();
         self.heap.nodes.set_checkpoint();
         let result = run(self);
-        self.heap.nodes.roll_back();
+        let steps = self.heap.nodes.roll_back();
+        self.scan_copy(steps);
         self.state.jobs.truncate(jobs);
         self.state.events.truncate(events);
         if let Some(rare) = &mut self.state.rare {

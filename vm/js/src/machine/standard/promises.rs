@@ -370,10 +370,20 @@ impl<'p> Machine<'p> {
     /// of [`Machine::scan`].
     pub fn scopes_from(&self, first: Option<NodeId>) -> impl Iterator<Item = NodeId> {
         const SCOPE_STEPS: usize = 8;
+        // A long chain does not fit in the processor's cache.
+        const NEAR_SCOPES: usize = 32;
+        const FAR_SCOPE_STEPS: usize = 40;
+        let (is_weighted, mut depth) = (crate::semantics::meters_scope_walks(self.semantics), 0);
         // A parent is older than its child, so even a corrupt image cannot make this endless.
-        std::iter::successors(first, |id| {
+        std::iter::successors(first, move |id| {
+            depth += 1;
+            let steps = if is_weighted && depth > NEAR_SCOPES {
+                FAR_SCOPE_STEPS
+            } else {
+                SCOPE_STEPS
+            };
             let parent = self.node(*id).slot(scope::PARENT).as_node();
-            parent.filter(|parent| parent.index() < id.index() && self.scan(SCOPE_STEPS))
+            parent.filter(|parent| parent.index() < id.index() && self.scan(steps))
         })
     }
 

@@ -315,8 +315,8 @@ impl Evidence<'_> {
             let undos = table
                 .sagas
                 .iter()
-                .flat_map(|saga| &saga.undos)
                 .rev()
+                .flat_map(|saga| saga.undos.latest())
                 .take(16);
             let lines: BTreeSet<String> = undos.map(|undo| undo.at.line(program)).collect();
             match (undo_count(table), Vec::from_iter(lines).join(", ")) {

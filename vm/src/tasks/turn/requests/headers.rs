@@ -3,7 +3,7 @@
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::protocol::{StepKey, step_hash};
-use crate::tasks::table::{Fingerprint, LibraryKey, SentRequest};
+use crate::tasks::table::{Fingerprint, LibraryKey, RecordId, SentRequest, Tag};
 use crate::tasks::turn::Scheduler;
 use crate::tasks::turn::randomness::package_at;
 use js::data::Data;
@@ -120,8 +120,11 @@ impl Scheduler<'_, '_> {
         fingerprint: &Fingerprint,
     ) -> Option<RandomHeader> {
         let given = xxh3_64_with_seed(value.as_bytes(), xxh3_64(&fingerprint.exact));
-        let mut keys = self.ledger().library_keys.iter();
-        let known = keys.rfind(|known| known.given == given).cloned();
+        let keys = &self.ledger().library_keys;
+        let known = keys
+            .tagged_before(LibraryKey::BY_GIVEN, Tag::of(given), RecordId::END)
+            .next()
+            .cloned();
         let mut is_private = false;
         if known.is_none() {
             let draws = self.changes.draws.as_mut()?;
@@ -156,11 +159,10 @@ impl Scheduler<'_, '_> {
         let Some(key) = header.known.as_ref().map(|known| known.key) else {
             return Ok(None);
         };
-        let last = self
-            .ledger()
-            .library_keys
-            .iter()
-            .rfind(|known| known.key == key);
+        let keys = &self.ledger().library_keys;
+        let last = keys
+            .tagged_before(LibraryKey::BY_KEY, Tag::of_hash(&key.0), RecordId::END)
+            .find(|known| known.key == key);
         if last.is_some_and(|last| last.given != header.given)
             && let Some(listener) = self.machine.state.listener
             && self.machine.is_awaited(listener, self.changes.root)?
@@ -206,7 +208,7 @@ impl Scheduler<'_, '_> {
     fn add_library_key(&mut self, key: LibraryKey) {
         let ledger = self.ledger_mut();
         if ledger.library_keys.len() >= 2 * (ledger.requests.len() + SPARE_KEYS) {
-            let mut keys = std::mem::take(&mut ledger.library_keys);
+            let mut keys: Vec<_> = ledger.library_keys.iter().cloned().collect();
             let spare = keys.split_off(keys.len() - SPARE_KEYS);
             let needed: std::collections::BTreeSet<StepKey> =
                 ledger.requests.iter().map(|sent| sent.key).collect();

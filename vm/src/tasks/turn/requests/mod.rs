@@ -15,7 +15,7 @@ use crate::protocol::{
     CallContext, Cause, Effect, KeyOrigin, StepKey, Target, is_read, request_of, step_hash,
     target_of,
 };
-use crate::tasks::table::{Fingerprint, Link, RequestOutcome, SentRequest};
+use crate::tasks::table::{Cached, Fingerprint, Link, RequestOutcome, SentRequest};
 use fingerprint::{Masker, kind_of};
 use headers::RandomHeader;
 use js::data::{Address, Data};
@@ -231,6 +231,7 @@ impl Scheduler<'_, '_> {
             is_bypassed: false,
             is_missed: false,
             is_reported: false,
+            is_held: Cached::default(),
         }
     }
 
@@ -239,8 +240,8 @@ impl Scheduler<'_, '_> {
         if !is_explicit || self.edition().never_guesses_keys() {
             self.take_key(key);
         }
-        let requests = &mut self.ledger_mut().requests;
-        let earlier = requests.remove(requests.position(|sent| sent.key == key)?);
+        let (id, _) = self.ledger().all_with_key(key).next()?;
+        let earlier = self.ledger_mut().requests.remove(id);
         let [old, new] = [earlier.scope, self.machine.state.scope].map(|scope| self.step_of(scope));
         if let Some((old, new)) = old.zip(new).filter(|(old, new)| old != new) {
             self.replace_step(old, new);
@@ -255,9 +256,7 @@ impl Scheduler<'_, '_> {
         }
         let requests = &mut self.changes.table.ledger.requests;
         if sent.sequence < self.changes.calls {
-            let mut all: Vec<_> = requests.iter().cloned().chain([sent]).collect();
-            all.sort_by_key(|sent| sent.sequence);
-            *requests = all.into_iter().collect();
+            requests.insert(sent, |sent| sent.sequence);
         } else if self.is_needed(&sent) {
             self.ledger_mut().requests.push(sent);
         }

@@ -1,12 +1,12 @@
-//! Records the outcomes of requests, and drops their records once nothing can need them.
+//! Records the outcomes of requests.
 //!
 //! In edition 2, a request whose outcome is unknown is reported before its record is dropped.
 
 use std::collections::BTreeSet;
 
 use super::repeats::RETRY_WINDOW_MS;
-use crate::protocol::{StepKey, Unresolved, UnresolvedKind};
-use crate::tasks::table::{Call, Link, RequestOutcome, SentRequest};
+use crate::protocol::StepKey;
+use crate::tasks::table::{Call, LibraryKey, Link, RequestOutcome, SentRequest, Tag};
 use crate::tasks::turn::Scheduler;
 use js::codes::CANCELLED;
 use js::data::Data;
@@ -123,30 +123,9 @@ impl Scheduler<'_, '_> {
         }
     }
 
-    /// Returns whether a record is needed, other than for a doubt.
-    pub(super) fn is_needed(&self, sent: &SentRequest) -> bool {
-        let may_be_undone = || {
-            self.edition().never_guesses_keys()
-                && self
-                    .scopes_from(sent.scope)
-                    .any(|id| self.is_saga_or_undo(id))
-        };
-        sent.link != Link::Closed
-            || self.is_retried(sent.scope)
-            || ((sent.own_keys().next().is_some() || sent.is_in_doubt()) && may_be_undone())
-    }
-
-    /// Returns whether a retry can repeat the work of a scope.
-    pub(crate) fn is_retried(&self, scope: Option<NodeId>) -> bool {
-        let logs = &self.changes.table.key_logs;
-        !self
-            .records_of(self.scopes_from(scope), logs, |log| Some(log.scope))
-            .is_empty()
-    }
-
     /// Returns the keys of the recorded requests that a scope has made.
     pub(crate) fn keys_within(&self, scope: Option<NodeId>) -> BTreeSet<StepKey> {
-        let requests = self.ledger().requests.iter();
+        let requests = self.requests_near(scope);
         let own = requests.filter(|sent| self.is_within(sent.scope, scope));
         own.map(|sent| sent.key).collect()
     }
@@ -157,13 +136,14 @@ impl Scheduler<'_, '_> {
             return;
         }
         let (program, mut entries) = (self.setting.program, Vec::new());
-        self.ledger_mut().requests.update(
-            |sent| sent.is_in_doubt() && !sent.is_reported && keys.contains(&sent.key),
-            |sent| {
-                sent.is_reported = true;
+        let ledger = self.ledger_mut();
+        for id in ledger.requests_with_keys(keys) {
+            let sent = &ledger.requests[id];
+            if sent.is_in_doubt() && !sent.is_reported {
                 entries.push(sent.unresolved(program));
-            },
-        );
+                ledger.requests[id].is_reported = true;
+            }
+        }
         entries.into_iter().for_each(|entry| self.report(entry));
     }
 
@@ -189,7 +169,7 @@ impl Scheduler<'_, '_> {
             return;
         }
         let (mut repeated, mut left_out) = (BTreeSet::new(), BTreeSet::new());
-        for logged in &log.keys {
+        for logged in log.keys.iter() {
             let Some(sent) = table
                 .ledger
                 .request_with_key(logged.key)
@@ -203,55 +183,46 @@ impl Scheduler<'_, '_> {
                 left_out.insert(sent.key);
             }
         }
-        let requests = &mut self.ledger_mut().requests;
-        requests.update(
-            |sent| left_out.contains(&sent.key),
-            |sent| sent.is_bypassed = true,
-        );
+        self.update_requests(&left_out, |_| true, |sent| sent.is_bypassed = true);
     }
 
     /// Makes later requests new, even if they equal those with these keys.
     pub(crate) fn forget_keys(&mut self, keys: &BTreeSet<StepKey>) {
         self.report_unknown(keys);
-        let table = &mut self.changes.table;
-        let logged: usize = table.key_logs.iter().map(|log| 1 + log.keys.len()).sum();
+        let table = &self.changes.table;
+        let logged: usize = table.key_logs.iter().map(|log| log.keys.len()).sum();
+        let searched = self.unless_indexed(logged + table.ledger.requests.len());
         self.machine
-            .scan(2 * (logged + table.doubts.len() + table.ledger.requests.len()));
+            .scan(2 * (table.key_logs.len() + table.doubts.len() + searched));
+        let lookups = table
+            .key_logs
+            .iter()
+            .map(|log| log.keys.len().min(keys.len()));
+        if !self.count_lookups(keys.len() + lookups.sum::<usize>()) {
+            return;
+        }
+        let table = &mut self.changes.table;
         table.doubts.retain(|doubt| !keys.contains(&doubt.key));
         for log in &mut table.key_logs {
-            log.keys.retain(|logged| !keys.contains(&logged.key));
-        }
-        let ledger = &mut table.ledger;
-        ledger.requests.retain(|sent| !keys.contains(&sent.key));
-        ledger
-            .library_keys
-            .retain(|known| known.sent.is_none() || !keys.contains(&known.key));
-    }
-
-    /// Drops the records that nothing needs, or all of them if the run has ended.
-    pub(crate) fn prune_requests(&mut self, has_ended: bool) {
-        let mut doubts = std::mem::take(&mut self.changes.table.doubts);
-        doubts.retain(|doubt| self.is_unread(doubt));
-        let doubted: BTreeSet<StepKey> = doubts.iter().map(|doubt| doubt.key).collect();
-        self.changes.table.doubts = doubts;
-        let (mut dropped, mut bypassed) = (BTreeSet::new(), Vec::new());
-        for sent in self.ledger().requests.iter() {
-            if has_ended || !(doubted.contains(&sent.key) || self.is_needed(sent)) {
-                dropped.insert(sent.key);
-                if sent.is_bypassed && sent.outcome == RequestOutcome::Succeeded {
-                    let detail = format!(
-                        "the request to {} took effect, and the retry left it out or sent a different one with a new key",
-                        sent.target
-                    );
-                    let at = sent.at.line(self.setting.program);
-                    bypassed.push(Unresolved::new(UnresolvedKind::Ambiguous, at, detail));
+            if log.keys.len() <= keys.len() {
+                log.keys.retain(|logged| !keys.contains(&logged.key));
+                continue;
+            }
+            for key in keys {
+                if let Some((id, _)) = log.find(*key) {
+                    log.keys.remove(id);
                 }
             }
         }
-        bypassed.into_iter().for_each(|entry| self.report(entry));
-        self.report_unknown(&dropped);
-        let requests = &mut self.ledger_mut().requests;
-        requests.retain(|sent| !dropped.contains(&sent.key));
+        table.ledger.remove_requests(keys);
+        for key in keys {
+            let is_spent = |known: &LibraryKey| known.sent.is_some() && known.key == *key;
+            (table.ledger.library_keys).remove_tagged(
+                LibraryKey::BY_KEY,
+                Tag::of_hash(&key.0),
+                is_spent,
+            );
+        }
     }
 
     /// Reports the unknown outcomes that no retry can settle in time, because a run may never end.
@@ -265,10 +236,18 @@ impl Scheduler<'_, '_> {
             || !table.timers.is_empty()
             || table.waits.iter().any(|open| ends_soon(open.promise));
         let before_ms = now_ms.saturating_sub(if may_retry { RETRY_WINDOW_MS } else { 0 });
-        let old = table.ledger.requests.iter();
-        let old = old.take_while(|sent| sent.time_ms <= before_ms);
-        let old =
-            old.filter(|sent| sent.link == Link::Closed && sent.is_in_doubt() && !sent.is_reported);
-        self.report_unknown(&old.map(|sent| sent.key).collect());
+        let requests = &table.ledger.requests;
+        let is_old = |sent: &&SentRequest| sent.time_ms <= before_ms;
+        let first_unreported = || requests.tagged(SentRequest::UNREPORTED, Tag::SET).next();
+        if self.edition().never_guesses_keys()
+            && requests.iter().next().is_some_and(|sent| is_old(&sent))
+            && first_unreported().is_some_and(|(_, sent)| is_old(&sent))
+        {
+            let old = requests
+                .iter()
+                .take_while(is_old)
+                .filter(|sent| sent.needs_report());
+            self.report_unknown(&old.map(|sent| sent.key).collect());
+        }
     }
 }

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::protocol::{KeyOrigin, StepKey, Unresolved, UnresolvedKind, is_read};
-use crate::tasks::table::{Doubt, Fingerprint, Link, RequestOutcome, SentRequest};
+use crate::tasks::table::{Doubt, Fingerprint, RecordId, RequestOutcome, SentRequest, Tag};
 use crate::tasks::turn::Scheduler;
 use js::codes;
 use js::data::Data;
@@ -91,31 +91,21 @@ impl Scheduler<'_, '_> {
         request: &Fingerprint,
         logs: &[usize],
     ) -> Result<Option<StepKey>, Trap> {
-        let equal = self.unused_keys(logs).find(|logged| {
-            logged.hash == request.exact && self.has_same_context(logged.key, request)
-        });
+        if self.unused_keys(logs, None).next().is_none() {
+            return Ok(None);
+        }
+        let equal = (self.unused_keys(logs, Some(request.exact)))
+            .find(|logged| self.has_same_context(logged.key, request));
         if let Some(equal) = equal {
             return Ok(Some(equal.key));
         }
-        let unused: BTreeSet<StepKey> = self.unused_keys(logs).map(|logged| logged.key).collect();
-        if unused.is_empty() {
-            return Ok(None);
-        }
-        self.machine
-            .spend(self.ledger().requests.len() as u64 / 4)?;
-        let is_strict = self.edition().never_guesses_keys();
-        let is_alike = |sent: &SentRequest| {
-            sent.fingerprint.kind == request.kind
-                && (is_strict || sent.fingerprint.exact == request.exact)
-                && sent.explicit.is_none()
-                && sent.may_have_effect()
-                && unused.contains(&sent.key)
-        };
-        let found = (self.ledger().requests.iter())
-            .find(|sent| is_alike(sent) && self.is_variant(sent, request, logs));
+        let searched = self.unless_indexed(self.ledger().requests.len());
+        self.machine.spend(searched as u64 / 4)?;
+        let found = self.possible_variants(request, logs).find(|sent| {
+            self.is_alike(sent, request, logs) && self.is_variant(sent, request, logs)
+        });
         let Some(earlier) = found else {
-            let requests = &mut self.ledger_mut().requests;
-            requests.update(is_alike, |sent| sent.is_bypassed = true);
+            self.mark_bypassed(request, logs);
             return Ok(None);
         };
         // The script would continue with a value that the service has never seen.
@@ -138,6 +128,74 @@ impl Scheduler<'_, '_> {
         Ok(Some(key))
     }
 
+    /// Returns whether an earlier try has sent a request of the same kind, which the current one has not repeated.
+    fn is_alike(&self, sent: &SentRequest, request: &Fingerprint, logs: &[usize]) -> bool {
+        sent.fingerprint.kind == request.kind
+            && (self.edition().never_guesses_keys() || sent.fingerprint.exact == request.exact)
+            && sent.explicit.is_none()
+            && sent.may_have_effect()
+            && self.is_unused_key(logs, sent.key)
+    }
+
+    /// Iterates, in order, over candidates for `is_variant`.
+    fn possible_variants(
+        &self,
+        request: &Fingerprint,
+        logs: &[usize],
+    ) -> Box<dyn Iterator<Item = &SentRequest> + '_> {
+        let ledger = self.ledger();
+        if !self.has_indexes() {
+            return Box::new(ledger.requests.iter());
+        }
+        let log = logs.first().map(|at| &self.changes.table.key_logs[*at]);
+        let only = log
+            .filter(|log| log.keys.len() == 1)
+            .and_then(|log| log.keys.iter().next());
+        let mut only = only
+            .into_iter()
+            .flat_map(|only| ledger.all_with_key(only.key))
+            .peekable();
+        let is_volatile = request.has_time || request.random != 0;
+        let same = ledger
+            .requests
+            .tagged(SentRequest::BY_CONTENT, Tag::of(request.content));
+        let mut same = same
+            .take(if is_volatile { usize::MAX } else { 0 })
+            .peekable();
+        let merged = std::iter::from_fn(move || {
+            let next_same = same.peek().map_or(RecordId::END, |(id, _)| *id);
+            only.next_if(|(id, _)| *id < next_same)
+                .or_else(|| same.next())
+        });
+        Box::new(
+            merged
+                .take_while(|_| self.count_lookups(2))
+                .map(|(_, sent)| sent),
+        )
+    }
+
+    /// Marks the requests of earlier tries whose place a different request of the same kind may have taken.
+    fn mark_bypassed(&mut self, request: &Fingerprint, logs: &[usize]) {
+        let ledger = self.ledger();
+        let candidates: Vec<_> = if self.edition().never_guesses_keys() {
+            let unused = self.unused_keys(logs, None);
+            unused
+                .flat_map(|logged| ledger.all_with_key(logged.key))
+                .collect()
+        } else {
+            let equal = ledger
+                .requests
+                .tagged(SentRequest::BY_EXACT, Tag::of_hash(&request.exact));
+            equal.take_while(|_| self.count_lookups(1)).collect()
+        };
+        let alike = candidates
+            .into_iter()
+            .filter(|(_, sent)| !sent.is_bypassed && self.is_alike(sent, request, logs));
+        for id in alike.map(|(id, _)| id).collect::<Vec<_>>() {
+            self.ledger_mut().requests[id].is_bypassed = true;
+        }
+    }
+
     /// Returns whether a request of an earlier try is this one, although their messages differ.
     fn is_variant(&self, earlier: &SentRequest, request: &Fingerprint, logs: &[usize]) -> bool {
         let known = &earlier.fingerprint;
@@ -145,7 +203,7 @@ impl Scheduler<'_, '_> {
         let log = logs.first().map(|at| &self.changes.table.key_logs[*at]);
         let is_whole_step = self.current_step().zip(log).is_some_and(|(step, log)| {
             let is_own = self.is_within(Some(log.scope), Some(step.scope));
-            is_own && matches!(&log.keys[..], [only] if only.key == earlier.key)
+            is_own && log.keys.len() == 1 && log.find(earlier.key).is_some()
         });
         let is_same = known.content == request.content && [0, request.path].contains(&known.path);
         earlier.message.is_some()
@@ -244,7 +302,7 @@ impl Scheduler<'_, '_> {
     }
 
     /// Returns false if the script has awaited an abandoned promise after all.
-    pub(super) fn is_unread(&self, doubt: &Doubt) -> bool {
+    pub(crate) fn is_unread(&self, doubt: &Doubt) -> bool {
         doubt.promise.is_none_or(|promise| {
             self.machine.node(promise).has(Flags::ABANDONED)
                 || self
@@ -255,13 +313,20 @@ impl Scheduler<'_, '_> {
 
     /// Examines the equal calls of earlier turns, and the latest others.
     fn find_abandoned_calls(&mut self, request: &Fingerprint) -> Result<(), Trap> {
-        let open = self.ledger().requests.iter();
-        let open =
-            open.filter(|sent| sent.link == Link::Awaited && sent.turn < self.setting.core.step);
-        let equal = open
-            .clone()
-            .filter(|sent| sent.fingerprint.exact == request.exact);
-        let examined = equal.take(EXAMINED_MAX).chain(open.rev().take(4));
+        let (requests, core) = (&self.ledger().requests, self.setting.core);
+        let end = requests.lower_bound(core.calls, |sent| sent.sequence);
+        let is_earlier = |sent: &&SentRequest| sent.turn < core.step;
+        let equal = requests.tagged(SentRequest::AWAITED_BY_EXACT, Tag::of_hash(&request.exact));
+        let equal = equal
+            .take_while(|(id, _)| *id < end && self.count_lookups(1))
+            .map(|(_, sent)| sent);
+        let equal =
+            equal.filter(|sent| is_earlier(sent) && sent.fingerprint.exact == request.exact);
+        let latest = requests.tagged_before(SentRequest::AWAITED, Tag::SET, end);
+        let latest = latest
+            .take_while(|_| self.count_lookups(1))
+            .filter(is_earlier);
+        let examined = equal.take(EXAMINED_MAX).chain(latest.take(4));
         let calls = examined.filter_map(|sent| self.find_call(sent.sequence));
         for at in calls.collect::<Vec<_>>() {
             self.check_abandoned(&self.changes.table.calls[at].clone())?;
@@ -323,7 +388,7 @@ impl Scheduler<'_, '_> {
         let mut failed = doubts
             .filter(|doubt| doubt.owner == owner && self.is_unread(doubt))
             .filter_map(|doubt| table.ledger.request_with_key(doubt.key));
-        let latest = table.ledger.requests.iter().rev().take(EXAMINED_MAX);
+        let latest = table.ledger.requests.latest().take(EXAMINED_MAX);
         let mut current = latest.filter(|sent| sent.turn == now);
         failed.any(|sent| sent.turn >= turn && !self.is_later(sent) && !self.is_retried(sent.scope))
             || current.any(|sent| sent.origin == KeyOrigin::Inherited)

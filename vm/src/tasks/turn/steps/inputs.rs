@@ -4,9 +4,9 @@
 //! work reaches steps of one name in any order, and a loop may resume at a later item. If they disagree, the function
 //! runs again, and its equal requests still have their old keys.
 
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::tasks::table::StepRecord;
+use crate::tasks::table::{Signature, StepRecord, Tag};
 use crate::tasks::turn::Scheduler;
 use js::bytecode::standard::FileOrigin;
 use js::data::FunctionIndex;
@@ -66,6 +66,7 @@ impl Scheduler<'_, '_> {
     fn hash_values(&mut self, mut values: Vec<Slot>) -> Result<u64, Trap> {
         let first_own = self.machine.heap.nodes.base().nodes.len();
         let (mut bytes, mut seen, mut next) = (Vec::new(), std::collections::BTreeSet::new(), 0);
+        let mut gaps = 0;
         while let Some(value) = values.get(next).filter(|_| next < HASHED_MAX) {
             next += 1;
             match value {
@@ -86,6 +87,7 @@ impl Scheduler<'_, '_> {
                     + node.properties.len()
                     + node.entries().map_or(0, |entries| entries.len());
                 bytes.extend((size as u64).to_le_bytes());
+                gaps += node.gaps();
                 let entries = node
                     .entries()
                     .into_iter()
@@ -98,6 +100,7 @@ impl Scheduler<'_, '_> {
                 values.extend(contents.take(HASHED_PER_OBJECT).cloned());
             }
         }
+        self.machine.scan_copy(2 * (bytes.len() + gaps));
         self.machine
             .spend(values.len() as u64 / 4)
             .map(|()| xxh3_64(&bytes))
@@ -111,6 +114,52 @@ impl Scheduler<'_, '_> {
                 self.machine.set_field(inputs, at + 1, Slot::Empty);
             }
         }
+    }
+
+    /// Hashes what `has_same_inputs` compares directly, except for the inputs in `omitted` and those that are assigned.
+    fn signature(&self, step: &StepRecord, omitted: u32) -> Signature {
+        let mut signature = Signature { omitted, hash: 0 };
+        let inputs = step
+            .inputs
+            .iter()
+            .flat_map(|id| self.machine.node(*id).slots.iter());
+        for (at, input) in (0..u32::BITS).zip(inputs) {
+            signature.omitted |= u32::from(input.is_empty()) << at;
+            let value = match input {
+                _ if signature.omitted >> at & 1 == 1 => 0,
+                Slot::Number(number) if !number.is_nan() => number.to_bits(),
+                Slot::Text(text) => xxh3_64(text.slice(0, 256).to_string_lossy().as_bytes()),
+                _ => 0,
+            };
+            signature.hash = xxh3_64_with_seed(&value.to_le_bytes(), signature.hash);
+        }
+        signature
+    }
+
+    /// Returns the tags in [`StepRecord::BY_SIGNATURE`] of the steps that may have the same path and inputs as `step`.
+    pub(super) fn matching_signatures(&mut self, step: &StepRecord) -> Vec<Tag> {
+        for id in self
+            .ledger()
+            .steps
+            .ids(StepRecord::UNSIGNED, Tag::of(step.path))
+        {
+            let signature = self.signature(&self.ledger().steps[id], 0);
+            self.ledger_mut().steps.cache_mut(id).signature.0 = Some(signature);
+        }
+        let omissions = self
+            .ledger()
+            .steps
+            .variants(StepRecord::BY_OMISSIONS, step.path);
+        self.count_lookups(16 * omissions.len());
+        let signatures = omissions
+            .iter()
+            .map(|tag| self.signature(step, tag.variant));
+        let mut tags: Vec<Tag> = signatures
+            .map(|signature| signature.tag(step.path))
+            .collect();
+        tags.sort_unstable();
+        tags.dedup();
+        tags
     }
 
     /// Adds the work of the comparison to `compared`.
@@ -133,7 +182,14 @@ impl Scheduler<'_, '_> {
                 )
             };
             *compared += 1 + (old.slots.len() + old.properties.len()) as u64 / 8;
-            if shape(old) != shape(new) || old.payload != new.payload {
+            if shape(old) != shape(new) {
+                return false;
+            }
+            let items =
+                old.slots.len() + old.properties.len() + old.entries().map_or(0, |own| own.len());
+            let steps = (items + old.gaps() + new.gaps()) * (8 + pairs.len() / 2)
+                + old.stored_bytes() as usize / 16;
+            if !self.machine.scan_copy(steps) || old.payload != new.payload {
                 return false;
             }
             let slots = old.slots.iter().zip(new.slots.iter());

@@ -4,14 +4,15 @@
 //! it replaces that one, so a step is undone at most once however often it was tried.
 
 mod inputs;
+mod matching;
 mod partial;
 mod undos;
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::Scheduler;
-use crate::protocol::{CallContext, Cause, KeyOrigin, Unresolved, UnresolvedKind};
-use crate::tasks::table::{KeySpace, RequestOutcome, SentRequest, StepRecord};
+use crate::protocol::{CallContext, Cause, KeyOrigin};
+use crate::tasks::table::{KeySpace, RecordId, RequestOutcome, SentRequest, StepRecord, Tag, Undo};
 use js::codes;
 use js::data::value::{NodeId, Value};
 use js::error::Trap;
@@ -111,8 +112,9 @@ impl<'p> Scheduler<'_, 'p> {
             // Its requests count as repeated, so that no equal request of this try takes their keys.
             let keys = self.keys_within(Some(earlier.scope));
             let (logs, mut repeated) = (self.open_key_logs(), Vec::new());
-            self.ledger_mut().requests.update(
-                |sent| keys.contains(&sent.key),
+            self.update_requests(
+                &keys,
+                |_| true,
                 |sent| {
                     (sent.scope, sent.is_bypassed) = (scope.as_node(), false);
                     repeated.push((sent.fingerprint.exact, sent.key));
@@ -126,81 +128,20 @@ impl<'p> Scheduler<'_, 'p> {
         Ok(result.map_or(Value::Undefined, Value::Node))
     }
 
-    /// Reports a retry that takes the first of several equal steps, although its loop may not have started again.
-    fn check_position(&mut self, old: usize, new: usize) -> Result<(), Trap> {
-        let (steps, mut compared) = (&self.ledger().steps, 0);
-        let step = &steps[new];
-        if step.explicit.is_some() || steps[old].caller_state == step.caller_state {
-            return Ok(());
-        }
-        let next = steps[old + 1..new]
-            .iter()
-            .find(|other| other.path == step.path);
-        if next.is_some_and(|next| {
-            next.state == step.state && self.has_same_inputs(next, step, &mut compared)
-        }) {
-            let detail = format!(
-                "the step \"{}\" was taken for the first of several equal ones, although a variable outside the \
-                 `attempt` has changed; if the loop continues where it failed, give the step a `key`",
-                step.name
-            );
-            let at = self.location().line(self.setting.program);
-            self.report(Unresolved::new(UnresolvedKind::Ambiguous, at, detail));
-        }
-        self.machine.spend(compared)
-    }
-
-    /// Returns the first execution of a failed try that has the same name, and the same key or inputs.
-    fn earlier_execution(&mut self, new: usize) -> Result<Option<usize>, Trap> {
-        let steps = &self.ledger().steps;
-        let (step, attempts) = (&steps[new], &self.changes.table.attempts);
-        let around = self.attempts_around(Some(step.scope)).into_iter();
-        let around = around
-            .map(|at| &attempts[at])
-            .filter(|attempt| attempt.failures > 0);
-        let retried: Vec<NodeId> = around.map(|attempt| attempt.scope).collect();
-        if retried.is_empty() {
-            return Ok(None);
-        }
-        let is_failed_try = |id: NodeId| {
-            let parent = self.machine.node(id).slot(scope::PARENT).as_node();
-            self.machine.scan(retried.len());
-            parent.is_some_and(|parent| retried.contains(&parent))
-                && !self.is_within(Some(step.scope), Some(id))
-        };
-        let mut compared = steps.len() as u64 / 8;
-        let mut found = None;
-        for (at, old) in steps[..new].iter().enumerate() {
-            if old.path != step.path
-                || !self.scopes_from(Some(old.scope)).any(is_failed_try)
-                || !(step.explicit.is_some() || self.has_same_inputs(old, step, &mut compared))
-            {
-                continue;
-            }
-            if step.explicit.is_some() || old.state == step.state {
-                found = Some(at);
-                break;
-            }
-            // A shared object has changed. Only a step that does nothing but make requests can safely run again.
-            if found.is_none() && (old.has_outputs || self.keys_within(Some(old.scope)).is_empty())
-            {
-                found = Some(at);
-            }
-        }
-        self.machine.spend(compared).map(|()| found)
-    }
-
     /// Makes one execution answer for the requests and the undo of another execution of the same step.
-    pub(super) fn replace_step(&mut self, old: usize, new: usize) {
+    pub(super) fn replace_step(&mut self, old: RecordId, new: RecordId) {
         let steps = &self.ledger().steps;
         if steps[old].path != steps[new].path || steps[old].is_running {
             return;
         }
-        let own = self.ledger().requests.iter();
+        let own = self.requests_near(Some(steps[old].scope));
         let own = own.filter(|sent| self.step_of(sent.scope) == Some(old));
-        let keys: Vec<_> = own.map(|sent| sent.key).collect();
+        let keys = own.map(|sent| sent.key).collect();
+        let scope = Some(steps[new].scope);
+        self.update_requests(&keys, |_| true, |sent| sent.scope = scope);
+        self.count_lookups(8 + self.changes.table.sagas.len() / 4);
         let table = &mut self.changes.table;
-        let earlier = table.ledger.steps[old].clone();
+        let earlier = table.ledger.remove_step(old);
         let step = &mut table.ledger.steps[new];
         step.has_effect |= earlier.has_effect;
         if step.clock.turn.is_none() {
@@ -209,22 +150,19 @@ impl<'p> Scheduler<'_, 'p> {
         }
         step.first_key = earlier.first_key.or(step.first_key);
         (step.seed, step.result) = (step.seed.or(earlier.seed), earlier.result);
-        let scope = Some(step.scope);
         let ledger = &mut table.ledger;
-        let requests = &mut ledger.requests;
-        requests.update(|sent| keys.contains(&sent.key), |sent| sent.scope = scope);
         // The counts of a step with `key` continue, because its repeated requests are not counted again.
-        let mut spaces = ledger.spaces.iter();
-        if let Some(at) = spaces.position(|space| space.scope == Some(earlier.scope)) {
-            let counts = ledger.spaces.remove(at).counts;
-            if let Some(own) = ledger.spaces.iter_mut().find(|space| space.scope == scope) {
-                own.counts = counts;
+        let [earlier_space, own_space] =
+            [Some(earlier.scope), scope].map(|scope| Some(ledger.spaces_of(scope).next()?.0));
+        if let Some(id) = earlier_space {
+            let counts = ledger.spaces.remove(id).counts;
+            if let Some(own) = own_space {
+                ledger.spaces[own].counts = counts;
             }
         }
-        ledger.steps.remove(old);
-        for saga in &mut table.sagas {
+        for saga in table.sagas.iter_mut().filter(|_| earlier.undo.is_some()) {
             saga.undos
-                .retain(|undo| Some(undo.function) != earlier.undo);
+                .remove_tagged(Undo::BY_FUNCTION, Tag::of_node(earlier.undo), |_| true);
         }
     }
 
@@ -255,11 +193,11 @@ impl<'p> Scheduler<'_, 'p> {
             None => {}
         }
         if !self.is_step_needed(&self.ledger().steps[at]) {
-            self.ledger_mut().steps.remove(at);
+            self.ledger_mut().remove_step(at);
         }
         if inputs.is_none() && explicit.is_some() {
             let spaces = &mut self.ledger_mut().spaces;
-            spaces.retain(|space| space.scope != Some(scope));
+            spaces.remove_tagged(KeySpace::BY_SCOPE, Tag::of_node(Some(scope)), |_| true);
         }
         // The step was allowed to finish, but the code that waits for it must not continue.
         if self.machine.node(scope).word == scope::SHIELDED
@@ -279,8 +217,10 @@ impl<'p> Scheduler<'_, 'p> {
         let is_overdue = |sent: &&SentRequest| {
             deadline.is_some_and(|at_ms| sent.time_ms as f64 > at_ms + OVERDUE_MS)
         };
-        if (self.ledger().requests.iter().filter(is_overdue))
-            .any(|sent| self.is_within(sent.scope, self.machine.state.scope))
+        if (self
+            .requests_near(self.machine.state.scope)
+            .filter(is_overdue))
+        .any(|sent| self.is_within(sent.scope, self.machine.state.scope))
         {
             return Ok(Value::Undefined);
         }
@@ -299,19 +239,19 @@ impl<'p> Scheduler<'_, 'p> {
         }
     }
 
-    fn find_step(&self, scope: Value<'p>) -> Option<usize> {
+    fn find_step(&self, scope: Value<'p>) -> Option<RecordId> {
         self.ledger().step_at(scope.as_node()?)
     }
 
-    /// Iterates over the positions of the steps around a scope, innermost first. An undo is not part of them.
-    fn steps_around(&self, scope: Option<NodeId>) -> impl Iterator<Item = usize> {
+    /// Iterates over the steps around a scope, innermost first. An undo is not part of them.
+    fn steps_around(&self, scope: Option<NodeId>) -> impl Iterator<Item = RecordId> {
         let ledger = self.ledger();
         self.scopes_from(scope.filter(|_| !ledger.steps.is_empty()))
             .take_while(|id| self.machine.node(*id).word != scope::UNDO)
             .filter_map(|id| ledger.step_at(id))
     }
 
-    pub(super) fn step_of(&self, scope: Option<NodeId>) -> Option<usize> {
+    pub(super) fn step_of(&self, scope: Option<NodeId>) -> Option<RecordId> {
         self.steps_around(scope).next()
     }
 
@@ -355,37 +295,5 @@ impl<'p> Scheduler<'_, 'p> {
                 },
             })
         })
-    }
-
-    fn is_step_needed(&self, step: &StepRecord) -> bool {
-        let mut scopes = self.scopes_from(Some(step.scope));
-        step.is_running
-            || step.undo.is_some()
-            || self.is_retried(Some(step.scope))
-            || (step.explicit.is_some() && scopes.any(|id| self.is_saga_or_undo(id)))
-    }
-
-    /// Drops the records of the steps that can be neither repeated nor undone, and their key spaces.
-    pub(super) fn prune_steps(&mut self) {
-        let mut steps = std::mem::take(&mut self.ledger_mut().steps);
-        steps.retain(|step| self.is_step_needed(step));
-        let (machine, ledger) = (&*self.machine, &mut self.changes.table.ledger);
-        let scopes = steps
-            .iter()
-            .flat_map(|step| step.undo_scope.into_iter().chain([step.scope]));
-        let mut needed = None;
-        ledger.spaces.retain(|space| {
-            space.scope.is_none_or(|id| {
-                let collect = || {
-                    scopes
-                        .clone()
-                        .map(NodeId::index)
-                        .collect::<std::collections::BTreeSet<_>>()
-                };
-                machine.node(id).word == scope::HANDLER
-                    || needed.get_or_insert_with(collect).contains(&id.index())
-            })
-        });
-        ledger.steps = steps;
     }
 }

@@ -3,7 +3,7 @@
 //! Their caller cannot know whether that part was a check or the payment, so it skips its undo and reports that.
 
 use crate::protocol::{Unresolved, UnresolvedKind};
-use crate::tasks::table::{Location, RequestOutcome, SentRequest};
+use crate::tasks::table::{Location, RecordId, RequestOutcome, SentRequest};
 use crate::tasks::turn::Scheduler;
 use js::data::Data;
 use js::data::value::{NodeId, Value};
@@ -43,11 +43,8 @@ impl<'p> Scheduler<'_, 'p> {
         handler: Option<NodeId>,
         error: &Value<'p>,
     ) -> Result<(), Trap> {
-        let mut spaces = self.ledger().spaces.iter();
-        let is_partial = spaces.any(|space| {
-            space.scope == handler
-                && (space.has_committed || (space.has_effect && !space.has_undone))
-        });
+        let is_partial = (self.ledger().spaces_of(handler))
+            .any(|(_, space)| space.has_committed || (space.has_effect && !space.has_undone));
         let can_mark = |id: &NodeId| {
             let node = self.machine.node(*id);
             matches!(node.class, Class::Error | Class::Object)
@@ -60,7 +57,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Reports a step whose undo is skipped although one of its calls has had an effect.
-    pub(super) fn report_partial_call(&mut self, step: usize) {
+    pub(super) fn report_partial_call(&mut self, step: RecordId) {
         let step = &self.ledger().steps[step];
         if let Some(at) = &step.partial_call {
             let detail = format!(
@@ -79,10 +76,9 @@ impl<'p> Scheduler<'_, 'p> {
     /// Reports that a handler or child fails after its saga has completed. Its caller retries it in the belief that
     /// the failure has undone the saga.
     pub(crate) fn report_committed_saga(&mut self, handler: Option<NodeId>) {
-        let mut spaces = self.ledger().spaces.iter();
-        if spaces.any(|space| {
-            space.scope == handler && space.has_committed && space.cause.generation > 0
-        }) {
+        let has_committed = (self.ledger().spaces_of(handler))
+            .any(|(_, space)| space.has_committed && space.cause.generation > 0);
+        if has_committed {
             let at =
                 Location::Offset(self.setting.definition.span.start).line(self.setting.program);
             let detail = "the work failed after its saga had completed, so the caller's retry repeats the saga's \

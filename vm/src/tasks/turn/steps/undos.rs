@@ -6,8 +6,9 @@
 use std::collections::BTreeSet;
 
 use crate::protocol::{Cause, KeyOrigin, Renewal, StepKey, explicit_key, step_hash};
-use crate::tasks::table::{KeySpace, RequestOutcome, Saga, SentRequest, StepRecord};
+use crate::tasks::table::{KeySpace, RecordId, RequestOutcome, Saga, SentRequest, StepRecord};
 use crate::tasks::turn::Scheduler;
+use crate::tasks::turn::searches::LOOKUP_STEPS;
 use js::codes;
 use js::data::Data;
 use js::data::value::{NodeId, Value};
@@ -29,8 +30,9 @@ impl<'p> Scheduler<'_, 'p> {
         self.add_undo(Value::Node(self.changes.table.sagas[saga].scope), function)?;
         self.ledger_mut().steps[at].undo = function.as_node();
         // Unlike a bare undo, it is never registered twice for one step, so it shares its keys with no other.
-        if let Some(undo) = self.changes.table.sagas[saga].undos.last_mut() {
-            undo.registered_in = Default::default();
+        let undos = &mut self.changes.table.sagas[saga].undos;
+        if let Some(id) = undos.last_id() {
+            undos[id].registered_in = Default::default();
         }
         Ok(())
     }
@@ -57,7 +59,7 @@ impl<'p> Scheduler<'_, 'p> {
             first_key,
             ..
         } = self.ledger().steps[at];
-        let mut requests = self.ledger().requests.iter();
+        let mut requests = self.requests_near(step.as_node());
         let is_in_doubt =
             requests.any(|sent| sent.is_in_doubt() && self.undoing_step(sent.scope) == Some(at));
         drop(requests);
@@ -72,7 +74,7 @@ impl<'p> Scheduler<'_, 'p> {
         ledger
             .spaces
             .extend(cause.map(|cause| KeySpace::new(Some(scope), cause)));
-        ledger.steps[at].undo_scope = Some(scope);
+        ledger.set_undo_scope(at, Some(scope));
         let result = result.map_or(Value::Undefined, |result| self.machine.field(result, 0));
         let fields = [("scope", Value::Node(scope)), ("result", result)];
         self.machine.object_of(fields).map(Value::Node)
@@ -96,8 +98,8 @@ impl<'p> Scheduler<'_, 'p> {
             self.renew_within(scope);
         }
         let ledger = self.ledger();
-        self.machine
-            .spend((ledger.requests.len() + ledger.steps.len()) as u64 / 16)
+        let searched = self.unless_indexed(ledger.requests.len() + ledger.steps.len());
+        self.machine.spend(searched as u64 / 16)
     }
 
     /// Notes whether an undo has had an effect, because `fetch` does not throw on an error status.
@@ -111,10 +113,7 @@ impl<'p> Scheduler<'_, 'p> {
         }
         drop(scopes);
         let is_gone = matches!(reply.property("status"), Some(Data::Number(404.0 | 410.0)));
-        let mut steps = self.ledger().steps.iter();
-        if let Some(at) = steps.rposition(|step| {
-            step.undo_scope.is_some() && self.is_within(sent.scope, step.undo_scope)
-        }) {
+        if let Some(at) = self.step_undone_in(sent.scope) {
             let is_refused = self.ledger_mut().steps[at]
                 .is_undo_refused
                 .get_or_insert(true);
@@ -124,18 +123,17 @@ impl<'p> Scheduler<'_, 'p> {
 
     fn renew_within(&mut self, scope: NodeId) {
         let keys = self.keys_within(Some(scope));
-        let requests = self
-            .ledger()
-            .requests
-            .iter()
-            .filter(|sent| keys.contains(&sent.key));
-        let mut explicit: BTreeSet<StepKey> = requests.flat_map(SentRequest::own_keys).collect();
-        let mut steps = std::mem::take(&mut self.ledger_mut().steps);
-        let undone = steps.extract_if(.., |step| {
+        let ledger = self.ledger();
+        let requests = ledger.requests_with_keys(&keys).into_iter();
+        let mut explicit: BTreeSet<StepKey> = requests
+            .flat_map(|id| ledger.requests[id].own_keys())
+            .collect();
+        let undone = self.steps_near(scope).filter(|(_, step)| {
             step.scope.index() >= scope.index() && self.is_within(Some(step.scope), Some(scope))
         });
-        explicit.extend(undone.filter_map(|step| step.explicit));
-        self.ledger_mut().steps = steps;
+        for id in undone.map(|(id, _)| id).collect::<Vec<_>>() {
+            explicit.extend(self.ledger_mut().remove_step(id).explicit);
+        }
         explicit
             .into_iter()
             .for_each(|key| self.renewal(key).renew());
@@ -148,11 +146,13 @@ impl<'p> Scheduler<'_, 'p> {
         if let Some(undo_scope) = saga.undo_scope {
             let keys = self.keys_within(Some(saga.scope));
             // A late reply needs no report if its target has received a bare undo for each request.
-            let mut covered = saga.targets.clone();
-            covered.retain(|target| target.undos >= target.steps);
-            self.ledger_mut().requests.update(
-                |sent| sent.is_missed && keys.contains(&sent.key),
-                |sent| sent.is_missed = covered.iter().all(|target| *target.name != *sent.target),
+            self.update_requests(
+                &keys,
+                |sent| sent.is_missed,
+                |sent| {
+                    let target = saga.target(&sent.target);
+                    sent.is_missed = target.is_none_or(|(_, target)| target.undos < target.steps);
+                },
             );
             self.report_unknown(&keys);
             if saga.targets.iter().any(|target| target.undos > 0) {
@@ -160,17 +160,18 @@ impl<'p> Scheduler<'_, 'p> {
             }
             self.renew_within(undo_scope);
         }
-        let mut steps = std::mem::take(&mut self.ledger_mut().steps);
-        for step in &mut steps {
+        let closed = self.steps_near(saga.scope).filter(|(_, step)| {
             // The undos of an inner saga that is still open stay.
             let open = self.saga_of(Some(step.scope));
             let open = open.map(|at| self.changes.table.sagas[at].scope.index());
-            if open < Some(saga.scope.index()) && self.is_within(Some(step.scope), Some(saga.scope))
-            {
-                (step.undo, step.undo_scope) = (None, None);
-            }
+            open < Some(saga.scope.index())
+                && self.is_within(Some(step.scope), Some(saga.scope))
+                && step.undo.or(step.undo_scope).is_some()
+        });
+        for id in closed.map(|(id, _)| id).collect::<Vec<_>>() {
+            self.ledger_mut().steps[id].undo = None;
+            self.ledger_mut().set_undo_scope(id, None);
         }
-        self.ledger_mut().steps = steps;
     }
 
     fn mark_maybe_undone(&mut self, saga: NodeId) {
@@ -180,27 +181,21 @@ impl<'p> Scheduler<'_, 'p> {
                     .undoing_step(scope)
                     .is_none_or(|at| self.ledger().steps[at].scope.index() < saga.index())
         };
-        let requests = self.ledger().requests.iter();
+        let requests = self.requests_near(Some(saga));
         let requests = requests.filter(|sent| sent.may_have_effect() && is_covered(sent.scope));
         let keys: BTreeSet<StepKey> = requests.map(|sent| sent.key).collect();
         let steps = self
-            .ledger()
-            .steps
-            .iter()
-            .map(|step| is_covered(Some(step.scope)));
-        let (steps, mut explicit): (Vec<bool>, _) = (steps.collect(), Vec::new());
-        let ledger = self.ledger_mut();
-        for (step, _) in ledger
-            .steps
-            .iter_mut()
-            .zip(steps)
-            .filter(|(_, is_covered)| *is_covered)
-        {
+            .steps_near(saga)
+            .filter(|(_, step)| is_covered(Some(step.scope)));
+        let mut explicit = Vec::new();
+        for id in steps.map(|(id, _)| id).collect::<Vec<_>>() {
+            let step = &mut self.ledger_mut().steps[id];
             step.must_rerun = true;
             explicit.extend(step.explicit);
         }
-        ledger.requests.update(
-            |sent| keys.contains(&sent.key),
+        self.update_requests(
+            &keys,
+            |_| true,
             |sent| {
                 sent.may_be_undone = true;
                 explicit.extend(sent.explicit);
@@ -278,14 +273,19 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     pub(crate) fn find_renewal(&self, key: StepKey) -> Option<&Renewal> {
-        self.changes
-            .renewals
-            .as_ref()?
-            .iter()
-            .find(|renewal| renewal.key == key)
+        self.count_renewals();
+        let renewals = self.changes.renewals.as_ref()?;
+        renewals.iter().find(|renewal| renewal.key == key)
+    }
+
+    /// Charges for a search of the renewals, whose number is at most [`WAITS_MAX`].
+    fn count_renewals(&self) {
+        let count = self.changes.renewals.as_ref().map_or(0, |all| all.len());
+        self.count_lookups(count / (2 * LOOKUP_STEPS));
     }
 
     fn renewal(&mut self, key: StepKey) -> &mut Renewal {
+        self.count_renewals();
         let renewals = std::sync::Arc::make_mut(self.changes.renewals.get_or_insert_default());
         let found = renewals.iter().position(|renewal| renewal.key == key);
         let at = found.unwrap_or_else(|| {
@@ -302,18 +302,15 @@ impl<'p> Scheduler<'_, 'p> {
         &mut renewals[at]
     }
 
-    /// Returns the position of the innermost step around a scope that has an undo.
-    pub(crate) fn undoing_step(&self, scope: Option<NodeId>) -> Option<usize> {
+    /// Returns the innermost step around a scope that has an undo.
+    pub(crate) fn undoing_step(&self, scope: Option<NodeId>) -> Option<RecordId> {
         let mut steps = self.steps_around(scope);
         steps.find(|at| self.ledger().steps[*at].undo.is_some())
     }
 
     /// Returns the step whose undo is running in the current scope.
     pub(crate) fn undone_step(&self) -> Option<&StepRecord> {
-        let mut steps = self.ledger().steps.iter();
-        steps.rfind(|step| {
-            step.undo_scope.is_some() && self.is_within(self.machine.state.scope, step.undo_scope)
-        })
+        Some(&self.ledger().steps[self.step_undone_in(self.machine.state.scope)?])
     }
 
     pub(crate) fn has_own_undo(&self) -> bool {

@@ -46,7 +46,7 @@ pub(crate) fn retried_keys(table: &Table) -> BTreeSet<StepKey> {
     let logged = table
         .key_logs
         .iter()
-        .flat_map(|log| &log.keys)
+        .flat_map(|log| log.keys.iter())
         .map(|logged| logged.key);
     let mut keys: BTreeSet<StepKey> = logged
         .chain(table.doubts.iter().map(|doubt| doubt.key))
@@ -267,7 +267,7 @@ impl Replay<'_> {
         table
             .key_logs
             .iter_mut()
-            .flat_map(|log| &mut log.keys)
+            .flat_map(|log| log.keys.iter_mut())
             .for_each(|logged| adopt(&mut logged.key));
         table
             .sagas
@@ -291,7 +291,7 @@ impl Replay<'_> {
         // New keys must differ from those that the run has really used, whatever the replay has counted.
         ledger.causes.clone_from(&actual.ledger.causes);
         ledger.spaces.retain(|space| space.scope.is_some());
-        for space in &mut ledger.spaces {
+        for space in ledger.spaces.iter_mut() {
             if let Some(known) = actual
                 .ledger
                 .spaces
