@@ -3,7 +3,8 @@
 
 Each probe is one turn that runs until it ends or reaches a limit. Its CPU time on the apply threads is compared with
 that of an empty loop under the same limits. The probes are generated: every built-in that a script can reach, on large
-values, and every combination of a scope, an operation of the scheduler and a shape of program.
+values; every combination of a scope, an operation of the scheduler and a shape of program; and every use that the
+scheduler makes of a script's value, on large ones.
 """
 
 from __future__ import annotations
@@ -36,8 +37,8 @@ SCOPES = {
 OPERATIONS = {
     "return": "await n",
     "throw": "await n; throw Object.assign(new Error('no'), { passing: false })",
-    "call": "await call('Ledger', { n })",
-    "send": "send('Ledger', { n })",
+    "call": "await call(worker('Ledger'), { n })",
+    "send": "send(worker('Ledger'), { n })",
     "sleep": "await sleep(1e6)",
     "until": "await until(() => turn >= n); turn++",
     "timer": "timers.push(setTimeout(() => {}, 1e6)); if (n % 2) clearTimeout(timers[n >> 1])",
@@ -52,6 +53,38 @@ SHAPES = {
     "wide, cancelled": "await race([() => Promise.all(Array.from({ length: 4000 }, "
     "(_, n) => scope(n, () => work(n)))), async () => {}]);",
     "long": "for (let n = 0; ; n++) { scope(n, () => work(n)).catch(() => {}); await n; }",
+}
+
+# The large values that each of `USES` gets as `v`, and a statement that changes one.
+VALUES = {
+    "array": ("Array.from({ length: 80000 }, (_, id) => ({ id }))", "v.pop()"),
+    "queue": ("Array(200000).fill(0)", "v.unshift(0)"),
+    "object": ("Object.fromEntries(Array.from({ length: 32768 }, (_, n) => ['k' + n, n]))", "v.more = 1"),
+    "map": ("new Map(Array.from({ length: 32768 }, (_, n) => [n, n]))", "v.set(-1, 0)"),
+    "emptied map": (
+        "(m => { for (let n = 0; n < 30000; n++) m.delete(n); return m; })"
+        "(new Map(Array.from({ length: 60000 }, (_, n) => [n, n])))",
+        "v.delete(59999)",
+    ),
+    "bytes": ("new Uint8Array(4e6)", "v[0]++"),
+    "texts": ("Array.from({ length: 120 }, (_, n) => '\u2603'.repeat(20000) + n)", "v[0] += 'x'"),
+    "error": ("new Error('\u2603'.repeat(1e6))", "v.message += 'x'"),
+    "bigints": ("Array(1000).fill(7n ** 20000n)", "v[0]++"),
+}
+FOREVER = "for (let n = 0; ; n++)"
+USES = {
+    "until": f"{FOREVER} await until(() => {{ CHANGE; return true; }});",
+    "many conditions": "for (let n = 0; n < 9000; n++) until(() => { CHANGE; return false; }).then(); "
+    f"{FOREVER} await until(() => true);",
+    "key": f"{FOREVER} try {{ send(worker('Ledger'), 0, {{ key: v }}); }} catch {{}}",
+    "option": f"{FOREVER} try {{ receive(undefined, v); }} catch {{}}",
+    "duration": f"{FOREVER} try {{ sleep(v); }} catch {{}}",
+    "message": f"{FOREVER} try {{ send(worker('Ledger'), [v, new Map()]); }} catch {{}}",
+    "state": f"{FOREVER} try {{ state(v, {{ name: v }}); }} catch {{}}",
+    "failed undo": f"{FOREVER} await saga(undo => {{ undo(() => {{ throw v; }}); throw 0; }}).catch(() => {{}});",
+    "rejection": "for (let n = 0; n < 100; n++) Promise.reject(v); await receive();",
+    "step input": f"await attempt(async () => {{ {FOREVER} await step('s', () => {{ v; }}); }}, {{ retry: {{}} }});",
+    "step result": f"await attempt(async () => {{ {FOREVER} await step('s', () => v); }}, {{ retry: {{}} }});",
 }
 
 
@@ -122,6 +155,13 @@ def scheduler_script() -> tuple[str, list[Probe]]:
             f"{SHAPES[shape]} }});"
         )
         probes.append(Probe(f"scheduler {operation} in {scope} ({shape})", f"W{number}", {"type": "run"}))
+    for (value, (create, change)), (use, body) in itertools.product(VALUES.items(), USES.items()):
+        worker = f"W{len(probes)}"
+        lines.append(
+            f"export const {worker} = act(async () => {{ await receive(); const v = {create}; "
+            f"{body.replace('CHANGE', change)} }});"
+        )
+        probes.append(Probe(f"scheduler {use} with {value}", worker, {"type": "run"}))
     return "\n".join(lines), probes
 
 
