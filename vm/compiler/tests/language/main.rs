@@ -7,6 +7,7 @@ mod combinations;
 mod commands;
 mod fast_path;
 mod limits;
+mod metering;
 mod natives;
 mod redelivery;
 mod stored_patterns;
