@@ -60,7 +60,8 @@ export function namedClass(context, name) {
   if (name) inner.scope.declare(name, { isConstant: true });
   const parent = random.chance(0.5) && (readable(inner, "class") ?? (context.size > 2 && literal(divide(inner, 3), "class")));
   const sideEffect = parent && random.chance(0.3) ? [value(divide(inner, 2)), ", "] : "";
-  const heritage = parent ? optional(text`extends (${sideEffect}${parent}) `) : "";
+  // V8 rejects an undefined parent only after it has evaluated the computed keys; the standard does so before.
+  const heritage = parent ? optional(text`extends (${sideEffect}${parent} ?? Object) `) : "";
   const privateNames = random.chance(0.4) ? distinctNames(context, 1, 2).map(name => `#${name}`) : [];
   const names = [...privateNames, ...(context.size < 0.5 ? [] : distinctNames(context, 1, 3))];
   const each = { ...divide(inner, names.length + 1), privateNames: [...context.privateNames, ...privateNames] };

@@ -84,9 +84,12 @@ function update(context) {
 export function call(context, type = "function") {
   const { random, permissions } = context;
   if (type !== "function" && !permissions.canAwait) return undefined;
-  const callee = (random.chance(0.25) && member(context, type)) || readable(context, type);
+  const method = random.chance(0.25) && member(context, type);
+  const callee = method || readable(context, type);
+  // If all arguments are variables or literals, Troupe reads the method after them, which shows only if both throw.
+  const list = method ? text`((0, ${value(divide(context, 1.5))}))` : callArguments(context);
   const prefix = type === "function" ? "" : "await ";
-  return callee && text`(fuel() && ${prefix}${callee}${random.chance(0.15) ? "?." : ""}${callArguments(context)})`;
+  return callee && text`(fuel() && ${prefix}${callee}${random.chance(0.15) ? "?." : ""}${list})`;
 }
 
 /** @param {Context} context */

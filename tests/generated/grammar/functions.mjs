@@ -34,7 +34,8 @@ export function parameters(context) {
   const smaller = divide(context, names.length + 1);
   const list = [];
   while (names.length > 0) {
-    if (names.length === 1 && names[0] === "o" && random.chance(0.5)) {
+    // The arrays of a restricted program have no named properties.
+    if (names.length === 1 && names[0] === "o" && context.settings.isStandard && random.chance(0.5)) {
       list.push(optional("...", bindingPattern(smaller, names.pop())));
       break;
     }

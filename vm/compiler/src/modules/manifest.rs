@@ -62,6 +62,8 @@ impl Manifest {
         let mut fields: Map<String, Value> = serde_json::from_str(text)?;
         let name = fields.get("name").and_then(Value::as_str);
         let is_listed = node_builds.iter().any(|listed| Some(&**listed) == name);
+        let has_browser_build = fields.contains_key("browser")
+            || fields.values().any(|map| has_condition(map, "browser"));
         let mut has_node_build = fields.contains_key("browser");
         for (_, map) in fields
             .iter_mut()
@@ -69,7 +71,7 @@ impl Manifest {
         {
             has_node_build |= has_condition(map, "browser") || has_condition(map, "node");
             if is_listed {
-                select_node(map);
+                select_node(map, has_browser_build);
             }
         }
         if is_listed {
@@ -192,16 +194,17 @@ fn has_condition(target: &Value, name: &str) -> bool {
     conditions.any(|(key, target)| key == name || has_condition(target, name))
 }
 
-/// Removes the condition `browser`. `node` holds unless that already leaves a portable build, which suits workers better.
-fn select_node(target: &mut Value) {
+/// Removes the condition `browser`. `node` holds unless the package has a browser build and a portable one besides, which
+/// suits workers better.
+fn select_node(target: &mut Value, has_browser_build: bool) {
     let Value::Object(conditions) = target else {
         return;
     };
-    let has_browser = conditions.shift_remove("browser").is_some();
+    conditions.shift_remove("browser");
     let is_portable = |name: &String| matches!(name.as_str(), "import" | "require" | "default");
-    let keeps_node = has_browser && conditions.keys().any(is_portable);
+    let keeps_node = has_browser_build && conditions.keys().any(is_portable);
     for (name, mut target) in std::mem::take(conditions) {
-        select_node(&mut target);
+        select_node(&mut target, has_browser_build);
         let is_selected = name == "node" && !keeps_node;
         conditions.insert(
             if is_selected {

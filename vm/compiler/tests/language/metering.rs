@@ -101,6 +101,8 @@ struct Run<'a> {
     limits: Limits,
     /// The number of turns after which the run is decoded from its snapshot, as on a replica that has restarted.
     reload_turns: Option<usize>,
+    /// The number of turns that still run under [`UNINDEXED`].
+    turns_before_upgrade: usize,
 }
 
 #[derive(Default)]
@@ -154,6 +156,7 @@ impl Run<'_> {
             semantics,
             limits: Limits::default(),
             reload_turns: None,
+            turns_before_upgrade: 0,
         }
     }
 
@@ -181,7 +184,11 @@ impl Run<'_> {
                 limits: &self.limits,
                 input: None,
                 cause: None,
-                semantics: self.semantics,
+                semantics: if turns.len() < self.turns_before_upgrade {
+                    UNINDEXED
+                } else {
+                    self.semantics
+                },
             };
             let done = turn(self.program, &mut worker, input, &context);
             done.effects.iter().for_each(|effect| world.perform(effect));
@@ -265,8 +272,29 @@ fn indexes_change_no_key_and_a_reloaded_run_agrees_with_a_cached_one() {
             .zip(&cached.0)
             .for_each(|(old, new)| old.used = new.used);
         assert!(old == cached.0, "{name}");
-        // A late step leaves a flag.
-        assert!(old_snapshots == cached.1 || name.contains("late"), "{name}");
+        // A retry leaves a flag.
+        assert!(
+            old_snapshots[..4] == cached.1[..4] || body.ends_with("{ retry })"),
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn an_upgrade_at_any_turn_repeats_no_late_step() {
+    let (_, edition, body) = BATCHES.last().unwrap();
+    let program = batch(*edition, body, 1);
+    let effects = |turns_before_upgrade| {
+        let run = Run {
+            turns_before_upgrade,
+            ..Run::new(&program, LATEST)
+        };
+        let turns = run.complete(2).into_iter();
+        turns.map(|turn| turn.effects).collect::<Vec<_>>()
+    };
+    let expected = effects(0);
+    for turns in 1..expected.len() {
+        assert_eq!(effects(turns), expected, "after {turns} turns");
     }
 }
 

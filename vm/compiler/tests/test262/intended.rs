@@ -64,6 +64,25 @@ const REASONS: &[Reason] = &[
         &["language/module-code/namespace/internals/"],
     ),
     (
+        "the built-ins that are written in TypeScript differ under reflection, or if other built-ins are replaced",
+        &[
+            "Array/fromAsync/asyncitems-uses-intrinsic-iterator-symbols.js",
+            "Array/fromAsync/builtin.js",
+            "Array/fromAsync/non-iterable-input-does-not-use-array-prototype.js",
+            "DisposableStack/newtarget-prototype-is-not-object.js",
+            "Error/isError/fake-errors.js",
+            "SuppressedError/order-of-args-evaluation.js",
+        ],
+    ),
+    (
+        "`take` and `drop` accept counts beyond the safe integers",
+        &[
+            "/argument-effect-order.js: Test262Error: Expected a RangeError",
+            "/argument-validation-failure-closes-underlying.js: Test262Error: Expected a RangeError",
+            "/limit-rangeerror.js",
+        ],
+    ),
+    (
         "an assignment to an undeclared name is checked after its value is evaluated",
         &["assign-to-global-undefined"],
     ),

@@ -5,9 +5,13 @@ use crate::tasks::table::{Attempt, KeyLog, Try};
 use js::data::value::{NodeId, Value};
 use js::error::Trap;
 use js::image::layout::scope;
-use js::image::{Slot, data_property};
+use js::image::{Flags, Slot, data_property};
 use js::machine::is_truthy;
 use js::machine::standard::Completion;
+
+/// On the scope of an attempt: its current try began under a semantics version that flags the late steps of failed tries.
+/// Scopes have no other use for this bit.
+pub(super) const TRACKS_LATE_STEPS: Flags = Flags::TIMED_OUT;
 
 impl<'p> Scheduler<'_, 'p> {
     pub(super) fn begin_attempt(&mut self, options: Value<'p>) -> Completion<'p> {
@@ -77,6 +81,11 @@ impl<'p> Scheduler<'_, 'p> {
             log.current.number = failures;
         }
         self.rewind_step(scope);
+        if self.has_indexes() {
+            self.machine
+                .node_mut(scope)
+                .set_flag(TRACKS_LATE_STEPS, true);
+        }
         Ok(Value::number(policy.backoff.delay_ms(failures) as f64))
     }
 

@@ -5,6 +5,7 @@ use std::ops::Range;
 use crate::protocol::{Unresolved, UnresolvedKind};
 use crate::tasks::table::{RecordId, StepRecord, Tag};
 use crate::tasks::turn::Scheduler;
+use crate::tasks::turn::attempts::TRACKS_LATE_STEPS;
 use js::data::value::NodeId;
 use js::error::Trap;
 use js::image::Flags;
@@ -96,7 +97,8 @@ impl Scheduler<'_, '_> {
                 continue;
             }
             self.count_lookups(2);
-            is_complete = self.machine.node(attempt).has(Flags::ABANDONED);
+            let node = self.machine.node(attempt);
+            is_complete = node.has(Flags::ABANDONED) || !node.has(TRACKS_LATE_STEPS);
             let [start, end] = [attempt, own_try].map(|scope| self.ledger().first_step_from(scope));
             let range = start..if is_complete { new } else { end };
             ranges.extend((!range.is_empty()).then_some(range));
