@@ -1,12 +1,14 @@
 //! Fuzzes the compiler by mutating the tokens of the example scripts in `tests/lang`, including the invalid ones.
 //!
-//! The compiler must not panic or report an internal error (`E0110`), and every diagnostic span must lie within the
-//! source, on character boundaries.
+//! The compiler must not panic or report an internal error (`E0110`), and every diagnostic span must lie within
+//! one of the program's files, on character boundaries.
+
+use std::collections::BTreeMap;
 
 use vm::codes;
 use vm::limits::BuildLimits;
-use vm::source::Source;
 use vm::source::diagnostic::Diagnostic;
+use vm::source::{Lookup, Source, Sources};
 
 use super::rounds;
 use crate::test_support::{Random, scripts};
@@ -92,7 +94,7 @@ fn change(random: &mut Random, tokens: &mut Vec<&str>) {
     }
 }
 
-fn check(source: &Source, diagnostics: &[Diagnostic]) {
+fn check(source: &Source, sources: &Sources, diagnostics: &[Diagnostic]) {
     for diagnostic in diagnostics {
         assert_ne!(
             diagnostic.code.code,
@@ -103,16 +105,17 @@ fn check(source: &Source, diagnostics: &[Diagnostic]) {
         );
         let spans = diagnostic.related.iter().map(|(span, _)| *span);
         for span in spans.chain([diagnostic.span]) {
-            let range = span.start as usize..span.end as usize;
+            let (file, base) = sources.file_at(span.start).unwrap();
+            let range = (span.start - base) as usize..(span.end - base) as usize;
             assert!(
-                source.text.get(range).is_some(),
+                file.text.get(range).is_some(),
                 "{span:?} of {diagnostic:?}\n{}",
                 source.text
             );
         }
-        let position = diagnostic.position(source);
+        let position = diagnostic.position(sources);
         assert!(position.line >= 1 && position.column >= 1);
-        assert!(!diagnostic.render(source, false).is_empty());
+        assert!(!diagnostic.render(sources, false).is_empty());
     }
 }
 
@@ -137,15 +140,16 @@ fn mutated_scripts_compile_or_fail_with_valid_spans() {
             change(&mut random, &mut tokens);
         }
         let source = Source::new(format!("changed.{language}"), tokens.concat());
-        match crate::compile(&source, &limits) {
+        let files = BTreeMap::from([(source.name.clone(), source.text.clone())]);
+        match crate::compile_files(&source.name, &files, &limits) {
             Ok(done) => {
                 compiled += 1;
-                check(&source, &done.lints);
+                check(&source, &done.sources, &done.lints);
             }
-            Err(diagnostics) => {
+            Err(error) => {
                 rejected += 1;
-                assert!(!diagnostics.is_empty());
-                check(&source, &diagnostics);
+                assert!(!error.diagnostics.is_empty());
+                check(&source, &error.sources, &error.diagnostics);
             }
         }
     }

@@ -274,7 +274,7 @@ fn indexes_change_no_key_and_a_reloaded_run_agrees_with_a_cached_one() {
         assert!(old == cached.0, "{name}");
         // A retry leaves a flag.
         assert!(
-            old_snapshots[..4] == cached.1[..4] || body.ends_with("{ retry })"),
+            old_snapshots == cached.1 || body.contains("retry"),
             "{name}"
         );
     }
