@@ -145,6 +145,7 @@ codes! {
     LOCALE_MISSING = "W0038" "locale may be missing";
     GENERATED_CODE = "W0039" "package prefers generated code to its fallback";
     NEEDS_SERVICE = "W0040" "code needs sockets, files or processes";
+    LAST_MATCH = "W0041" "static property of RegExp is undefined";
 }
 
 /// The code of the error with which a cancelled run ends.

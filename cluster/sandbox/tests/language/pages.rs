@@ -203,6 +203,12 @@ const WITHOUT_CASE: &[(&str, &str)] = &[
         "E0421",
         "needs megabytes of files; covered by the module tests",
     ),
+    ("W0036", "covered by the compiler's tests of portability"),
+    ("W0037", "covered by the compiler's tests of portability"),
+    ("W0038", "covered by the compiler's tests of portability"),
+    ("W0039", "covered by the compiler's tests of portability"),
+    ("W0040", "covered by the compiler's tests of portability"),
+    ("W0041", "covered by the compiler's tests of portability"),
 ];
 
 #[test]

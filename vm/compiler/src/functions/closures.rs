@@ -13,8 +13,9 @@ use vm::limits::BuildLimit;
 use vm::source::diagnostic::Diagnostic;
 use vm::text::Text;
 
-use super::standard::{ArgumentsUse, FunctionSpec};
+use super::standard::FunctionSpec;
 use super::unsupported::Construct;
+use super::uses::ArgumentsUse;
 use super::{Compiler, OpenFunction};
 use vm::bytecode::standard::{Details, FunctionKind};
 

@@ -31,6 +31,7 @@ mod statements;
 mod switches;
 mod tries;
 mod unsupported;
+mod uses;
 mod variables;
 
 use std::collections::BTreeMap;

@@ -376,6 +376,11 @@ impl<'a> Compiler<'a> {
             format!("`{name}` is not defined"),
         );
         let hint = self.names.hint(name).or_else(|| {
+            if name.starts_with("__") && name.ends_with("__") {
+                return Some(format!(
+                    "to read an optional global, write `globalThis.{name}`"
+                ));
+            }
             let scoping = self.variables.semantic.scoping();
             let known = scoping
                 .symbol_names()

@@ -11,7 +11,7 @@ use oxc_semantic::{NodeId, ScopeId, Semantic, SymbolFlags, SymbolId};
 use oxc_span::{GetSpan, Span};
 
 use super::scopes::{Twins, contains};
-use super::standard::ArgumentsUse;
+use super::uses::{Uses, find_uses, initialiser_span};
 use crate::syntax::namespaces::Members;
 
 /// How a variable is stored.
@@ -37,55 +37,6 @@ pub(super) struct Variables<'a> {
     initialisers: BTreeMap<u32, Span>,
     pub(super) twins: Twins,
     pub(super) members: Members,
-}
-
-/// The keywords that a function uses, including in its arrow functions.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Uses {
-    pub(super) this: bool,
-    pub(super) new_target: bool,
-    pub(super) arguments: ArgumentsUse,
-    /// `super`
-    pub(super) home: bool,
-}
-
-/// Returns the source range of a field's initialiser or of a static block.
-fn initialiser_span(kind: AstKind<'_>) -> Option<Span> {
-    match kind {
-        AstKind::PropertyDefinition(field) => field.value.as_ref().map(GetSpan::span),
-        AstKind::StaticBlock(block) => Some(block.span),
-        _ => None,
-    }
-}
-
-fn find_uses(semantic: &Semantic<'_>) -> BTreeMap<u32, Uses> {
-    let mut found: BTreeMap<u32, Uses> = BTreeMap::new();
-    for node in semantic.nodes().iter() {
-        let mut arguments = ArgumentsUse::None;
-        let mark: fn(&mut Uses) = match node.kind() {
-            AstKind::ThisExpression(_) => |uses| uses.this = true,
-            AstKind::Super(_) => |uses| (uses.this, uses.home) = (true, true),
-            AstKind::NewTarget(_) => |uses| uses.new_target = true,
-            AstKind::IdentifierReference(name) if name.name == "arguments" => {
-                arguments = ArgumentsUse::at(semantic.nodes(), node.id());
-                |_| {}
-            }
-            _ => continue,
-        };
-        let span = node.kind().span();
-        let is_owner = |kind: &AstKind<'_>| {
-            matches!(kind, AstKind::Function(_))
-                || initialiser_span(*kind).is_some_and(|outer| outer.contains_inclusive(span))
-        };
-        if let Some(AstKind::Function(function)) =
-            semantic.nodes().ancestor_kinds(node.id()).find(is_owner)
-        {
-            let uses = found.entry(function.span.start).or_default();
-            mark(uses);
-            uses.arguments = uses.arguments.max(arguments);
-        }
-    }
-    found
 }
 
 fn find_initialisers(semantic: &Semantic<'_>) -> BTreeMap<u32, Span> {

@@ -1,6 +1,6 @@
 //! Lints integer literals that a double cannot represent exactly, such as unquoted 64-bit ids.
 //!
-//! A literal that JavaScript would print unchanged is not reported.
+//! A literal that JavaScript would print unchanged is not reported, nor is one in a package.
 
 use oxc_ast::AstKind;
 use vm::codes;
@@ -21,7 +21,7 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
         let Some((source, base)) = trees.sources.file(at) else {
             continue;
         };
-        if !has_long_number(&source.text) {
+        if !source.is_own() || !has_long_number(&source.text) {
             continue;
         }
         parsed::with_file(source, |file| {

@@ -7,6 +7,7 @@
 mod browser_builds;
 mod file;
 mod generated_code;
+mod last_match;
 mod locales;
 mod names;
 mod program;
@@ -28,6 +29,7 @@ pub(crate) struct Facts {
     system: system::Facts,
     browser_builds: browser_builds::Facts,
     generated_code: generated_code::Facts,
+    last_match: last_match::Facts,
     pub(crate) random_keys: random_keys::Facts,
 }
 
@@ -46,6 +48,7 @@ impl Facts {
             self.random_keys.scan(file);
         }
         self.locales.scan(file, &uses);
+        self.last_match.scan(file);
         self.system.scan(file, &uses);
         self.browser_builds.scan(file, &uses);
     }
@@ -57,6 +60,7 @@ impl Facts {
         lints.extend(self.system.check(program));
         lints.extend(self.browser_builds.check(program, &self.system));
         lints.extend(self.generated_code.check(program));
+        lints.extend(self.last_match.check(program));
         lints
     }
 

@@ -7,7 +7,7 @@ use oxc_ast::AstKind;
 use oxc_ast::ast::{
     Argument, AssignmentExpression, AssignmentTarget, BinaryExpression, BinaryOperator,
     BindingPattern, Expression, Program, PropertyKey, TSType, TemplateLiteral, UnaryOperator,
-    VariableDeclarator,
+    VariableDeclaration, VariableDeclarator,
 };
 use oxc_ast_visit::Visit;
 use oxc_span::{GetSpan, Span};
@@ -374,6 +374,18 @@ impl<'a> Scanner<'_, 'a> {
         }
     }
 
+    fn using(&mut self, declaration: &VariableDeclaration<'a>) {
+        self.add("using()");
+        let mut values = declaration
+            .declarations
+            .iter()
+            .filter_map(|it| it.init.as_ref());
+        if values.any(|value| receiver_name(value) == Some(NEW_TIMER)) {
+            // Disposing of a timer closes it.
+            self.add("Timeout.close");
+        }
+    }
+
     fn property(&mut self, name: Option<&str>) {
         if let Some(name) = name.and_then(word) {
             add_property(name, Usage::Other, self.findings);
@@ -442,7 +454,7 @@ impl<'a> Visit<'a> for Scanner<'_, 'a> {
             }
             AstKind::ImportSpecifier(it) => self.property(Some(&it.imported.name())),
             AstKind::ExportSpecifier(it) => self.property(Some(&it.local.name())),
-            AstKind::VariableDeclaration(it) if it.kind.is_using() => self.add("using()"),
+            AstKind::VariableDeclaration(it) if it.kind.is_using() => self.using(it),
             AstKind::Function(it) if it.generator => self.add("*"),
             AstKind::Decorator(_) => self.add("@"),
             _ => {}

@@ -83,6 +83,31 @@ const REASONS: &[Reason] = &[
         ],
     ),
     (
+        "they count jobs, and `--in=worker` adds waits",
+        &[
+            "await/async-await-interleaved.js: Test262Error: Test262Error: Actual",
+            "await/async-generator-interleaved.js: Test262Error: Test262Error: Actual",
+            "await/await-monkey-patched-promise.js: Test262Error: Test262Error: Actual",
+            "await/await-non-promise",
+        ],
+    ),
+    (
+        "a worker is suspended if it waits while an error of the engine is uncaught",
+        &[
+            "Promise/race/invoke-resolve-error-close.js: E0301",
+            "async-function/evaluation-body.js: E0301",
+            "/named-strict-error-reassign-fn-name-in-body.js: E0301",
+            "/named-strict-error-reassign-fn-name-in-body-in-arrow.js: E0301",
+        ],
+    ),
+    (
+        "they remove a built-in that the worker around them needs",
+        &[
+            "Promise/resolve/arg-uniq-ctor.js: E0301",
+            "global/property-descriptor.js: E0301",
+        ],
+    ),
+    (
         "an assignment to an undeclared name is checked after its value is evaluated",
         &["assign-to-global-undefined"],
     ),

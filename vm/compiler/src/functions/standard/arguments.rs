@@ -2,54 +2,12 @@
 //!
 //! The link is compiled into each read and write of a parameter, so only functions that can observe it get it.
 
-use oxc_ast::AstKind;
 use oxc_ast::ast::{BindingPattern, FormalParameters};
-use oxc_semantic::{AstNodes, NodeId, SymbolId};
-use oxc_span::GetSpan;
+use oxc_semantic::SymbolId;
 use vm::bytecode::Instruction;
 
 use super::super::Compiler;
-
-/// What a function may do with `arguments`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(in super::super) enum ArgumentsUse {
-    #[default]
-    None,
-    ReadsLength,
-    ReadsElements,
-    ChangesElements,
-}
-
-impl ArgumentsUse {
-    /// Classifies one occurrence of the name.
-    pub(in super::super) fn at(nodes: &AstNodes<'_>, name: NodeId) -> ArgumentsUse {
-        let parent = nodes.parent_id(name);
-        let span = nodes.kind(parent).span();
-        let is_changed = match (nodes.kind(parent), nodes.parent_kind(parent)) {
-            (AstKind::StaticMemberExpression(it), _) if it.property.name == "length" => {
-                return ArgumentsUse::ReadsLength;
-            }
-            (AstKind::ComputedMemberExpression(_), AstKind::AssignmentExpression(it)) => {
-                it.left.span() == span
-            }
-            (AstKind::ComputedMemberExpression(_), AstKind::UpdateExpression(_)) => true,
-            (AstKind::CallExpression(call), _) => {
-                let function = call.callee.get_member_expr().map(|it| it.object());
-                let method = function.and_then(|it| it.get_member_expr()?.static_property_name());
-                matches!(
-                    method,
-                    Some("reverse" | "shift" | "sort" | "splice" | "unshift")
-                )
-            }
-            _ => false,
-        };
-        if is_changed {
-            ArgumentsUse::ChangesElements
-        } else {
-            ArgumentsUse::ReadsElements
-        }
-    }
-}
+use super::super::uses::ArgumentsUse;
 
 /// The element of `arguments` that a parameter is linked to.
 #[derive(Clone, Copy)]

@@ -14,7 +14,7 @@ use vm::bytecode::standard::FunctionKind;
 use super::super::Compiler;
 use super::super::literals::static_key;
 use super::super::unsupported::Construct;
-use super::super::variables::Uses;
+use super::super::uses::Uses;
 use super::FunctionSpec;
 
 /// The hidden variables for the instances of a class, or for its static members.

@@ -8,7 +8,7 @@ use vm::bytecode::standard::FunctionKind;
 use vm::data::ErrorKind;
 
 use super::super::Compiler;
-use super::super::variables::Uses;
+use super::super::uses::Uses;
 
 /// The facts about a function that its syntax node does not have.
 #[derive(Clone, Copy, Default)]

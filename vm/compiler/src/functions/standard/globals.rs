@@ -147,7 +147,9 @@ impl<'a> Compiler<'a> {
             return false;
         };
         let name = identifier.name.as_str();
-        let may_be_missing = self.is_foreign() || unsupported_global_hint(name).is_some();
+        // Any other use of `WebAssembly` is an address, and existing scripts may depend on that.
+        let may_be_missing =
+            self.is_foreign() || unsupported_global_hint(name).is_some() || name == "WebAssembly";
         if !self.is_standard() || !may_be_missing || self.symbol_of(identifier).is_some() {
             return false;
         }

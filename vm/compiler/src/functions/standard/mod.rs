@@ -24,7 +24,7 @@ use vm::data::ErrorKind;
 
 use super::Compiler;
 
-pub(super) use arguments::{ArgumentsUse, LinkedArgument};
+pub(super) use arguments::LinkedArgument;
 pub(super) use functions::{FunctionSpec, Lexical};
 pub(super) use references::Reference;
 

@@ -15,7 +15,7 @@ use vm::source::diagnostic::Diagnostic;
 
 use super::super::exports::{Binding, ambiguous, kind_of};
 use super::super::modules::is_export;
-use super::super::variables::Uses;
+use super::super::uses::Uses;
 use super::super::{Compiler, Export, ExportKind};
 use super::FunctionSpec;
 use crate::modules::FileFormat;

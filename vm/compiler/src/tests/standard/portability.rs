@@ -50,6 +50,22 @@ fn undeclared_names_are_followed_into_other_files() {
 }
 
 #[test]
+fn static_properties_of_regexp() {
+    check(
+        WORKER,
+        &[
+            "return /(a)/.test(config) && [«W0041 RegExp.$1», «W0041 RegExp['$&']», «W0041 RegExp.lastMatch», RegExp.name]",
+            "const RegExp = config; return RegExp.$1",
+        ],
+    );
+    let reads = "() => /(a)/.test('a') && RegExp.$1";
+    let used = format!("export const f = {reads}");
+    assert_eq!(calling(&[(INDEX, &used)]), ["W0041 'p'"]);
+    let unused = format!("export const f = () => 1, g = {reads}");
+    assert_eq!(calling(&[(INDEX, &unused)]), NONE);
+}
+
+#[test]
 fn random_values_that_are_kept() {
     for (text, is_kept) in [
         ("const id = Math.random(); export const f = () => id", true),

@@ -173,6 +173,7 @@ fn names_from_messages_work() {
 fn timers_are_objects_only_if_the_program_needs_that() {
     assert_results(&[
         ("return setTimeout(() => {}, 5).unref().hasRef()", "false"),
+        ("using timer = setInterval(() => {}, 5); return typeof timer", "object"),
         ("const detach = it => it.unref(); return typeof detach(setInterval(() => {}, 5))", "object"),
         (
             "class Idle { #timer = setTimeout(() => {}, 5); refresh() { return this.#timer.refresh() } }
@@ -182,6 +183,11 @@ fn timers_are_objects_only_if_the_program_needs_that() {
         ("const timer = setTimeout(() => {}, 5); timer.unref?.(); return typeof timer", "number"),
         ("const token = { refresh() {} }; token.refresh(); return typeof setTimeout(() => {}, 5)", "number"),
     ]);
+}
+
+#[test]
+fn a_test_for_web_assembly_selects_the_fallback() {
+    assert_results(&[("return typeof WebAssembly", "undefined")]);
 }
 
 #[test]
