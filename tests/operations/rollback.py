@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Holds an upgrade of three nodes, returns to release cbd9366c, then upgrades again and finalizes, all under load.
+"""Holds an upgrade of three nodes, returns to the last release, then upgrades again and finalizes, all under load.
 
 The commands are those of docs/upgrade.md. Replicas of both releases must have equal states, every transfer and payment
 must happen exactly once, and the old release must restore a backup from the hold. Exit code: 0 if the test passed, 1
