@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Runs a remark pipeline and a LangGraph agent, and kills all nodes while both wait for an approval.
 
-Their results must equal those of Node.js. Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
+Their results must equal those of Node.js.
+Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
 """
 
 from __future__ import annotations

@@ -9,6 +9,7 @@ import { NAMES, typeOf } from "./scope.mjs";
 
 /** @import { Context, Rule, Text } from "./context.mjs" */
 
+const IS_CLASS = "it => it?.prototype?.constructor === it";
 const INITIALIZER = { hasThis: true, hasSuper: true };
 const METHOD = { ...INITIALIZER, hasArguments: true };
 
@@ -35,7 +36,8 @@ function field(context, name) {
 const MEMBERS = [
   [3, field],
   [6, (context, name) => isFunctionName(name) && method(context, typeOf(name), key(context, name))],
-  [1, (context, name) => typeOf(name) === "value" && accessor(context, name)],
+  // V8 rejects `this.#a++` without a setter before it has called the getter; the standard does so afterwards.
+  [1, (context, name) => typeOf(name) === "value" && !name.startsWith("#") && accessor(context, name)],
 ];
 
 /** @type {(context: Context, isDerived: boolean) => Text} */
@@ -60,8 +62,8 @@ export function namedClass(context, name) {
   if (name) inner.scope.declare(name, { isConstant: true });
   const parent = random.chance(0.5) && (readable(inner, "class") ?? (context.size > 2 && literal(divide(inner, 3), "class")));
   const sideEffect = parent && random.chance(0.3) ? [value(divide(inner, 2)), ", "] : "";
-  // V8 rejects an undefined parent only after it has evaluated the computed keys; the standard does so before.
-  const heritage = parent ? optional(text`extends (${sideEffect}${parent} ?? Object) `) : "";
+  // V8 rejects an invalid parent only after it has evaluated the computed keys; the standard does so before.
+  const heritage = parent ? optional(text`extends (${sideEffect}[${parent}].find(${IS_CLASS}) ?? Object) `) : "";
   const privateNames = random.chance(0.4) ? distinctNames(context, 1, 2).map(name => `#${name}`) : [];
   const names = [...privateNames, ...(context.size < 0.5 ? [] : distinctNames(context, 1, 3))];
   const each = { ...divide(inner, names.length + 1), privateNames: [...context.privateNames, ...privateNames] };

@@ -1,4 +1,5 @@
 // Closures and the variables that they see: before, inside and after the declaration.
+/* oxlint-disable no-unused-vars, no-unassigned-vars, no-class-assign -- These forms are the subject of the test. */
 
 /** Returns the result of a function, or the class of its error. */
 function outcome(run) {
