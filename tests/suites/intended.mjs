@@ -21,6 +21,8 @@ const REASONS = [
   [
     "dates that are not in a standard format are parsed differently",
     /^dayjs\/.* parses negative years: .*expected '-2021-01-03' to be 'Invalid Date'/,
+    // Moment, the reference of these tests, passes a time such as `1:1:1:223` to `Date`.
+    /^dayjs\/.* (moment-js like formatted dates|2021-1-4 0:42:53:000): .*expected \d+ to be NaN/,
   ],
   [
     "`Function` generates code only if it is called by its name",
