@@ -89,6 +89,7 @@ const REASONS: &[Reason] = &[
             "await/async-generator-interleaved.js: Test262Error: Test262Error: Actual",
             "await/await-monkey-patched-promise.js: Test262Error: Test262Error: Actual",
             "await/await-non-promise",
+            "for-await-of/ticks-with-",
         ],
     ),
     (
