@@ -125,13 +125,15 @@ impl LogWriter {
                 continue;
             }
             if state.closing {
-                return;
+                break;
             }
             let woken = self.shared.work.wait(state);
             drop(woken.unwrap_or_else(PoisonError::into_inner));
             // Let other threads add to the batch. On an idle machine this returns immediately.
             std::thread::yield_now();
         }
+        // The log may have been closed after the last step, which then left the pending commit markers unwritten.
+        while self.step() {}
     }
 
     /// Runs as a task until the log is closed and everything is written. Awaits `pause` before each batch, to simulate
