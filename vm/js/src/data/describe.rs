@@ -2,6 +2,8 @@
 
 use super::{Data, ErrorKind};
 
+const SHOWN_CHARACTERS: usize = 40;
+
 /// Returns the type of a value and up to 40 characters of its contents.
 pub fn describe(value: &Data) -> String {
     let kind = match value {
@@ -22,8 +24,31 @@ pub fn describe(value: &Data) -> String {
         Data::Symbolic(_) => return "an address".to_owned(),
         Data::Function(_) => return "a function".to_owned(),
     };
-    let text = value.to_json();
-    let short: String = text.chars().take(40).collect();
+    // A character has at most four bytes, and one more character shows that the text continues.
+    let text = value.to_json_within(4 * (SHOWN_CHARACTERS + 1));
+    let short: String = text.chars().take(SHOWN_CHARACTERS).collect();
     let rest = if short.len() < text.len() { "…" } else { "" };
     format!("{kind} {short}{rest}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::limits::Limits;
+
+    #[test]
+    fn a_large_value_is_described_by_the_start_of_its_json() {
+        let emoji = "😀".repeat(500);
+        let numbers = vec!["1"; 500].join(",");
+        for json in [
+            format!("\"{emoji}\""),
+            format!("[\"a{emoji}\",1]"),
+            format!("[[{numbers}],2]"),
+            format!("{{\"{emoji}\":[{numbers}],\"b\":1}}"),
+        ] {
+            let described = describe(&Data::from_json(&json, &Limits::default()).unwrap());
+            let start: String = json.chars().take(40).collect();
+            assert!(described.ends_with(&format!(" {start}…")), "{described}");
+        }
+    }
 }

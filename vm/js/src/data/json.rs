@@ -80,13 +80,18 @@ impl Data {
     /// Formats the value as JSON. As in `JSON.stringify`, `undefined` and functions are omitted from objects and become
     /// `null` elsewhere. Unlike there, maps and sets become arrays.
     pub fn to_json(&self) -> String {
+        self.to_json_within(usize::MAX)
+    }
+
+    /// Returns a text whose first `bytes` bytes are those of `to_json`, without formatting the rest of a large value.
+    pub(super) fn to_json_within(&self, bytes: usize) -> String {
         let mut out = Vec::new();
-        write_json(self, &mut out);
+        write_json(self, &mut out, bytes);
         text_of(out)
     }
 }
 
-fn write_json(data: &Data, out: &mut Vec<u8>) {
+fn write_json(data: &Data, out: &mut Vec<u8>, bytes: usize) {
     match data {
         Data::Undefined | Data::Null | Data::Function(_) => out.extend_from_slice(b"null"),
         Data::Boolean(boolean) => out.extend_from_slice(if *boolean { b"true" } else { b"false" }),
@@ -95,19 +100,19 @@ fn write_json(data: &Data, out: &mut Vec<u8>) {
             out.extend_from_slice(text.as_ascii_bytes().unwrap_or(b"0"));
         }
         Data::Number(_) => out.extend_from_slice(b"null"),
-        Data::Text(text) => write_quoted(text, out),
-        Data::Array(_) if data.as_tagged().is_some() => write_json(&data.to_plain(), out),
-        Data::Array(array) => write_items(array.items().iter(), out),
-        Data::Set(set) => write_items(set.values().iter(), out),
+        Data::Text(text) => write_text(text, out, bytes),
+        Data::Array(_) if data.as_tagged().is_some() => write_json(&data.to_plain(), out, bytes),
+        Data::Array(array) => write_items(array.items().iter(), out, bytes),
+        Data::Set(set) => write_items(set.values().iter(), out, bytes),
         Data::Map(map) => {
             let pairs = map
                 .entries()
                 .iter()
                 .map(|(key, value)| Data::array(vec![key.clone(), value.clone()]));
             let pairs: Vec<Data> = pairs.filter_map(Result::ok).collect();
-            write_items(pairs.iter(), out);
+            write_items(pairs.iter(), out, bytes);
         }
-        Data::Object(object) => write_properties(object.properties(), out),
+        Data::Object(object) => write_properties(object.properties(), out, bytes),
         Data::Error(error) => {
             let message = error
                 .properties()
@@ -118,7 +123,7 @@ fn write_json(data: &Data, out: &mut Vec<u8>) {
                 (Text::from("name"), Data::from(error.kind.name())),
                 (Text::from("message"), message),
             ];
-            write_properties(&pairs.into_iter().collect(), out);
+            write_properties(&pairs.into_iter().collect(), out, bytes);
         }
         Data::RegExp(expression) => {
             let shown = format!("/{}/{}", expression.source(), expression.flags());
@@ -135,24 +140,34 @@ fn write_json(data: &Data, out: &mut Vec<u8>) {
     }
 }
 
+fn write_text(text: &Text, out: &mut Vec<u8>, bytes: usize) {
+    match text.len() > bytes {
+        true => write_quoted(&text.slice(0, bytes), out),
+        false => write_quoted(text, out),
+    }
+}
+
 fn write_address(address: &str, out: &mut Vec<u8>) {
     out.extend_from_slice(b"{\"$address\":");
     write_quoted(&Text::from(address), out);
     out.push(b'}');
 }
 
-fn write_items<'a>(items: impl Iterator<Item = &'a Data>, out: &mut Vec<u8>) {
+fn write_items<'a>(items: impl Iterator<Item = &'a Data>, out: &mut Vec<u8>, bytes: usize) {
     out.push(b'[');
     for (at, item) in items.enumerate() {
         if at > 0 {
             out.push(b',');
         }
-        write_json(item, out);
+        if out.len() > bytes {
+            break;
+        }
+        write_json(item, out, bytes);
     }
     out.push(b']');
 }
 
-fn write_properties(properties: &PropertyTable<Data>, out: &mut Vec<u8>) {
+fn write_properties(properties: &PropertyTable<Data>, out: &mut Vec<u8>, bytes: usize) {
     out.push(b'{');
     let mut first = true;
     for (key, value) in properties.iter() {
@@ -162,10 +177,13 @@ fn write_properties(properties: &PropertyTable<Data>, out: &mut Vec<u8>) {
         if !first {
             out.push(b',');
         }
+        if out.len() > bytes {
+            break;
+        }
         first = false;
-        write_quoted(key, out);
+        write_text(key, out, bytes);
         out.push(b':');
-        write_json(value, out);
+        write_json(value, out, bytes);
     }
     out.push(b'}');
 }
