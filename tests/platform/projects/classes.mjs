@@ -13,7 +13,7 @@ const FIELDS = {
       #own?: number; ["com" + "puted"] = 3; early = this.given;
       constructor(public given: number) { super(); log.push(this.#own); }
     }
-    export const work = () => [Object.entries(new Derived(4)).sort(), Object.keys(Derived), log];`,
+    export const work = () => [Object.entries(new Derived(4)), Object.keys(Derived), log];`,
 };
 
 const STANDARD = `

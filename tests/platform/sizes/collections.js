@@ -20,6 +20,14 @@ export async function work(pause) {
   await pause();
   const texts = shuffled().map(String).sort().slice(500, 505);
   await pause();
+  const cache = new Map(Array.from({ length: COUNT / 2 }, (_, n) => [n, n]));
+  for (let n = 0; n < COUNT / 2; n++) {
+    cache.delete(cache.keys().next().value);
+    cache.set(COUNT + n, n);
+  }
+  const oldest = cache.keys().next().value;
+  cache.clear();
+  await pause();
   const rows = JSON.parse(`[${'{"id":1,"name":"Zoë"},'.repeat(COUNT / 2)}null]`);
-  return [visited, queue, numbers, texts, rows.length, rows.at(-2)];
+  return [visited, queue, numbers, texts, oldest, rows.length, rows.at(-2)];
 }

@@ -145,7 +145,8 @@ codes! {
     LOCALE_MISSING = "W0038" "locale may be missing";
     GENERATED_CODE = "W0039" "package prefers generated code to its fallback";
     NEEDS_SERVICE = "W0040" "code needs sockets, files or processes";
-    LAST_MATCH = "W0041" "static property of RegExp is undefined";
+    BUILT_IN_DIFFERS = "W0041" "built-in differs from Node.js";
+    SKIPPED_STEP = "W0042" "retry skips a step that shares a variable";
 }
 
 /// The code of the error with which a cancelled run ends.

@@ -209,6 +209,7 @@ const WITHOUT_CASE: &[(&str, &str)] = &[
     ("W0039", "covered by the compiler's tests of portability"),
     ("W0040", "covered by the compiler's tests of portability"),
     ("W0041", "covered by the compiler's tests of portability"),
+    ("W0042", "covered by the compiler's tests of lints"),
 ];
 
 #[test]

@@ -24,6 +24,11 @@ enum Location {
     Capture(u16),
 }
 
+/// Returns whether an undeclared name stands for the most recently received message.
+pub(super) fn is_shorthand(name: &str) -> bool {
+    name.len() > "Handle".len() && name.ends_with("Handle")
+}
+
 impl<'a> Compiler<'a> {
     pub(super) fn symbol_of(&self, identifier: &IdentifierReference<'_>) -> Option<SymbolId> {
         let reference = identifier.reference_id.get()?;
@@ -351,7 +356,7 @@ impl<'a> Compiler<'a> {
             }
             let address = self.constant(Data::address(name));
             self.emit(Instruction::Constant(address));
-        } else if name.len() > "Handle".len() && name.ends_with("Handle") {
+        } else if is_shorthand(name) {
             let key = self.key(name);
             self.emit(Instruction::Shorthand(key));
         } else {
@@ -380,6 +385,9 @@ impl<'a> Compiler<'a> {
                 return Some(format!(
                     "to read an optional global, write `globalThis.{name}`"
                 ));
+            }
+            if crate::modules::is_supported_built_in(name) {
+                return Some(format!("import it: `import {name} from \"node:{name}\"`"));
             }
             let scoping = self.variables.semantic.scoping();
             let known = scoping

@@ -5,9 +5,9 @@
 //! script's own files that leads to it, so that `troupe-ignore` applies.
 
 mod browser_builds;
+mod built_ins;
 mod file;
 mod generated_code;
-mod last_match;
 mod locales;
 mod names;
 mod program;
@@ -29,7 +29,7 @@ pub(crate) struct Facts {
     system: system::Facts,
     browser_builds: browser_builds::Facts,
     generated_code: generated_code::Facts,
-    last_match: last_match::Facts,
+    built_ins: built_ins::Facts,
     pub(crate) random_keys: random_keys::Facts,
 }
 
@@ -48,7 +48,7 @@ impl Facts {
             self.random_keys.scan(file);
         }
         self.locales.scan(file, &uses);
-        self.last_match.scan(file);
+        self.built_ins.scan(file);
         self.system.scan(file, &uses);
         self.browser_builds.scan(file, &uses);
     }
@@ -60,7 +60,7 @@ impl Facts {
         lints.extend(self.system.check(program));
         lints.extend(self.browser_builds.check(program, &self.system));
         lints.extend(self.generated_code.check(program));
-        lints.extend(self.last_match.check(program));
+        lints.extend(self.built_ins.check(program));
         lints
     }
 

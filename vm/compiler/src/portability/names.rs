@@ -28,6 +28,8 @@ const TAKE_PRIMITIVE: &str = "slice substring toFixed toPrecision padStart padEn
     join at charAt replace replaceAll match matchAll test toString toLocaleString";
 /// The options of the script API whose values are numbers or durations.
 const NUMERIC_OPTIONS: &str = "timeout attempts backoff concurrency delay within budget";
+/// The properties that usually hold a class, a schema or a constant.
+const CLASS_PROPERTIES: &str = "kind type class model schema status component constructor";
 /// The words by which an expression is recognized as an address.
 const ADDRESS_WORDS: [&str; 8] = [
     "sender", "from", "self", "outbox", "address", "target", "worker", "service",
@@ -228,6 +230,7 @@ impl<'f, 's, 'a> Flow<'f, 's, 'a> {
             AstKind::ObjectProperty(property) => match property.key.static_name() {
                 _ if property.value.span() != span => Usage::Unusual,
                 Some(key) if is_in(NUMERIC_OPTIONS, &key) => Usage::Unusual,
+                Some(key) if is_in(CLASS_PROPERTIES, &key) => Usage::Unusual,
                 _ => Usage::Neutral,
             },
             AstKind::AssignmentExpression(_) if self.is_update(consumer) => Usage::Unusual,

@@ -11,7 +11,7 @@
 //! | `.a/2` | may call the method `a` with two or more arguments |
 //! | `.a()` | calls a method `a` that no file declares, in a file that does not test for it |
 //! | `x.a` | may read `a` from the variable `x`: directly, through an alias, or by a computed name |
-//! | `Timeout.a` | calls such a method, declared or not, on a name to which the file assigns a new timer |
+//! | `Timeout.a` | calls such a method, declared or not, on a name to which the file assigns a new timer; or may, in the script's own files |
 //! | `x[]` | reads a computed name from the variable `x` |
 //! | `[]()` | calls a method by a computed name, in one of the script's own files |
 //! | `xx-XX` | has a language tag with a region |

@@ -21,6 +21,9 @@ const STRING_PATTERN_MIN: usize = 8;
 
 /// The name of a receiver that is a call of `setTimeout` or `setInterval`.
 const NEW_TIMER: &str = "(timer)";
+const TIMER_OBJECT: &str = "Timeout.close";
+/// The methods of a timer that have an effect in a worker, which `ref` and `unref` do not.
+const TIMER_METHODS: [&str; 3] = ["refresh", "hasRef", "close"];
 
 /// The findings in all files so far. Only the names in the catalog's conditions are recorded.
 #[derive(Default)]
@@ -65,6 +68,8 @@ struct Scanner<'f, 'a> {
     called: BTreeSet<(&'static str, Option<&'a str>)>,
     /// The variables and properties to which the file assigns a new timer.
     timers: BTreeSet<&'a str>,
+    /// The variables and properties whose value, if it is a timer, must be an object although no method is called.
+    examined: BTreeSet<&'a str>,
     /// The methods that the file tests for.
     probed: BTreeSet<&'static str>,
     /// The string literals, if this is one of the script's own files.
@@ -83,6 +88,7 @@ pub(super) fn scan(program: &Program<'_>, is_own: bool, findings: &mut Findings,
         excused: BTreeSet::new(),
         called: BTreeSet::new(),
         timers: BTreeSet::from([NEW_TIMER]),
+        examined: BTreeSet::new(),
         probed: BTreeSet::new(),
         strings: Vec::new(),
         indexes_global_object: false,
@@ -96,6 +102,10 @@ pub(super) fn scan(program: &Program<'_>, is_own: bool, findings: &mut Findings,
         forms, required, ..
     } = scanner.findings;
     required.extend(scanner.used.difference(&scanner.excused));
+    // A package that tests for a method has a fallback, but the script's own code may not: `timer.refresh?.()`.
+    if is_own && !scanner.examined.is_disjoint(&scanner.timers) {
+        forms.insert(TIMER_OBJECT.to_owned());
+    }
     for (method, receiver) in &scanner.called {
         if !scanner.probed.contains(method) {
             forms.insert(format!(".{method}()"));
@@ -195,6 +205,9 @@ impl<'a> Scanner<'_, 'a> {
             return;
         };
         add_property(name, usage, self.findings);
+        if TIMER_METHODS.contains(&name) {
+            self.examined.extend(receiver_name(object));
+        }
         match usage {
             Usage::Called(0) => self.called.insert((name, receiver_name(object))),
             Usage::Called(_) => false,
@@ -221,6 +234,9 @@ impl<'a> Scanner<'_, 'a> {
             return;
         }
         self.note(key, Usage::Key);
+        if matches!(usage, Usage::Called(0)) {
+            self.examined.extend(receiver_name(object));
+        }
         self.indexes_global_object |= name_of(object) == Some("globalThis");
         if let Some(holder) = name_of(object).and_then(word) {
             self.add(format!("{holder}[]"));
@@ -361,6 +377,16 @@ impl<'a> Scanner<'_, 'a> {
     fn declarator(&mut self, declarator: &VariableDeclarator<'a>) {
         let name = declarator.id.get_identifier_name();
         self.assigned(name.map(|name| name.as_str()), declarator.init.as_ref());
+        if let Some(Expression::ConditionalExpression(choice)) = &declarator.init
+            && [&choice.consequent, &choice.alternate]
+                .iter()
+                .any(|it| it.is_specific_id("Function"))
+        {
+            self.add("Function()");
+        }
+        if matches!(declarator.id, BindingPattern::ObjectPattern(_)) {
+            (self.examined).extend(declarator.init.as_ref().and_then(receiver_name));
+        }
         // In `const { Buffer } = globalThis`, the variable would excuse the global.
         if let BindingPattern::ObjectPattern(pattern) = &declarator.id
             && self.is_own
@@ -382,7 +408,7 @@ impl<'a> Scanner<'_, 'a> {
             .filter_map(|it| it.init.as_ref());
         if values.any(|value| receiver_name(value) == Some(NEW_TIMER)) {
             // Disposing of a timer closes it.
-            self.add("Timeout.close");
+            self.add(TIMER_OBJECT);
         }
     }
 

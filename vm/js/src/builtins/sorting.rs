@@ -6,6 +6,7 @@ use super::support::argument;
 use crate::data::value::Value;
 use crate::error::Trap;
 use crate::machine::Machine;
+use crate::semantics;
 use crate::text::Text;
 
 /// Returns the optional comparator argument, or throws a `TypeError` if it is not a function.
@@ -53,6 +54,21 @@ pub(crate) fn merge_sort<'p, T>(
 ) -> Result<Vec<T>, Trap> {
     let count = items.len();
     let mut width = 1;
+    let compares_later_first = semantics::compares_later_first(machine.semantics);
+    let mut has_been_negative = false;
+    // Node.js only asks whether the later item is less, which decides the result of a comparator that never returns 0.
+    // One that never returns a negative number, such as `(a, b) => a > b`, has always sorted here, and still does.
+    // A result of NaN means "equal", as 0 does.
+    let mut overtakes = |machine: &mut Machine<'p>, later: &T, earlier: &T| -> Result<bool, Trap> {
+        if compares_later_first {
+            let order = compare(machine, later, earlier)?;
+            has_been_negative |= order < 0.0;
+            if has_been_negative || order > 0.0 {
+                return Ok(order < 0.0);
+            }
+        }
+        Ok(compare(machine, earlier, later)? > 0.0)
+    };
     let mut order: Vec<usize> = (0..count).collect();
     let mut merged: Vec<usize> = Vec::with_capacity(count);
     while width < count {
@@ -63,8 +79,7 @@ pub(crate) fn merge_sort<'p, T>(
             while let (Some((first, others)), Some((second, more))) =
                 (left.split_first(), right.split_first())
             {
-                // A comparator result of NaN means "equal", as 0 does.
-                if compare(machine, &items[*first], &items[*second])? > 0.0 {
+                if overtakes(machine, &items[*second], &items[*first])? {
                     merged.push(*second);
                     right = more;
                 } else {

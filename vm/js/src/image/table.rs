@@ -93,6 +93,8 @@ struct Index {
     /// The number of buckets minus one.
     mask: usize,
     gaps: usize,
+    /// The number of gaps before the first entry. A queue or a cache that removes its oldest key has many.
+    leading_gaps: usize,
 }
 
 impl Index {
@@ -311,7 +313,13 @@ impl Table {
             (entry.key, entry.value) = (Slot::Empty, Slot::Empty);
         }
         match &mut self.index {
-            Some(index) if (index.gaps + 1) * 2 <= count => index.gaps += 1,
+            Some(index) if (index.gaps + 1) * 2 <= count => {
+                index.gaps += 1;
+                let is_gap = |at| self.entries.get(at).is_some_and(|it| it.key.is_empty());
+                while is_gap(index.leading_gaps) {
+                    index.leading_gaps += 1;
+                }
+            }
             _ => self.retain(|_| true),
         }
         true
@@ -334,6 +342,11 @@ impl Table {
             mask: buckets.len() - 1,
             buckets: buckets.into(),
             gaps: 0,
+            leading_gaps: self
+                .entries
+                .iter()
+                .take_while(|it| it.key.is_empty())
+                .count(),
         };
         for (position, entry) in self.entries.iter().enumerate() {
             match entry.key.is_empty() {
@@ -415,10 +428,11 @@ impl Entries {
     }
 
     /// Returns the first entry whose number is at least `from` with the number to continue at, and the count of gaps
-    /// that were skipped, for which the caller must charge. An iteration starts at 0.
-    pub fn next(&self, from: u64) -> (Option<(&Entry, u64)>, usize) {
+    /// that were examined, for which the caller must charge. An iteration starts at 0.
+    pub fn next(&self, from: u64, skips_leading_gaps: bool) -> (Option<(&Entry, u64)>, usize) {
         let entries = &self.table.entries;
-        let (mut low, mut high) = (0, entries.len());
+        let index = self.table.index.as_ref().filter(|_| skips_leading_gaps);
+        let (mut low, mut high) = (index.map_or(0, |index| index.leading_gaps), entries.len());
         while low < high {
             let middle = low.midpoint(high);
             match entries.get(middle).is_some_and(|entry| entry.tag < from) {
@@ -448,7 +462,7 @@ mod tests {
             entries.insert(Slot::Number(f64::from(key)), Slot::Null);
         }
         let (mut from, mut seen) = (0, Vec::new());
-        while let (Some((entry, next)), _) = entries.next(from) {
+        while let (Some((entry, next)), _) = entries.next(from, true) {
             let key = entry.key.as_number().unwrap();
             from = next;
             seen.push(key);
@@ -461,5 +475,23 @@ mod tests {
         let expected: Vec<f64> = (0..50).map(|key| f64::from(key * 2)).chain([0.0]).collect();
         assert_eq!(seen, expected);
         assert_eq!(entries.table.entries.len(), 0);
+    }
+
+    #[test]
+    fn the_oldest_entry_is_found_without_examining_the_removed_ones() {
+        let mut entries = Entries::default();
+        for key in 0..100 {
+            entries.insert(Slot::Number(f64::from(key)), Slot::Null);
+        }
+        for key in (0..40).rev() {
+            entries.remove(&Slot::Number(f64::from(key)));
+        }
+        let mut decoded = entries.clone();
+        decoded.table.rebuild_index();
+        for entries in [entries, decoded] {
+            let (found, gaps) = entries.next(0, true);
+            assert_eq!((&found.unwrap().0.key, gaps), (&Slot::Number(40.0), 0));
+            assert_eq!(entries.next(0, false), (found, 40));
+        }
     }
 }

@@ -336,6 +336,9 @@ impl<'a> Compiler<'a> {
                 compiler.run_method_initialisers(side.decorations, side.is_static);
             });
         }
+        if let Some(only) = only.filter(|_| !self.file.classes.assigns_fields) {
+            self.define_parameter_properties(class, only);
+        }
         for element in &class.body.body {
             match element {
                 ClassElement::PropertyDefinition(field)
@@ -360,6 +363,32 @@ impl<'a> Compiler<'a> {
         self.emit(Instruction::Undefined);
         self.emit(Instruction::Return);
         self.end_function();
+    }
+
+    /// Defines the parameter properties before the other fields, as `tsc` does, which decides the order of keys. The
+    /// constructor assigns them. They are skipped if the slot `only` names a field.
+    fn define_parameter_properties(&mut self, class: &Class<'a>, only: u16) {
+        let constructors = methods(class).filter(|it| it.kind == MethodDefinitionKind::Constructor);
+        let parameters = constructors.flat_map(|it| &it.value.params.items);
+        let properties = parameters.filter(|it| it.has_modifier());
+        let names: Vec<_> = properties
+            .filter_map(|it| it.pattern.get_identifier_name())
+            .collect();
+        if names.is_empty() {
+            return;
+        }
+        self.emit(Instruction::GetSlot(only));
+        self.emit(Instruction::Undefined);
+        self.emit(Instruction::StrictEqual);
+        let skip = self.jump(Instruction::JumpIfFalse);
+        for name in names {
+            self.this();
+            self.emit_text(name.as_str().into());
+            self.emit(Instruction::Undefined);
+            self.emit(Instruction::DefineElement);
+            self.emit(Instruction::Pop);
+        }
+        self.patch_jump(skip);
     }
 
     /// Compiles the initialiser of a field so that it is skipped if the slot `only` names another field. A migration

@@ -5,7 +5,9 @@
 
 use oxc_ast::AstKind;
 use oxc_ast::ast::{CallExpression, Expression, IdentifierReference};
+use oxc_semantic::{NodeId, Reference};
 use oxc_span::GetSpan;
+use vm::builtins::NATIVES;
 use vm::builtins::standard::REALM;
 use vm::bytecode::Instruction;
 use vm::bytecode::standard::FileOrigin;
@@ -17,8 +19,9 @@ use vm::text::closest;
 
 use super::super::Compiler;
 use super::super::globals::unsupported_global_hint;
+use super::super::names::is_shorthand;
 use crate::modules::FileFormat;
-use crate::syntax::required_specifier;
+use crate::syntax::{literal_text, required_specifier};
 
 fn built_in(name: &str) -> Option<&'static Node> {
     let global = REALM.get(Intrinsic::GlobalObject.id().index() as usize)?;
@@ -45,13 +48,45 @@ impl<'a> Compiler<'a> {
         if self.read_special(name) {
             return true;
         }
-        let is_global =
-            self.is_foreign() || is_global(name) || self.linker.linking.globals.contains(name);
+        let is_global = self.is_foreign()
+            || is_global(name)
+            || self.linker.linking.globals.contains(name)
+            || self.is_optional_global(name);
         if is_global {
             let key = self.key(name);
             self.emit(Instruction::GetGlobal(key));
         }
         is_global
+    }
+
+    /// Returns whether the file tests for an unknown name, as in `typeof __DEV__ !== "undefined"`. The name is then a
+    /// global that may be missing, and neither an address nor a typing error.
+    fn is_optional_global(&self, name: &str) -> bool {
+        if self.names.is_ambient(name) || NATIVES.find(name).is_some() || is_shorthand(name) {
+            return false;
+        }
+        let (scoping, nodes) = (
+            self.variables.semantic.scoping(),
+            self.variables.semantic.nodes(),
+        );
+        let undeclared = scoping.root_unresolved_references().get(name);
+        let ambient = (scoping.get_root_binding(name.into()))
+            .filter(|symbol| self.variables.flags(*symbol).is_ambient())
+            .map(|symbol| scoping.get_resolved_reference_ids(symbol));
+        let mut references =
+            (undeclared.into_iter().flatten()).chain(ambient.into_iter().flatten());
+        references.any(|id| {
+            let mut ancestors = nodes.ancestor_kinds(scoping.get_reference(*id).node_id());
+            let (Some(AstKind::UnaryExpression(unary)), Some(AstKind::BinaryExpression(test))) =
+                (ancestors.next(), ancestors.next())
+            else {
+                return false;
+            };
+            let expected = literal_text(&test.right).or_else(|| literal_text(&test.left));
+            // An address is an object, so only this comparison can be meant for one.
+            let may_be_address = expected == Some("object") && name.starts_with(char::is_uppercase);
+            unary.operator.is_typeof() && expected.is_some() && !may_be_address
+        })
     }
 
     /// Emits code that pushes a name that is neither declared nor a property of the global object.
@@ -114,6 +149,9 @@ impl<'a> Compiler<'a> {
             Some(AstKind::AssignmentExpression(write)) => {
                 write.left.get_identifier_name().is_some() && write.right.span() == name.span
             }
+            Some(AstKind::ConditionalExpression(choice)) => {
+                choice.test.span() != name.span && self.is_only_called(choice.node_id.get())
+            }
             Some(AstKind::StaticMemberExpression(member)) => {
                 matches!(member.property.name.as_str(), "apply" | "call")
             }
@@ -135,6 +173,28 @@ impl<'a> Compiler<'a> {
         true
     }
 
+    /// Returns whether a node initialises a variable whose value is only ever called.
+    fn is_only_called(&self, node: NodeId) -> bool {
+        let (scoping, nodes) = (
+            self.variables.semantic.scoping(),
+            self.variables.semantic.nodes(),
+        );
+        let AstKind::VariableDeclarator(declarator) = nodes.parent_kind(node) else {
+            return false;
+        };
+        let symbol = (declarator.id.get_binding_identifier()).and_then(|it| it.symbol_id.get());
+        symbol.is_some_and(|symbol| {
+            let mut uses = scoping
+                .get_resolved_references(symbol)
+                .map(Reference::node_id);
+            uses.all(|it| {
+                nodes
+                    .parent_kind(it)
+                    .is_callee_with_span(nodes.kind(it).span())
+            })
+        })
+    }
+
     fn read_runtime(&mut self, name: &str) {
         self.operation("#runtime", 0);
         let key = self.key(name);
@@ -148,8 +208,10 @@ impl<'a> Compiler<'a> {
         };
         let name = identifier.name.as_str();
         // Any other use of `WebAssembly` is an address, and existing scripts may depend on that.
-        let may_be_missing =
-            self.is_foreign() || unsupported_global_hint(name).is_some() || name == "WebAssembly";
+        let may_be_missing = self.is_foreign()
+            || unsupported_global_hint(name).is_some()
+            || name == "WebAssembly"
+            || !is_global(name) && self.is_optional_global(name);
         if !self.is_standard() || !may_be_missing || self.symbol_of(identifier).is_some() {
             return false;
         }

@@ -14,6 +14,7 @@ mod requests;
 mod retries;
 mod sagas;
 mod script;
+mod skipped_steps;
 mod timeouts;
 mod unawaited;
 mod values;
@@ -61,6 +62,7 @@ pub(crate) fn check(graph: &Graph, module: &Module, workers: &[Worker]) -> Findi
             let retries = flow::retries(&script);
             found.extend(sagas::check(&script, &retries));
             found.extend(repeats::check(&script, &retries));
+            found.extend(skipped_steps::check(&script, &retries));
             found.extend(timeouts::check(&script, &retries));
             // Several retries can reach one helper, and several calls can share their options.
             let mut seen = BTreeSet::new();

@@ -217,3 +217,23 @@ fn outside_names_in_async_code_are_recorded() {
         ["Ledger", "Bank", "Request"]
     );
 }
+
+#[test]
+fn variables_that_a_skipped_step_shares() {
+    let template = "'use edition 2'; let rate = 1; const bank = remote('Bank');
+        export const Main = act(class { async pay(items) {
+            let total, tries = 0;
+            await attempt(async () => { BODY }, { retry: { attempts: 3 } });
+        } });";
+    check(
+        template,
+        &[
+            "total = 0; for (const n of items) await step('pay', async () => { «W0042 total» += await bank.pay(n) })",
+            "this.paid = 0; await step('pay', async () => { await bank.pay(1); «W0042 this.paid»++ })",
+            "rate = await bank.rate(); await step('pay', () => bank.pay(«W0042 rate»))",
+            "total = 0; for (const n of items) total += await step('pay', () => bank.pay(n))",
+            "total = await bank.total(); await step('pay', () => bank.pay(total * rate))",
+            "let sum; sum = 0; await step('pay', async () => { sum += await bank.pay(1); tries++ })",
+        ],
+    );
+}

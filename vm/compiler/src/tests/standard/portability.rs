@@ -25,6 +25,7 @@ fn undeclared_names_as_values() {
             "await sleep(«W0035 Pause»); await call(Bank, { at: «W0035 MAX_AGE» }, { timeout: «W0035 Patience» })",
             "const twice = n => n * 2, limit = «W0035 Limit»; return twice(«W0035 Size») < limit + Math.abs(«W0035 Step»)",
             "for (const x of «W0035 Items») if (x === «W0035 Active») «W0035 Format»(x); return «W0035 Bank».pay(send(Bank, 1))",
+            "return typeof DEBUG !== 'undefined' && DEBUG ? { kind: «W0035 Invoice» } : 0",
             "send(Bank, { replyTo: Ledger }); await remote(CRM).add(`${CRM}`); await call(config.eu ? EU : US, 1)",
             "const m = await receive(); if (sender(m) === Bank || m.from !== Ledger) return [Audit, Main, Log]",
             "const tell = to => to && send(to, 1), target = SMS; tell(PUSH); tell(target); await waitForValue(Total(1), n => n)",
@@ -50,12 +51,18 @@ fn undeclared_names_are_followed_into_other_files() {
 }
 
 #[test]
-fn static_properties_of_regexp() {
+fn built_ins_that_differ() {
     check(
         WORKER,
         &[
             "return /(a)/.test(config) && [«W0041 RegExp.$1», «W0041 RegExp['$&']», «W0041 RegExp.lastMatch», RegExp.name]",
             "const RegExp = config; return RegExp.$1",
+            "«W0041 Error.prepareStackTrace» = () => 1; return «W0041 eval»('1')",
+            "return new «W0041 Intl.DisplayNames»('en', { type: 'region' }).of('DE')",
+            "return [new «W0041 Intl.Segmenter»('ja-JP', { granularity: 'word' }), new Intl.Segmenter('ja')]",
+            "return new Intl.Segmenter('en', { granularity: 'word' })",
+            "return «W0041 typeof Buffer» === 'undefined' ? 0 : Buffer.alloc(1).length",
+            "await import('node:path'); return typeof Buffer === 'undefined' ? 0 : Buffer.alloc(1).length",
         ],
     );
     let reads = "() => /(a)/.test('a') && RegExp.$1";

@@ -180,14 +180,50 @@ fn timers_are_objects_only_if_the_program_needs_that() {
              return typeof new Idle().refresh()",
             "object",
         ),
+        ("const timer = setTimeout(() => {}, 5); return typeof timer.refresh?.()", "object"),
+        ("const timer = setTimeout(() => {}, 5), { hasRef } = timer; return hasRef.call(timer)", "true"),
+        ("const timer = setTimeout(() => {}, 5); timer[Symbol.dispose](); return typeof timer", "object"),
         ("const timer = setTimeout(() => {}, 5); timer.unref?.(); return typeof timer", "number"),
         ("const token = { refresh() {} }; token.refresh(); return typeof setTimeout(() => {}, 5)", "number"),
     ]);
 }
 
 #[test]
-fn a_test_for_web_assembly_selects_the_fallback() {
-    assert_results(&[("return typeof WebAssembly", "undefined")]);
+fn a_test_for_a_missing_global_selects_the_fallback() {
+    assert_results(&[
+        ("return typeof WebAssembly", "undefined"),
+        ("return typeof DEBUG !== 'undefined' && DEBUG", "false"),
+        (
+            "return 'undefined' == typeof __DEV__ ? 'absent' : __DEV__",
+            "absent",
+        ),
+        (
+            "return typeof window === 'object' ? window.name : 'absent'",
+            "absent",
+        ),
+        (
+            "globalThis.flag = 3; return typeof flag === 'number' && flag",
+            "3",
+        ),
+        (
+            "return [typeof Ledger === 'object', typeof uuid === 'function']",
+            "true,true",
+        ),
+    ]);
+}
+
+#[test]
+fn a_chosen_function_constructor_compiles() {
+    assert_results(&[
+        (
+            "const F = Date.now() < 0 ? null : Function; return new F('n', 'return n * 2')(4)",
+            "8",
+        ),
+        (
+            "const F = Date.now() < 0 ? null : Function; return F === (() => {}).constructor",
+            "true",
+        ),
+    ]);
 }
 
 #[test]

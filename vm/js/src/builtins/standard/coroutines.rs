@@ -104,7 +104,14 @@ pub(super) fn from_source<'p>(
     _: &Value<'p>,
     _: &[Value<'p>],
 ) -> Completion<'p> {
-    Err(machine.error(ErrorKind::EvalError, "a worker cannot compile source text"))
+    let message = match crate::semantics::explains_code_generation(machine.semantics) {
+        true => {
+            "a worker cannot compile source text, except with a direct call of `Function`; if a package does this, \
+             precompile its input, or move the code that uses it into a service"
+        }
+        false => "a worker cannot compile source text",
+    };
+    Err(machine.error(ErrorKind::EvalError, message))
 }
 
 fn internal<'p>(

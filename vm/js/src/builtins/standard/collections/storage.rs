@@ -79,9 +79,10 @@ pub(super) fn next_entry<'p>(
     position: &mut u64,
 ) -> Result<Option<[Value<'p>; 2]>, Trap> {
     let node = machine.node(collection);
+    let skips = crate::semantics::skips_leading_gaps(machine.semantics);
     let (found, gaps) = node
         .entries()
-        .map_or((None, 0), |entries| entries.next(*position));
+        .map_or((None, 0), |entries| entries.next(*position, skips));
     let pair = found.map(|(entry, next)| {
         *position = next;
         let key = machine.load(&entry.key);
