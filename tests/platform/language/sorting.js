@@ -1,17 +1,30 @@
-// Comparators that treat equal items as unequal. The standard leaves their result open, but packages depend on that of Node.js.
+// Inconsistent comparators. The standard leaves their result open, but packages depend on that of Node.js.
 
-const COMPARATORS = [
+function generator(seed) {
+  return () => (seed = (seed * 48271) % 2147483647);
+}
+
+const comparators = next => [
   (a, b) => (a.key > b.key ? 1 : -1),
   (a, b) => (a.key >= b.key ? 1 : -1),
-  (a, b) => (a.key > b.key ? -1 : 1),
   (a, b) => (a.key < b.key ? -1 : 0),
+  (a, b) => a.optional - b.optional,
+  (a, b) => (next() % 20 === 0 ? b.key - a.key : a.key - b.key),
+  () => (next() % 2) - 0.5,
   () => -1,
   () => 1,
 ];
 
+// Long sorted stretches make a merge gallop, from either end.
+const shapes = next => [() => next() % 13, id => (id % 150) + (next() % 4), id => Math.floor(id / 20) * 7919 % 23, id => -id + (next() % 9)];
+
 export async function work() {
-  return [3, 20, 500].flatMap(length => {
-    const items = Array.from({ length }, (_, id) => ({ id, key: (id * 7919) % 13 % length }));
-    return COMPARATORS.map(compare => items.toSorted(compare).map(item => item.id).join());
-  });
+  const next = generator(1);
+  return [2, 3, 20, 64, 129, 700].flatMap(length => shapes(next).flatMap(shape => {
+    const items = Array.from({ length }, (_, id) => {
+      const key = shape(id);
+      return { id, key, optional: id % 7 === 1 ? undefined : key };
+    });
+    return comparators(next).map(compare => items.toSorted(compare).reduce((hash, { id }) => (hash * 31 + id) % 1000003, 0));
+  }));
 }

@@ -209,8 +209,8 @@ predicates! {
         meters_copies,
         /// Searches of deeply nested scopes and of many waits are charged for the cache misses that they cause.
         meters_scope_walks,
-        /// `sort` passes the later item to the comparator first, as Node.js does.
-        compares_later_first,
+        /// `sort` makes the same comparisons as Node.js does.
+        sorts_with_timsort,
         /// An iteration of a map or set is not charged for the removed entries before its first one.
         skips_leading_gaps,
         /// The error of an indirect call of `Function` names the remedies.

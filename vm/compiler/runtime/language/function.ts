@@ -35,6 +35,9 @@ const constructors = [
 ];
 const compilers: Compilers = { expression, functionValue, classValue, constructors };
 
+// The other three have no global name, so a script finds them here. Libraries only test whether `Function` throws.
+for (const value of constructors.slice(1)) Object.defineProperty(value.prototype, "constructor", { value });
+
 /** Returns the callee for a variable that is named `Function`. */
 export function select(value: unknown): unknown {
   return value === Function ? compile : value;

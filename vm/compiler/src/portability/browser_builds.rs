@@ -175,7 +175,7 @@ impl Facts {
     }
 }
 
-/// Adds the remedy to the errors that the browser build of a package causes.
+/// Adds the remedy to the errors of packages that expect Node.js, or whose browser build is used.
 pub(crate) fn explain_errors(errors: &mut [Diagnostic], graph: &Graph, limits: &BuildLimits) {
     for error in errors {
         let mut quoted = error.message.split('`').skip(1).step_by(2);
@@ -198,8 +198,21 @@ pub(crate) fn explain_errors(errors: &mut [Diagnostic], graph: &Graph, limits: &
                 .notes
                 .push(format!("this is the browser build of `{package}`"));
             error.hint = Some(remedy(graph, build, limits));
+        } else if error.code == codes::BUILD_THREW && reads_node_version(graph, error.span.start) {
+            let note = "this file reads `process.versions.node`, which a worker does not have";
+            error.notes.push(note.to_owned());
+            let hint = "if the package needs no files or sockets, first import a file that sets \
+                        `process.versions.node = \"22.0.0\"`; otherwise use it in a service";
+            error.hint = Some(hint.to_owned());
         }
     }
+}
+
+fn reads_node_version(graph: &Graph, offset: u32) -> bool {
+    let file = graph.sources.file_at(offset);
+    file.is_some_and(|(source, _)| {
+        !source.is_own() && source.text.contains("process.versions.node")
+    })
 }
 
 fn node_build<'g, 'n>(

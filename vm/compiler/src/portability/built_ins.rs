@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use oxc_ast::AstKind;
-use oxc_ast::ast::{Argument, NewExpression};
+use oxc_ast::ast::{Argument, CallExpression, Expression, NewExpression};
 use oxc_semantic::NodeId;
 use oxc_span::GetSpan;
 use vm::codes;
@@ -64,8 +64,18 @@ impl Facts {
         for name in names {
             for id in globals.get(*name).into_iter().flatten() {
                 let node = scoping.get_reference(*id).node_id();
-                self.differences.extend(difference(file, name, node));
+                // After `const R = RegExp`, the variable stands for the global.
+                let alias = file.written(file.consumer(node).0);
+                let reads = alias.into_iter().flat_map(|alias| file.reads(alias));
+                let found = (reads.chain([node])).filter_map(|it| difference(file, name, it));
+                self.differences.extend(found);
             }
+        }
+        if file.source.is_own() {
+            let calls = file
+                .kinds()
+                .filter_map(|(_, kind)| kind.as_call_expression());
+            (self.differences).extend(calls.filter_map(|call| one_sided_comparator(file, call)));
         }
     }
 
@@ -173,4 +183,31 @@ fn needs_dictionary(file: &File<'_, '_>, segmenter: &NewExpression<'_>) -> bool 
     let language = tag.and_then(|tag| tag.split('-').next());
     language.is_some_and(|language| WITHOUT_SPACES.contains(&language))
         && file.source.slice(options.span().into()).contains("word")
+}
+
+/// Reports a call of `sort` whose comparator can never return a negative number.
+fn one_sided_comparator(file: &File<'_, '_>, call: &CallExpression<'_>) -> Option<Difference> {
+    let method = call.callee.get_member_expr()?.static_property_name()?;
+    let [Argument::ArrowFunctionExpression(comparator)] = &call.arguments[..] else {
+        return None;
+    };
+    let is_one_sided =
+        matches!(method, "sort" | "toSorted") && is_never_negative(comparator.get_expression()?);
+    is_one_sided.then(|| Difference {
+        site: file.site(comparator.span),
+        message: "this comparator is never negative, so it sorts here, but not in Node.js"
+            .to_owned(),
+        hint: "return a negative number if the first item comes first, as in `a - b`".to_owned(),
+        unless: None,
+    })
+}
+
+fn is_never_negative(result: &Expression<'_>) -> bool {
+    match result.get_inner_expression() {
+        Expression::BinaryExpression(it) => it.operator.is_compare() || it.operator.is_equality(),
+        Expression::ConditionalExpression(it) => [&it.consequent, &it.alternate]
+            .into_iter()
+            .all(|it| matches!(it, Expression::NumericLiteral(_)) || is_never_negative(it)),
+        _ => false,
+    }
 }

@@ -15,7 +15,7 @@
 //! | `x[]` | reads a computed name from the variable `x` |
 //! | `[]()` | calls a method by a computed name, in one of the script's own files |
 //! | `xx-XX` | has a language tag with a region |
-//! | `Function()` | calls `Function`, unless that only fetches the global object |
+//! | `Function()` | calls `Function` or `AsyncFunction`, unless that only fetches the global object |
 //! | `*`, `@`, `using()` | has a generator, a decorator, a `using` declaration |
 
 use oxc_allocator::Allocator;

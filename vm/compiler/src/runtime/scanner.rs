@@ -25,6 +25,14 @@ const TIMER_OBJECT: &str = "Timeout.close";
 /// The methods of a timer that have an effect in a worker, which `ref` and `unref` do not.
 const TIMER_METHODS: [&str; 3] = ["refresh", "hasRef", "close"];
 
+/// `Function`, and the names that scripts give to the constructors that have no global.
+const FUNCTION_CONSTRUCTORS: [&str; 4] = [
+    "Function",
+    "AsyncFunction",
+    "GeneratorFunction",
+    "AsyncGeneratorFunction",
+];
+
 /// The findings in all files so far. Only the names in the catalog's conditions are recorded.
 #[derive(Default)]
 pub(super) struct Findings {
@@ -275,7 +283,9 @@ impl<'a> Scanner<'_, 'a> {
             }
             other => other.is_empty(),
         };
-        if name_of(function) == Some("Function") && !is_trivial {
+        if name_of(function).is_some_and(|name| FUNCTION_CONSTRUCTORS.contains(&name))
+            && !is_trivial
+        {
             self.add("Function()");
         }
     }

@@ -119,8 +119,6 @@ export function functionValue(unit: Unit, node: Node, name = ""): Instantiate {
   const properties = describe(unit, node, node.params, node.id?.name ?? name);
   const kind = (node.async ? 1 : 0) + (node.generator ? 2 : 0), type = unit.compilers.constructors[kind];
   const isConstructor = node.type !== "ArrowFunctionExpression" && !node.method && kind === 0;
-  // Template engines generate an async function only to get its constructor, and the inherited one would throw.
-  if (kind !== 0) Object.assign(properties, { constructor: { value: type, writable: true, configurable: true } });
   return (frame, home) => {
     const captured = captures(frame);
     const created: unknown = isConstructor

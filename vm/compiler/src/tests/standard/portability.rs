@@ -1,7 +1,12 @@
 //! Tests of the lints about differences from Node.js, and of their remedies.
 
+use std::collections::BTreeMap;
+
+use vm::limits::BuildLimits;
+
 use super::lints::{check, diagnostics};
 use super::packages::evaluate;
+use crate::compile_files;
 
 const WORKER: &str = "export const Main = act(async (self, { config }) => { BODY });";
 const INDEX: &str = "node_modules/p/index.js";
@@ -57,6 +62,9 @@ fn built_ins_that_differ() {
         &[
             "return /(a)/.test(config) && [«W0041 RegExp.$1», «W0041 RegExp['$&']», «W0041 RegExp.lastMatch», RegExp.name]",
             "const RegExp = config; return RegExp.$1",
+            "const R = RegExp; return «W0041 R.$1»",
+            "return config.sort(«W0041 (a, b) => a > b»).toSorted(«W0041 a => (a.done ? 1 : 0)»)",
+            "return config.sort((a, b) => (a > b ? 1 : -1)).filter(a => a > 0)",
             "«W0041 Error.prepareStackTrace» = () => 1; return «W0041 eval»('1')",
             "return new «W0041 Intl.DisplayNames»('en', { type: 'region' }).of('DE')",
             "return [new «W0041 Intl.Segmenter»('ja-JP', { granularity: 'word' }), new Intl.Segmenter('ja')]",
@@ -160,6 +168,28 @@ fn browser_builds_that_lack_something() {
         ("node_modules/p/web.js", same),
     ]);
     assert_eq!(found, NONE);
+}
+
+#[test]
+fn a_package_that_needs_the_version_of_node_gets_a_remedy_that_works() {
+    let needs =
+        "if (!process.versions.node) throw new TypeError('no version'); exports.f = () => 1";
+    let compile = |first: &str| {
+        let main =
+            format!("{first} import {{ f }} from 'p'; export const Main = act(async () => f());");
+        let version = "process.versions.node = '22.0.0'";
+        let files = [
+            ("main.ts", main.as_str()),
+            ("version.ts", version),
+            (INDEX, needs),
+        ];
+        let files = files.map(|(name, text)| (name.to_owned(), text.to_owned()));
+        compile_files("main.ts", &BTreeMap::from(files), &BuildLimits::default())
+    };
+    let errors = compile("").err().unwrap().diagnostics;
+    let hint = errors[0].hint.as_deref().unwrap();
+    assert!(hint.contains("process.versions.node = "), "{hint}");
+    assert!(compile("import './version.ts';").is_ok());
 }
 
 #[test]

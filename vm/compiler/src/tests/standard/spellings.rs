@@ -220,6 +220,15 @@ fn a_chosen_function_constructor_compiles() {
             "8",
         ),
         (
+            "const A = (async () => {}).constructor, F = Date.now() > 0 ? A : Function; return await new F('return await 8')()",
+            "8",
+        ),
+        (
+            "const GeneratorFunction = Object.getPrototypeOf(function* () {}).constructor; \
+             return [...new GeneratorFunction('yield 1')(), function* () {} instanceof GeneratorFunction]",
+            "1,true",
+        ),
+        (
             "const F = Date.now() < 0 ? null : Function; return F === (() => {}).constructor",
             "true",
         ),

@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::creating::species_array;
 use super::elements::{ArrayLike, Elements, Kind, checked_length};
 use super::reading::indices;
-use crate::builtins::sorting::{comparator, merge_sort, sorted_by_text};
+use crate::builtins::sorting::{comparator, sorted_by_text, sorted_with};
 use crate::builtins::support::{argument, natives};
 use crate::data::value::Value;
 use crate::error::Trap;
@@ -306,16 +306,4 @@ pub(super) fn sorted<'p>(
     };
     items.resize(count, Value::Undefined);
     Ok(items)
-}
-
-/// Sorts items with a script's comparator.
-pub(crate) fn sorted_with<'p>(
-    machine: &mut Machine<'p>,
-    items: Vec<Value<'p>>,
-    comparator: &Value<'p>,
-) -> Result<Vec<Value<'p>>, Trap> {
-    merge_sort(machine, items, |machine, left, right| {
-        let order = machine.call_with_receiver(comparator, &Value::Undefined, &[*left, *right])?;
-        machine.to_number(&order)
-    })
 }

@@ -2,10 +2,9 @@
 
 use super::buffer;
 use super::typed::{self, Typed, byte_range, validate};
-use crate::builtins::sorting::{comparator, merge_sort};
+use crate::builtins::sorting::{comparator, merge_sort, sorted_with};
 use crate::builtins::standard::array::elements::{ArrayLike, Elements, Kind};
 use crate::builtins::standard::array::iterator::{ENTRIES, KEYS, VALUES, iterate, require_bounds};
-use crate::builtins::standard::array::mutating::sorted_with;
 use crate::builtins::standard::array::reading::{self, BACKWARD, FORWARD, Visitor};
 use crate::builtins::support::{argument, natives};
 use crate::data::value::{NodeId, Value};

@@ -1,4 +1,6 @@
-//! The stable merge sort behind `sort` and `toSorted`. Even an inconsistent comparator yields a permutation.
+//! The stable sorts behind `sort` and `toSorted`. Even an inconsistent comparator yields a permutation.
+
+mod timsort;
 
 use std::cmp::Ordering;
 
@@ -46,6 +48,41 @@ pub(crate) fn sorted_by_text<'p>(
     Ok(sorted.into_iter().map(|(_, item)| item).collect())
 }
 
+/// Sorts items with a script's comparator.
+pub(crate) fn sorted_with<'p>(
+    machine: &mut Machine<'p>,
+    items: Vec<Value<'p>>,
+    comparator: &Value<'p>,
+) -> Result<Vec<Value<'p>>, Trap> {
+    let compare = |machine: &mut Machine<'p>, left: &Value<'p>, right: &Value<'p>| {
+        let order = machine.call_with_receiver(comparator, &Value::Undefined, &[*left, *right])?;
+        machine.to_number(&order)
+    };
+    if !semantics::sorts_with_timsort(machine.semantics) {
+        return merge_sort(machine, items, compare);
+    }
+    let (mut has_been_negative, mut ties) = (false, Vec::new());
+    let order = timsort::sorted_indices(items.len(), |left, right| {
+        machine.spend(1)?;
+        let order = compare(machine, &items[left], &items[right])?;
+        has_been_negative |= order < 0.0;
+        if order == 0.0 && !has_been_negative {
+            ties.push((left, right));
+        }
+        Ok(order < 0.0)
+    })?;
+    // Node.js leaves the items alone if the comparator is never negative, as `(a, b) => a > b` is. Such a comparator
+    // has always sorted here, and scripts rely on that. It shows itself by a tie that does not hold in reverse.
+    if !has_been_negative {
+        for (left, right) in ties {
+            if compare(machine, &items[right], &items[left])? > 0.0 {
+                return merge_sort(machine, items, compare);
+            }
+        }
+    }
+    Ok(order.into_iter().map(|at| items[at]).collect())
+}
+
 /// A bottom-up merge sort. It merges indices, so that each item moves only once.
 pub(crate) fn merge_sort<'p, T>(
     machine: &mut Machine<'p>,
@@ -54,21 +91,6 @@ pub(crate) fn merge_sort<'p, T>(
 ) -> Result<Vec<T>, Trap> {
     let count = items.len();
     let mut width = 1;
-    let compares_later_first = semantics::compares_later_first(machine.semantics);
-    let mut has_been_negative = false;
-    // Node.js only asks whether the later item is less, which decides the result of a comparator that never returns 0.
-    // One that never returns a negative number, such as `(a, b) => a > b`, has always sorted here, and still does.
-    // A result of NaN means "equal", as 0 does.
-    let mut overtakes = |machine: &mut Machine<'p>, later: &T, earlier: &T| -> Result<bool, Trap> {
-        if compares_later_first {
-            let order = compare(machine, later, earlier)?;
-            has_been_negative |= order < 0.0;
-            if has_been_negative || order > 0.0 {
-                return Ok(order < 0.0);
-            }
-        }
-        Ok(compare(machine, earlier, later)? > 0.0)
-    };
     let mut order: Vec<usize> = (0..count).collect();
     let mut merged: Vec<usize> = Vec::with_capacity(count);
     while width < count {
@@ -79,7 +101,8 @@ pub(crate) fn merge_sort<'p, T>(
             while let (Some((first, others)), Some((second, more))) =
                 (left.split_first(), right.split_first())
             {
-                if overtakes(machine, &items[*second], &items[*first])? {
+                // A comparator result of NaN means "equal", as 0 does.
+                if compare(machine, &items[*first], &items[*second])? > 0.0 {
                     merged.push(*second);
                     right = more;
                 } else {
