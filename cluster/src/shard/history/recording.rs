@@ -10,7 +10,7 @@ use crate::entries::action::{Action, OutputEvent, SettledEvent};
 use crate::entries::outcome::Progress;
 use crate::hash::linked;
 use crate::keys::{self, decode, step};
-use crate::limits::INPUT_BYTES_MAX;
+use crate::limits::{INPUT_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::message::{Body, Message};
 use crate::record::Meta;
 use crate::record::{
@@ -48,7 +48,7 @@ impl Records {
         if done.at.is_some() {
             input.omit_client_call();
         }
-        let history = HistoryRecord {
+        let mut history = HistoryRecord {
             run: record.run,
             stamp: trigger.stamp.clone(),
             input,
@@ -63,7 +63,12 @@ impl Records {
                 facts: std::mem::take(&mut done.facts),
             },
         };
-        let bytes = keys::encode_step(&history, done.at);
+        let mut bytes = keys::encode_step(&history, done.at);
+        // A note can quote any value of the script, and a step that the store rejects would stop the group.
+        if bytes.len() > VALUE_BYTES_MAX {
+            shorten_notes(&mut history.console);
+            bytes = keys::encode_step(&history, done.at);
+        }
         done.facts = history.details.facts;
         record.chain = linked(&record.chain, keys::HISTORY, &bytes);
         self.meta.history_bytes += step_bytes(&bytes);
@@ -378,6 +383,21 @@ impl Records {
             record.output.first += 1;
         }
         Ok(())
+    }
+}
+
+/// Cuts the notes of a step to about half of the megabyte that [`INPUT_BYTES_MAX`] leaves for them and for the facts.
+fn shorten_notes(notes: &mut Vec<String>) {
+    const NOTES_MAX: usize = 500;
+    const NOTE_BYTES_MAX: usize = 1000;
+    let omitted = notes.len().saturating_sub(NOTES_MAX);
+    notes.truncate(NOTES_MAX);
+    for note in notes.iter_mut().filter(|note| note.len() > NOTE_BYTES_MAX) {
+        note.truncate(note.floor_char_boundary(NOTE_BYTES_MAX));
+        note.push('…');
+    }
+    if omitted > 0 {
+        notes.push(format!("{omitted} more lines were omitted"));
     }
 }
 

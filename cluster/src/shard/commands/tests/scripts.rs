@@ -103,6 +103,23 @@ export const Loud = act(() => withState(() => 2000000, n => whileLoop(() => wait
 }
 
 #[test]
+fn unhandled_rejections_with_large_values_stop_no_shard() {
+    let source = "
+'use edition 2';
+export const Loud = act(class {
+  reject() { const error = new Error('x'.repeat(2e6)); for (let n = 0; n < 10; n++) Promise.reject(error); }
+});
+";
+    let mut bench = bench(&[("loud.js", source)]);
+    send_json(&mut bench, "Loud/a", r#"{ "type": "reject", "args": [] }"#);
+    let history = query::history(bench.shard.store(), &address("Loud/a"), 0, 10).unwrap();
+    let step = &history.last().unwrap().1;
+    assert!(step.bytes() < crate::limits::VALUE_BYTES_MAX);
+    assert_eq!(step.console.len(), 10);
+    assert!(step.console[9].starts_with("unhandled rejection: Error: xxx"));
+}
+
+#[test]
 fn a_counter_counts_for_each_key() {
     let mut bench = bench(&[("counter.js", COUNTER)]);
     send_json(&mut bench, "Counter", r#"{ "name": "a", "add": 2 }"#);
