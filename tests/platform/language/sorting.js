@@ -4,15 +4,15 @@ function generator(seed) {
   return () => (seed = (seed * 48271) % 2147483647);
 }
 
-const comparators = next => [
-  (a, b) => (a.key > b.key ? 1 : -1),
-  (a, b) => (a.key >= b.key ? 1 : -1),
-  (a, b) => (a.key < b.key ? -1 : 0),
-  (a, b) => a.optional - b.optional,
-  (a, b) => (next() % 20 === 0 ? b.key - a.key : a.key - b.key),
-  () => (next() % 2) - 0.5,
-  () => -1,
-  () => 1,
+const comparators = [
+  () => (a, b) => (a.key > b.key ? 1 : -1),
+  () => (a, b) => (a.key >= b.key ? 1 : -1),
+  () => (a, b) => (a.key < b.key ? -1 : 0),
+  () => (a, b) => a.optional - b.optional,
+  next => (a, b) => (next() % 20 === 0 ? b.key - a.key : a.key - b.key),
+  next => () => (next() % 2) - 0.5,
+  () => () => -1,
+  () => () => 1,
 ];
 
 // Long sorted stretches make a merge gallop, from either end.
@@ -25,6 +25,7 @@ export async function work() {
       const key = shape(id);
       return { id, key, optional: id % 7 === 1 ? undefined : key };
     });
-    return comparators(next).map(compare => items.toSorted(compare).reduce((hash, { id }) => (hash * 31 + id) % 1000003, 0));
+    // Each sort has its own generator, because one that finds the items in order asks about their ties once more.
+    return comparators.map(create => items.toSorted(create(generator(length))).reduce((hash, { id }) => (hash * 31 + id) % 1000003, 0));
   }));
 }

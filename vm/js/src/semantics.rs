@@ -211,6 +211,8 @@ predicates! {
         meters_scope_walks,
         /// `sort` makes the same comparisons as Node.js does.
         sorts_with_timsort,
+        /// `Date` does not read the hyphen in `FY-2026` as the sign of the year.
+        skips_signs_before_dates,
         /// An iteration of a map or set is not charged for the removed entries before its first one.
         skips_leading_gaps,
         /// The error of an indirect call of `Function` names the remedies.

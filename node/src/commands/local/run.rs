@@ -140,7 +140,11 @@ fn rendered(error: &vm::ScriptError, compiled: &compiler::Compiled) -> String {
         .map(|source| source.name.as_str())
         .zip(compiled.sources.iter())
         .collect();
-    script_errors::rendered(error, &files, output::colours())
+    let shown = script_errors::rendered(error, &files, output::colours());
+    match output::limit_remedy(&error.code) {
+        Some(remedy) => format!("{shown}\nhint: {remedy}"),
+        None => shown,
+    }
 }
 
 /// Warns if a cluster would reject the messages, or route them to several instances by key.

@@ -65,13 +65,14 @@ impl Manifest {
         let has_browser_build = fields.contains_key("browser")
             || fields.values().any(|map| has_condition(map, "browser"));
         let mut has_node_build = fields.contains_key("browser");
+        let browser = fields.get("browser").filter(|_| is_listed).cloned();
         for (_, map) in fields
             .iter_mut()
             .filter(|(name, _)| matches!(name.as_str(), "exports" | "imports"))
         {
             has_node_build |= has_condition(map, "browser") || has_condition(map, "node");
             if is_listed {
-                select_node(map, has_browser_build);
+                select_node(map, has_browser_build, browser.as_ref());
             }
         }
         if is_listed {
@@ -195,16 +196,23 @@ fn has_condition(target: &Value, name: &str) -> bool {
 }
 
 /// Removes the condition `browser`. `node` holds unless the package has a browser build and a portable one besides, which
-/// suits workers better.
-fn select_node(target: &mut Value, has_browser_build: bool) {
+/// suits workers better. `browser` is the package's field of that name.
+fn select_node(target: &mut Value, has_browser_build: bool, browser: Option<&Value>) {
     let Value::Object(conditions) = target else {
         return;
     };
     conditions.shift_remove("browser");
-    let is_portable = |name: &String| matches!(name.as_str(), "import" | "require" | "default");
-    let keeps_node = has_browser_build && conditions.keys().any(is_portable);
+    // In yaml, the default is the browser build itself.
+    let is_browser_build = |target: &Value| match browser {
+        Some(Value::Object(replacements)) => replacements.values().any(|it| it == target),
+        other => other == Some(target),
+    };
+    let is_portable = |(name, target): (&String, &Value)| {
+        matches!(name.as_str(), "import" | "require" | "default") && !is_browser_build(target)
+    };
+    let keeps_node = has_browser_build && conditions.iter().any(is_portable);
     for (name, mut target) in std::mem::take(conditions) {
-        select_node(&mut target, has_browser_build);
+        select_node(&mut target, has_browser_build, browser);
         let is_selected = name == "node" && !keeps_node;
         conditions.insert(
             if is_selected {

@@ -424,7 +424,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         let mut scopes = self.scopes_from(inner);
         // Callers test the scopes of many records, each of which they reach through several nodes.
         let is_weighted = js::semantics::meters_scope_walks(self.machine.semantics);
-        self.machine.scan(if is_weighted { 64 } else { 4 });
+        self.machine.scan(if is_weighted { 96 } else { 4 });
         scopes.find(|id| id.index() <= outer.index()) == Some(outer)
     }
 

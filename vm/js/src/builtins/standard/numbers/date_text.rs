@@ -43,14 +43,23 @@ pub(super) fn parse(machine: &mut Machine<'_>, text: &Text) -> Result<f64, Trap>
     let text = text.to_string_lossy().to_ascii_lowercase();
     let parser = Parser {
         rest: &text,
+        skips_leading_signs: crate::semantics::skips_signs_before_dates(machine.semantics)
+            && !starts_with_expanded_year(&text),
         ..Parser::default()
     };
     Ok(parser.parse().unwrap_or(f64::NAN))
 }
 
+fn starts_with_expanded_year(text: &str) -> bool {
+    let digits = text.strip_prefix(['+', '-']).unwrap_or_default();
+    digits.bytes().take_while(u8::is_ascii_digit).count() == 6
+}
+
 #[derive(Default)]
 struct Parser<'a> {
     rest: &'a str,
+    /// Whether a sign before the first number is punctuation, as in `FY-2026`.
+    skips_leading_signs: bool,
     /// The numbers of the date in their order, each with its count of digits.
     numbers: Vec<(i32, usize)>,
     /// The month, from 1, if it is given by name.
@@ -66,6 +75,9 @@ impl<'a> Parser<'a> {
         while let Some(next) = self.rest.chars().next() {
             match next {
                 '0'..='9' => self.number()?,
+                '+' | '-' if self.skips_leading_signs && !self.has_numbers() => {
+                    drop(self.take(next))
+                }
                 '+' | '-' => self.signed()?,
                 '(' => self.rest = self.rest.split_once(')').map_or("", |(_, rest)| rest),
                 ')' => return None,
@@ -77,6 +89,10 @@ impl<'a> Parser<'a> {
         Some(time_clip(
             make_date(self.day()?, self.time.unwrap_or(0.0)) - offset,
         ))
+    }
+
+    fn has_numbers(&self) -> bool {
+        !self.numbers.is_empty() || self.time.is_some()
     }
 
     fn take(&mut self, wanted: char) -> bool {
@@ -156,7 +172,7 @@ impl<'a> Parser<'a> {
     /// Reads a month, a zone, `AM`, `PM` or the `T` before a time. Other words, such as a weekday, may only lead.
     fn word(&mut self) -> Option<()> {
         let word = self.take_while(char::is_alphabetic);
-        let has_numbers = !self.numbers.is_empty() || self.time.is_some();
+        let has_numbers = self.has_numbers();
         if let Some(month) = (1..).zip(MONTHS).find(|(_, name)| word.starts_with(name)) {
             self.month = Some(month.0);
             self.take('-');
