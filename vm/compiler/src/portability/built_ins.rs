@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use oxc_ast::AstKind;
-use oxc_ast::ast::{Argument, CallExpression, Expression, NewExpression};
+use oxc_ast::ast::{Argument, CallExpression, Expression, NewExpression, UnaryOperator};
 use oxc_semantic::NodeId;
 use oxc_span::GetSpan;
 use vm::codes;
@@ -205,6 +205,9 @@ fn one_sided_comparator(file: &File<'_, '_>, call: &CallExpression<'_>) -> Optio
 fn is_never_negative(result: &Expression<'_>) -> bool {
     match result.get_inner_expression() {
         Expression::BinaryExpression(it) => it.operator.is_compare() || it.operator.is_equality(),
+        Expression::UnaryExpression(it) if it.operator == UnaryOperator::UnaryPlus => {
+            is_never_negative(&it.argument)
+        }
         Expression::ConditionalExpression(it) => [&it.consequent, &it.alternate]
             .into_iter()
             .all(|it| matches!(it, Expression::NumericLiteral(_)) || is_never_negative(it)),

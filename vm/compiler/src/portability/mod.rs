@@ -8,6 +8,7 @@ mod browser_builds;
 mod built_ins;
 mod file;
 mod generated_code;
+mod known_packages;
 mod locales;
 mod names;
 mod program;
@@ -61,6 +62,7 @@ impl Facts {
         lints.extend(self.browser_builds.check(program, &self.system));
         lints.extend(self.generated_code.check(program));
         lints.extend(self.built_ins.check(program));
+        lints.extend(known_packages::check(program));
         lints
     }
 

@@ -62,6 +62,7 @@ fn built_ins_that_differ() {
         &[
             "return /(a)/.test(config) && [«W0041 RegExp.$1», «W0041 RegExp['$&']», «W0041 RegExp.lastMatch», RegExp.name]",
             "const RegExp = config; return RegExp.$1",
+            "return config.sort(«W0041 (a, b) => +(a > b)»)",
             "const R = RegExp; return «W0041 R.$1»",
             "return config.sort(«W0041 (a, b) => a > b»).toSorted(«W0041 a => (a.done ? 1 : 0)»)",
             "return config.sort((a, b) => (a > b ? 1 : -1)).filter(a => a > 0)",
@@ -190,6 +191,46 @@ fn a_package_that_needs_the_version_of_node_gets_a_remedy_that_works() {
     let hint = errors[0].hint.as_deref().unwrap();
     assert!(hint.contains("process.versions.node = "), "{hint}");
     assert!(compile("import './version.ts';").is_ok());
+}
+
+#[test]
+fn popular_packages_with_known_differences() {
+    for (package, body, code) in [
+        ("moment", "p.locale('de')", Some("W0038")),
+        ("moment", "p.locale(config.language)", Some("W0038")),
+        ("moment", "[p.locale('en'), p.locale()]", None),
+        (
+            "moment",
+            "(await import('moment/locale/de'), p.locale('de'))",
+            None,
+        ),
+        ("pino", "p({ redact: ['card'] })", Some("W0037")),
+        (
+            "pino",
+            "p({ redact: ['card'], browser: { asObject: true } })",
+            None,
+        ),
+        ("xlsx", "p.write(config, { type: 'buffer' })", Some("W0037")),
+        (
+            "xlsx",
+            "Buffer.from(p.write(config, { type: 'buffer' }))",
+            None,
+        ),
+        ("other", "p.locale('de', { redact: 'buffer' })", None),
+    ] {
+        let main = format!(
+            "import p from '{package}'; {}",
+            WORKER.replace("BODY", &format!("return {body}"))
+        );
+        let index = format!("node_modules/{package}/index.js");
+        let found = diagnostics(&[
+            ("main.ts", &main),
+            (&index, "module.exports = () => 1"),
+            ("node_modules/moment/locale/de.js", "exports.de = 1"),
+        ]);
+        let expected = code.map(|code| format!("{code} '{package}'"));
+        assert_eq!(found, Vec::from_iter(expected), "{body}");
+    }
 }
 
 #[test]
