@@ -76,7 +76,7 @@ impl<'a> Parser<'a> {
             match next {
                 '0'..='9' => self.number()?,
                 '+' | '-' if self.skips_leading_signs && !self.has_numbers() => {
-                    drop(self.take(next))
+                    self.take(next);
                 }
                 '+' | '-' => self.signed()?,
                 '(' => self.rest = self.rest.split_once(')').map_or("", |(_, rest)| rest),
