@@ -110,7 +110,9 @@ export const Loud = act(class {
   reject() { const error = new Error('x'.repeat(2e6)); for (let n = 0; n < 10; n++) Promise.reject(error); }
 });
 ";
-    let mut bench = bench(&[("loud.js", source)]);
+    let mut bench = bench(&[]);
+    bench.one(Command::SetSemantics(vm::semantics::LATEST));
+    deploy(&mut bench, "loud.js", source);
     send_json(&mut bench, "Loud/a", r#"{ "type": "reject", "args": [] }"#);
     let history = query::history(bench.shard.store(), &address("Loud/a"), 0, 10).unwrap();
     let step = &history.last().unwrap().1;

@@ -220,7 +220,7 @@ fn a_chosen_function_constructor_compiles() {
             "8",
         ),
         (
-            "const A = (async () => {}).constructor, F = Date.now() > 0 ? A : Function; return await new F('return await 8')()",
+            "const A = (async () => {}).constructor, F = Date.now() >= 0 ? A : Function; return await new F('return await 8')()",
             "8",
         ),
         (
