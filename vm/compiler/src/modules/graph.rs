@@ -209,6 +209,10 @@ impl<'f> Loader<'f> {
         };
         if self.graph.has_platform {
             requests.extend(found.dynamic);
+            // Anything else that a package hides is large or needs Node.js, and the package does without it.
+            let works =
+                |it: &str| super::built_ins::is_supported(it) && !super::built_ins::is_missing(it);
+            requests.extend(found.hidden.into_iter().filter(|it| works(&it.specifier)));
         }
         let kind = FileKind { format, origin };
         let file = self.graph.imports.len();

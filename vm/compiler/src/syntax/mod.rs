@@ -22,8 +22,8 @@ pub(crate) use directives::EditionDirective;
 pub(crate) use false_errors::is_false_error;
 pub(crate) use parameters::{HELPERS, parameter_for};
 pub(crate) use requests::{
-    ModuleRequest, RequestKind, Requests, literal_text, parse_leniently, requests,
-    required_specifier,
+    ModuleRequest, RequestKind, Requests, literal_argument, literal_text, parse_leniently,
+    requests, required_specifier,
 };
 
 /// The prefix of a comment that suppresses a lint.

@@ -47,6 +47,8 @@ pub(crate) struct Requests {
     pub(crate) imports: Vec<ModuleRequest>,
     /// The calls of `require` with a literal, if the file can be CommonJS.
     pub(crate) requires: Vec<ModuleRequest>,
+    /// The calls with a literal of a variable that holds `require`, by which a package hides a module from bundlers.
+    pub(crate) hidden: Vec<ModuleRequest>,
     /// The uses of `import(…)` with a literal.
     pub(crate) dynamic: Vec<ModuleRequest>,
     pub(crate) has_decorators: bool,
@@ -90,6 +92,7 @@ pub(crate) fn requests(source: &Source, limits: &BuildLimits) -> Requests {
         is_commonjs: may_be_commonjs(source) && !requests.has_module_syntax,
         values: source.is_typescript().then(BTreeSet::new),
         requests: &mut requests,
+        aliases: BTreeSet::new(),
         functions: 0,
         tries: 0,
     };
@@ -131,6 +134,8 @@ struct Scanner<'r, 'a> {
     is_commonjs: bool,
     /// In a TypeScript file, the names that occur outside types.
     values: Option<BTreeSet<&'a str>>,
+    /// The variables that are initialised with `require`.
+    aliases: BTreeSet<&'a str>,
     /// The numbers of functions and `try` statements around the current node.
     functions: u32,
     tries: u32,
@@ -147,7 +152,28 @@ impl<'a> Visit<'a> for Scanner<'_, 'a> {
                     values.insert(name.name.as_str());
                 }
             }
+            AstKind::VariableDeclarator(it)
+                if it
+                    .init
+                    .as_ref()
+                    .is_some_and(|value| value.is_specific_id("require")) =>
+            {
+                self.aliases
+                    .extend(it.id.get_identifier_name().map(|name| name.as_str()));
+            }
             AstKind::CallExpression(call) if self.is_commonjs => {
+                let is_alias = |name: &&str| call.callee.is_specific_id(name);
+                if let Some(specifier) =
+                    literal_argument(call).filter(|_| self.aliases.iter().any(is_alias))
+                {
+                    self.requests.hidden.push(ModuleRequest {
+                        specifier: specifier.to_owned(),
+                        span: call.span.into(),
+                        kind: RequestKind::Require,
+                        is_optional: true,
+                        ..ModuleRequest::default()
+                    });
+                }
                 if let Some(specifier) = required_specifier(call).filter(|it| *it != "troupe") {
                     self.requests.requires.push(ModuleRequest {
                         specifier: specifier.to_owned(),
@@ -190,10 +216,12 @@ impl<'a> Visit<'a> for Scanner<'_, 'a> {
 
 /// Returns the argument of a call of `require` with a literal.
 pub(crate) fn required_specifier<'a>(call: &CallExpression<'a>) -> Option<&'a str> {
-    let ([argument], true) = (
-        call.arguments.as_slice(),
-        call.callee.is_specific_id("require"),
-    ) else {
+    literal_argument(call).filter(|_| call.callee.is_specific_id("require"))
+}
+
+/// Returns the argument of a call if it is the only one, and a literal.
+pub(crate) fn literal_argument<'a>(call: &CallExpression<'a>) -> Option<&'a str> {
+    let [argument] = call.arguments.as_slice() else {
         return None;
     };
     literal_text(argument.as_expression()?)

@@ -21,7 +21,7 @@ use super::super::Compiler;
 use super::super::globals::unsupported_global_hint;
 use super::super::names::is_shorthand;
 use crate::modules::FileFormat;
-use crate::syntax::{literal_text, required_specifier};
+use crate::syntax::{literal_argument, literal_text};
 
 fn built_in(name: &str) -> Option<&'static Node> {
     let global = REALM.get(Intrinsic::GlobalObject.id().index() as usize)?;
@@ -246,9 +246,8 @@ impl<'a> Compiler<'a> {
     /// Compiles `require("literal")` in a CommonJS module. Returns false for any other call, and for a module that
     /// was not found, for which the runtime's `require` throws.
     pub(in super::super) fn require(&mut self, call: &CallExpression<'a>) -> bool {
-        let is_require = matches!(&call.callee, Expression::Identifier(name) if name.name == "require" && self.symbol_of(name).is_none());
-        let file = required_specifier(call)
-            .filter(|_| is_require && self.common_js.is_some())
+        let file = literal_argument(call)
+            .filter(|_| self.common_js.is_some() && self.is_require(&call.callee, true))
             .and_then(|specifier| self.file.imports.get(specifier));
         let Some(&file) = file else {
             return false;
@@ -266,6 +265,22 @@ impl<'a> Compiler<'a> {
             self.read_required(file, None);
         }
         true
+    }
+
+    /// Returns whether an expression is the module's `require`, or a variable that only ever holds it.
+    fn is_require(&self, callee: &Expression<'_>, may_be_alias: bool) -> bool {
+        let Expression::Identifier(name) = callee else {
+            return false;
+        };
+        let Some(symbol) = self.symbol_of(name) else {
+            return name.name == "require";
+        };
+        let semantic = self.variables.semantic;
+        let declaration = semantic.scoping().symbol_declaration(symbol);
+        may_be_alias
+            && !semantic.scoping().symbol_is_mutated(symbol)
+            && matches!(semantic.nodes().kind(declaration), AstKind::VariableDeclarator(it)
+                if it.id.is_binding_identifier() && it.init.as_ref().is_some_and(|value| self.is_require(value, false)))
     }
 
     /// Reports a call such as `Math.flor(…)` in the script's own files.

@@ -86,6 +86,14 @@ fn a_failed_require_throws_as_in_node() {
 }
 
 #[test]
+fn an_alias_of_require_finds_the_built_in_modules_that_work() {
+    let text = "var hidden = require, other = require; other = name => name;
+        const code = f => { try { f() } catch (error) { return error.code } };
+        module.exports = [hidden('buffer').Buffer.from('hi').toString('base64'), code(() => hidden('fs')), other('buffer')]";
+    assert_eq!(exported(text), "aGk=,MODULE_NOT_FOUND,buffer");
+}
+
+#[test]
 fn a_module_that_throws_runs_again_when_it_is_required_again() {
     let files = [
         (
