@@ -341,7 +341,12 @@ fn the_story_of_a_late_message_has_it_with_its_causes() {
             .filter(|event| event["message"]["rounds"] == 0)?;
         last["id"].as_str().map(str::to_owned)
     });
-    let story = node.get(&format!("/v1/messages/{last}/trace")).expect(200);
+    // Once the whole burst has been processed, an unoptimized node on a busy machine needs over a minute for its story.
+    let patient =
+        tests::cluster::HttpClient::with_deadline(&cluster.any().url(), Duration::from_secs(240));
+    let story = patient
+        .get(&format!("/v1/messages/{last}/trace"))
+        .expect(200);
     let messages = story.body["messages"].as_array().unwrap();
     assert!(messages.len() <= 10_000, "{}", messages.len());
     let find = |id: &Value| messages.iter().find(|message| message["id"] == *id);
