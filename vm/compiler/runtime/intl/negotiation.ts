@@ -32,11 +32,17 @@ function ownerOf(locale: string): string {
   return lookUp(tables.existing, locale) === "p" ? ownerOf(prefixOf(locale)) : locale;
 }
 
+declare const console: { warn(line: string): void };
+const reported = new Set<string>();
+
 function missing(locale: string): RangeError {
   const message =
     lookUp(tables.existing, locale) === "n"
       ? `Troupe has no data for the locale "${locale}"; list another locale after it, or move this code into a service`
       : `the locale "${locale}" is not in this program; add it to "locales" in troupe.project.json`;
+  // A library may catch the error and format in English, which would otherwise leave no trace.
+  if (!reported.has(locale)) console.warn(`E-locale-missing: ${message}`);
+  reported.add(locale);
   return Object.assign(new RangeError(message), { code: "E-locale-missing" });
 }
 

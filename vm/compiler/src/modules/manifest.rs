@@ -201,9 +201,10 @@ fn select_node(target: &mut Value, has_browser_build: bool, browser: Option<&Val
     let Value::Object(conditions) = target else {
         return;
     };
-    conditions.shift_remove("browser");
-    // In yaml, the default is the browser build itself.
+    let removed = conditions.shift_remove("browser");
+    // In yaml and iconv-lite, the default is the browser build itself.
     let is_browser_build = |target: &Value| match browser {
+        _ if removed.as_ref() == Some(target) => true,
         Some(Value::Object(replacements)) => replacements.values().any(|it| it == target),
         other => other == Some(target),
     };

@@ -151,8 +151,8 @@ fn the_manifest_can_choose_the_node_build_of_a_package() {
 #[test]
 fn a_listed_package_gets_the_condition_node_unless_it_has_a_portable_build() {
     let names = order(
-        r#"src/main.js import 'a'; import 'b'; import 'c'; import 'd'
-        troupe.project.json {"edition": 1, "nodeBuilds": ["a", "b", "c", "d"]}
+        r#"src/main.js import 'a'; import 'b'; import 'c'; import 'd'; import 'e'
+        troupe.project.json {"edition": 1, "nodeBuilds": ["a", "b", "c", "d", "e"]}
         node_modules/a/package.json {"name": "a", "exports": {"node": "./n.js", "default": "./w.js"}}
         node_modules/a/n.js
         node_modules/b/package.json {"name": "b", "exports": {"browser": "./w.js", "node": "./n.js"}}
@@ -160,11 +160,19 @@ fn a_listed_package_gets_the_condition_node_unless_it_has_a_portable_build() {
         node_modules/c/package.json {"name": "c", "exports": {"browser": "./w.js", "node": "./n.js", "import": "./p.js"}}
         node_modules/c/p.js
         node_modules/d/package.json {"name": "d", "browser": {"./n.js": "./w.js"}, "exports": {"node": "./n.js", "default": "./w.js"}}
-        node_modules/d/n.js"#,
+        node_modules/d/n.js
+        node_modules/e/package.json {"name": "e", "exports": {"browser": "./w.js", "node": "./n.js", "default": "./w.js"}}
+        node_modules/e/n.js"#,
     );
     assert_eq!(
         names,
-        ["npm:a/n.js", "npm:b/n.js", "npm:c/p.js", "npm:d/n.js"]
+        [
+            "npm:a/n.js",
+            "npm:b/n.js",
+            "npm:c/p.js",
+            "npm:d/n.js",
+            "npm:e/n.js"
+        ]
     );
 }
 

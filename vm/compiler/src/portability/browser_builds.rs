@@ -23,6 +23,8 @@ use crate::modules::{
 use crate::runtime::mentions;
 use crate::syntax::parse_leniently;
 
+/// The packages whose two builds differ only in the API from which they get random bytes and hashes.
+const EQUIVALENT: [&str; 2] = ["nanoid", "uuid"];
 const DEFAULT: &str = "default";
 const XML_HTTP_REQUEST: &str = "XMLHttpRequest";
 const BROWSER_GLOBALS: [&str; 4] = ["document", "window", "localStorage", XML_HTTP_REQUEST];
@@ -171,8 +173,24 @@ impl Facts {
                 )));
             }
         }
+        let others = needless_builds(program, &lints);
+        lints.extend(others);
         lints
     }
+}
+
+/// Reports the other browser builds that have a usable Node.js build. No analysis finds all of their differences.
+fn needless_builds(program: &Program<'_>, reported: &[Diagnostic]) -> Vec<Diagnostic> {
+    let builds = program.graph.node_builds.values();
+    let lints = builds.filter_map(|build| {
+        let quoted = format!("`{}`", build.name);
+        let is_settled = EQUIVALENT.contains(&build.name.as_str()) || reported.iter().any(|it| it.message.contains(&quoted));
+        let import = program.origin(build.needless.filter(|_| !is_settled)?)?;
+        let message = format!("the browser build of {quoted} may give other results than in Node.js, as for a `Buffer`");
+        let lint = Diagnostic::lint(codes::BROWSER_BUILD, import, message);
+        Some(lint.with_hint(remedy(program.graph, build, program.limits)))
+    });
+    lints.collect()
 }
 
 /// Adds the remedy to the errors of packages that expect Node.js, or whose browser build is used.

@@ -3,6 +3,7 @@
 use vm::codes::{self, ErrorCode};
 use vm::source::diagnostic::Diagnostic;
 
+use super::locales::names_locale;
 use super::program::Program;
 
 struct Difference {
@@ -16,7 +17,7 @@ struct Difference {
     hint: &'static str,
 }
 
-const DIFFERENCES: [Difference; 3] = [
+const DIFFERENCES: [Difference; 5] = [
     Difference {
         package: "moment",
         is_used: selects_locale,
@@ -49,15 +50,39 @@ const DIFFERENCES: [Difference; 3] = [
         message: "in a worker, `xlsx` writes a `Uint8Array` instead of a `Buffer`",
         hint: "wrap the result in `Buffer.from(…)`; otherwise `toString(\"base64\")` lists its bytes as numbers",
     },
+    Difference {
+        package: "exceljs",
+        is_used: |text| text.contains("writeBuffer"),
+        remedies: &["Buffer.from("],
+        code: codes::BROWSER_BUILD,
+        message: "in a worker, `exceljs` does not write a `Buffer` of Node.js",
+        hint: "wrap the result in `Buffer.from(…)`",
+    },
+    Difference {
+        package: "form-data",
+        is_used: |text| text.contains("\"form-data\"") || text.contains("'form-data'"),
+        remedies: &["new Blob(", "new File(", "getBuffer("],
+        code: codes::BROWSER_BUILD,
+        message: "the browser build of `form-data` is the standard `FormData`, which takes no `Buffer`",
+        hint: "append a file as `form.append(name, new Blob([bytes]), fileName)`, and pass the form to `fetch` as its body",
+    },
 ];
 
 fn selects_locale(text: &str) -> bool {
     let mut arguments = text.split(".locale(").skip(1);
-    arguments.any(|it| {
-        ![")", "\"en\"", "'en'"]
-            .iter()
-            .any(|harmless| it.starts_with(harmless))
-    })
+    // A locale can also be an argument of the parser, as in `moment(text, "L", language)`.
+    let parses_with_locale = |line: &str| {
+        let mut words = line
+            .split(|it: char| !it.is_alphanumeric())
+            .skip_while(|word| *word != "moment");
+        line.contains("moment(") && !line.contains(".locale(") && words.any(names_locale)
+    };
+    text.lines().any(parses_with_locale)
+        || arguments.any(|it| {
+            ![")", "\"en\"", "'en'"]
+                .iter()
+                .any(|harmless| it.starts_with(harmless))
+        })
 }
 
 pub(super) fn check(program: &Program<'_>) -> Vec<Diagnostic> {

@@ -141,16 +141,22 @@ fn passed_locales<'a>(
             if let Expression::ObjectExpression(options) = argument {
                 let properties = options.properties.iter().filter_map(|it| it.as_property());
                 let named = properties
-                    .filter(|it| it.key.static_name().is_some_and(|key| is_locale_name(&key)));
+                    .filter(|it| it.key.static_name().is_some_and(|key| names_locale(&key)));
                 locales.extend(named.map(|it| &it.value));
-            } else if last_name(argument).is_some_and(is_locale_name)
-                || last_name(callee) == Some("setLocale")
+            } else if last_name(argument).is_some_and(names_locale)
+                || last_name(callee)
+                    .is_some_and(|name| ["setLocale", "changeLanguage"].contains(&name))
             {
                 locales.push(argument);
             }
         }
         node = consumer;
     }
+}
+
+/// Returns whether a variable or an option probably holds a locale, given that a package formats with one.
+pub(super) fn names_locale(name: &str) -> bool {
+    is_locale_name(name) || ["lng", "lang", "language", "fallbackLng"].contains(&name)
 }
 
 /// Returns `b` for `b` and for `a.b`.

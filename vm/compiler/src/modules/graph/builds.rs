@@ -27,6 +27,8 @@ pub(crate) struct NodeBuild {
     pub(crate) name: String,
     /// Files that the browser build replaces, and those that they import directly.
     pub(crate) sources: Vec<Source>,
+    /// A browser build that the script imports, although the Node.js build would run.
+    pub(crate) needless: Option<usize>,
 }
 
 impl Loader<'_> {
@@ -49,6 +51,7 @@ impl Loader<'_> {
             }
         }
         let mut replaced: BTreeMap<usize, BTreeSet<Location>> = BTreeMap::new();
+        let mut needless = BTreeMap::new();
         for (file, from) in &locations {
             let kind = match self.graph.kinds[*file].format {
                 FileFormat::CommonJs => RequestKind::Require,
@@ -72,10 +75,17 @@ impl Loader<'_> {
                 let other = self.resolver.with_node_build(package, |resolver| {
                     resolver.resolve(from, specifier, kind).ok()
                 });
-                replaced
-                    .entry(package)
-                    .or_default()
-                    .extend(other.filter(|it| *it != locations[target]));
+                let other = other.filter(|it| *it != locations[target]);
+                if let Some(entry) = other.as_ref().filter(|_| from.package.is_none())
+                    && !needless.contains_key(&package)
+                    && self
+                        .resolver
+                        .with_node_build(package, |it| it.needs_only_supported_node(entry))
+                        == Some(true)
+                {
+                    needless.insert(package, *target);
+                }
+                replaced.entry(package).or_default().extend(other);
             }
         }
         for (package, name) in names {
@@ -91,9 +101,14 @@ impl Loader<'_> {
                 path: String::new(),
             });
             let directory = directory.trim_end_matches('/').to_owned();
-            self.graph
-                .node_builds
-                .insert(directory, NodeBuild { name, sources });
+            self.graph.node_builds.insert(
+                directory,
+                NodeBuild {
+                    name,
+                    sources,
+                    needless: needless.remove(&package),
+                },
+            );
         }
     }
 }

@@ -11,6 +11,9 @@ use crate::syntax::{RequestKind, requests};
 
 /// The number of an entry file's imports that are read with it. A deploy uploads every file that was read.
 const IMPORTS_MAX: usize = 64;
+/// The number of files, and their size, beyond which a Node.js build is not examined further.
+const FILES_MAX: usize = 200;
+const BYTES_MAX: usize = 2 << 20;
 const ASYNC_HOOKS: &str = "async_hooks";
 
 fn manifest_of(package: usize) -> Location {
@@ -72,6 +75,35 @@ impl Resolver<'_> {
             }
         }
         Some(sources)
+    }
+
+    /// Returns whether a file, with all that it imports, uses Node.js, but only the parts that workers have.
+    pub(in super::super) fn needs_only_supported_node(&mut self, entry: &Location) -> Option<bool> {
+        let (mut open, mut seen) = (vec![entry.clone()], BTreeSet::from([entry.clone()]));
+        let (mut uses_node, mut bytes) = (false, 0);
+        while let Some(file) = open.pop() {
+            let source = Source::new(self.name(&file), &*self.read(&file).ok()?);
+            bytes += source.text.len();
+            if seen.len() > FILES_MAX || bytes > BYTES_MAX {
+                return None;
+            }
+            uses_node |= source.text.contains("Buffer.");
+            let found = requests(&source, self.limits);
+            for request in found.imports.iter().chain(&found.requires) {
+                match self.resolve(&file, &request.specifier, request.kind) {
+                    Ok(target) => open.extend(seen.insert(target.clone()).then_some(target)),
+                    Err(_) => {
+                        let name = built_ins::name(&request.specifier)?;
+                        // The modules for HTTP have only their constants.
+                        if built_ins::is_missing(name) || name.starts_with("http") {
+                            return Some(false);
+                        }
+                        uses_node = true;
+                    }
+                }
+            }
+        }
+        Some(uses_node)
     }
 
     /// Selects the Node.js build of a package if `AsyncLocalStorage` is what its browser build lacks.

@@ -172,6 +172,33 @@ fn browser_builds_that_lack_something() {
 }
 
 #[test]
+fn a_browser_build_is_reported_if_the_node_build_would_run() {
+    let package = r#"{ "name": "p", "browser": "./web.js" }"#;
+    for (inner, expected) in [
+        ("exports.f = () => Buffer.from('a')", Some("W0037 'p'")),
+        ("exports.f = () => require('crypto')", Some("W0037 'p'")),
+        (
+            "exports.f = () => [Buffer.from('a'), require('https')]",
+            None,
+        ),
+        ("exports.f = () => [require('util'), require('fs')]", None),
+        ("exports.f = () => 1", None),
+    ] {
+        let found = calling(&[
+            (PACKAGE, package),
+            (INDEX, "module.exports = require('./outer.js')"),
+            (
+                "node_modules/p/outer.js",
+                "module.exports = require('./inner.js')",
+            ),
+            ("node_modules/p/inner.js", inner),
+            ("node_modules/p/web.js", "exports.f = () => 2"),
+        ]);
+        assert_eq!(found, Vec::from_iter(expected), "{inner}");
+    }
+}
+
+#[test]
 fn a_package_that_needs_the_version_of_node_gets_a_remedy_that_works() {
     let needs =
         "if (!process.versions.node) throw new TypeError('no version'); exports.f = () => 1";
