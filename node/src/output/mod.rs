@@ -143,7 +143,7 @@ pub fn error(error: &anyhow::Error) {
 pub(crate) fn limit_remedy(code: &str) -> Option<&'static str> {
     match code {
         "E0401" | "E0402" => Some(
-            "split the work over several turns with `await sleep(0)`, or raise the worker's `budget` option (at most 100)",
+            "split the work over several turns with `await sleep(0)`, or raise the worker's `budget` option if it is low",
         ),
         "E0408" => Some("keep less data across waits, or spread it over several instances"),
         _ => None,
