@@ -32,9 +32,11 @@ pub(crate) struct NodeBuild {
 }
 
 impl Loader<'_> {
-    pub(super) fn compare_builds(&mut self) {
-        let files = self.numbers.iter().map(|(at, file)| (*file, at.clone()));
-        let locations: BTreeMap<usize, Location> = files.collect();
+    /// Returns the name under which each package has a Node.js build, and the packages that seem to need a browser.
+    fn packages_with_builds(
+        &mut self,
+        locations: &BTreeMap<usize, Location>,
+    ) -> (BTreeMap<usize, Option<String>>, BTreeSet<usize>) {
         let (mut names, mut suspects) = (BTreeMap::new(), BTreeSet::new());
         for (location, source) in locations.values().zip(self.graph.sources.iter()) {
             let Some(package) = location.package else {
@@ -50,6 +52,13 @@ impl Loader<'_> {
                 suspects.insert(package);
             }
         }
+        (names, suspects)
+    }
+
+    pub(super) fn compare_builds(&mut self) {
+        let files = self.numbers.iter().map(|(at, file)| (*file, at.clone()));
+        let locations: BTreeMap<usize, Location> = files.collect();
+        let (names, suspects) = self.packages_with_builds(&locations);
         let mut replaced: BTreeMap<usize, BTreeSet<Location>> = BTreeMap::new();
         let mut needless = BTreeMap::new();
         for (file, from) in &locations {
