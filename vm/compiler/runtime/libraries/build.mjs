@@ -34,7 +34,15 @@ const { outputFiles } = await build({
   logLevel: "warning",
 });
 
-const files = [...outputFiles.map(({ path, text }) => [path.slice(1, -3), text]), ...localeFiles()];
+/** `inspect` tests whether an instance of any class is a `URL`, and a program has that global only if it mentions it. */
+function withOptionalUrl(text) {
+  const changed = text.replace(/\.exports=URL\b/, ".exports=globalThis.URL??class{}");
+  if (changed === text) throw new Error("the inspection library no longer reads `URL` as expected");
+  return changed;
+}
+
+const bundles = outputFiles.map(({ path, text }) => [path.slice(1, -3), path === "/inspect.js" ? withOptionalUrl(text) : text]);
+const files = [...bundles, ...localeFiles()];
 rmSync("dist", { recursive: true, force: true });
 for (const [name, text] of files) {
   mkdirSync(dirname(`dist/${name}`), { recursive: true });
