@@ -8,7 +8,7 @@ use super::program::Program;
 
 struct Difference {
     package: &'static str,
-    /// Returns whether a file of the script uses the affected feature.
+    /// Returns whether the text of the script uses the affected feature.
     is_used: fn(&str) -> bool,
     /// Texts that show that the script has the remedy.
     remedies: &'static [&'static str],
@@ -21,11 +21,7 @@ const DIFFERENCES: [Difference; 5] = [
     Difference {
         package: "moment",
         is_used: selects_locale,
-        remedies: &[
-            "moment/locale/",
-            "moment/dist/locale/",
-            "moment-with-locales",
-        ],
+        remedies: &["moment-with-locales"],
         code: codes::LOCALE_MISSING,
         message: "`moment` cannot load a locale on demand, and stays in English without an error",
         hint: "import each locale, as in `import \"moment/locale/de\"`, and then select the default with `moment.locale(…)`",
@@ -44,16 +40,16 @@ const DIFFERENCES: [Difference; 5] = [
     },
     Difference {
         package: "xlsx",
-        is_used: |text| text.contains("\"buffer\"") || text.contains("'buffer'"),
-        remedies: &["Buffer.from("],
+        is_used: |text| is_unwrapped(text, &["\"buffer\"", "'buffer'"]),
+        remedies: &[],
         code: codes::BROWSER_BUILD,
         message: "in a worker, `xlsx` writes a `Uint8Array` instead of a `Buffer`",
         hint: "wrap the result in `Buffer.from(…)`; otherwise `toString(\"base64\")` lists its bytes as numbers",
     },
     Difference {
         package: "exceljs",
-        is_used: |text| text.contains("writeBuffer"),
-        remedies: &["Buffer.from("],
+        is_used: |text| is_unwrapped(text, &["writeBuffer"]),
+        remedies: &[],
         code: codes::BROWSER_BUILD,
         message: "in a worker, `exceljs` does not write a `Buffer` of Node.js",
         hint: "wrap the result in `Buffer.from(…)`",
@@ -68,8 +64,15 @@ const DIFFERENCES: [Difference; 5] = [
     },
 ];
 
+/// Returns whether a statement has one of these texts, but does not wrap its result.
+fn is_unwrapped(text: &str, uses: &[&str]) -> bool {
+    let mut statements = text.split(';').filter(|it| it.contains("write"));
+    statements.any(|it| uses.iter().any(|name| it.contains(name)) && !it.contains("Buffer.from("))
+}
+
+/// Returns whether the script selects a locale of moment that it does not import.
 fn selects_locale(text: &str) -> bool {
-    let mut arguments = text.split(".locale(").skip(1);
+    let imports_any = text.contains("/locale/");
     // A locale can also be an argument of the parser, as in `moment(text, "L", language)`.
     let parses_with_locale = |line: &str| {
         let mut words = line
@@ -77,22 +80,27 @@ fn selects_locale(text: &str) -> bool {
             .skip_while(|word| *word != "moment");
         line.contains("moment(") && !line.contains(".locale(") && words.any(names_locale)
     };
-    text.lines().any(parses_with_locale)
-        || arguments.any(|it| {
-            ![")", "\"en\"", "'en'"]
-                .iter()
-                .any(|harmless| it.starts_with(harmless))
-        })
+    let is_missing = |argument: &str| match argument.strip_prefix(['"', '\'']) {
+        Some(rest) => {
+            let language = rest.split(['"', '\'', '-']).next().unwrap_or_default();
+            language != "en" && !text.contains(&format!("/locale/{language}"))
+        }
+        None => !argument.starts_with(')') && !imports_any,
+    };
+    !imports_any && text.lines().any(parses_with_locale)
+        || text.split(".locale(").skip(1).any(is_missing)
 }
 
 pub(super) fn check(program: &Program<'_>) -> Vec<Diagnostic> {
-    let own = || {
-        program
-            .graph
-            .sources
-            .iter()
-            .filter(|source| source.is_own())
-    };
+    let own = program
+        .graph
+        .sources
+        .iter()
+        .filter(|source| source.is_own());
+    let script = own
+        .map(|source| &*source.text)
+        .collect::<Vec<_>>()
+        .join(";\n");
     let lints = DIFFERENCES.iter().filter_map(|it| {
         let mut files = 0..program.graph.imports.len();
         let file = files.find(|file| {
@@ -100,13 +108,10 @@ pub(super) fn check(program: &Program<'_>) -> Vec<Diagnostic> {
                 .package(*file)
                 .is_some_and(|package| package.name() == it.package)
         })?;
-        let has_remedy = own().any(|source| {
-            it.remedies
-                .iter()
-                .any(|remedy| source.text.contains(remedy))
-        });
-        let is_affected = !has_remedy && own().any(|source| (it.is_used)(&source.text));
-        let import = program.origin(file).filter(|_| is_affected)?;
+        let has_remedy = it.remedies.iter().any(|remedy| script.contains(remedy));
+        let import = program
+            .origin(file)
+            .filter(|_| !has_remedy && (it.is_used)(&script))?;
         Some(Diagnostic::lint(it.code, import, it.message).with_hint(it.hint))
     });
     lints.collect()

@@ -231,6 +231,16 @@ fn popular_packages_with_known_differences() {
             "(await import('moment/locale/de'), p.locale('de'))",
             None,
         ),
+        (
+            "moment",
+            "(await import('moment/locale/de'), p.locale('fr'))",
+            Some("W0038"),
+        ),
+        (
+            "xlsx",
+            "(() => { Buffer.from('a'); return p.write(config, { type: 'buffer' }) })()",
+            Some("W0037"),
+        ),
         ("pino", "p({ redact: ['card'] })", Some("W0037")),
         (
             "pino",
