@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests the image and docker-compose.yml: starts NATS, Jaeger and three nodes, checks that unauthenticated requests are
-# rejected, sends transactions while the leader is killed, scales to five nodes, and reads a trace from Jaeger.
+# rejected, sends transactions while the leader is killed, reads a trace from Jaeger, and scales to five nodes.
 #
 #   tests/compose.sh                  compile Troupe inside the image, which takes as long as a release build
 #   tests/compose.sh --binary FILE    put an existing binary into the image
@@ -156,13 +156,13 @@ deploy_examples() {
 }
 
 # Sends a transaction to the nodes in random order until one acknowledges it. Its id is the idempotency key.
-send() { # id, JSON message, optional traceparent
+send() { # id, JSON message
   local key=$1 node deadline=$((SECONDS + 30)) code
   while [ $SECONDS -lt $deadline ]; do
     for node in $(shuf --echo "${addresses[@]}"); do
       code=$(admin_curl --silent --output "$work/response" --write-out '%{http_code}' --max-time 5 \
         --header 'Content-Type: application/json' --header "Idempotency-Key: $key" \
-        ${3:+--header "traceparent: $3"} --data-binary "$2" \
+        --data-binary "$2" \
         "http://$node/v1/workers/FraudMonitor/messages" || true)
       [[ $code == 2?? ]] && return 0
       [[ $code == 4?? && $code != 429 ]] && fail "message $key was rejected with $code: $(cat "$work/response")"
@@ -226,22 +226,19 @@ scale_to_five() {
   await 180 "five nodes share the shards" five_share_the_shards
 }
 
-# Succeeds if Jaeger has the trace, including the span of the worker's turn.
-trace_exists() { # trace id
+# Succeeds if Jaeger has the whole trace of the example, from at least two nodes.
+trace_is_complete() { # trace id
   curl --fail --silent --max-time 5 "http://127.0.0.1:$JAEGER_PORT/api/traces/$1" >"$work/trace" &&
-    jq --exit-status '.data[0] | ([.spans[].operationName] | index("turn")) != null
-      and ([.processes[].serviceName] | unique) == ["troupe"]' "$work/trace" >/dev/null
+    jq --exit-status '.data[0] | ["start Trip", "Trip", "try 2", "undo charge", "Airline.release"] - [.spans[].operationName] == []
+      and ([.spans[].references[] | select(.refType == "CHILD_OF").spanID] - [.spans[].spanID]) == []
+      and ([.processes[].tags[] | select(.key == "service.instance.id").value] | unique | length) > 1' "$work/trace" >/dev/null
 }
 
 read_a_trace() {
-  local trace
-  find_addresses
-  trace=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
-  send traced "$(jq -c '.id = "traced"' <(head -n 1 "$work/messages"))" "00-$trace-00f067aa0ba902b7-01"
-  await 60 "the trace $trace is in Jaeger" trace_exists "$trace"
-  jq -r '.data[0] | .processes as $p | .spans | sort_by(.startTime)[]
-    | "  \(.operationName) \(.duration) µs on \($p[.processID].tags[]? | select(.key == "service.instance.id").value)"' \
-    "$work/trace"
+  local url
+  url=$(COMPOSE_PROJECT_NAME=$project examples/tracing/run.sh | tail -n 1) || fail "examples/tracing/run.sh failed"
+  await 60 "the trace $url is complete" trace_is_complete "${url##*/}"
+  await 90 "the killed node is ready again" healthy 3
 }
 
 trap clean_up EXIT
@@ -252,7 +249,7 @@ start
 deploy_examples
 send_while_the_leader_dies
 await 90 "every acknowledged transaction was processed once" all_processed
+read_a_trace
 scale_to_five
 await 90 "every acknowledged transaction is still counted once" all_processed
-read_a_trace
 log "passed"

@@ -16,6 +16,7 @@ use bytes::Bytes;
 use transport::{Address, MessageId};
 use vm::activity::Activity;
 use vm::reactive::Part;
+use vm::spans::{EndedSpan, Ending, Origin, SpanError, TurnSpans};
 use vm::{CallId, Intent};
 
 use crate::limits::FAILURE_TEXT_BYTES_MAX;
@@ -129,6 +130,8 @@ pub struct MigratedRun {
     pub run: Box<dyn Run>,
     /// The effects, such as timers, that the run needs in order to keep waiting in the new program.
     pub effects: Vec<Effect>,
+    /// The spans that the migration has ended.
+    pub spans: Vec<EndedSpan>,
     /// Whether the migration converted a `withState` value to another version.
     pub is_converted: bool,
     /// Instructions executed.
@@ -233,6 +236,21 @@ pub trait Run: Send {
     /// Returns the explicit keys that the instance has undone, which its next run must not use again.
     fn renewals(&self) -> &[vm::Renewal] {
         &[]
+    }
+
+    /// Returns whether the run has open spans.
+    fn has_spans(&self) -> bool {
+        false
+    }
+
+    /// Ends all open spans. The outermost ones get `error`.
+    fn end_spans(
+        &mut self,
+        _now_ms: u64,
+        _ending: Ending,
+        _error: Option<&SpanError>,
+    ) -> Vec<EndedSpan> {
+        Vec::new()
     }
 
     /// Encodes the run.
@@ -422,6 +440,8 @@ pub struct Context<'a> {
     pub input: Option<[u8; 16]>,
     /// The shard's semantics version (`vm::semantics`).
     pub semantics: u32,
+    /// Where the input comes from; `None` if the turn records no spans.
+    pub origin: Option<Origin>,
 }
 
 /// The result of a turn.
@@ -464,6 +484,8 @@ pub struct Remarks {
     pub contexts: Vec<(u32, vm::CallContext)>,
     /// The handlers that ended with an error, each with its message if no caller receives the error.
     pub failed_handlers: Vec<(HandlerError, Option<vm::FailedMessage>)>,
+    /// The spans of the program, which history does not store.
+    pub spans: TurnSpans,
 }
 
 impl Remarks {

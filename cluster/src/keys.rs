@@ -91,6 +91,8 @@ pub(crate) const POOL: [u8; 2] = [ISOLATION, 5];
 
 /// The semantics version that was active before steps began to record theirs.
 pub(crate) const UNRECORDED_SEMANTICS: [u8; 2] = [SEMANTICS, 0];
+/// Exists while turns record the spans of their programs.
+pub(crate) const TRACING: [u8; 2] = [SEMANTICS, 1];
 
 /// The end of a group's range, stored with its first shard once the group has split.
 pub(crate) const GROUP_END: [u8; 1] = [b'0'];
@@ -105,6 +107,7 @@ pub(crate) const SYSTEM_DEPLOYER: u8 = b'2';
 pub(crate) const SYSTEM_ORIGIN: u8 = b'O';
 pub(crate) const SYSTEM_ZONE: u8 = b'4';
 pub(crate) const SYSTEM_LAYOUT: u8 = b'0';
+pub(crate) const SYSTEM_FOUNDING: u8 = b'$';
 pub(crate) const SYSTEM_PAUSE: u8 = b'%';
 
 /// Encodes a record with a version byte.

@@ -5,6 +5,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use transport::{Address, MessageId, Stamp};
+use vm::spans::SpanContext;
 use vm::{CallId, Cause, Intent, Renewal};
 
 /// The hash that identifies a program.
@@ -35,16 +36,21 @@ pub struct Body {
     lineage: Option<Box<Lineage>>,
 }
 
-/// The facts from which the receiver of a body derives its idempotency keys.
+/// The facts from which the receiver of a body derives its idempotency keys and its spans.
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Lineage {
     cause: Option<Cause>,
     /// In the `config` of a run, the renewals of the previous run.
     renewals: Vec<Renewal>,
+    /// The span that sent the body. It is stored behind its own mark, so that other bodies keep their bytes.
+    #[serde(skip)]
+    span: Option<SpanContext>,
 }
 
 /// Precedes the lineage in a stored body. No encoded value starts with it.
 const LINEAGE_MARK: [u8; 2] = [0xff, 0];
+/// Precedes the sender's span in a stored body. The rest of the lineage follows it.
+const SPAN_MARK: [u8; 2] = [0xff, 1];
 
 impl Body {
     /// Wraps bytes without validating them.
@@ -80,13 +86,30 @@ impl Body {
     /// Sets the cause from which the receiver derives its idempotency keys.
     #[must_use]
     pub fn with_cause(mut self, cause: Option<Cause>) -> Body {
-        self.lineage = cause.map(|_| {
+        let span = self.span();
+        self.lineage = (cause.is_some() || span.is_some()).then(|| {
             Box::new(Lineage {
                 cause,
-                ..Lineage::default()
+                span,
+                renewals: Vec::new(),
             })
         });
         self
+    }
+
+    /// Sets the span that the receiver continues.
+    #[must_use]
+    pub fn with_span(mut self, span: Option<SpanContext>) -> Body {
+        if span.is_some() || self.lineage.is_some() {
+            self.lineage.get_or_insert_default().span = span;
+        }
+        self
+    }
+
+    /// Returns the span that sent the body, if it was traced.
+    #[must_use]
+    pub fn span(&self) -> Option<SpanContext> {
+        self.lineage.as_ref()?.span
     }
 
     /// Returns the cause, if the sender has set one.
@@ -127,8 +150,8 @@ impl Body {
 
     /// Returns the body as a service gets it.
     pub(crate) fn to_plain(&self) -> Body {
-        self.tagged()
-            .map_or_else(|| self.clone(), |data| Body::from_data(data.to_plain()))
+        let plain = |data: vm::Data| Body::from_data(data.to_plain()).with_span(self.span());
+        self.tagged().map_or_else(|| self.clone(), plain)
     }
 
     /// Decodes the value. An empty body is `undefined`.
@@ -168,6 +191,20 @@ pub fn error_fields(reply: &vm::Data) -> Option<vm::Data> {
 impl From<Bytes> for Body {
     fn from(bytes: Bytes) -> Body {
         match bytes
+            .strip_prefix(&SPAN_MARK)
+            .map(postcard::take_from_bytes)
+        {
+            Some(Ok((span, rest))) => {
+                Body::with_stored_lineage(bytes.slice_ref(rest)).with_span(Some(span))
+            }
+            _ => Body::with_stored_lineage(bytes),
+        }
+    }
+}
+
+impl Body {
+    fn with_stored_lineage(bytes: Bytes) -> Body {
+        match bytes
             .strip_prefix(&LINEAGE_MARK)
             .map(postcard::take_from_bytes)
         {
@@ -185,9 +222,15 @@ impl Serialize for Body {
         let Some(lineage) = &self.lineage else {
             return serializer.serialize_bytes(&self.bytes);
         };
-        let bytes = Vec::with_capacity(32 + self.bytes.len());
-        let mut bytes = postcard::to_extend(&(LINEAGE_MARK, lineage), bytes)
-            .map_err(serde::ser::Error::custom)?;
+        let mut bytes = Vec::with_capacity(64 + self.bytes.len());
+        if let Some(span) = lineage.span {
+            bytes = postcard::to_extend(&(SPAN_MARK, span), bytes)
+                .map_err(serde::ser::Error::custom)?;
+        }
+        if lineage.cause.is_some() || !lineage.renewals.is_empty() {
+            bytes = postcard::to_extend(&(LINEAGE_MARK, lineage), bytes)
+                .map_err(serde::ser::Error::custom)?;
+        }
         bytes.extend_from_slice(&self.bytes);
         serializer.serialize_bytes(&bytes)
     }

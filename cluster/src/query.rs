@@ -63,7 +63,7 @@ pub use services::{
     OpenRequest, RequestPage, ServiceBacklog, first_ready_requests, open_requests,
     requests_waiting, service_backlog,
 };
-pub use settings::{limits, semantics};
+pub use settings::{is_tracing, limits, semantics};
 pub use sources::sources;
 pub use step_times::{PointInTime, executed_at, last_step_at};
 

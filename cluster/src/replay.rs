@@ -333,6 +333,7 @@ fn replay_turn(
         limits,
         input: vm::semantics::has_step_keys(semantics).then_some(record.stamp.id.0),
         semantics,
+        origin: None,
     };
     let versions = &record.details.semantics;
     let [oldest, newest] =

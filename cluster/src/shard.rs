@@ -172,6 +172,8 @@ pub(crate) struct Records {
     pub(crate) oldest_message_ms: u64,
     pub(crate) expiry: requests::NextExpiry,
     pub(crate) observed: bool,
+    /// Whether turns record the spans of their programs.
+    pub(crate) is_tracing: bool,
     pub(crate) monitor: Option<Arc<dyn TurnMonitor>>,
     /// Events not yet taken, if event collection is enabled.
     pub(crate) events: Option<Vec<Event>>,
@@ -294,6 +296,7 @@ impl Records {
             oldest_message_ms: 0,
             expiry: requests::NextExpiry::default(),
             observed: false,
+            is_tracing: query::is_tracing(&*store)?,
             monitor: None,
             events: None,
             now_ms: meta.time_ms,
@@ -524,6 +527,9 @@ impl Shard {
         }
         if let Some(share) = records.share {
             hasher.update(&keys::encode_record(&(share, records.pool)));
+        }
+        if records.is_tracing {
+            hasher.update(&keys::TRACING);
         }
         outbox.lanes.hash(&mut hasher);
         outbox.controls.hash(&mut hasher);

@@ -82,9 +82,7 @@ def trace(stage: Stage, single: Single) -> None:
     stage.service(OTEL_EXPORTER_OTLP_ENDPOINT=single.jaeger.url, OTEL_SERVICE_NAME="work")
     client = stage.client("traced", OTEL_EXPORTER_OTLP_ENDPOINT=single.jaeger.url, OTEL_SERVICE_NAME="shop")
     trace_id = stage.finish(client)["trace"]
-    node_spans = r"( > troupe:[^>]+)*"
-    handler = rf"shop:checkout > troupe:door{node_spans} > troupe:turn{node_spans} > troupe:effect{node_spans}"
-    handler += r" > work:Work\.step"
+    handler = r"shop:checkout > troupe:\w+ (\w+)( > \1:[^>]+)+ > \1:Work\.step > work:Work\.step"
 
     def is_complete() -> bool:
         paths = list(trace_paths(single.jaeger.spans(trace_id)).elements())

@@ -169,9 +169,20 @@ const NON_ZERO_TRACE: [u8; 16] = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1
 /// Returns the span id for one hop of a message: XXH3 over the message id and the hop's number.
 #[must_use]
 pub fn span_id(id: MessageId, hop: HopKind) -> [u8; 8] {
+    numbered_span_id(id, hop as u8)
+}
+
+/// Returns the id of the span that stands for a client's request among the spans of a program.
+#[must_use]
+pub fn request_span_id(id: MessageId) -> [u8; 8] {
+    // No hop has this number.
+    numbered_span_id(id, 0)
+}
+
+fn numbered_span_id(id: MessageId, number: u8) -> [u8; 8] {
     let mut layout = [0u8; 17];
     layout[..16].copy_from_slice(&id.0);
-    layout[16] = hop as u8;
+    layout[16] = number;
     xxh3_64(&layout).max(1).to_be_bytes()
 }
 

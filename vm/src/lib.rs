@@ -18,6 +18,7 @@ pub mod program;
 mod protocol;
 pub mod reactive;
 pub mod snapshot;
+pub mod spans;
 mod tasks;
 mod trees;
 pub mod turn;
@@ -49,7 +50,7 @@ pub use protocol::{CallContext, Cause, FailedMessage, HandlerFailure, KeyOrigin,
 pub use snapshot::SnapshotError;
 pub use turn::{
     Command, Effect, Input, Labels, Note, Notes, Outcome, TracedTurn, Turn, TurnContext, Used,
-    turn, turn_stepped, turn_traced,
+    turn, turn_stepped, turn_traced, turn_with_spans,
 };
 pub use worker::{
     CallId, Counts, HeapSize, Identity, Intent, KeptState, RequestOptions, StepKey, Target,

@@ -55,6 +55,10 @@ pub struct Sandbox<O> {
     /// Turns since the last input or clock change.
     pub(crate) turns: u64,
     pub(crate) log: Log,
+    /// The instructions of all turns.
+    pub(crate) instructions: u64,
+    /// The spans that have ended, if tracing is on.
+    pub(crate) spans: Vec<cluster::action::SpanBatch>,
     /// Whether the invariants are checked after every entry.
     pub(crate) validate_state: bool,
 }
@@ -100,6 +104,8 @@ impl<O: ExternalServices> Sandbox<O> {
             has_queued_work: false,
             turns: 0,
             log: Log::default(),
+            instructions: 0,
+            spans: Vec::new(),
             validate_state: false,
         };
         sandbox.apply_entry(vec![

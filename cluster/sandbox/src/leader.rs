@@ -75,9 +75,13 @@ impl<O: ExternalServices> Sandbox<O> {
                     .retain(|dispatch| dispatch.stamp.id != request);
                 self.services.abandon(request);
             }
-            Action::Turn(_) => self.turns += 1,
+            Action::Turn(turn) => {
+                self.turns += 1;
+                self.instructions += turn.instructions;
+            }
+            Action::Spans(batch) => self.spans.push(batch),
             Action::RunEnded(ended) => self.log.end(ended),
-            // The sandbox ignores these actions: it has no other shard and nothing that consumes outputs or trace
+            // The sandbox ignores these actions: it has no other shard and nothing that consumes outputs or runtime
             // spans. Service requests arrive as `Dispatch`, which is handled above.
             Action::Send(_)
             | Action::Handshake(_)

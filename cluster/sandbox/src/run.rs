@@ -89,6 +89,19 @@ pub enum RunError {
     Sandbox(#[from] SandboxError),
 }
 
+/// What a run has done.
+#[derive(Debug)]
+pub struct Observed {
+    /// The events of all workers.
+    pub events: Vec<Event>,
+    /// The state of the main instance at the end.
+    pub end: InstanceSummary,
+    /// The instructions of all turns.
+    pub instructions: u64,
+    /// The spans that have ended, if the run was traced.
+    pub spans: Vec<cluster::action::SpanBatch>,
+}
+
 /// A run that has not started.
 pub struct Run<'p> {
     program: &'p Program,
@@ -124,7 +137,16 @@ impl<'p> Run<'p> {
         self,
         messages: &[TimedMessage],
     ) -> Result<(Vec<Event>, InstanceSummary), RunError> {
-        let mut sandbox = self.start()?;
+        let observed = self.observe(messages, false)?;
+        Ok((observed.events, observed.end))
+    }
+
+    /// Like [`Run::execute`], with more detail and optionally with tracing.
+    ///
+    /// # Errors
+    /// As for [`Run::execute`].
+    pub fn observe(self, messages: &[TimedMessage], is_traced: bool) -> Result<Observed, RunError> {
+        let mut sandbox = self.start(is_traced)?;
         // The user reads the output, and so counts as a client that waits for the replies of a class.
         let worker = self.program.worker(self.root.name());
         let intent = match worker.and_then(|worker| worker.class()) {
@@ -150,11 +172,16 @@ impl<'p> Run<'p> {
         let until_ms = last_ms.saturating_add(AFTER_LAST_MS);
         sandbox.advance(self.options.until_ms.unwrap_or(until_ms))?;
         let end = sandbox.summary_of(self.program, &self.root)?;
-        Ok((sandbox.take_events(), end.unwrap_or_default()))
+        Ok(Observed {
+            events: sandbox.take_events(),
+            end: end.unwrap_or_default(),
+            instructions: sandbox.instructions,
+            spans: sandbox.spans,
+        })
     }
 
     /// Deploys the other workers, then starts the main instance.
-    fn start(&self) -> Result<Sandbox<NoServices>, RunError> {
+    fn start(&self, is_traced: bool) -> Result<Sandbox<NoServices>, RunError> {
         let settings = Settings {
             now_ms: self.options.now_ms,
             seed: self.options.seed,
@@ -162,6 +189,9 @@ impl<'p> Run<'p> {
             ..Settings::default()
         };
         let mut sandbox = Sandbox::empty(settings, NoServices)?;
+        if is_traced {
+            sandbox.apply_entry(vec![cluster::Command::SetTracing(true)])?;
+        }
         if self.options.reload {
             sandbox.disable_cache();
         }

@@ -11,6 +11,7 @@ use vm::data::Address as ScriptAddress;
 use vm::limits::Limits;
 use vm::options::{RestartFrom, RestartPolicy, Reuse};
 use vm::reactive::Part;
+use vm::spans::{EndedSpan, Ending, Origin, SpanError, TurnSpans};
 
 use super::{
     Context, Effect, End, Engine, Input, Migration, Program, Remarks, Run, Target, Thrown,
@@ -45,6 +46,28 @@ impl ScriptRun {
             exited_state: None,
             label_instructions: 0,
         }
+    }
+
+    fn run_turn(
+        &mut self,
+        input: vm::Input,
+        context: &vm::TurnContext<'_>,
+        origin: Option<Origin>,
+    ) -> (vm::Turn, TurnSpans) {
+        let (program, worker) = (&*self.program, &mut self.worker);
+        if let Some(origin) = origin {
+            return vm::turn_with_spans(program, worker, input, context, origin);
+        }
+        // Tracing has been turned off, or this is a replay. Nothing would end these spans.
+        let traced = worker.has_spans().then(|| worker.clone());
+        worker.end_spans(context.now_ms, Ending::Abandoned, None);
+        let turn = vm::turn(program, worker, input, context);
+        if let (Some(traced), vm::Outcome::Trapped { .. } | vm::Outcome::Deferred) =
+            (traced, &turn.outcome)
+        {
+            *worker = traced;
+        }
+        (turn, TurnSpans::default())
     }
 }
 
@@ -198,7 +221,7 @@ impl Run for ScriptRun {
         if let Input::Start { config, .. } | Input::Restart { config, .. } = input {
             self.worker.inherit_renewals(config.renewals());
         }
-        let cause = cause_of(input);
+        let (cause, origin) = (cause_of(input), context.origin);
         let input = match script_input(input) {
             Ok(input) => input,
             Err(failure) => return TurnResult::trapped(failure),
@@ -212,7 +235,7 @@ impl Run for ScriptRun {
             semantics: context.semantics,
         };
         let call_error = call_error(&input);
-        let turn = vm::turn(&self.program, &mut self.worker, input, &context);
+        let (turn, spans) = self.run_turn(input, &context, origin);
         self.exited_state = turn.last_state;
         let mut ran = TurnResult {
             end: end(turn.outcome),
@@ -225,6 +248,7 @@ impl Run for ScriptRun {
             remarks: Remarks {
                 needs_version_4: turn.needs_saga_tracking,
                 call_error,
+                spans,
                 ..Remarks::default()
             },
         };
@@ -234,11 +258,10 @@ impl Run for ScriptRun {
             super::exit::store_value(thrown);
         }
         for (at, cause) in turn.causes {
-            if let Some(Effect::Send { body, .. } | Effect::Spawn { config: body, .. }) =
-                ran.effects.get_mut(at as usize)
-            {
-                *body = std::mem::take(body).with_cause(Some(cause));
-            }
+            update_body(&mut ran.effects, at, |body| body.with_cause(Some(cause)));
+        }
+        for (at, span) in turn.senders {
+            update_body(&mut ran.effects, at, |body| body.with_span(Some(span)));
         }
         for note in turn.notes {
             add_note(&mut ran, note);
@@ -298,6 +321,19 @@ impl Run for ScriptRun {
 
     fn renewals(&self) -> &[vm::Renewal] {
         self.worker.renewals()
+    }
+
+    fn has_spans(&self) -> bool {
+        self.worker.has_spans()
+    }
+
+    fn end_spans(
+        &mut self,
+        now_ms: u64,
+        ending: Ending,
+        error: Option<&SpanError>,
+    ) -> Vec<EndedSpan> {
+        self.worker.end_spans(now_ms, ending, error)
     }
 
     fn snapshot(&self) -> Bytes {
@@ -371,6 +407,14 @@ impl Run for ScriptRun {
 
     fn as_any(&self) -> &dyn std::any::Any {
         self
+    }
+}
+
+fn update_body(effects: &mut [Effect], at: u32, update: impl FnOnce(Body) -> Body) {
+    if let Some(Effect::Send { body, .. } | Effect::Spawn { config: body, .. }) =
+        effects.get_mut(at as usize)
+    {
+        *body = update(std::mem::take(body));
     }
 }
 

@@ -52,6 +52,8 @@ pub enum Action {
     Turn(TurnEvent),
     /// Export the span of a message that caused no turn.
     Settled(SettledEvent),
+    /// Export spans of a program. Followers keep these too, until `SpansExported`.
+    Spans(SpanBatch),
     /// Export the root span of a story (a tree of messages) that no client request started.
     StoryStarted(Stamp),
     /// Notify the clients that wait for the end of a run.
@@ -144,6 +146,10 @@ pub struct TurnEvent {
     pub instructions: u64,
     /// The number of promises that the turn rejected and left without a listener.
     pub unhandled_rejections: u32,
+    /// Lines of `console.log`.
+    pub console: Vec<String>,
+    /// The run or handler to which the turn belongs, if it is traced.
+    pub span: Option<vm::spans::SpanContext>,
     /// The calls that the turn made or abandoned, and the handlers that failed.
     pub facts: Vec<Fact>,
     /// The side effects that the turn left unresolved.
@@ -155,6 +161,22 @@ pub struct TurnEvent {
     /// Shard time in milliseconds.
     pub time_ms: u64,
 }
+
+/// Spans that a run has ended.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SpanBatch {
+    /// The instance.
+    pub instance: Address,
+    /// Its worker, which for a child need not be in its address.
+    pub worker: String,
+    /// The run.
+    pub run: RunId,
+    /// The spans.
+    pub spans: Vec<vm::spans::EndedSpan>,
+}
+
+// The numbers in a script's own attributes may be NaN, which only tests would notice.
+impl Eq for SpanBatch {}
 
 /// A message that was handled without a turn: a service or an output received it, it ended a run, or it became a dead
 /// letter. It gets a span of its own, as a turn does.

@@ -127,6 +127,11 @@ pub enum Command {
     /// As an entry's first command, let this many shards work at the same time (see [`crate::shard::group::parallel`]).
     /// Requires semantics version 5.
     Parallel(u32),
+    /// Start or stop recording the spans of programs. Requires semantics version 6.
+    SetTracing(bool),
+    /// Tell the replicas that the leader has exported the spans of the group's entries up to this one. It changes no
+    /// state. Requires semantics version 6.
+    SpansExported(u64),
 }
 
 /// A request to resume a run.

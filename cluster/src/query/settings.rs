@@ -1,4 +1,4 @@
-//! Reads the semantics version and the limits of a shard.
+//! Reads the semantics version and the settings of a shard.
 
 use crate::keys::{self, QueryError, decode};
 use crate::limits::ShardLimits;
@@ -10,6 +10,11 @@ pub fn semantics(reader: &dyn StateRead) -> Result<u32, QueryError> {
         Some(bytes) => decode(&[keys::SEMANTICS], &bytes),
         None => Ok(vm::semantics::OLDEST),
     }
+}
+
+/// Returns whether turns record the spans of their programs.
+pub fn is_tracing(reader: &dyn StateRead) -> Result<bool, QueryError> {
+    Ok(reader.get(&keys::TRACING)?.is_some())
 }
 
 /// Returns the active limits; the defaults if none were set.

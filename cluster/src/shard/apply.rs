@@ -149,6 +149,8 @@ impl Shard {
             Command::Slice(slice) => commands::slice::apply(&mut self.workers, slice),
             Command::Control(control) => commands::control::apply(&mut self.workers, control),
             Command::Quota(change) => commands::quota::apply(&mut self.workers, change),
+            Command::SetTracing(is_on) => Ok(self.workers.outbox.records.set_tracing(*is_on)),
+            Command::SpansExported(_) => Ok(Outcome::Done),
             Command::Select(_) | Command::Split(_) | Command::Parallel(_) => Ok(for_group()),
             Command::InstallShared(_) | Command::RemovePrograms(_) => Ok(for_group()),
         }

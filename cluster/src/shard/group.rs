@@ -282,8 +282,13 @@ impl ShardGroup {
         };
         let end = self.shards().end;
         for mut member in self.members.split_off(at) {
-            // The new group's leader derives the actions from the state.
-            member.write()?;
+            // The new group's leader derives the actions from the state, which has no ended spans.
+            if let Some(mut applied) = member.write()? {
+                applied.actions.retain(|it| matches!(it, Action::Spans(_)));
+                self.applied
+                    .shards
+                    .extend((!applied.actions.is_empty()).then_some(applied));
+            }
         }
         self.share_programs_with(split.at)?;
         for (first, end) in [(self.first, split.at.0), (split.at, end)] {

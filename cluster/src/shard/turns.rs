@@ -19,5 +19,6 @@ pub(super) mod monitor;
 pub(super) mod pauses;
 pub(super) mod scheduled_runs;
 pub(super) mod schedules;
+mod spans;
 pub(super) mod suspension;
 pub(super) mod turn;

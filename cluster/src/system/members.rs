@@ -45,6 +45,11 @@ pub(super) fn initialise(
     state.shard_count = first.shard_count;
     state.settings = first.settings.clone();
     state.semantics = first.semantics;
+    if vm::semantics::records_spans(first.semantics) {
+        state.founding_semantics = Some(first.semantics);
+        let record = crate::keys::encode_record(&first.semantics);
+        store.put(&[crate::keys::SYSTEM_FOUNDING], record);
+    }
     for member in first.members.iter().take(NODES_MAX) {
         put_member(state, store, member.clone());
     }

@@ -196,6 +196,8 @@ pub struct SystemState {
     pub settings: SystemSettings,
     /// The active semantics version; 0 before the cluster is created.
     pub semantics: u32,
+    /// The semantics version with which the cluster was created, which is recorded since version 6.
+    pub founding_semantics: Option<u32>,
     /// The number of applied changes.
     pub version: u64,
     /// Time of the last entry, in milliseconds.
@@ -348,6 +350,9 @@ impl SystemState {
         if let Some(groups) = self.founding_groups {
             hasher.update(&keys::encode_record(&groups));
         }
+        if let Some(semantics) = self.founding_semantics {
+            hasher.update(&keys::encode_record(&(keys::SYSTEM_FOUNDING, semantics)));
+        }
         if !self.origins.is_empty() {
             hasher.update(&keys::encode_record(&self.origins));
         }
@@ -398,6 +403,10 @@ pub(super) fn load(store: &dyn StateRead) -> Result<SystemState, SystemError> {
         founding_groups: store
             .get(&[keys::SYSTEM_LAYOUT])?
             .map(|bytes| decode(&[keys::SYSTEM_LAYOUT], &bytes))
+            .transpose()?,
+        founding_semantics: store
+            .get(&[keys::SYSTEM_FOUNDING])?
+            .map(|bytes| decode(&[keys::SYSTEM_FOUNDING], &bytes))
             .transpose()?,
         groups: load_family(store, keys::SYSTEM_SHARD)?,
         programs: load_family(store, keys::SYSTEM_PROGRAM)?,

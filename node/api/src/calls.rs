@@ -68,7 +68,7 @@ pub struct StepCallView {
     /// For a reply: `succeeded` or `failed`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<String>,
-    /// The error, if the call failed.
+    /// The error, if the call failed, or if it received an HTTP status of 400 or more.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<CallErrorView>,
 }
@@ -130,7 +130,7 @@ pub struct CallRecordView {
     pub attempts: u32,
     /// `open`, `succeeded`, `failed`, `unknown` (the run stopped waiting) or `sent` (the run expects no reply).
     pub outcome: String,
-    /// The error, if the call failed.
+    /// The error, if the call failed, or if it received an HTTP status of 400 or more.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<CallErrorView>,
 }

@@ -119,6 +119,12 @@ pub struct StoryMessage {
     pub to: String,
     /// The message's `type`, or the kind of input.
     pub kind: String,
+    /// The name of the run, handler or call in a trace, such as `Account.deposit`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// The name of the step or undo that made the call, such as `undo charge`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub within: Option<String>,
     /// The recipient's step that processed the message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step: Option<u64>,

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 use cluster_raft::latencies::Latencies;
+use cluster_raft::leadership::{ConsoleSink, ProgramSpanSink};
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::node::startup::Startup;
 use cluster_raft::ports::disk::FileDisk;
@@ -23,7 +24,7 @@ use futures::future::BoxFuture;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use transport::{Bus, ClusterName, NoSpans, NodeId, SpanSink};
+use transport::{Bus, ClusterName, NoSpans, NodeId};
 use transport_memory::MemoryNetwork;
 
 use crate::access::{Access, AllowList};
@@ -38,7 +39,7 @@ use crate::jobs::run_jobs;
 use crate::outgoing::{EgressPolicy, OutgoingClient};
 use crate::restore;
 use crate::subscriptions::serve_subscriptions;
-use crate::telemetry::OtlpSink;
+use crate::telemetry::{self, ConsoleExport, OtlpSink};
 use crate::test_clock::StoredClock;
 
 /// The time limit for transferring leadership at shutdown.
@@ -62,6 +63,7 @@ pub struct Node {
     /// member record and backups.
     tasks: [JoinHandle<()>; 7],
     sink: Option<Arc<OtlpSink>>,
+    console: Option<Arc<ConsoleExport>>,
     leaving: watch::Sender<bool>,
     // Held for the node's lifetime, because two nodes in one data directory would corrupt the log.
     _lock: File,
@@ -82,13 +84,11 @@ impl Node {
         let listener = TcpListener::bind(&config.http).await;
         let listener = listener.map_err(|error| bind_error(&config.http, error))?;
         let http = listener.local_addr()?;
-        let sink = OtlpSink::start(config.otlp.as_deref())?.map(Arc::new);
-        let spans: Arc<dyn SpanSink> = match &sink {
-            Some(sink) => Arc::clone(sink) as Arc<dyn SpanSink>,
-            None => Arc::new(NoSpans),
-        };
+        let sink = OtlpSink::start(config.otlp.as_deref(), config.spans)?.map(Arc::new);
+        let console =
+            ConsoleExport::start(config.console_logs, config.otlp.as_deref())?.map(Arc::new);
         let (leaving, left) = watch::channel(false);
-        let context = http_context(config, http, left, sink.as_deref())?;
+        let context = http_context(config, http, left, sink.as_deref(), console.as_deref())?;
         let (served, startup) = (Arc::clone(&context.components), context.startup.clone());
         let allowed = AllowList::new(&config.http_allow)?;
         let egress = Arc::new(EgressPolicy::new(allowed, context.access.clone()));
@@ -101,23 +101,23 @@ impl Node {
         let bus = Arc::clone(&buses.traffic);
         let outgoing = (client(config, http, &egress), Arc::clone(&egress));
         let mut settings = groups_config(config, http)?;
-        let ports = ports(
-            config,
-            buses,
-            outgoing,
-            Arc::clone(&spans),
-            &settings.latencies,
-        )?;
+        let ports = ports(config, buses, outgoing, sink.clone(), &settings.latencies)?;
         (settings.startup, settings.test_clock) = (startup, test_clock);
+        settings.console = console.clone().map(|it| it as Arc<dyn ConsoleSink>);
+        settings.program_spans = sink.clone().map(|it| it as Arc<dyn ProgramSpanSink>);
         let groups = Groups::start(settings, ports).await?;
-        if let Some(sink) = &sink {
-            sink.identify(NodeId(groups.local()), &config.name);
-        }
+        identify(&groups, &config.name, sink.as_deref(), console.as_deref());
         groups.set_problem_source(problems);
         check_bus(&*bus)?;
         let of_turns = config.turn_limits()?.unwrap_or_default();
         let limits = gateway_limits(config);
-        let gateway = Arc::new(Gateway::new(groups.clone(), bus, spans, limits, of_turns));
+        let gateway = Arc::new(Gateway::new(
+            groups.clone(),
+            bus,
+            sink.clone(),
+            limits,
+            of_turns,
+        ));
         serve_queries(&gateway);
         let bus_gateway = serve_bus(&gateway).await?;
         let subscriptions = serve_subscriptions(&gateway, &egress, statuses);
@@ -141,6 +141,7 @@ impl Node {
             groups,
             server,
             sink,
+            console,
             leaving,
             _lock: lock,
         })
@@ -162,6 +163,9 @@ impl Node {
         if let Some(sink) = &self.sink {
             sink.flush().await;
         }
+        if let Some(console) = &self.console {
+            console.flush().await;
+        }
     }
 
     /// Waits for a fatal error and returns its description.
@@ -174,6 +178,18 @@ impl Node {
         self.groups.abort();
         self.tasks.iter().for_each(JoinHandle::abort);
         self.server.abort().await;
+    }
+}
+
+/// Tells the exporters what is known only once the node has joined its cluster.
+fn identify(groups: &Groups, name: &str, sink: Option<&OtlpSink>, console: Option<&ConsoleExport>) {
+    let resource = || telemetry::resource(NodeId(groups.local()), name);
+    if let Some(sink) = sink {
+        sink.select_for(&groups.system_state());
+        sink.identify(resource());
+    }
+    if let Some(console) = console {
+        console.identify(resource());
     }
 }
 
@@ -215,6 +231,7 @@ fn http_context(
     http: SocketAddr,
     leaving: watch::Receiver<bool>,
     sink: Option<&OtlpSink>,
+    console: Option<&ConsoleExport>,
 ) -> anyhow::Result<Context> {
     Ok(Arc::new(SharedState {
         cluster: config.cluster.clone(),
@@ -223,6 +240,7 @@ fn http_context(
         subscriptions: Arc::default(),
         leaving,
         spans: sink.map(OtlpSink::counts),
+        console_logs: console.and_then(ConsoleExport::counts),
         request_latencies: RequestLatencies::default(),
         console: config.console,
         trace_url: config.trace_url.clone(),
@@ -252,7 +270,7 @@ fn ports(
     config: &Config,
     buses: Buses,
     (client, egress): (OutgoingClient, Arc<EgressPolicy>),
-    spans: Arc<dyn SpanSink>,
+    sink: Option<Arc<OtlpSink>>,
     latencies: &Latencies,
 ) -> anyhow::Result<Ports> {
     let folder = |name: &str| subdirectory(&config.data, name);
@@ -280,7 +298,10 @@ fn ports(
         apply: ThreadPool::start(cores())?,
         http: Arc::new(client),
         bus_permissions: egress,
-        spans,
+        spans: match sink {
+            Some(sink) => sink,
+            None => Arc::new(NoSpans),
+        },
     })
 }
 

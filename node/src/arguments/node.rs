@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
-use server::telemetry::LogFormat;
+use server::telemetry::{ConsoleLogs, LogFormat, SpanSelection};
 
 /// `troupe dev`
 #[derive(Debug, Args)]
@@ -77,9 +77,15 @@ pub struct DevArguments {
     /// Send traces to this OTLP endpoint, such as http://127.0.0.1:4317
     #[arg(long, env = "TROUPE_OTLP", value_name = "URL")]
     pub otlp: Option<String>,
+    /// Which spans to export [default: program, or runtime in a cluster that an earlier release created]
+    #[arg(long, env = "TROUPE_SPANS", value_enum, value_name = "KIND")]
+    pub spans: Option<SpanSelection>,
     /// URL of a trace in the trace viewer, for links in the console, such as http://localhost:16686/trace/{trace}
     #[arg(long, env = "TROUPE_TRACE_URL", value_name = "URL")]
     pub trace_url: Option<String>,
+    /// Where to send what workers write with console.log [default: none]
+    #[arg(long, env = "TROUPE_CONSOLE_LOGS", value_enum, value_name = "TO")]
+    pub console_logs: Option<ConsoleLogs>,
 }
 
 /// `troupe node`. Flags override environment variables, which override the configuration file.
@@ -168,6 +174,9 @@ pub struct NodeArguments {
     /// Send traces to this OTLP endpoint
     #[arg(long, env = "TROUPE_OTLP", value_name = "URL")]
     pub otlp: Option<String>,
+    /// Which spans to export [default: program, or runtime in a cluster that an earlier release created]
+    #[arg(long, env = "TROUPE_SPANS", value_enum, value_name = "KIND")]
+    pub spans: Option<SpanSelection>,
     /// URL of a trace in the trace viewer, for links in the console, such as http://localhost:16686/trace/{trace}
     #[arg(long, env = "TROUPE_TRACE_URL", value_name = "URL")]
     pub trace_url: Option<String>,
@@ -202,6 +211,9 @@ pub struct NodeArguments {
     /// Log format
     #[arg(long, env = "TROUPE_LOG_FORMAT", value_enum, value_name = "FORMAT")]
     pub log_format: Option<LogFormat>,
+    /// Where to send what workers write with console.log [default: none]
+    #[arg(long, env = "TROUPE_CONSOLE_LOGS", value_enum, value_name = "TO")]
+    pub console_logs: Option<ConsoleLogs>,
     /// Recover the system group (the Raft group that stores cluster metadata) from this node alone, after most nodes
     /// are permanently lost. Pass it for one start only; see `troupe cluster recover --help`
     #[arg(long)]

@@ -20,10 +20,15 @@ mod services;
 /// Runs a command. The exit code is 0 on success, 1 on failure and 2 for invalid usage.
 #[must_use]
 pub fn run(arguments: &Arguments) -> ExitCode {
-    match dispatch(&arguments.command) {
+    let result = dispatch(&arguments.command);
+    let is_read = server::telemetry::flush_logs();
+    match result {
         Ok(code) => code,
         Err(error) => {
-            output::error(&error);
+            // A write to a stalled reader would keep a failed node from exiting, and so from being restarted.
+            if is_read {
+                output::error(&error);
+            }
             ExitCode::FAILURE
         }
     }

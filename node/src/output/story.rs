@@ -70,9 +70,14 @@ fn line(message: &StoryMessage, indent: &str, start_ms: u64, selected: &str) -> 
         format!(" [{}]", message.outcome)
     };
     let mark = if message.id == selected { "  <" } else { "" };
+    let span = match (&message.within, &message.name) {
+        (Some(step), Some(name)) => format!("  ({step}: {name})"),
+        (None, Some(name)) => format!("  ({name})"),
+        (_, None) => String::new(),
+    };
     let after_ms = message.at_ms.saturating_sub(start_ms);
     format!(
-        "{indent}{} → {}  +{after_ms} ms, shard {}{node}{outcome}{mark}",
+        "{indent}{} → {}  +{after_ms} ms, shard {}{node}{outcome}{span}{mark}",
         message.kind, message.to, message.shard
     )
 }
@@ -88,6 +93,8 @@ mod tests {
             from: None,
             to: format!("W/{id}"),
             kind: "K".into(),
+            name: None,
+            within: None,
             step: Some(1),
             at_ms: 5,
             shard: 0,

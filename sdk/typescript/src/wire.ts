@@ -188,11 +188,13 @@ export interface Wire {
     from?: string | null;
     id: string;
     kind: string;
+    name?: string | null;
     node?: string | null;
     outcome: string;
     shard: number;
     step?: number | null;
     to: string;
+    within?: string | null;
   };
   TerminationView: {
     cancelled?: string[];

@@ -42,5 +42,4 @@ mod subscriptions;
 mod suspension;
 mod telemetry;
 mod testing;
-mod tracing;
 mod tutorial;

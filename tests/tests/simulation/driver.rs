@@ -38,6 +38,7 @@ impl Driver {
                 | Action::Settled(_)
                 | Action::Replied(_)
                 | Action::Reported { .. }
+                | Action::Spans(_)
                 | Action::StoryStarted(_)
                 | Action::RunEnded(_)
                 | Action::Skipped { .. }

@@ -217,5 +217,7 @@ predicates! {
         skips_leading_gaps,
         /// The error of an indirect call of `Function` names the remedies.
         explains_code_generation,
+        /// A shard can record the spans of programs, which messages and snapshots then carry.
+        records_spans,
     }
 }

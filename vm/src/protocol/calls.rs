@@ -67,6 +67,11 @@ impl CallId {
         self.answered() == CallId::ONE_WAY
     }
 
+    /// Returns whether the sender of a message with this id waits for a reply.
+    pub(crate) fn awaits_reply(self) -> bool {
+        self != CallId::CLIENT && !self.is_one_way()
+    }
+
     /// Returns whether the request may be resent.
     #[must_use]
     pub const fn is_retried(self) -> bool {

@@ -15,6 +15,7 @@ mod requests;
 mod retries;
 mod rows;
 mod run;
+pub(crate) mod spans;
 mod turn;
 mod unresolved;
 

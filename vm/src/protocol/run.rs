@@ -30,6 +30,8 @@ pub(crate) struct RunCore {
     pub(crate) keys_follow_cause: bool,
     /// The renewals of explicit keys, oldest first.
     pub(crate) renewals: Option<std::sync::Arc<Vec<Renewal>>>,
+    /// `None` unless the run is traced. No result and no charge may depend on it.
+    pub(crate) spans: Option<std::sync::Arc<super::spans::OpenSpans>>,
 }
 
 impl RunCore {
@@ -49,6 +51,7 @@ impl RunCore {
             cause: None,
             keys_follow_cause: false,
             renewals: None,
+            spans: None,
         }
     }
 }

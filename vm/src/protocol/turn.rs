@@ -128,6 +128,8 @@ pub struct Turn {
     pub effects: Vec<Effect>,
     /// The causes that the host passes on to the receivers of messages and to children, by the position of the effect.
     pub causes: SmallVec<[(u32, Cause); 1]>,
+    /// The spans that the host passes on to the receivers of messages and to children, by the position of the effect.
+    pub senders: Vec<(u32, super::spans::SpanContext)>,
     /// Additional entries for history.
     pub notes: Notes,
     /// The resources used.
@@ -147,6 +149,7 @@ impl Turn {
         let count = effects.len() as u32;
         self.effects.splice(..0, effects);
         self.causes.iter_mut().for_each(|(at, _)| *at += count);
+        self.senders.iter_mut().for_each(|(at, _)| *at += count);
         for note in &mut self.notes {
             if let Note::Call { effect, .. } = note {
                 *effect += count;
@@ -374,6 +377,7 @@ pub(crate) fn without_effects(outcome: Outcome, used: Used) -> Turn {
         outcome,
         effects: Vec::new(),
         causes: SmallVec::new(),
+        senders: Vec::new(),
         notes: Notes::new(),
         used,
         retries_deferred: false,

@@ -6,13 +6,16 @@ mod segmented;
 mod tasks;
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::commands::instruction::WorkerIndex;
 use crate::program::{Program, ProgramHash};
+use crate::protocol::spans::OpenSpans;
 use crate::protocol::{Identity, Phase, RunCore};
+use crate::tasks::table::Anchors;
 use crate::trees::check::{Inconsistency, RunParts};
 use crate::trees::{Branch, Extension, RequestTracker, Shared, Tree};
 use crate::worker::Worker;
@@ -38,12 +41,15 @@ const WITH_TASKS: u8 = 6;
 /// `WITH_EXTENSION`, followed by the run's cause and renewals, the ledger of its table, and its tasks if they have started.
 const WITH_LEDGER: u8 = 7;
 
+/// The open spans of a traced run and their anchors, followed by a snapshot in one of the other formats.
+const WITH_SPANS: u8 = 8;
+
 /// The reason why a snapshot is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
     /// The snapshot has an unsupported format version.
     #[error(
-        "unsupported snapshot format {found}; this version reads formats {SNAPSHOT_VERSION} to {WITH_LEDGER}"
+        "unsupported snapshot format {found}; this version reads formats {SNAPSHOT_VERSION} to {WITH_SPANS}"
     )]
     Version {
         /// The version found.
@@ -99,6 +105,11 @@ impl Worker {
     }
 
     fn write(&self, program: &Program, out: &mut Output<'_>) {
+        if let Some(spans) = &self.core.spans {
+            out.push(WITH_SPANS);
+            let anchors = self.tasks.as_ref().map(|tasks| &tasks.table().anchors);
+            out.serialize(&(spans, anchors));
+        }
         let stored = Stored {
             program: program.hash(),
             definition: self.core.definition.0,
@@ -169,6 +180,8 @@ impl Worker {
         program: &Program,
         limits: &Limits,
     ) -> Result<Worker, SnapshotError> {
+        let malformed = |error: postcard::Error| SnapshotError::Malformed(error.to_string());
+        let ((spans, anchors), bytes) = take_spans(bytes).map_err(malformed)?;
         let Some((version, content)) = bytes.split_first() else {
             return Err(SnapshotError::Malformed("the input is empty".to_owned()));
         };
@@ -176,7 +189,6 @@ impl Worker {
             return Err(SnapshotError::Version { found: *version });
         }
         let decoded = postcard::take_from_bytes::<Stored<'_>>(content);
-        let malformed = |error: postcard::Error| SnapshotError::Malformed(error.to_string());
         let (stored, mut rest) = decoded.map_err(malformed)?;
         let (mut requests, mut step_ids): (Vec<RequestTracker>, Vec<(u32, u32)>) =
             Default::default();
@@ -199,7 +211,7 @@ impl Worker {
             return Err(SnapshotError::OtherProgram(stored.program));
         }
         let mut worker = restore(stored);
-        worker.tree.step_ids = step_ids;
+        (worker.tree.step_ids, worker.core.spans) = (step_ids, spans);
         if *version != SNAPSHOT_VERSION && requests.len() != worker.tree.branches.len() {
             return Err(SnapshotError::Mismatch(
                 "the request trackers do not match the branches",
@@ -221,11 +233,28 @@ impl Worker {
             ) = postcard::take_from_bytes(rest).map_err(malformed)?;
         }
         if *version == WITH_TASKS || ledger.is_some() || !rest.is_empty() {
-            worker.tasks = Some(Box::new(tasks::decode(rest, ledger, &worker, program)?));
+            worker.tasks = Some(Box::new(tasks::decode(
+                rest,
+                (ledger, anchors),
+                &worker,
+                program,
+            )?));
         }
         check(&worker, program, limits)?;
         Ok(worker)
     }
+}
+
+/// The open spans of a run, and their anchors.
+type StoredSpans = (Option<Arc<OpenSpans>>, Option<Anchors>);
+
+/// Splits off what [`WITH_SPANS`] puts before a snapshot.
+fn take_spans(bytes: &[u8]) -> postcard::Result<(StoredSpans, &[u8])> {
+    let [WITH_SPANS, rest @ ..] = bytes else {
+        return Ok(((None, None), bytes));
+    };
+    let ((open, anchors), rest) = postcard::take_from_bytes(rest)?;
+    Ok(((Some(open), anchors), rest))
 }
 
 /// Checks that a run is consistent with its program.
@@ -260,6 +289,7 @@ fn restore(stored: Stored<'_>) -> Worker {
         cause: None,
         keys_follow_cause: false,
         renewals: None,
+        spans: None,
     };
     let tree = Tree {
         branches: stored.branches.into_owned(),

@@ -90,6 +90,7 @@ pub(super) fn write_table(table: &Table, out: &mut Output<'_>) {
         ending,
         ledger: _,
         scopes: _,
+        anchors: _,
     } = table;
     out.serialize(waits);
     calls.serialize_segments(out);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::SnapshotError;
 use crate::program::Program;
 use crate::protocol::{CallId, Phase};
-use crate::tasks::table::Ledger;
+use crate::tasks::table::{Anchors, Ledger};
 use crate::tasks::{Table, Tasks};
 use crate::worker::Worker;
 use js::data::value::NodeId;
@@ -26,7 +26,7 @@ pub(super) fn write(tasks: &Tasks, program: &Program, out: &mut Output<'_>) {
 
 pub(super) fn decode(
     bytes: &[u8],
-    ledger: Option<Ledger>,
+    (ledger, anchors): (Option<Ledger>, Option<Anchors>),
     worker: &Worker,
     program: &Program,
 ) -> Result<Tasks, SnapshotError> {
@@ -41,6 +41,9 @@ pub(super) fn decode(
             .map_err(|error| SnapshotError::Malformed(error.to_string()))?;
     if let Some(ledger) = ledger {
         table.get_or_insert_default().ledger = ledger;
+    }
+    if let Some((table, anchors)) = table.as_mut().zip(anchors) {
+        table.anchors = anchors;
     }
     let base = program.code().shared_base();
     let image = Image::decode(rest, base, program.code().image_context());

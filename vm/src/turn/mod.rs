@@ -4,13 +4,15 @@
 //! effects. The host (the caller of this crate) stores the run, performs the effects, and handles restarts and dead
 //! letters.
 
+mod spans;
 mod trace;
 
 use std::cell::RefCell;
 
 use crate::program::{Program, WorkerDefinition};
 use crate::protocol::{End, Phase, without_effects};
-use crate::tasks::turn::{Tracer, run_tasks};
+use crate::spans::Recorder;
+use crate::tasks::turn::{Observers, run_tasks};
 use crate::trees::turn::{Run, run_commands};
 use crate::worker::Worker;
 use js::error::ScriptError;
@@ -19,6 +21,7 @@ use js::legacy_messages::Corruption;
 pub use crate::functions::{Labels, RUN_STAGE_NAMES};
 pub use crate::protocol::{Command, Effect, Input, Note, Notes, Outcome, Turn, TurnContext, Used};
 pub use crate::tasks::turn::tree_command_message;
+pub use spans::turn_with_spans;
 pub use trace::{TracedTurn, turn_stepped, turn_traced};
 
 /// Runs one turn. If it traps, `worker` is unchanged.
@@ -28,7 +31,7 @@ pub fn turn(
     input: Input,
     context: &TurnContext<'_>,
 ) -> Turn {
-    turn_by(program, worker, input, context, |run| run.run())
+    turn_by(program, worker, input, context, None, |run| run.run())
 }
 
 /// Like [`turn`], but serialises and restores all branches before each instruction. For tests.
@@ -39,7 +42,9 @@ pub fn turn_in_pieces(
     input: Input,
     context: &TurnContext<'_>,
 ) -> Turn {
-    turn_by(program, worker, input, context, |run| run.run_in_pieces())
+    turn_by(program, worker, input, context, None, |run| {
+        run.run_in_pieces()
+    })
 }
 
 /// Runs one turn, using `run_all` to execute the instructions.
@@ -48,6 +53,7 @@ fn turn_by(
     worker: &mut Worker,
     input: Input,
     context: &TurnContext<'_>,
+    spans: Option<&RefCell<Recorder>>,
     run_all: impl FnOnce(&mut Run<'_>) -> Result<End, ScriptError>,
 ) -> Turn {
     let Some(definition) = program.definition(worker.core.definition) else {
@@ -57,7 +63,18 @@ fn turn_by(
     let raised = (definition.budget()).map(|factor| context.limits.with_budget(factor));
     let context = &context.with_limits(raised.as_ref());
     if worker.tasks.is_some() || (program.is_standard() && definition.is_async()) {
-        return turn_async((program, definition), worker, input, context, None, run_all);
+        let observers = Observers {
+            tracer: None,
+            spans,
+        };
+        return turn_async(
+            (program, definition),
+            worker,
+            input,
+            context,
+            observers,
+            run_all,
+        );
     }
     let Worker { core, tree, .. } = worker;
     run_commands(
@@ -77,7 +94,7 @@ fn turn_async(
     worker: &mut Worker,
     input: Input,
     context: &TurnContext<'_>,
-    tracer: Option<&RefCell<Tracer>>,
+    observers: Observers<'_>,
     run_all: impl FnOnce(&mut Run<'_>) -> Result<End, ScriptError>,
 ) -> Turn {
     let input = if script.0.edition().preserves_values() {
@@ -87,7 +104,7 @@ fn turn_async(
     };
     let schedule = |worker: &mut Worker, input| {
         let Worker { core, tree, tasks } = worker;
-        let turn = run_tasks(script, core, tasks, input, context, tracer);
+        let turn = run_tasks(script, core, tasks, input, context, observers);
         if core.phase == Phase::Ended {
             tree.end();
         }

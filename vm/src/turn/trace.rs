@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use super::{turn_async, turn_by};
 use crate::program::Program;
 use crate::protocol::{COMMANDS_MAX, Command, Effect, Input, Outcome, Turn, TurnContext};
-use crate::tasks::turn::Tracer;
+use crate::tasks::turn::{Observers, Tracer};
 use crate::trees::open_states;
 use crate::worker::Worker;
 use js::data::Data;
@@ -78,7 +78,10 @@ fn trace(
         worker,
         input,
         context,
-        Some(&tracer),
+        Observers {
+            tracer: Some(&tracer),
+            spans: None,
+        },
         |run| run.run(),
     );
     let tracer = tracer.into_inner();
@@ -98,7 +101,7 @@ fn trace_commands(
 ) -> TracedTurn {
     let mut commands = Vec::new();
     let mut effect_offsets: Vec<(u32, bool)> = Vec::new();
-    let turn = turn_by(program, worker, input, context, |run| {
+    let turn = turn_by(program, worker, input, context, None, |run| {
         let mut note = |effects: &[Effect], at: u32| {
             let new = effects.iter().skip(effect_offsets.len());
             let new: Vec<_> = new.map(|effect| (at, effect.affects_waits())).collect();

@@ -9,6 +9,7 @@ mod kept_states;
 mod open_calls;
 mod open_waits;
 mod queries;
+mod spans;
 mod unresolved;
 
 use std::collections::BTreeSet;
@@ -350,7 +351,10 @@ impl Worker {
             return self.clone();
         }
 
-        before.clone().counting_from(self.counts())
+        let mut resumed = before.clone().counting_from(self.counts());
+        // The failed turn has ended its spans, and none may end twice.
+        resumed.core.spans.clone_from(&self.core.spans);
+        resumed
     }
 
     /// Returns the run's counters, from which child keys, timer and call numbers, and randomness derive.
@@ -368,6 +372,7 @@ impl Worker {
     pub fn waits_like(&self, other: &Worker) -> bool {
         let plain = |worker: &Worker| {
             let mut worker = worker.clone();
+            worker.core.spans = None;
             for branch in &mut worker.tree.branches {
                 branch.requests = RequestTracker::default();
             }

@@ -57,6 +57,7 @@ pub struct LocalGroup {
     /// The load counters.
     pub load: Arc<Load>,
     pub(crate) events: Arc<EventBoard>,
+    pub(crate) span_backlog: Arc<crate::state_machine::span_backlog::SpanBacklog>,
     /// Background tasks, aborted on drop.
     pub(crate) tasks: Vec<JoinHandle<()>>,
 }

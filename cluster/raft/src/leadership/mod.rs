@@ -11,6 +11,7 @@ pub(crate) mod history;
 mod incarnations;
 mod outbox;
 mod pause;
+mod program_spans;
 mod requests;
 mod services;
 mod settings;
@@ -46,8 +47,10 @@ use crate::state_machine::agreement::AgreementStatus;
 use crate::state_machine::extent::Extent;
 use crate::state_machine::load::Load;
 use crate::state_machine::shard::DriverEvent;
+use crate::state_machine::span_backlog::SpanBacklog;
 use channels::Announced;
 use pause::{HeldActions, Phase};
+pub use program_spans::ProgramSpanSink;
 use requests::Requests;
 pub use services::OpenStreams;
 
@@ -86,12 +89,24 @@ pub struct DriverParts {
     pub time: Arc<ShardTime>,
     /// The sink for message spans.
     pub spans: Arc<dyn SpanSink>,
+    /// The sink for the spans of programs.
+    pub program_spans: Option<Arc<dyn ProgramSpanSink>>,
+    /// The spans of programs that have not been exported.
+    pub span_backlog: Arc<SpanBacklog>,
+    /// The sink for the console output of workers.
+    pub console: Option<Arc<dyn ConsoleSink>>,
     /// Whether this replica's state hash matches those of the other replicas.
     pub agreement_status: Arc<AgreementStatus>,
     /// The worker statistics.
     pub activity: Arc<Activity>,
     /// The latency histograms.
     pub latencies: Latencies,
+}
+
+/// Receives the console output of the turns that this node applies as their leader.
+pub trait ConsoleSink: std::fmt::Debug + Send + Sync {
+    /// Records the output of one turn, without blocking.
+    fn record(&self, turn: &cluster::action::TurnEvent);
 }
 
 impl DriverParts {
@@ -165,7 +180,9 @@ pub async fn run(parts: Arc<DriverParts>, mut events: mpsc::UnboundedReceiver<Dr
                 tasks = JoinSet::new();
                 tasks.spawn(continue_queued_work(Arc::clone(&parts), Arc::clone(&more)));
                 tasks.spawn(splitting::run(Arc::clone(&parts)));
+                tasks.spawn(program_spans::export(Arc::clone(&parts)));
                 for (shard, actions) in pending {
+                    program_spans::mark_takeover(&parts, &actions);
                     let mut started =
                         Leadership::start(&parts.of_shard(shard), Arc::clone(&more), phase);
                     started.perform(actions, (now, now));
@@ -298,6 +315,11 @@ impl Leadership {
                     if self.parts.spans.is_enabled() {
                         spans::turn(&turn, times, &*self.parts.spans);
                     }
+                    if let Some(console) = &self.parts.console
+                        && !turn.console.is_empty()
+                    {
+                        console.record(&turn);
+                    }
                 }
                 Action::Settled(settled) => {
                     if self.parts.spans.is_enabled() {
@@ -309,7 +331,7 @@ impl Leadership {
                         spans::story_root(&stamp, times, &*self.parts.spans);
                     }
                 }
-                Action::RunEnded(_) | Action::Replied(_) => {}
+                Action::RunEnded(_) | Action::Replied(_) | Action::Spans(_) => {}
                 Action::Skipped { run, active } => {
                     tracing::info!(%run, %active, "schedule skipped a run because the previous one is still running");
                 }

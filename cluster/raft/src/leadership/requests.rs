@@ -204,6 +204,9 @@ fn note_attempt(parts: &DriverParts, request: &Dispatch, start: u64, error: Opti
     parts
         .latencies
         .observe_service_call(&request.service, times.1.saturating_sub(start));
+    if let (Some(sink), Some(error)) = (&parts.program_spans, &error) {
+        sink.record_failed_attempt(request, times, error);
+    }
     if parts.spans.is_enabled() {
         let service = request.service.to_string();
         spans::effect(&request.stamp, &service, times, error, &*parts.spans);

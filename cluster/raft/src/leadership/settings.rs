@@ -1,4 +1,4 @@
-//! Proposes the cluster's script semantics version and this node's script execution limits to a shard's log.
+//! Proposes the cluster's script semantics version and this node's limits and tracing to a shard's log.
 
 use std::sync::Arc;
 
@@ -45,6 +45,11 @@ fn pending_commands(parts: &DriverParts, state: &SystemState) -> Result<Vec<Comm
     let is_fair = state.cluster.is_some() && vm::semantics::schedules_fairly(state.semantics);
     if is_fair && query::share(&*parts.reader)? != Some(SHARE_INSTRUCTIONS) {
         commands.push(Command::Share(SHARE_INSTRUCTIONS));
+    }
+    let is_tracing = vm::semantics::records_spans(state.semantics)
+        && (parts.program_spans.as_ref()).is_some_and(|sink| sink.wants_programs(state));
+    if state.cluster.is_some() && is_tracing != query::is_tracing(&*parts.reader)? {
+        commands.push(Command::SetTracing(is_tracing));
     }
     if let Some(turn) = &parts.limits.turn {
         let current = query::limits(&*parts.reader)?;

@@ -49,6 +49,10 @@ pub struct Config {
     pub cluster_limits: ClusterLimits,
     /// The clock that replaces shard time. Only a node that is alone in its cluster may have one.
     pub test_clock: Option<std::sync::Arc<crate::clock::test_clock::TestClock>>,
+    /// The sink for the spans of programs.
+    pub program_spans: Option<std::sync::Arc<dyn crate::leadership::ProgramSpanSink>>,
+    /// The sink for the console output of workers.
+    pub console: Option<std::sync::Arc<dyn crate::leadership::ConsoleSink>>,
     /// Whether to check the invariants of the state after every entry, and panic on a violation. For tests: it is slow.
     pub validate_state: bool,
 }
@@ -82,6 +86,8 @@ impl Config {
             driver_limits: DriverLimits::default(),
             cluster_limits: ClusterLimits::default(),
             test_clock: None,
+            program_spans: None,
+            console: None,
             validate_state: false,
         }
     }

@@ -576,9 +576,21 @@ impl Groups {
         drop(running);
     }
 
+    /// Gives the groups that this node leads a second to export their spans, because no other node may follow it.
+    async fn finish_span_exports(&self) {
+        let until = tokio::time::Instant::now() + std::time::Duration::from_secs(1);
+        for local in self.router().locals() {
+            let is_done = local.span_backlog.progress();
+            while local.group.leads() && !is_done() && tokio::time::Instant::now() < until {
+                tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+            }
+        }
+    }
+
     /// Transfers leadership, stops all groups, and flushes their state.
     pub fn shutdown(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
+            self.finish_span_exports().await;
             self.transfer_all().await;
             let running = self
                 .inner

@@ -191,6 +191,8 @@ fn replica_opener(
         stores: Arc::clone(&ports.stores),
         engine: Arc::clone(&ports.engine),
         validate_state: config.validate_state,
+        console: config.console.clone(),
+        program_spans: config.program_spans.clone(),
         apply: Arc::clone(&ports.apply),
         http: Arc::clone(&ports.http),
         bus_permissions: Arc::clone(&ports.bus_permissions),

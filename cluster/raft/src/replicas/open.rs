@@ -39,6 +39,8 @@ pub(crate) struct ReplicaOpener {
     pub(crate) stores: Arc<dyn StoreProvider>,
     pub(crate) engine: Arc<dyn Engine>,
     pub(crate) validate_state: bool,
+    pub(crate) console: Option<Arc<dyn crate::leadership::ConsoleSink>>,
+    pub(crate) program_spans: Option<Arc<dyn crate::leadership::ProgramSpanSink>>,
     pub(crate) apply: Arc<dyn ApplyThreads>,
     /// The client for workers' HTTP requests.
     pub(crate) http: Arc<dyn HttpClient>,
@@ -97,6 +99,9 @@ impl ReplicaOpener {
             bus_permissions: Arc::clone(&self.bus_permissions),
             time: machine.time,
             spans: Arc::clone(&self.groups.spans),
+            program_spans: self.program_spans.clone(),
+            span_backlog: Arc::clone(&machine.span_backlog),
+            console: self.console.clone(),
             agreement_status: Arc::clone(&machine.agreement_status),
             activity: Arc::clone(&self.groups.activity),
             latencies: self.groups.latencies.clone(),
@@ -114,6 +119,7 @@ impl ReplicaOpener {
             agreement_status: machine.agreement_status,
             load: machine.load,
             events: machine.events,
+            span_backlog: machine.span_backlog,
             tasks: spawn_tasks(Arc::new(parts), driven, host, self.report.clone()),
         }))
     }
@@ -134,6 +140,7 @@ impl ReplicaOpener {
             threads: Arc::clone(&self.apply),
             validate_state: self.validate_state,
             driver_events,
+            span_backlog: Arc::default(),
             events: EventBoard::new(self.limits.event_capacity),
             clock: Arc::clone(&self.groups.clock),
             time: ShardTime::new(Arc::clone(&self.time)),

@@ -17,6 +17,7 @@ pub mod machine;
 pub mod memory;
 pub mod shard;
 pub mod shard_protocol;
+pub mod span_backlog;
 pub mod splits;
 pub mod spool;
 pub mod system;

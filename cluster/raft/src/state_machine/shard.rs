@@ -19,6 +19,7 @@ use super::extent::Extent;
 use super::load::Load;
 use super::machine::{Cost, Machine};
 use super::memory::{Memory, Share};
+use super::span_backlog::SpanBacklog;
 use super::splits::Splits;
 use super::watchdog::GroupWatch;
 use crate::clock::ShardTime;
@@ -77,6 +78,8 @@ pub struct MachineParts {
     pub driver_events: mpsc::UnboundedSender<DriverEvent>,
     /// The publisher of the group's events to local subscribers.
     pub events: Arc<EventBoard>,
+    /// The spans of programs that have not been exported.
+    pub span_backlog: Arc<SpanBacklog>,
     /// The clock for spans and costs.
     pub clock: Arc<dyn Clock>,
     /// The shard time, which follows the applied timestamps.
@@ -180,6 +183,31 @@ impl ShardMachine {
         Ok(())
     }
 
+    /// Moves the spans of an entry from its actions to the backlog, and forgets those that it reports as exported.
+    fn update_span_backlog<'a>(
+        &self,
+        unit: u64,
+        entry: &Entry,
+        actions: impl Iterator<Item = &'a mut Vec<Action>>,
+    ) {
+        let mut batches = Vec::new();
+        for actions in actions {
+            for action in actions.extract_if(.., |action| matches!(action, Action::Spans(_))) {
+                if let Action::Spans(batch) = action {
+                    batches.push(batch);
+                }
+            }
+        }
+        if !batches.is_empty() {
+            self.parts.span_backlog.add(unit, batches);
+        }
+        for command in &entry.commands {
+            if let Command::SpansExported(unit) = command {
+                self.parts.span_backlog.mark_exported(*unit);
+            }
+        }
+    }
+
     /// Publishes the pending actions to the subscribers and the driver.
     fn publish_actions(&mut self) {
         if self.pending_actions.is_empty() {
@@ -274,7 +302,7 @@ impl Machine for ShardMachine {
         parts.watch.begin_entry(unit, omitted);
         let applied = group.apply_with(&entry, &|tasks| parts.threads.run_all(tasks));
         let (is_endless, turns) = (parts.watch.end_entry(), parts.watch.turn_times());
-        let applied = applied.map_err(MachineError::broken)?;
+        let mut applied = applied.map_err(MachineError::broken)?;
         let cost = Cost {
             instructions: applied.instructions,
             is_endless,
@@ -299,6 +327,11 @@ impl Machine for ShardMachine {
             .set_usage(group.each().map(Shard::cache_bytes).sum());
         parts.time.observe(group.time_ms());
         self.update_agreement(unit, &entry, &applied.outcomes)?;
+        self.update_span_backlog(
+            unit,
+            &entry,
+            applied.shards.iter_mut().map(|it| &mut it.actions),
+        );
         let shards = applied.shards.into_iter();
         let shards = shards.filter(|shard| !shard.actions.is_empty());
         self.pending_actions
@@ -336,6 +369,8 @@ impl Machine for ShardMachine {
         pairs: &mut dyn Iterator<Item = Result<Pair, StoreError>>,
     ) -> Result<(), MachineError> {
         self.pending_actions.clear();
+        // The snapshot may hide the entries that reported their export.
+        self.parts.span_backlog.mark_exported(unit);
         self.parts.extent.begin_replacing();
         let mut store = self.group.store_mut().clone();
         store.replace(unit, pairs)?;

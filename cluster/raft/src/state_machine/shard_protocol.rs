@@ -128,6 +128,8 @@ impl Protocol for ShardProtocol {
             | Command::Configure(_)
             | Command::SetSemantics(_)
             | Command::Share(_)
+            | Command::SetTracing(_)
+            | Command::SpansExported(_)
             | Command::Select(_) => true,
             _ => false,
         }

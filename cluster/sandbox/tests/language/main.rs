@@ -10,4 +10,5 @@ mod pages;
 mod remedies;
 mod rules;
 mod snapshots;
+mod spans;
 mod stored_tasks;

@@ -313,7 +313,7 @@ fn diagnostics_text(diagnostics: &[Diagnostic], sources: &Sources) -> String {
     text
 }
 
-fn run_text(case: &Case, program: &vm::Program) -> String {
+pub(crate) fn options_of(case: &Case) -> RunOptions {
     let mut options = RunOptions {
         limits: case_limits(case),
         ..RunOptions::default()
@@ -329,6 +329,11 @@ fn run_text(case: &Case, program: &vm::Program) -> String {
             other => panic!("{}: unknown flag {other}", case.title),
         }
     }
+    options
+}
+
+fn run_text(case: &Case, program: &vm::Program) -> String {
+    let options = options_of(case);
     let messages = parse_messages(&case.messages, &Limits::default()).unwrap();
     let run = match Run::new(program, options) {
         Ok(run) => run,
@@ -369,7 +374,7 @@ fn case_limits(case: &Case) -> Limits {
     limits
 }
 
-fn event_text(event: &Event) -> Option<String> {
+pub(crate) fn event_text(event: &Event) -> Option<String> {
     Some(match event {
         Event::Sent { .. } => event.to_line()?,
         Event::Spawned { .. } => return None,

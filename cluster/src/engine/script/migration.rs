@@ -46,8 +46,9 @@ impl Migration for ScriptMigration {
         let moved = verdict.and_then(|verdict| {
             verdict.apply(programs, &self.plan, &run.worker, unconverted, &context)
         });
-        let moved = moved.map_err(|error| error.to_string())?;
+        let mut moved = moved.map_err(|error| error.to_string())?;
         Ok(MigratedRun {
+            spans: moved.worker.inherit_spans(&run.worker, context.now_ms),
             run: Box::new(ScriptRun::new(&self.program, moved.worker)),
             effects: moved.effects.into_iter().map(effect).collect(),
             is_converted: moved.is_converted,

@@ -90,13 +90,14 @@ fn message(workers: &mut Workers, request: &SendRequest, intent: Intent) -> Mess
     let (outbox, gateway) = (&mut workers.outbox, &request.gateway);
     let stamp = outbox.stamp_after_stop(&request.to, &gateway.stamp);
     let cause = outbox.records.client_cause(gateway, &request.to);
+    let span = outbox.records.request_span(&gateway.stamp);
     Message {
         stamp,
         from: request.from.clone(),
         to: request.to.clone(),
         program: None,
         hops: 0,
-        body: request.body.clone().with_cause(cause),
+        body: request.body.clone().with_cause(cause).with_span(span),
         intent,
     }
 }

@@ -123,13 +123,14 @@ fn first_message(
     intent: Intent,
 ) -> Option<Message> {
     let cause = records.client_cause(&request.gateway, &request.to);
+    let span = records.request_span(&request.gateway.stamp);
     request.message.clone().map(|body| Message {
         stamp: stamp.caused(MessageId::first_of(stamp.id), records.tick()),
         from: None,
         to: instance.clone(),
         program: None,
         hops: 0,
-        body: body.with_cause(cause),
+        body: body.with_cause(cause).with_span(span),
         intent,
     })
 }
@@ -219,12 +220,14 @@ fn start(
         program: Some(program),
         ..message
     });
+    let span = workers.outbox.records.request_span(&request.gateway.stamp);
+    let config = request.config.clone().unwrap_or_default();
     let spawn = Spawn {
         stamp,
         child: instance.clone(),
         program,
         worker: instance.name().to_owned(),
-        config: request.config.clone().unwrap_or_default().with_cause(cause),
+        config: config.with_cause(cause).with_span(span),
         outbox: None,
         watcher: None,
         hops: 0,

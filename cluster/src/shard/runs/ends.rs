@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use transport::MessageId;
 use vm::Intent;
+use vm::spans::Ending;
 
 use crate::engine::{End, Program, Run, Thrown, exit};
 use crate::entries::action::{Action, RunEnded};
@@ -93,6 +94,12 @@ impl Workers {
     ) -> Result<(), ShardError> {
         self.cancel_timers(instance);
         self.outbox.release_resources(instance)?;
+        let ending = match (status, error) {
+            (InstanceStatus::Killed, None) => Ending::Killed,
+            _ => Ending::Finished,
+        };
+        let failure = error.map(|thrown| &thrown.failure);
+        self.outbox.records.end_spans(instance, ending, failure);
         self.outbox.records.leave_mailbox(instance, status)?;
         instance.record.status = status;
         if let Some(mut run) = instance.run.take() {

@@ -241,6 +241,9 @@ impl Workers {
         self.outbox.note_replaced(&mut instance)?;
         self.cancel_timers(&mut instance);
         self.outbox.release_resources(&mut instance)?;
+        self.outbox
+            .records
+            .end_spans(&mut instance, vm::spans::Ending::Restarted, None);
         let record = &instance.record;
         let spawn = spawn_again(record, program, record.cause.clone());
         let address = record.address.clone();

@@ -100,8 +100,8 @@ impl Records {
             step: 0,
             history_first: 1,
             snapshot: None,
-            // The next run reuses the config, but must not reuse the keys.
-            config: spawn.config.with_cause(None),
+            // The next run reuses the config, but must not reuse the keys or the trace.
+            config: spawn.config.with_span(None).with_cause(None),
             outbox: spawn.outbox,
             watcher: spawn.watcher,
             mailbox: Mailbox::default(),

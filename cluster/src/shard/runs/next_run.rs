@@ -173,6 +173,9 @@ impl Workers {
             self.outbox.note_replaced(&mut instance)?;
             self.cancel_timers(&mut instance);
             self.outbox.release_resources(&mut instance)?;
+            self.outbox
+                .records
+                .end_spans(&mut instance, vm::spans::Ending::Restarted, None);
             instance.record.snapshot = instance.run.take().map(|run| run.snapshot());
             instance.record.status = InstanceStatus::Failed;
         }

@@ -37,7 +37,8 @@ impl Records {
             .body
             .cause()
             .unwrap_or(Cause::new(message.stamp.id.0));
-        Body::default().with_cause(self.has_causes().then_some(cause))
+        let config = Body::default().with_span(message.body.span());
+        config.with_cause(self.has_causes().then_some(cause))
     }
 
     /// Returns the cause of a message to a worker that its sender took for a service.

@@ -323,10 +323,12 @@ impl Workers {
                 &mut log,
             )?;
         }
+        let spans = std::mem::take(&mut ran.remarks.spans.ended);
+        self.outbox.records.export_spans(&instance.record, spans);
         let mut done = self.perform(instance, trigger, std::mem::take(&mut ran.effects), log)?;
         done.hash = ran.remarks.mark(done.hash);
         let outcome = outcome_of(ran);
-        let mut notes = std::mem::take(&mut ran.console);
+        let mut notes = ran.console.clone();
         notes.append(&mut ran.remarks.notes);
         notes.extend_from_slice(&ran.remarks.unresolved);
         let records = &mut self.outbox.records;
@@ -368,7 +370,7 @@ impl Records {
         record: &InstanceRecord,
         trigger: &TurnTrigger,
         outcome: TurnOutcome,
-        ran: &TurnResult,
+        ran: &mut TurnResult,
         facts: Vec<Fact>,
     ) {
         if self.observed {
@@ -382,6 +384,8 @@ impl Records {
                 outcome,
                 instructions: ran.instructions,
                 unhandled_rejections: ran.remarks.unhandled_rejections,
+                console: std::mem::take(&mut ran.console),
+                span: ran.remarks.spans.current,
                 facts,
                 unresolved: ran.remarks.unresolved.clone(),
                 answered_call: match &trigger.input {
@@ -416,6 +420,7 @@ impl Records {
             limits: &self.limits.turn,
             input: self.uses_dispatchers().then_some(trigger.stamp.id.0),
             semantics: self.semantics,
+            origin: self.origin_of(trigger),
         };
         let Some(run) = instance.run.as_mut() else {
             return TurnResult::trapped(Failure::new(codes::INTERNAL, "the run was not loaded"));

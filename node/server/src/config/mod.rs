@@ -15,7 +15,7 @@ use transport_direct::{DirectOptions, TlsFiles};
 use crate::access::AllowList;
 use crate::object_storage::{Policy, Recipients};
 use crate::secrets;
-use crate::telemetry::LogFormat;
+use crate::telemetry::{ConsoleLogs, LogFormat, SpanSelection};
 pub use cluster_raft::types::TurnQuarantine;
 pub use normalize::expand_home;
 
@@ -90,6 +90,8 @@ pub struct Config {
     /// The OTLP endpoint for traces. If unset, traces are not exported.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub otlp: Option<String>,
+    /// Which spans are exported; `None` for the default of the cluster.
+    pub spans: Option<SpanSelection>,
     /// The URL of a trace in the trace viewer, with `{trace}` in place of the trace id. The console links to it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trace_url: Option<String>,
@@ -109,6 +111,8 @@ pub struct Config {
     pub backup_recipients: Vec<String>,
     /// The log format.
     pub log_format: LogFormat,
+    /// Where the console output of workers is sent.
+    pub console_logs: ConsoleLogs,
     /// The size of the state store's block cache, in MiB.
     pub store_cache_mib: u64,
     /// The memory for decoded instances across all shards of the node, in MiB. Others are loaded from disk on demand.
@@ -173,6 +177,7 @@ impl Default for Config {
             split_after: "10m".to_owned(),
             round_trip_ms: ROUND_TRIP_MS,
             otlp: None,
+            spans: None,
             trace_url: None,
             test_clock: None,
             console: true,
@@ -181,6 +186,7 @@ impl Default for Config {
             backup_keep: 24,
             backup_recipients: Vec::new(),
             log_format: LogFormat::Text,
+            console_logs: ConsoleLogs::None,
             store_cache_mib: 8,
             worker_memory_mib: 256,
             history_mib: 8192,

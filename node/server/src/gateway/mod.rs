@@ -78,7 +78,7 @@ const DEFAULT_KEY: &str = "default";
 pub struct Gateway {
     groups: Groups,
     bus: Arc<dyn Bus>,
-    spans: Arc<dyn SpanSink>,
+    spans: Option<Arc<crate::telemetry::OtlpSink>>,
     limits: vm::Limits,
     pub(crate) budget_max: u32,
     message_bytes_max: usize,
@@ -95,7 +95,7 @@ impl Gateway {
     pub fn new(
         groups: Groups,
         bus: Arc<dyn Bus>,
-        spans: Arc<dyn SpanSink>,
+        spans: Option<Arc<crate::telemetry::OtlpSink>>,
         limits: GatewayLimits,
         of_turns: vm::Limits,
     ) -> Gateway {
@@ -205,7 +205,8 @@ impl Gateway {
             sequence: origin.sequence,
         });
         let mut stamp = Stamp::root(id, self.tick(), trace);
-        let is_sampled = self.spans.samples(&stamp);
+        let is_sampled =
+            (self.spans.as_ref()).map_or(stamp.trace.is_sampled(), |sink| sink.samples(&stamp));
         stamp.trace.set_sampled(is_sampled);
         Ok(GatewayHeader {
             origin,

@@ -2,6 +2,7 @@
 
 mod delayed;
 mod leftovers;
+mod span;
 
 use cluster::codes;
 use cluster::command::{
@@ -11,13 +12,12 @@ use cluster::command::{
 use cluster::message::Body;
 use cluster::outcome::Outcome;
 use cluster_raft::state_machine::events::Topic;
-use transport::{
-    Address, Attribute, HopKind, MessageId, ShardId, Span, SpanSink, Stamp, TraceContext,
-};
+use transport::{Address, MessageId, ShardId, Stamp};
 
 use super::idempotency::{PropertyOrder, idempotency, is_reused};
 use super::{Admitted, Delivery, KillCall, SendCall, StartCall, Wait, WebhookCall};
-use super::{Gateway, GatewayError, unix_nanos};
+use super::{Gateway, GatewayError};
+use span::RequestSpan;
 
 impl Gateway {
     /// Sends a message and waits for the commit.
@@ -298,9 +298,11 @@ impl Gateway {
         stamp: Stamp,
         command: Command,
     ) -> Result<Admitted, GatewayError> {
-        let span = self.span(to, &stamp, delivery.trace.as_ref());
+        let span = RequestSpan::start(self.spans.as_deref(), (to, &stamp), delivery, &command);
         let admitted = self.admit_untraced(to, delivery, stamp, command).await;
-        span.end(admitted.as_ref().err());
+        if let Some(span) = span {
+            span.end(admitted.as_ref().err());
+        }
         admitted
     }
 
@@ -345,55 +347,6 @@ impl Gateway {
             | Outcome::ChannelExpectsInCut { .. } => {
                 panic!("a gateway request must be accepted or rejected")
             }
-        }
-    }
-
-    /// Starts the request's span, if the trace is sampled.
-    fn span(&self, to: &Address, stamp: &Stamp, caller: Option<&TraceContext>) -> RequestSpan<'_> {
-        let start_unix_nanos = unix_nanos();
-        let is_wanted = self.spans.is_enabled() && stamp.trace.is_sampled();
-        let span = is_wanted.then(|| Span {
-            hop: HopKind::Gateway,
-            context: stamp.trace.child(stamp.id, HopKind::Gateway),
-            parent: caller.map(|caller| caller.span_id),
-            start_unix_nanos,
-            end_unix_nanos: start_unix_nanos,
-            attributes: vec![
-                (
-                    "messaging.destination.name",
-                    Attribute::Text(to.to_string()),
-                ),
-                ("troupe.message.id", Attribute::Text(stamp.id.to_string())),
-            ],
-            links: Vec::new(),
-            error: None,
-        });
-        RequestSpan {
-            sink: &*self.spans,
-            span,
-        }
-    }
-}
-
-/// Records the request's span on drop, so that the message's later spans have a parent even if the client disconnects.
-struct RequestSpan<'d> {
-    sink: &'d dyn SpanSink,
-    span: Option<Span>,
-}
-
-impl RequestSpan<'_> {
-    fn end(mut self, error: Option<&GatewayError>) {
-        if let Some(span) = &mut self.span {
-            span.error = error.map(ToString::to_string);
-        }
-    }
-}
-
-impl Drop for RequestSpan<'_> {
-    fn drop(&mut self) {
-        if let Some(mut span) = self.span.take() {
-            span.end_unix_nanos = unix_nanos();
-            self.sink.record(span);
         }
     }
 }

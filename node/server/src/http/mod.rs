@@ -99,6 +99,8 @@ pub struct SharedState {
     pub leaving: watch::Receiver<bool>,
     /// The span export counters, if tracing is enabled.
     pub spans: Option<Arc<SinkCounts>>,
+    /// The export counters of console output, if it is sent over OTLP.
+    pub console_logs: Option<Arc<SinkCounts>>,
     /// Permits for reading large request bodies, which bound memory use.
     pub large_bodies: Arc<Semaphore>,
     /// The allowed `Host` headers.

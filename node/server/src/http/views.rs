@@ -340,12 +340,35 @@ pub fn story_message(known: &MessageInfo, node: Option<String>) -> StoryMessage 
         from: record.from.as_ref().map(ToString::to_string),
         to: record.to.to_string(),
         kind: known.kind.clone(),
+        name: match (&record.fate, known.kind.as_str()) {
+            (MessageFate::Applied { .. } | MessageFate::Started { .. }, "start") => {
+                Some(record.to.name().to_owned())
+            }
+            (MessageFate::Applied { .. }, kind)
+                if record.from.is_none() && !is_input_kind(kind) =>
+            {
+                Some(crate::telemetry::names::handler(
+                    record.to.name(),
+                    Some(kind),
+                ))
+            }
+            _ => None,
+        },
+        within: None,
         step,
         at_ms: record.time_ms,
         shard: known.shard.0,
         node,
         outcome: outcome.to_owned(),
     }
+}
+
+/// Returns whether the kind of a message names an input that has no handler.
+fn is_input_kind(kind: &str) -> bool {
+    [
+        "restart", "timer", "idle", "kill", "cancel", "value", "attempt", "reply",
+    ]
+    .contains(&kind)
 }
 
 fn fate(fate: &MessageFate) -> (Option<u64>, &'static str) {

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use api::{CallRecordPage, CallRecordView, CallRequestView, JsonText, StepCallView};
+use api::{CallErrorView, CallRecordPage, CallRecordView, CallRequestView, JsonText, StepCallView};
+use axum::http::StatusCode;
+use cluster::BuiltIn;
 use cluster::record::{
     CallRecord, Fact, HistoryRecord, InstanceStatus, RecordedRequest, TurnInput,
 };
 use transport::{Address, MessageId};
-use vm::CallId;
+use vm::{CallId, Data};
 
 use super::Inspection;
 use super::details::{call_id, error_view};
@@ -211,9 +213,11 @@ pub(crate) fn id_in(step: &HistoryRecord, number: u64) -> String {
 
 /// Returns the call to which the input of a step belongs, with its outcome if the input is the reply.
 pub(crate) fn answered_call(step: &HistoryRecord) -> Option<StepCallView> {
-    let (call, reply) = match &step.input {
-        TurnInput::Reply { call, body, .. } => (call, body.data().ok()),
-        TurnInput::Progress { call, .. } => (call, None),
+    let (call, reply, from) = match &step.input {
+        TurnInput::Reply {
+            call, body, from, ..
+        } => (call, body.data().ok(), from.as_ref()),
+        TurnInput::Progress { call, .. } => (call, None, None),
         _ => return None,
     };
     let error = reply
@@ -224,11 +228,34 @@ pub(crate) fn answered_call(step: &HistoryRecord) -> Option<StepCallView> {
     } else {
         "succeeded"
     };
+    let is_http = from.is_some_and(|from| BuiltIn::of(from.name()) == Some(BuiltIn::Http));
+    let response = reply.as_ref().filter(|_| is_http);
     Some(StepCallView {
         id: call_id(call),
         started_ms: None,
+        error: error.or_else(|| error_status(response?, step.time_ms)),
         outcome: reply.map(|_| outcome.to_owned()),
-        error,
+    })
+}
+
+/// Returns the error that the status of an HTTP response stands for. The script received that response, so the outcome
+/// of the call remains `succeeded`.
+fn error_status(response: &Data, at_ms: u64) -> Option<CallErrorView> {
+    let Data::Number(status) = *response.property("status")? else {
+        return None;
+    };
+    let status = StatusCode::from_u16(status as u16).ok()?;
+    (status.as_u16() >= 400).then(|| CallErrorView {
+        at_ms,
+        code: "E-http-status".to_owned(),
+        status: Some(status.as_u16()),
+        message: format!(
+            "HTTP {} {}",
+            status.as_u16(),
+            status.canonical_reason().unwrap_or_default()
+        )
+        .trim_end()
+        .to_owned(),
     })
 }
 

@@ -2,12 +2,15 @@
 //!
 //! The ids of a story's messages share a prefix, so each shard finds its part without an index.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use cluster::record::MessageFate;
 use futures::future::try_join_all;
 use transport::{MessageId, ShardId, Stamp, TraceContext};
 
 use super::Inspection;
 use crate::gateway::MessageInfo;
-use crate::gateway::queries::{self, Message};
+use crate::gateway::queries::{self, CallNames, Message, StoryCalls};
 use crate::gateway::{Consistency, GatewayError};
 
 /// The maximum number of messages collected per story. A daemon's story may never end.
@@ -15,6 +18,9 @@ pub(super) const STORY_MESSAGES_MAX: usize = 10_000;
 
 /// The maximum number of ancestors looked up individually if a story is truncated.
 const CAUSES_MAX: usize = 100;
+
+/// The number of steps whose calls one query reads.
+const STEPS_PER_QUERY: usize = 200;
 
 /// The messages that follow from one request.
 #[derive(Clone, Debug)]
@@ -75,6 +81,44 @@ impl Inspection {
             messages,
             is_truncated,
         }))
+    }
+
+    /// Returns the names of the messages that are calls, which the turns that made them have recorded.
+    pub async fn call_names(
+        &self,
+        messages: &[MessageInfo],
+    ) -> Result<BTreeMap<MessageId, CallNames>, GatewayError> {
+        let mut names = BTreeMap::new();
+        if !self.gateway.supports(vm::semantics::records_spans) {
+            return Ok(names);
+        }
+        let causes: BTreeSet<_> = messages
+            .iter()
+            .filter_map(|it| it.record.stamp.cause)
+            .collect();
+        let mut steps = BTreeMap::<ShardId, Vec<_>>::new();
+        for MessageInfo { shard, record, .. } in messages {
+            if let MessageFate::Applied { step, .. } | MessageFate::Started { step: Some(step) } =
+                record.fate
+                && causes.contains(&record.stamp.id)
+            {
+                steps
+                    .entry(*shard)
+                    .or_default()
+                    .push((record.to.clone(), step));
+            }
+        }
+        for (shard, steps) in steps {
+            for page in steps.chunks(STEPS_PER_QUERY) {
+                let query = StoryCalls(page.to_vec());
+                names.extend(
+                    self.gateway
+                        .query_shard(shard, query, Consistency::Linearisable)
+                        .await?,
+                );
+            }
+        }
+        Ok(names)
     }
 
     /// Returns a message preceded by its nearest [`CAUSES_MAX`] ancestors.

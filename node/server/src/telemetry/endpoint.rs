@@ -7,11 +7,34 @@ use url::Url;
 
 const GRPC_PORT: u16 = 4317;
 const HTTP_PORT: u16 = 4318;
-const HTTP_PATH: &str = "/v1/traces";
+const TRACES_PATH: &str = "/v1/traces";
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 const FORMS: &str = "invalid OTLP endpoint; expected http://HOST:4317, https://HOST:4317 or HOST";
 
-/// The destination of spans.
+/// What is exported.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Signal {
+    Traces,
+    Logs,
+}
+
+impl Signal {
+    /// Returns its name in variables, and its HTTP path.
+    fn names(self) -> (&'static str, &'static str) {
+        match self {
+            Signal::Traces => ("TRACES", TRACES_PATH),
+            Signal::Logs => ("LOGS", "/v1/logs"),
+        }
+    }
+
+    pub(super) fn is_disabled(self, variable: &dyn Fn(&str) -> Option<String>) -> bool {
+        let is =
+            |name: &str, value| variable(name).is_some_and(|set| set.eq_ignore_ascii_case(value));
+        is("OTEL_SDK_DISABLED", "true") || is(&format!("OTEL_{}_EXPORTER", self.names().0), "none")
+    }
+}
+
+/// The destination of a signal.
 #[derive(Debug)]
 pub(super) struct Endpoint {
     pub(super) url: Url,
@@ -27,17 +50,22 @@ pub(super) fn variable(name: &str) -> Option<String> {
 }
 
 impl Endpoint {
-    /// Returns `None` if no endpoint is configured, or if the environment disables tracing.
+    /// Returns `None` if no endpoint is configured, or if the environment disables the signal.
     pub(super) fn resolve(
+        signal: Signal,
         setting: Option<&str>,
         variable: &dyn Fn(&str) -> Option<String>,
     ) -> anyhow::Result<Option<Endpoint>> {
-        let is = |name, value| variable(name).is_some_and(|set| set.eq_ignore_ascii_case(value));
-        if is("OTEL_SDK_DISABLED", "true") || is("OTEL_TRACES_EXPORTER", "none") {
+        if signal.is_disabled(variable) {
             return Ok(None);
         }
+        let (signal_name, path) = signal.names();
+        let has_own_endpoint =
+            variable(&format!("OTEL_EXPORTER_OTLP_{signal_name}_ENDPOINT")).is_some();
+        // The setting may name a server that only accepts traces, as Jaeger does.
+        let setting = setting.filter(|_| signal == Signal::Traces || !has_own_endpoint);
         let option = |name: &str| {
-            variable(&format!("OTEL_EXPORTER_OTLP_TRACES_{name}"))
+            variable(&format!("OTEL_EXPORTER_OTLP_{signal_name}_{name}"))
                 .or_else(|| variable(&format!("OTEL_EXPORTER_OTLP_{name}")))
         };
         let Some(address) = setting.map(str::to_owned).or_else(|| option("ENDPOINT")) else {
@@ -56,13 +84,16 @@ impl Endpoint {
             GRPC_PORT
         };
         let mut url = parse(&address, default_port)?;
-        let has_path = url.path().ends_with(HTTP_PATH);
-        let is_http = wants_http.unwrap_or(has_path || url.port() == Some(HTTP_PORT));
-        // OpenTelemetry specifies that no path is appended to `OTEL_EXPORTER_OTLP_TRACES_ENDPOINT`.
-        let is_complete =
-            setting.is_none() && variable("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT").is_some();
-        if is_http && !has_path && !is_complete {
-            url.set_path(&format!("{}{HTTP_PATH}", url.path().trim_end_matches('/')));
+        let given = url.path().to_owned();
+        let base = given
+            .strip_suffix(path)
+            .or_else(|| given.strip_suffix(TRACES_PATH));
+        let is_http = wants_http.unwrap_or(base.is_some() || url.port() == Some(HTTP_PORT));
+        // OpenTelemetry specifies that no path is appended to the endpoint of one signal.
+        let is_complete = setting.is_none() && has_own_endpoint;
+        if is_http && !is_complete {
+            let base = base.unwrap_or_else(|| given.trim_end_matches('/'));
+            url.set_path(&format!("{base}{path}"));
         }
         let timeout_ms = option("TIMEOUT").and_then(|ms| ms.parse().ok());
         let timeout = timeout_ms
@@ -95,8 +126,12 @@ fn parse(address: &str, default_port: u16) -> anyhow::Result<Url> {
 mod tests {
     use super::*;
 
-    /// Resolves with `NAME=value` variables, whose names omit `OTEL_` or `OTEL_EXPORTER_OTLP_`.
     fn resolve(setting: Option<&str>, variables: &str) -> String {
+        resolve_for(Signal::Traces, setting, variables)
+    }
+
+    /// Resolves with `NAME=value` variables, whose names omit `OTEL_` or `OTEL_EXPORTER_OTLP_`.
+    fn resolve_for(signal: Signal, setting: Option<&str>, variables: &str) -> String {
         let variable = |name: &str| {
             let name = name
                 .trim_start_matches("OTEL_")
@@ -105,7 +140,7 @@ mod tests {
             set.find(|pair| pair.0 == name)
                 .map(|pair| pair.1.to_owned())
         };
-        match Endpoint::resolve(setting, &variable) {
+        match Endpoint::resolve(signal, setting, &variable) {
             Ok(Some(to)) if to.is_http => format!("POST {}", to.url),
             Ok(Some(to)) => to.url.to_string(),
             Ok(None) => "off".to_owned(),
@@ -161,6 +196,26 @@ mod tests {
             assert_eq!(resolve(None, variables), expected, "{variables}");
         }
         assert!(resolve(None, "ENDPOINT=a PROTOCOL=udp").contains("unknown OTLP protocol"));
+    }
+
+    #[test]
+    fn logs_follow_traces_unless_they_have_their_own_endpoint() {
+        for (setting, variables, expected) in [
+            ("a", "TRACES_EXPORTER=none", "http://a:4317/"),
+            ("a:4318", "", "POST http://a:4318/v1/logs"),
+            ("http://a/x/v1/traces", "", "POST http://a/x/v1/logs"),
+            (
+                "a",
+                "LOGS_ENDPOINT=http://b/otlp/v1/logs",
+                "POST http://b/otlp/v1/logs",
+            ),
+            ("a", "LOGS_EXPORTER=none", "off"),
+        ] {
+            assert_eq!(
+                resolve_for(Signal::Logs, Some(setting), variables),
+                expected
+            );
+        }
     }
 
     #[test]

@@ -1,39 +1,78 @@
-//! Samples spans and exports them in batches over OTLP.
+//! Samples spans and exports them over OTLP.
 
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 
 use anyhow::Context as _;
+use cluster::SystemState;
 use opentelemetry::trace::{SpanKind, TraceContextExt, TraceId};
 use opentelemetry::{Context, InstrumentationScope, KeyValue};
-use opentelemetry_otlp::tonic_types::transport::ClientTlsConfig;
-use opentelemetry_otlp::{
-    Protocol, SpanExporter as OtlpExporter, WithExportConfig, WithHttpConfig, WithTonicConfig,
-};
+use opentelemetry_otlp::SpanExporter as OtlpExporter;
 use opentelemetry_sdk::Resource;
+use opentelemetry_sdk::error::OTelSdkResult;
 use opentelemetry_sdk::resource::EnvResourceDetector;
 use opentelemetry_sdk::trace::{Config, SamplingDecision, ShouldSample, SpanData, SpanExporter};
-use tokio::sync::{mpsc, oneshot, watch};
-use tokio::time::{Instant, timeout, timeout_at};
-use transport::{NodeId, Span, SpanSink, Stamp};
+use transport::{Address, Attribute, NodeId, Span, SpanSink, Stamp};
 
-use super::endpoint::{Endpoint, variable};
-use super::http_client::BlockingClient;
-use super::operations;
-use super::queue::{Item, Queue, SinkCounts};
-use super::spans::{span_context, span_data};
+use super::endpoint::{Endpoint, Signal, variable};
+use super::queue::{Exporter, Queue, SinkCounts};
+use super::redaction::redact_span;
+use super::selection::SpanSelection;
+use super::spans::{QueuedSpan, span_context, span_data};
+use super::{operations, program_spans};
 
-/// The maximum number of spans per request.
-const BATCH_SPANS_MAX: usize = 512;
-/// How long a batch waits for more spans.
-const BATCH_WAIT: Duration = Duration::from_millis(200);
+/// Builds an OTLP client of the given type for an endpoint. The SDK reads the `OTEL_*` variables for headers and
+/// compression. This is a macro because the builders for spans and logs share no trait.
+macro_rules! otlp_exporter {
+    ($exporter:ty, $endpoint:expr) => {{
+        use opentelemetry_otlp::tonic_types::transport::ClientTlsConfig;
+        use opentelemetry_otlp::{Protocol, WithExportConfig, WithHttpConfig, WithTonicConfig};
+        let endpoint: &Endpoint = $endpoint;
+        if endpoint.is_http {
+            let client = super::http_client::BlockingClient::new(endpoint.timeout);
+            <$exporter>::builder()
+                .with_http()
+                .with_protocol(Protocol::HttpBinary)
+                .with_http_client(client)
+                .with_endpoint(endpoint.url.as_str())
+                .build()
+        } else {
+            let mut builder = <$exporter>::builder()
+                .with_tonic()
+                .with_protocol(Protocol::Grpc)
+                .with_timeout(endpoint.timeout);
+            if endpoint.url.scheme() == "https" {
+                builder = builder.with_tls_config(ClientTlsConfig::new().with_native_roots());
+            }
+            builder.with_endpoint(endpoint.url.as_str()).build()
+        }
+    }};
+}
+pub(super) use otlp_exporter;
+
+/// Describes this node to a collector. Includes the id, because several nodes may share a host name.
+pub(crate) fn resource(node: NodeId, name: &str) -> Resource {
+    let service = variable("OTEL_SERVICE_NAME").map(|name| KeyValue::new("service.name", name));
+    Resource::builder_empty()
+        .with_attributes([
+            KeyValue::new("service.name", "troupe"),
+            KeyValue::new("service.version", env!("CARGO_PKG_VERSION")),
+            // Decimal, as in `cluster status` and the HTTP API.
+            KeyValue::new("service.instance.id", node.0.to_string()),
+            KeyValue::new("troupe.node.name", name.to_owned()),
+        ])
+        .with_detector(Box::new(EnvResourceDetector::new()))
+        .with_attributes(service)
+        .build()
+}
 
 /// A span sink that exports over OTLP.
+#[derive(Debug)]
 pub struct OtlpSink {
-    queue: Queue,
+    pub(super) queue: Arc<Queue<QueuedSpan>>,
+    /// Without the setting, this is known only once the node has joined its cluster.
+    selection: OnceLock<SpanSelection>,
     sampler: Box<dyn ShouldSample>,
-    resource: watch::Sender<Option<Resource>>,
 }
 
 impl OtlpSink {
@@ -42,9 +81,13 @@ impl OtlpSink {
     ///
     /// # Errors
     /// If the setting is invalid. The environment is often shared with other programs, so an error there is only logged.
-    pub fn start(setting: Option<&str>) -> anyhow::Result<Option<OtlpSink>> {
-        let started = Endpoint::resolve(setting, &variable)
-            .and_then(|endpoint| endpoint.as_ref().map(OtlpSink::connect).transpose());
+    pub fn start(
+        setting: Option<&str>,
+        selection: Option<SpanSelection>,
+    ) -> anyhow::Result<Option<OtlpSink>> {
+        let connect = |endpoint| OtlpSink::connect(&endpoint, selection);
+        let started = Endpoint::resolve(Signal::Traces, setting, &variable)
+            .and_then(|endpoint| endpoint.map(connect).transpose());
         match setting {
             Some(address) => started.with_context(|| format!("cannot send traces to `{address}`")),
             None => Ok(started.unwrap_or_else(|error| {
@@ -54,41 +97,52 @@ impl OtlpSink {
         }
     }
 
-    fn connect(endpoint: &Endpoint) -> anyhow::Result<OtlpSink> {
-        let exporter = otlp_exporter(endpoint)?;
-        let (queue, items) = Queue::new();
-        let (resource, identified) = watch::channel(None);
-        let counts = Arc::clone(&queue.counts);
-        tokio::spawn(export(
-            exporter,
-            endpoint.timeout,
-            identified,
-            items,
-            counts,
-        ));
-        operations::export_to(queue.clone());
+    fn connect(endpoint: &Endpoint, selection: Option<SpanSelection>) -> anyhow::Result<OtlpSink> {
+        let exporter = TraceExporter {
+            otlp: otlp_exporter!(OtlpExporter, endpoint)?,
+            node: Resource::builder_empty().build(),
+        };
+        let queue = Arc::new(Queue::start(exporter, endpoint.timeout));
+        operations::export_to(Arc::clone(&queue));
         Ok(OtlpSink {
             queue,
+            selection: selection.map_or_else(OnceLock::new, OnceLock::from),
             // The SDK reads OTEL_TRACES_SAMPLER and its argument.
             sampler: Config::default().sampler,
-            resource,
         })
     }
 
-    /// Identifies this node in exported spans. Includes the id, because several nodes may share a host name.
-    pub fn identify(&self, node: NodeId, name: &str) {
-        let service = variable("OTEL_SERVICE_NAME").map(|name| KeyValue::new("service.name", name));
-        let resource = Resource::builder_empty()
-            .with_attributes([
-                KeyValue::new("service.name", "troupe"),
-                KeyValue::new("service.version", env!("CARGO_PKG_VERSION")),
-                // Decimal, as in `cluster status` and the HTTP API.
-                KeyValue::new("service.instance.id", node.0.to_string()),
-                KeyValue::new("troupe.node.name", name.to_owned()),
-            ])
-            .with_detector(Box::new(EnvResourceDetector::new()))
-            .with_attributes(service);
-        self.resource.send_replace(Some(resource.build()));
+    /// Sets the description of this node in exported spans.
+    pub fn identify(&self, resource: Resource) {
+        self.queue.identify(resource);
+    }
+
+    /// Returns which spans this node exports.
+    pub fn select_for(&self, cluster: &SystemState) -> SpanSelection {
+        let default = SpanSelection::default_for(cluster);
+        match cluster.cluster {
+            Some(_) => *self.selection.get_or_init(|| default),
+            None => default,
+        }
+    }
+
+    /// Returns whether this node exports the spans of programs.
+    pub(crate) fn has_programs(&self) -> bool {
+        self.selection
+            .get()
+            .is_some_and(|it| *it != SpanSelection::Runtime)
+    }
+
+    pub(super) fn samples_root(&self, trace: [u8; 16]) -> bool {
+        self.samples_child(None, trace)
+    }
+
+    fn samples_child(&self, parent: Option<&Context>, trace: [u8; 16]) -> bool {
+        let id = TraceId::from_bytes(trace);
+        let result = self
+            .sampler
+            .should_sample(parent, id, "", &SpanKind::Server, &[], &[]);
+        result.decision == SamplingDecision::RecordAndSample
     }
 
     /// Returns the export counters.
@@ -97,7 +151,7 @@ impl OtlpSink {
         Arc::clone(&self.queue.counts)
     }
 
-    /// Waits until all previously recorded spans are exported or dropped.
+    /// Waits until all previously recorded spans are exported or dropped, but at most a few seconds.
     pub async fn flush(&self) {
         self.queue.flush().await;
     }
@@ -105,7 +159,9 @@ impl OtlpSink {
 
 impl SpanSink for OtlpSink {
     fn is_enabled(&self) -> bool {
-        true
+        self.selection
+            .get()
+            .is_some_and(|it| *it != SpanSelection::Program)
     }
 
     fn samples(&self, stamp: &Stamp) -> bool {
@@ -113,95 +169,83 @@ impl SpanSink for OtlpSink {
         let parent = stamp
             .continues_trace()
             .then(|| Context::new().with_remote_span_context(span_context(trace)));
-        let id = TraceId::from_bytes(trace.trace_id);
-        let result =
-            self.sampler
-                .should_sample(parent.as_ref(), id, "", &SpanKind::Server, &[], &[]);
-        result.decision == SamplingDecision::RecordAndSample
+        self.samples_child(parent.as_ref(), trace.trace_id)
     }
 
     fn record(&self, span: Span) {
-        self.queue.push(Item::Message(Box::new(span)));
+        let texts = span.attributes.iter().filter_map(|(_, value)| match value {
+            Attribute::Text(text) => Some(text),
+            Attribute::Integer(_) => None,
+        });
+        let text_bytes = texts.chain(&span.error).map(String::len).sum();
+        let span = QueuedSpan::Message(Box::new(span));
+        self.queue.push(span, text_bytes);
     }
 }
 
-/// Builds the OTLP client. The SDK reads the `OTEL_*` variables for headers and compression.
-fn otlp_exporter(endpoint: &Endpoint) -> anyhow::Result<OtlpExporter> {
-    let url = endpoint.url.as_str();
-    if endpoint.is_http {
-        let builder = OtlpExporter::builder()
-            .with_http()
-            .with_protocol(Protocol::HttpBinary)
-            .with_http_client(BlockingClient::new(endpoint.timeout));
-        return Ok(builder.with_endpoint(url).build()?);
-    }
-    let mut builder = OtlpExporter::builder()
-        .with_tonic()
-        .with_protocol(Protocol::Grpc)
-        .with_timeout(endpoint.timeout);
-    if endpoint.url.scheme() == "https" {
-        builder = builder.with_tls_config(ClientTlsConfig::new().with_native_roots());
-    }
-    Ok(builder.with_endpoint(url).build()?)
+struct TraceExporter {
+    otlp: OtlpExporter,
+    node: Resource,
 }
 
-async fn export(
-    mut exporter: OtlpExporter,
-    limit: Duration,
-    mut resource: watch::Receiver<Option<Resource>>,
-    mut items: mpsc::Receiver<Item>,
-    counts: Arc<SinkCounts>,
-) {
-    match resource.wait_for(Option::is_some).await.as_deref() {
-        Ok(Some(resource)) => exporter.set_resource(resource),
-        // The node failed to start, so `identify` was never called.
-        _ => return,
+/// The namespace and name of a worker that a collector sees as a service, or `None` for the node.
+type Service = Option<(String, String)>;
+
+impl TraceExporter {
+    fn resource_of(&self, service: Service) -> Resource {
+        let of_node = self
+            .node
+            .iter()
+            .map(|(name, value)| KeyValue::new(name.clone(), value.clone()));
+        let of_worker = service.into_iter().flat_map(|(namespace, name)| {
+            [
+                KeyValue::new("troupe.namespace", namespace),
+                KeyValue::new("service.name", name),
+            ]
+        });
+        Resource::builder_empty()
+            .with_attributes(of_node)
+            .with_attributes(of_worker)
+            .build()
     }
-    let scope = InstrumentationScope::builder("troupe").build();
-    let mut failing = false;
-    while let Some(first) = items.recv().await {
-        let (batch, flush) = gather(first, &mut items, &scope).await;
-        let size = batch.len() as u64;
-        if size > 0 {
-            let error = match timeout(limit, exporter.export(batch)).await {
-                Ok(result) => result.err().map(|error| error.to_string()),
-                Err(_) => Some("the export timed out".to_owned()),
+}
+
+impl Exporter for TraceExporter {
+    type Record = QueuedSpan;
+    const SIGNAL: &'static str = "traces";
+
+    fn set_resource(&mut self, resource: &Resource) {
+        self.node = resource.clone();
+    }
+
+    async fn export(&mut self, batch: Vec<QueuedSpan>) -> OTelSdkResult {
+        let scope = InstrumentationScope::builder("troupe").build();
+        // An operator who has named the service gets that name on all spans.
+        let is_named = self.node.get(&"service.name".into()) != Some("troupe".into());
+        let service = |instance: &Address, worker: &str| {
+            (!is_named).then(|| (instance.namespace().to_string(), worker.to_owned()))
+        };
+        let mut services = BTreeMap::<Service, Vec<SpanData>>::new();
+        for span in batch {
+            let (service, mut span) = match span {
+                QueuedSpan::Message(span) => (None, span_data(*span, &scope)),
+                QueuedSpan::Program(span, run) => (
+                    service(&run.instance, &run.worker),
+                    program_spans::convert(&run, &span),
+                ),
+                QueuedSpan::Converted(span, of) => {
+                    (of.and_then(|it| service(&it, it.name())), *span)
+                }
             };
-            match error {
-                None => counts.exported.fetch_add(size, Ordering::Relaxed),
-                Some(_) => counts.dropped.fetch_add(size, Ordering::Relaxed),
-            };
-            if let Some(error) = error.as_ref().filter(|_| !failing) {
-                tracing::warn!(%error, "cannot export traces; dropping spans until the endpoint recovers");
-            }
-            failing = error.is_some();
+            redact_span(&mut span);
+            services.entry(service).or_default().push(span);
         }
-        if let Some(done) = flush {
-            // The caller may have stopped waiting.
-            let _ = done.send(());
+        // The SDK's exporter has one resource for each request.
+        for (service, spans) in services {
+            let resource = self.resource_of(service);
+            self.otlp.set_resource(&resource);
+            self.otlp.export(spans).await?;
         }
+        Ok(())
     }
-}
-
-/// Collects spans until the batch is full, the wait is over or a flush is requested.
-async fn gather(
-    first: Item,
-    items: &mut mpsc::Receiver<Item>,
-    scope: &InstrumentationScope,
-) -> (Vec<SpanData>, Option<oneshot::Sender<()>>) {
-    let until = Instant::now() + BATCH_WAIT;
-    let mut batch = Vec::new();
-    let mut next = Some(first);
-    while let Some(item) = next {
-        match item {
-            Item::Message(span) => batch.push(span_data(*span, scope)),
-            Item::Operation(span) => batch.push(*span),
-            Item::Flush(done) => return (batch, Some(done)),
-        }
-        if batch.len() >= BATCH_SPANS_MAX {
-            break;
-        }
-        next = timeout_at(until, items.recv()).await.ok().flatten();
-    }
-    (batch, None)
 }

@@ -10,7 +10,7 @@ use tracing_subscriber::filter::{FilterExt, LevelFilter, Targets, filter_fn};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
-use super::operations;
+use super::{operations, stderr};
 
 /// The format of the log on standard error.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
@@ -30,6 +30,7 @@ const DEFAULT_FILTER: &str =
 
 /// Initializes logging for the process. Later calls have no effect.
 pub fn start_logs(format: LogFormat, default: Option<&str>) {
+    stderr::start();
     let wanted = std::env::var("TROUPE_LOG").ok();
     let filter: Targets = wanted
         .and_then(|wanted| wanted.parse().ok())
@@ -37,7 +38,7 @@ pub fn start_logs(format: LogFormat, default: Option<&str>) {
     let colours = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
         && std::io::stderr().is_terminal();
     let records = tracing_subscriber::fmt::layer()
-        .with_writer(move || EscapingWriter(std::io::stderr(), format))
+        .with_writer(move || EscapingWriter(stderr::Stderr, format))
         .with_ansi(colours);
     let records = match format {
         LogFormat::Text => records.with_target(false).boxed(),

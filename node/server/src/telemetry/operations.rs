@@ -4,7 +4,7 @@
 //! the log records of one operation share a trace id.
 
 use std::fmt::Display;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use opentelemetry::Context;
@@ -18,12 +18,12 @@ use tracing_subscriber::filter::Targets;
 use tracing_subscriber::registry::LookupSpan;
 use transport::TraceContext;
 
-use super::queue::{Item, Queue};
-use super::spans::span_context;
+use super::queue::Queue;
+use super::spans::{QueuedSpan, span_context};
 
 /// The export queue for operation spans. It is global like the `tracing` subscriber, so if a process runs several
 /// nodes, as `troupe demo` does, the node that started last exports all of these spans.
-static QUEUE: Mutex<Option<Queue>> = Mutex::new(None);
+static QUEUE: Mutex<Option<Arc<Queue<QueuedSpan>>>> = Mutex::new(None);
 
 /// Creates an operation span from a name and fields, as `tracing::info_span!` does.
 macro_rules! operation {
@@ -58,7 +58,7 @@ pub(super) fn current_trace() -> Option<TraceId> {
     (id != TraceId::INVALID).then_some(id)
 }
 
-pub(super) fn export_to(queue: Queue) {
+pub(super) fn export_to(queue: Arc<Queue<QueuedSpan>>) {
     *QUEUE.lock().unwrap_or_else(PoisonError::into_inner) = Some(queue);
 }
 
@@ -82,7 +82,7 @@ impl SpanProcessor for Enqueue {
 
     fn on_end(&self, span: SpanData) {
         if let Some(queue) = &*QUEUE.lock().unwrap_or_else(PoisonError::into_inner) {
-            queue.push(Item::Operation(Box::new(span)));
+            queue.push(QueuedSpan::Converted(Box::new(span), None), 0);
         }
     }
 

@@ -1,13 +1,27 @@
 //! Converts message spans to the types of the OpenTelemetry SDK.
 
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use cluster::action::SpanBatch;
 use opentelemetry::trace::{
     Link, SpanContext, SpanId, SpanKind, Status, TraceFlags, TraceId, TraceState,
 };
 use opentelemetry::{InstrumentationScope, KeyValue, Value};
 use opentelemetry_sdk::trace::{SpanData, SpanEvents, SpanLinks};
-use transport::{Attribute, HopKind, Span, TraceContext};
+use transport::{Address, Attribute, HopKind, Span, TraceContext};
+use vm::spans::EndedSpan;
+
+/// A span in the export queue.
+#[derive(Debug)]
+pub(super) enum QueuedSpan {
+    /// A span for a message. The export task converts it to the SDK's type, so that messages are not slowed down.
+    Message(Box<Span>),
+    /// A span of a program, with its run.
+    Program(Box<EndedSpan>, Arc<SpanBatch>),
+    /// A span of the node, or of this instance.
+    Converted(Box<SpanData>, Option<Address>),
+}
 
 pub(super) fn span_data(span: Span, scope: &InstrumentationScope) -> SpanData {
     let attributes = span.attributes.into_iter().map(|(name, value)| {

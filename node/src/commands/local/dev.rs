@@ -47,6 +47,8 @@ pub(in crate::commands) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
         open: arguments.open,
         secrets: arguments.secrets.clone(),
         otlp: arguments.otlp.clone(),
+        spans: arguments.spans,
+        console_logs: arguments.console_logs.unwrap_or_default(),
         trace_url: arguments.trace_url.clone(),
         http_allow: arguments.http_allow.clone(),
         public_url: arguments.public_url.clone(),

@@ -1,11 +1,13 @@
 // Runs app.js on Troupe and on Restate, checks every result, and prints the ratios. Start it through everyday.sh.
 import assert from "node:assert";
 import fs from "node:fs";
+import http from "node:http";
 import { addToCart, workflows } from "./app.js";
 import { lines, order } from "./data.js";
 import { retry, start, systems, usage } from "./systems.js";
 
-const { SECS = 4, ROUNDS = 3 } = process.env;
+const { SECS = 4, ROUNDS = 3, SYSTEMS = "Restate Troupe" } = process.env;
+const compared = SYSTEMS.split(" ");
 const nodes = Array.from({ length: Number(process.argv[2] ?? 1) }, (_, i) => i + 1), chosen = process.argv.slice(3);
 const api = "http://127.0.0.1:19090";
 const workloads = [
@@ -35,10 +37,13 @@ async function load({ processes, call }, { worker, input, clients, expected }, s
 }
 
 start(process.execPath, "api.js");
+// A collector that discards its spans, so that the cost is that of the node.
+let exportedBytes = 0;
+http.createServer((request, response) => request.on("data", part => exportedBytes += part.length).on("end", () => response.end())).listen(19091, "127.0.0.1");
 for (const work of workloads) work.expected = await retry(() => workflows[work.worker]?.(work.input, (_name, f) => f()));
 const results = [];
 for (let round = 0; round < ROUNDS; round++) {
-  for (const name of round % 2 ? ["Troupe", "Restate"] : ["Restate", "Troupe"]) {
+  for (const name of round % 2 ? compared.toReversed() : compared) {
     const data = fs.mkdtempSync("data-"), system = await systems[name](data, nodes);
     for (const i of nodes) await retry(() => system.call(18100 + i, "Cart", "first", lines[1]));
     for (const work of workloads) {
@@ -55,9 +60,14 @@ function median(system, work, field) {
   const values = results.filter(row => row.system === system && row.work === work).map(row => row[field]).sort((a, b) => a - b);
   return (values[values.length >> 1] + values[values.length - 1 >> 1]) / 2;
 }
-console.log(`| workload | Restate/s | Troupe/s | Restate CPU ms | Troupe CPU ms | Restate disk kB | Troupe disk kB |\n|${" --- |".repeat(7)}`);
+assert.equal(exportedBytes > 0, compared.includes("Traced"), "only the system Traced exports spans");
+const columns = ["/s", " CPU ms", " disk kB"].flatMap(unit => compared.map(system => system + unit));
+console.log(`| workload | ${columns.join(" | ")} |\n|${" --- |".repeat(columns.length + 1)}`);
 for (const { name } of workloads) {
-  console.log(`| ${name} | ${["rate", "cpu", "disk"].flatMap(field => Object.keys(systems).map(s => median(s, name, field).toFixed(1))).join(" | ")} |`);
+  console.log(`| ${name} | ${["rate", "cpu", "disk"].flatMap(field => compared.map(s => median(s, name, field).toFixed(field === "cpu" ? 2 : 1))).join(" | ")} |`);
 }
-console.log(workloads.map(({ name }) => `${name} ${(median("Troupe", name, "rate") / median("Restate", name, "rate")).toFixed(2)}`).join(", "));
+for (const system of compared.slice(1)) {
+  const ratios = workloads.map(({ name }) => `${name} ${(median(system, name, "rate") / median(compared[0], name, "rate")).toFixed(2)}`);
+  console.log(`${system} / ${compared[0]}: ${ratios.join(", ")}`);
+}
 process.exit(0);

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 // An import would load undici, which needs WebAssembly, and `--jitless` has none.
 const http = process.getBuiltinModule("node:http");
-const { TROUPE, NATS_SERVER } = process.env;
+const { TROUPE, BASELINE, NATS_SERVER } = process.env;
 const agent = new http.Agent({ keepAlive: true });
 
 const children = [];
@@ -45,12 +45,14 @@ export const systems = {
     await sleep(nodes.length > 1 ? 8000 : 1000);
     return { processes, call: (port, worker, key, input) => post(port, `/${worker}/${key}/${worker === "Cart" ? "add" : "run"}`, input) };
   },
-  async Troupe(data, nodes, script = "on-troupe.js") {
+  Baseline: (data, nodes) => systems.Troupe(data, nodes, undefined, BASELINE),
+  Traced: (data, nodes) => systems.Troupe(data, nodes, undefined, TROUPE, ["--otlp", "http://127.0.0.1:19091/v1/traces"]),
+  async Troupe(data, nodes, script = "on-troupe.js", binary = TROUPE, flags = []) {
     const processes = nodes.length > 1 ? [start(NATS_SERVER, "-a", "127.0.0.1", "-p", 14222)] : [];
     const bus = nodes.length > 1 ? "nats://127.0.0.1:14222" : "embedded";
-    for (const i of nodes) processes.push(start(TROUPE, "node", "--bus", bus, "--expect", nodes.length, "--data", `${data}/${i}`,
+    for (const i of nodes) processes.push(start(binary, "node", ...flags, "--bus", bus, "--expect", nodes.length, "--data", `${data}/${i}`,
       "--http", `127.0.0.1:${18100 + i}`, "--http-allow", "127.0.0.1:19090"));
-    await retry(() => execFileSync(TROUPE, ["deploy", script, "--url", "http://127.0.0.1:18101"], { stdio: "pipe" }));
+    await retry(() => execFileSync(binary, ["deploy", script, "--url", "http://127.0.0.1:18101"], { stdio: "pipe" }));
     const call = async (port, worker, key, input) => worker === "Cart"
       ? post(port, `/v1/workers/Cart/instances/${key}/messages?wait=reply`, { type: "add", args: [input] })
       : (await post(port, `/v1/workers/${worker}/instances?if_exists=attach&wait=outcome`, { key, config: input })).outcome.result;

@@ -9,7 +9,7 @@ use std::{env, fs, io};
 
 const MODE: &str = "TROUPE_CONSOLE_BUILD";
 /// The directories of the runtime's own files, apart from the top one.
-const DIRECTORIES: [&str; 5] = ["crypto", "intl", "language", "node", "web"];
+const DIRECTORIES: [&str; 6] = ["crypto", "intl", "language", "node", "telemetry", "web"];
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-env-changed={MODE}");

@@ -94,7 +94,12 @@ impl<'g> Loader<'g> {
             None if specifier.starts_with('.') => normalize(&format!("{path}/../{specifier}")),
             None => format!("node:{specifier}.cjs"),
         };
-        if let Some(target) = self.include(&target) {
+        self.redirect(file, specifier, &target);
+    }
+
+    /// Makes an import of a file lead to the runtime's file at `path`.
+    pub(super) fn redirect(&mut self, file: usize, specifier: &str, path: &str) {
+        if let Some(target) = self.include(path) {
             self.graph.imports[file].insert(specifier.to_owned(), target);
         }
     }

@@ -10,6 +10,7 @@ pub(crate) mod locales;
 mod mentions;
 mod released;
 mod scanner;
+mod telemetry;
 
 use vm::Edition;
 use vm::limits::BuildLimits;
@@ -60,12 +61,19 @@ pub(crate) fn add_to(graph: &mut Graph, limits: &BuildLimits) -> Vec<Diagnostic>
     }
     graph.optional_globals = optional_globals(&mentions);
     let built_ins = graph.built_ins.clone();
+    let traced = match graph.records_spans {
+        true => telemetry::replaced_imports(graph),
+        false => Vec::new(),
+    };
     let mut loader = Loader::new(graph, &mentions, limits);
     for path in paths {
         loader.include(path);
     }
     for (file, specifier) in built_ins {
         loader.link(file, "", &specifier);
+    }
+    for (file, specifier) in traced {
+        loader.redirect(file, &specifier, telemetry::PATH);
     }
     loader.finish()
 }

@@ -76,6 +76,9 @@ pub trait Host<'p> {
     /// Observes random bytes before a standard program gets them, and may replace them.
     fn draw(&self, _: &Machine<'p>, _: &mut [u8], _is_secure: bool) {}
 
+    /// Observes a context of `AsyncLocalStorage` or OpenTelemetry before code runs in it.
+    fn enter_context(&self, _: &Machine<'p>, _context: &Value<'p>) {}
+
     /// Observes the interpreter before a statement. Only a program that was prepared for tracing calls it.
     fn statement(&self, _: &Machine<'p>) {}
 

@@ -247,9 +247,9 @@ pub(super) fn check_fields(
                 outbox: core.outbox.clone(),
             },
         );
-        instructions += run_tasks(side, &mut core.clone(), &mut tasks, input, context, None)
-            .used
-            .instructions;
+        let (mut core, unobserved) = (core.clone(), Default::default());
+        let turn = run_tasks(side, &mut core, &mut tasks, input, context, unobserved);
+        instructions += turn.used.instructions;
         tasks
     });
     let Some((old, new)) = old.zip(new) else {

@@ -2,6 +2,7 @@
 //!
 //! Every node that the table names is a root for the collector.
 
+mod anchors;
 mod indexes;
 mod ledger;
 mod records;
@@ -18,6 +19,7 @@ use crate::protocol::{CallId, PendingExit, RequestOptions, Row, Rows, StepKey, T
 use js::data::value::NodeId;
 use js::data::{Address, Data};
 
+pub(crate) use anchors::Anchors;
 pub(crate) use ledger::{
     CauseRange, Fingerprint, KeySpace, Ledger, LibraryKey, Link, RequestCount, RequestOutcome,
     SentRequest, Signature, StepRecord,
@@ -62,6 +64,9 @@ pub(crate) struct Table {
     /// The scopes of the image, as far as a turn has needed them.
     #[serde(skip)]
     pub(crate) scopes: Cached<ScopeIndex>,
+    /// They are stored with the run's spans.
+    #[serde(skip)]
+    pub(crate) anchors: Anchors,
 }
 
 /// A position in the script.
@@ -427,6 +432,7 @@ impl Table {
             roots.extend(&mut cancellation.suspended);
         }
         self.ledger.add_roots(&mut roots, first);
+        roots.extend(self.anchors.nodes());
         roots
     }
 

@@ -48,6 +48,7 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Counts a failed try. Returns the backoff, or `undefined` if the error is final.
     pub(super) fn retry_delay(&mut self, scope: Value<'p>, error: Value<'p>) -> Completion<'p> {
+        self.end_span(scope.as_node(), Some(&error));
         let attempts = &self.changes.table.attempts;
         let found = self.scopes_from(scope.as_node()).find_map(|id| {
             self.machine.scan(attempts.len());
@@ -81,6 +82,7 @@ impl<'p> Scheduler<'_, 'p> {
             log.current.number = failures;
         }
         self.rewind_step(scope);
+        self.expect_backoff_span();
         if self.has_indexes() {
             self.machine
                 .node_mut(scope)
@@ -106,6 +108,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     pub(super) fn end_attempt(&mut self, scope: Value<'p>) {
+        self.end_span(scope.as_node(), None);
         self.changes.must_prune = true;
         self.mark_left_out(scope.as_node());
         let table = &mut self.changes.table;

@@ -149,9 +149,10 @@ impl<'p> Scheduler<'_, 'p> {
         let sent = self.request_of(call).filter(|_| call.request.is_none());
         let label = Label {
             cause: sent.map(|sent| sent.cause()),
-            context: None,
+            ..Label::default()
         };
-        self.emit_request(self.request_effect(call, message), label)
+        let scope = self.machine.state.scope.or(self.scope_of(call.promise));
+        self.emit_request_in(scope, self.request_effect(call, message), label)
     }
 
     /// `terms` are the slots from [`wait::OTHERWISE`] to [`wait::DETAIL`].
@@ -354,6 +355,7 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Stops waiting for a call or child, and returns its promise.
     pub(super) fn withdraw(&mut self, at: usize, reason: &str) -> NodeId {
+        self.end_request_span(at, false);
         if self.detach_call(at) {
             return self.changes.table.calls[at].promise;
         }

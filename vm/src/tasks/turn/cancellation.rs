@@ -156,7 +156,7 @@ impl<'p> Scheduler<'_, 'p> {
     fn withdraw_waits(&mut self, scope: Option<NodeId>, error: Value<'p>) -> Result<(), Trap> {
         for at in (0..self.changes.table.waits.len()).rev() {
             if self.interrupts(scope, self.scope_of(self.changes.table.waits[at].promise)) {
-                let promise = self.close_wait(at);
+                let promise = self.close_wait(at, crate::spans::Ending::Cancelled);
                 self.machine.settle(promise, Err(error))?;
             }
         }

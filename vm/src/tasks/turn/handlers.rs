@@ -3,6 +3,7 @@
 use super::{Abort, Scheduler, Step};
 use crate::commands::instruction::ClassOptions;
 use crate::protocol::{CallId, End};
+use crate::spans::{Operation, type_of};
 use crate::tasks::table::{Caller, Handler};
 use js::codes;
 use js::data::value::{NodeId, Value};
@@ -80,6 +81,11 @@ impl<'p> Scheduler<'_, 'p> {
             }
             _ => None,
         };
+        self.begin_handler_span(scope, || Operation::Handler {
+            // A client can send any name, and the names of spans must be few.
+            name: type_of(body).filter(|_| is_in(&class.handlers)),
+            is_call: caller.is_some(),
+        });
         let Some(name) = name.filter(|_| is_in(&class.handlers)) else {
             let error = self.no_handler(class, name)?;
             return Err(self.refusal("(unknown)", caller, &error)?);
@@ -215,14 +221,17 @@ impl<'p> Scheduler<'_, 'p> {
             .is_some();
         let message = self.take_message(scope);
         let reply = match outcome {
-            Ok(_) if caller.is_none() => return Ok(()),
-
+            Ok(_) if caller.is_none() => {
+                self.end_span(Some(scope), None);
+                return Ok(());
+            }
             Ok(result) => {
                 let reply = self.reply_for(caller.as_ref(), &result);
                 self.machine.caught(reply)?
             }
             Err(error) => Err(error),
         };
+        self.end_span(Some(scope), reply.as_ref().err());
         if let (Err(error), false) = (&reply, is_first_turn) {
             self.check_bug(error)?;
             self.report_committed_saga(Some(scope));

@@ -81,7 +81,7 @@ impl<'p> Host<'p> for TaskHost<'_> {
             return Err(Trap::fatal(codes::STAGE, message));
         };
         let result = Scheduler::new(machine, &self.setting, &mut changes).call_api(text, arguments);
-        if let Some(tracer) = self.setting.tracer
+        if let Some(tracer) = self.setting.observers.tracer
             && let Some(offset) = machine.script_offset()
         {
             tracer.borrow_mut().attribute(&changes, offset);
@@ -91,10 +91,21 @@ impl<'p> Host<'p> for TaskHost<'_> {
 
     /// Skips the statements of predicates, whose changes are discarded.
     fn statement(&self, machine: &Machine<'p>) {
-        if let (Some(tracer), Ok(changes)) = (self.setting.tracer, self.changes.try_borrow()) {
+        if let (Some(tracer), Ok(changes)) =
+            (self.setting.observers.tracer, self.changes.try_borrow())
+        {
             tracer
                 .borrow_mut()
                 .statement(machine, &self.setting, &changes);
+        }
+    }
+
+    /// Skips the spans of predicates, like their statements.
+    fn enter_context(&self, machine: &Machine<'p>, context: &Value<'p>) {
+        if let (Some(spans), Some(context)) = (self.setting.observers.spans, context.as_node())
+            && let Ok(changes) = self.changes.try_borrow()
+        {
+            super::spans::observe_context(machine, &changes, &mut spans.borrow_mut(), context);
         }
     }
 
@@ -195,9 +206,11 @@ impl<'p> Scheduler<'_, 'p> {
             "acknowledgeStream" => self.acknowledge_stream(first, second).map(nothing),
             "closeStream" => self.close_stream(first).map(nothing),
             "linkCall" => Ok(self.link_call(first, second)),
-            "newScope" => self
-                .new_scope(js::image::layout::scope::PLAIN)
-                .map(Value::Node),
+            "newScope" => {
+                self.begin_try_span();
+                self.new_scope(js::image::layout::scope::PLAIN)
+                    .map(Value::Node)
+            }
             "cancelScope" => self.cancel_scope(first.as_node()).map(Value::Node),
             "beginSaga" => self.begin_saga(),
             "addUndo" => self.add_undo(first, second).map(nothing),

@@ -24,6 +24,7 @@ mod requests;
 mod sagas;
 mod scheduler;
 mod searches;
+mod spans;
 mod states;
 mod steps;
 mod streams;
@@ -44,6 +45,7 @@ use crate::protocol::{
     Cause, Effect, End, Input, Note, Notes, Outcome, Phase, RunCore, Turn, TurnContext, Unresolved,
     Used, without_effects,
 };
+use crate::spans::Recorder;
 use crate::tasks::table::{Caller, ScopeIndex};
 use crate::tasks::{Kind, Table, Tasks};
 use js::data::Data;
@@ -78,7 +80,22 @@ struct Setting<'a> {
     /// The heap and table before the turn. `None` in the turn that starts the function or class.
     tasks: Option<&'a Tasks>,
     context: &'a TurnContext<'a>,
-    tracer: Option<&'a RefCell<Tracer>>,
+    observers: Observers<'a>,
+}
+
+/// The recorders that watch a turn. They never affect it.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Observers<'a> {
+    pub(crate) tracer: Option<&'a RefCell<Tracer>>,
+    pub(crate) spans: Option<&'a RefCell<Recorder>>,
+}
+
+impl Observers<'_> {
+    fn note_rollback(self) {
+        if let Some(spans) = self.spans {
+            spans.borrow_mut().is_undone = true;
+        }
+    }
 }
 
 /// The changes of a turn outside the heap.
@@ -248,7 +265,7 @@ pub(crate) fn run_tasks(
     tasks: &mut Option<Box<Tasks>>,
     input: Input,
     context: &TurnContext<'_>,
-    tracer: Option<&RefCell<Tracer>>,
+    observers: Observers<'_>,
 ) -> Turn {
     static NO_IMAGE: Image = Image::new();
     let setting = Setting {
@@ -258,7 +275,7 @@ pub(crate) fn run_tasks(
         core,
         tasks: tasks.as_deref(),
         context,
-        tracer,
+        observers,
     };
     // The changes are large, so they stay in place.
     let mut changes = RefCell::new(Changes::of(core, setting.tasks));
@@ -276,7 +293,7 @@ pub(crate) fn run_tasks(
             Err(_) if host.changes.borrow().is_killed => Ok(End::KilledSelf),
             end => end,
         };
-        if let Some(mut tracer) = tracer.map(RefCell::borrow_mut) {
+        if let Some(mut tracer) = observers.tracer.map(RefCell::borrow_mut) {
             tracer.end_statement(&machine, &setting, &host.changes.borrow());
             if end.is_err() {
                 tracer.undo();
@@ -301,7 +318,10 @@ pub(crate) fn run_tasks(
     let mut turn = match result {
         Ok(committed) => store((program, definition), core, tasks, committed, changes),
         Err(Abort::Deferred) => return without_effects(Outcome::Deferred, used),
-        Err(abort) => undone(core, abort, on_bug, context),
+        Err(abort) => {
+            observers.note_rollback();
+            undone(core, abort, on_bug, context)
+        }
     };
     turn.used = used;
     if !lines.is_empty() {
@@ -500,10 +520,11 @@ fn store(
             matches!(effect, Effect::SetTimer { .. } | Effect::Subscribe { .. })
         });
     }
-    let mut causes = smallvec::SmallVec::new();
+    let (mut causes, mut senders) = (smallvec::SmallVec::new(), Vec::new());
     for (at, label) in changes.labels.drain(..) {
         let effect = at as u32;
         causes.extend(label.cause.map(|cause| (effect, cause)));
+        senders.extend(label.span.map(|span| (effect, *span)));
         changes
             .notes
             .extend(label.context.map(|context| Note::Call { effect, context }));
@@ -541,6 +562,7 @@ fn store(
     Turn {
         effects: mem::take(&mut changes.effects),
         causes,
+        senders,
         notes: mem::take(&mut changes.notes),
         retries_deferred,
         ..without_effects(end.into(), Used::default())

@@ -226,7 +226,8 @@ impl<'p> Scheduler<'_, 'p> {
             self.changes.table.calls[at].timer = Some(self.set_timer(timeout_ms));
             return Ok(());
         }
-        if call.retries.is_some() {
+        self.end_request_span(at, true);
+        if self.changes.table.calls[at].retries.is_some() {
             let error = self.timeout_error("a reply")?;
             if self.starts_backoff(at, Value::Node(error), 0)? {
                 self.abort_attempt(at);

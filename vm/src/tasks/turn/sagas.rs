@@ -266,6 +266,16 @@ impl<'p> Scheduler<'_, 'p> {
         let Some(at) = self.find_saga(saga.as_node()) else {
             return Value::Undefined;
         };
+        let Saga {
+            undo_scope,
+            ref undos,
+            ..
+        } = self.changes.table.sagas[at];
+        let next_scope = undo_scope.filter(|_| !undos.is_empty());
+        self.end_span(undo_scope, None);
+        if let Some(scope) = next_scope {
+            self.begin_span(scope, || crate::spans::Operation::Undo(None));
+        }
         let table = &mut self.changes.table;
         let saga = &mut table.sagas[at];
         let Some(undo) = saga.undos.pop() else {
@@ -292,6 +302,10 @@ impl<'p> Scheduler<'_, 'p> {
     /// Reports a failed undo. No enclosing attempt is retried, because the step may still be in effect.
     pub(super) fn fail_undo(&mut self, saga: Value<'p>, error: Value<'p>) -> Result<(), Trap> {
         let found = self.find_saga(saga.as_node());
+        self.end_span(
+            found.and_then(|at| self.changes.table.sagas[at].undo_scope),
+            Some(&error),
+        );
         let at = found.and_then(|at| self.changes.table.sagas[at].last_undo.as_ref());
         let at = at
             .map(|at| at.line(self.setting.program))

@@ -10,6 +10,7 @@ use super::{Abort, Scheduler, Step};
 use crate::commands::instruction::Instruction;
 use crate::protocol::{CallId, Effect, Note};
 use crate::reactive::{Source, SourceUpdate, SourceValue, source_failure, subscription};
+use crate::spans::{Ending, type_of};
 use crate::tasks::table::OpenWait;
 use js::codes;
 use js::data::value::{NodeId, Value};
@@ -181,7 +182,7 @@ impl<'p> Scheduler<'_, 'p> {
             let waits = &self.changes.table.waits;
             let found = waits.binary_search_by_key(&promise.index(), |open| open.promise.index());
             match (found, self.machine.has_listener(promise)) {
-                (Ok(at), false) => drop(self.close_wait(at)),
+                (Ok(at), false) => drop(self.close_wait(at, Ending::Abandoned)),
                 (Err(at), true) => {
                     let open = self.open_wait(promise)?;
                     self.changes.table.waits.insert(at, open);
@@ -195,6 +196,7 @@ impl<'p> Scheduler<'_, 'p> {
     fn open_wait(&mut self, promise: NodeId) -> Result<OpenWait, Trap> {
         self.check_wait_count()?;
         let kind = self.terms(promise).map_or(wait::SLEEP, |terms| terms.word);
+        self.begin_wait_span(promise, kind);
         let mut watch = None;
         if kind == wait::VALUE {
             let source = self.machine.view(&self.term(promise, wait::DETAIL));
@@ -219,8 +221,9 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Removes a wait from the table, and returns its promise.
-    pub(super) fn close_wait(&mut self, at: usize) -> NodeId {
+    pub(super) fn close_wait(&mut self, at: usize, ending: Ending) -> NodeId {
         let open = self.changes.table.waits.remove(at);
+        self.end_wait_span(open.promise, ending, || None);
         self.cancel_timer(open.timer);
         self.changes
             .effects
@@ -236,7 +239,7 @@ impl<'p> Scheduler<'_, 'p> {
             wait::VALUE => "a matching value",
             _ => "a matching message",
         };
-        let promise = self.close_wait(at);
+        let promise = self.close_wait(at, Ending::TimedOut);
         self.time_out(promise, awaited)
     }
 
@@ -298,7 +301,7 @@ impl<'p> Scheduler<'_, 'p> {
         let Some(at) = self.first_match(wait::UNTIL, &[])? else {
             return Ok(false);
         };
-        let promise = self.close_wait(at);
+        let promise = self.close_wait(at, Ending::Finished);
         self.machine.settle(promise, Ok(Value::boolean(true)))?;
         Ok(true)
     }
@@ -339,7 +342,12 @@ impl<'p> Scheduler<'_, 'p> {
         if let (Some(call), Some(sender)) = (call, sender) {
             self.add_question(call, sender);
         }
-        let promise = self.close_wait(at);
+        self.end_wait_span(
+            self.changes.table.waits[at].promise,
+            Ending::Finished,
+            || type_of(body),
+        );
+        let promise = self.close_wait(at, Ending::Finished);
         self.machine.settle(promise, Ok(message))?;
         Ok(Step::Continue)
     }
@@ -360,14 +368,14 @@ impl<'p> Scheduler<'_, 'p> {
             Some(SourceValue::Value(value)) => {
                 let value = self.machine.thaw(&value)?;
                 if self.test(self.term(promise, wait::FUNCTION), &[value])? {
-                    self.close_wait(at);
+                    self.close_wait(at, Ending::Finished);
                     self.machine.settle(promise, Ok(value))?;
                 }
             }
             Some(SourceValue::Error(cause)) => {
                 let error = self.coded(codes::SOURCE_FAILED.code, &source_failure(&cause, source));
                 self.set_property(error, "cause", &cause)?;
-                self.close_wait(at);
+                self.close_wait(at, Ending::Finished);
                 self.reject(promise, error)?;
             }
         }

@@ -80,6 +80,7 @@ pub(crate) fn run_commands(
         last_state,
         needs_saga_tracking,
         causes: Default::default(),
+        senders: Vec::new(),
     }
 }
 

@@ -181,8 +181,8 @@ async fn publish(
     };
     let payload =
         replies::to_json(&request.body).map_err(|message| never(codes::BAD_BODY, message))?;
-    let headers =
-        headers(request, is_repeat).map_err(|error| never(codes::BAD_BODY, error.to_string()))?;
+    let headers = headers(parts, request, is_repeat)
+        .map_err(|error| never(codes::BAD_BODY, error.to_string()))?;
     let endpoint = &parts.router.endpoint;
     let reply = endpoint
         .subjects
@@ -199,8 +199,12 @@ async fn publish(
     })
 }
 
-fn headers(request: &Dispatch, is_repeat: bool) -> Result<Headers, HeaderError> {
-    let mut headers = Headers::of_stamp(&request.stamp);
+fn headers(
+    parts: &DriverParts,
+    request: &Dispatch,
+    is_repeat: bool,
+) -> Result<Headers, HeaderError> {
+    let mut headers = crate::leadership::program_spans::headers_of(parts, request);
     let attempt = match request.may_repeat || is_repeat {
         true => request.attempt.max(2),
         false => request.attempt,

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use cluster::dispatch::Dispatch;
-use transport::{BusError, Headers, Subject};
+use transport::{BusError, Subject};
 use vm::Data;
 
 use super::request::Fields;
@@ -38,7 +38,7 @@ pub(super) async fn perform(
             is_retryable: false,
         });
     }
-    let mut headers = Headers::of_stamp(&request.stamp);
+    let mut headers = crate::leadership::program_spans::headers_of(parts, request);
     let (named, secrets) = fields.headers()?;
     if !secrets.is_empty() {
         return Err(ServiceFault::request(

@@ -16,7 +16,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use cluster::codes;
 use cluster::dispatch::{Dispatch, ServiceError};
-use transport::{HopKind, MessageId, Namespace, Stamp};
+use transport::{HopKind, MessageId, Namespace, TraceContext};
 use vm::{Data, StepKey};
 
 use super::request::Fields;
@@ -107,7 +107,11 @@ async fn send_request(
 ) -> Result<Performed, ServiceFault> {
     let hooked = webhook::with_callback_url((parts.http.public_url(), parts.shard), call, body)?;
     let body = hooked.as_ref().unwrap_or(body);
-    let mut request = request((&call.stamp, call.key), body, &parts.limits)?;
+    // The server's spans become children of this call's span.
+    let of_attempt = || call.stamp.trace.child(call.stamp.id, HopKind::Effect);
+    let trace =
+        crate::leadership::program_spans::context_of(parts, call).unwrap_or_else(of_attempt);
+    let mut request = request((&trace, call.key), body, &parts.limits)?;
     request.namespace = call.service.namespace().clone();
     if body.property("timeout").is_none_or(Data::is_nullish) {
         let mut time_ms = time_of_attempt_ms(call, parts.time.now_ms());
@@ -202,7 +206,7 @@ fn fault(error: &HttpError) -> ServiceFault {
 
 /// Builds the request that a message describes.
 fn request(
-    (stamp, key): (&Stamp, StepKey),
+    (trace, key): (&TraceContext, StepKey),
     body: &Data,
     limits: &DriverLimits,
 ) -> Result<HttpRequest, ServiceFault> {
@@ -236,8 +240,6 @@ fn request(
         let key = MessageId(key.0).to_string();
         headers.push(("idempotency-key".to_owned(), key));
     }
-    // The server's spans become children of this call's span.
-    let trace = stamp.trace.child(stamp.id, HopKind::Effect);
     headers.push(("traceparent".to_owned(), trace.traceparent()));
     if let Some(state) = &trace.state {
         headers.push(("tracestate".to_owned(), state.as_str().to_owned()));

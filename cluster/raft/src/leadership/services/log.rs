@@ -21,7 +21,8 @@ pub(super) fn perform(parts: &DriverParts, call: &Dispatch, body: &Data) {
         .map(ToString::to_string)
         .unwrap_or_default();
     let (run, step) = turn_of(parts, call).unwrap_or_default();
-    let trace = call.stamp.trace.trace_id;
+    let span = call.body.span();
+    let trace = span.map_or(call.stamp.trace.trace_id, |span| span.trace.id);
     let trace = transport::hex(&trace);
     let id = call.stamp.id;
     macro_rules! write {

@@ -229,6 +229,7 @@ impl Generator {
             })
         };
         match random.below(9) {
+            0 if instructions.is_multiple_of(2) => Command::SetTracing(instructions > 600),
             0 | 1 => Command::Share(random.below(600)),
             2 | 3 => slice(Work::Backlog),
             4 => control(action.change()),

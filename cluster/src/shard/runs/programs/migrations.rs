@@ -297,6 +297,7 @@ impl Workers {
             record.backoff_until_ms = None;
         }
         self.outbox.records.remove_handler_errors(record)?;
+        self.outbox.records.export_spans(record, moved.spans);
         *instance.run = Some(moved.run);
         self.start_idle_timer(&mut instance, &facts.unwrap_or_default());
         let mut done = self.perform(&mut instance, &trigger, moved.effects, FactLog::default())?;
@@ -367,6 +368,7 @@ impl Records {
                 .uses_dispatchers()
                 .then_some(instance.record.cause.id.0),
             semantics: self.semantics,
+            origin: None,
         };
         let Some(run) = instance.run.as_deref() else {
             return Ok(None);

@@ -6,7 +6,7 @@ import { JsonPreview } from "../../components/JsonView";
 import { SourceLine } from "../../components/links";
 import { plural } from "../../lib/format";
 import { useProgram } from "../send/program";
-import { describeCall } from "./calls";
+import { callOutcome, describeCall } from "./calls";
 import { type Instance, parseLocation } from "./model";
 import { useCalls } from "./queries";
 
@@ -45,7 +45,7 @@ function RepeatedCalls({ instance }: { instance: Instance }): ReactNode {
   const { data, error } = useCalls(instance);
   if (!data?.repeats_on_restart) return <ErrorAlert error={error} />;
   const calls = data.calls.filter((call) => !call.is_undo);
-  const items = calls.slice(0, REPEATED_MAX).map((call) => `${describeCall(call)}: ${call.outcome}`);
+  const items = calls.slice(0, REPEATED_MAX).map((call) => `${describeCall(call)}: ${callOutcome(call)}`);
   if (calls.length > REPEATED_MAX || data.is_partial) items.push("Further calls are not listed.");
   const alternative = instance.status === "suspended" ? " Resume the run instead to keep its keys." : "";
   return (

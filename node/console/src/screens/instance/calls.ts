@@ -29,3 +29,8 @@ export function callRole({ step_name, is_undo }: CallRequest): string {
   if (!is_undo) return step_name ?? "";
   return step_name ? `undo of ${step_name}` : "undo";
 }
+
+/** Returns the outcome to show, in which a response with an error status is a failure. */
+export function callOutcome({ outcome, error }: CallRecord): string {
+  return error ? "failed" : outcome;
+}

@@ -8,7 +8,7 @@ import type { MoreRows } from "../../components/LoadMore";
 import { StatusBadge } from "../../components/StatusBadge";
 import { formatCount, formatDuration, splitAddress } from "../../lib/format";
 import { stepHref } from "../past/position";
-import type { Entry } from "./model";
+import { type Entry, nameOf } from "./model";
 
 /** Deeper messages are not indented further; the column "Cause" still names their parent. */
 const DEPTH_MAX = 10;
@@ -25,7 +25,7 @@ function columns(opened: string): Column<Entry>[] {
         <Group gap={6} wrap="nowrap" pl={Math.min(Math.max(depth - 1, 0), DEPTH_MAX) * 8}>
           {depth > 0 && <CornerDownRight size={13} color="var(--mantine-color-dimmed)" style={{ flex: "none" }} />}
           <Text size="sm" fw={500} truncate title={`${message.kind} (${message.id})`}>
-            {message.kind}
+            {nameOf(message)}
           </Text>
           {message.id === opened && <Badge flex="none">this message</Badge>}
         </Group>

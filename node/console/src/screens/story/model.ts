@@ -74,3 +74,8 @@ export function buildStory(pages: Schemas["StoryView"][]): Story {
   for (const entry of entries) entry.cause = byId.get(entry.message.cause ?? "");
   return { entries, tree: inTreeOrder(entries), lanes, moments: entries.filter(({ message }) => message.step != null) };
 }
+
+/** Returns what a trace calls the message, after the step that sent it. */
+export function nameOf({ name, within, kind }: Message): string {
+  return within && name ? `${within}: ${name}` : (name ?? kind);
+}

@@ -12,6 +12,7 @@ pub(crate) mod migration_preview;
 mod programs;
 mod records;
 pub(crate) mod select;
+mod story_calls;
 pub mod wire;
 
 use bytes::Bytes;
@@ -42,6 +43,7 @@ pub use flow::{Missed, WaitsFor};
 pub use migration_check::CheckMigration;
 pub use programs::{ProgramsInUse, RecentPrograms, SharedProgram};
 pub use records::{DetailedHistory, ProblemMembers};
+pub use story_calls::{CallNames, StoryCalls};
 
 /// A read-only query on a shard's state.
 pub trait ShardQuery: Serialize + DeserializeOwned + Send + Sync {

@@ -57,7 +57,7 @@ impl Collector for Scrape {
     fn encode(&self, mut encoder: Encoder<'_>) -> fmt::Result {
         let (out, context) = (&mut encoder, &self.0);
         node_metrics(out, context)?;
-        span_metrics(out, context)?;
+        telemetry_metrics(out, context)?;
         secret_metrics(out, context)?;
         context.request_latencies.encode(out)?;
         response_metrics(out, context)?;
@@ -104,13 +104,20 @@ fn counter(out: &mut Encoder<'_>, name: &str, help: &str, value: u64) -> fmt::Re
     counter.encode(out.encode_descriptor(name, help, None, counter.metric_type())?)
 }
 
-fn span_metrics(out: &mut Encoder<'_>, context: &Context) -> fmt::Result {
+fn telemetry_metrics(out: &mut Encoder<'_>, context: &Context) -> fmt::Result {
     let counts = context.spans.clone().unwrap_or_default();
+    let lines = context.console_logs.clone().unwrap_or_default();
     metrics! { out;
         counter troupe_spans_exported_total = counts.exported.load(Ordering::Relaxed),
             "Spans exported";
         counter troupe_spans_dropped_total = counts.dropped.load(Ordering::Relaxed),
             "Spans dropped because the queue was full or the export failed";
+        counter troupe_console_logs_exported_total = lines.exported.load(Ordering::Relaxed),
+            "Lines of console output exported over OTLP";
+        counter troupe_console_logs_dropped_total = lines.dropped.load(Ordering::Relaxed),
+            "Lines of console output dropped because the queue was full or the export failed";
+        counter troupe_log_records_dropped_total = crate::telemetry::dropped_log_records(),
+            "Records of the node's log dropped because standard error was not read";
     }
 }
 

@@ -167,16 +167,21 @@ pub(in crate::http) async fn trace(
     let is_here = |story: &Story| story.messages.iter().any(|known| is_in(&path, known));
     let story = story.filter(is_here).ok_or_else(|| unknown(id))?;
     let mut messages: Vec<StoryMessage> = Vec::new();
-    let mut ranks: Vec<u8> = Vec::new();
+    let mut places = std::collections::BTreeMap::new();
+    let mut calls = context.inspection()?.call_names(&story.messages).await?;
     for known in story.messages.iter().filter(|known| is_in(&path, known)) {
-        let (message, rank) = (story_message(&context, known), known.rank());
-        match messages.iter().position(|known| known.id == message.id) {
-            Some(index) if ranks[index] < rank => (messages[index], ranks[index]) = (message, rank),
-            Some(_) => {}
-            None => {
-                messages.push(message);
-                ranks.push(rank);
-            }
+        let (index, rank) = places
+            .entry(known.record.stamp.id)
+            .or_insert((messages.len(), known.rank()));
+        if *index == messages.len() {
+            messages.push(story_message(&context, known));
+        } else if *rank < known.rank() {
+            (messages[*index], *rank) = (story_message(&context, known), known.rank());
+        }
+    }
+    for (id, (index, _)) in places {
+        if let Some(call) = calls.remove(&id) {
+            (messages[index].name, messages[index].within) = (Some(call.name), call.within);
         }
     }
     let end = page

@@ -32,6 +32,7 @@ pub(in crate::commands) fn run(arguments: &NodeArguments) -> anyhow::Result<()> 
             reason = node.failed() => {
                 node.crash().await;
                 if reason.starts_with(DISSOLVED) {
+                    telemetry::flush_logs();
                     restart()?;
                 }
                 bail!(reason);
@@ -80,6 +81,7 @@ pub(in crate::commands) fn settings(arguments: &NodeArguments) -> anyhow::Result
         split_after,
         round_trip_ms,
         log_format,
+        console_logs,
         console,
         backup_schedule,
         backup_keep,
@@ -97,6 +99,7 @@ pub(in crate::commands) fn settings(arguments: &NodeArguments) -> anyhow::Result
         groups,
         backup_to,
         otlp,
+        spans,
         trace_url,
         public_url,
         secrets,

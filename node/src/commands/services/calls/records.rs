@@ -75,6 +75,10 @@ pub(in crate::commands) fn outcome(outcome: &str, error: Option<&CallErrorView>)
     let Some(error) = error else {
         return outcome.to_owned();
     };
+    if outcome == "succeeded" {
+        // The script received a response, whose status is an error.
+        return error.message.clone();
+    }
     let code = error
         .status
         .map_or_else(|| error.code.clone(), |status| status.to_string());

@@ -259,6 +259,11 @@ impl<'p> Machine<'p> {
         self.allocate_inline((1, 0), || Node::internal(Class::Variable, slots))
     }
 
+    /// Returns the value that was thrown last. At the start of a `finally` block, that is the value on its way out.
+    pub fn last_thrown(&self) -> Value<'p> {
+        self.thrown
+    }
+
     /// Separates a thrown value, which the caller handles, from a fatal error, which it must propagate.
     pub fn caught<T>(&mut self, result: Result<T, Trap>) -> Result<Result<T, Value<'p>>, Trap> {
         match result {

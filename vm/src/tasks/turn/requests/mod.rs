@@ -15,9 +15,11 @@ use crate::protocol::{
     CallContext, Cause, Effect, KeyOrigin, StepKey, Target, is_read, request_of, step_hash,
     target_of,
 };
+use crate::spans::SpanContext;
 use crate::tasks::table::{Cached, Fingerprint, Link, RequestOutcome, SentRequest};
 use fingerprint::{Masker, kind_of};
 use headers::RandomHeader;
+use js::data::value::NodeId;
 use js::data::{Address, Data};
 use js::error::Trap;
 
@@ -53,6 +55,7 @@ pub(super) struct Prepared {
 pub(super) struct Label {
     pub(super) cause: Option<Cause>,
     pub(super) context: Option<Box<CallContext>>,
+    pub(super) span: Option<Box<SpanContext>>,
 }
 
 /// An earlier request to a worker or child that takes the place of a new one.
@@ -80,7 +83,18 @@ impl Scheduler<'_, '_> {
 
     /// Adds the effect of a request or child.
     pub(super) fn emit_request(&mut self, effect: Effect, label: Label) -> Result<(), Trap> {
-        if label.cause.is_some() || label.context.is_some() {
+        self.emit_request_in(self.machine.state.scope, effect, label)
+    }
+
+    /// Like `emit_request`, for a request that belongs to another scope than the current one.
+    pub(super) fn emit_request_in(
+        &mut self,
+        scope: Option<NodeId>,
+        effect: Effect,
+        mut label: Label,
+    ) -> Result<(), Trap> {
+        label.span = self.begin_request_span(scope, &effect).map(Box::new);
+        if label.cause.is_some() || label.context.is_some() || label.span.is_some() {
             self.changes
                 .labels
                 .push((self.changes.effects.len(), label));
@@ -147,6 +161,7 @@ impl Scheduler<'_, '_> {
             label: Label {
                 cause: (!is_service).then(|| sent.cause()),
                 context: self.call_context(origin),
+                span: None,
             },
             repeat,
             is_recorded: true,

@@ -12,6 +12,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::Scheduler;
 use crate::protocol::{CallContext, Cause, KeyOrigin};
+use crate::spans::Operation;
 use crate::tasks::table::{KeySpace, RecordId, RequestOutcome, SentRequest, StepRecord, Tag, Undo};
 use js::codes;
 use js::data::value::{NodeId, Value};
@@ -78,6 +79,7 @@ impl<'p> Scheduler<'_, 'p> {
             step.caller_state = self.hash_of_callers()?;
         }
         self.ledger_mut().steps.push(step);
+        self.begin_span(scope, || Operation::Step(name));
         Ok(Value::Node(scope))
     }
 
@@ -109,6 +111,7 @@ impl<'p> Scheduler<'_, 'p> {
         self.ledger_mut().steps[new].has_outputs = earlier.has_outputs;
         if result.is_some() {
             self.check_position(old, new)?;
+            self.discard_span(scope.as_node());
             // Its requests count as repeated, so that no equal request of this try takes their keys.
             let keys = self.keys_within(Some(earlier.scope));
             let (logs, mut repeated) = (self.open_key_logs(), Vec::new());
@@ -168,6 +171,8 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Ends an execution. `result` is an array that holds the result, or `undefined` after an error.
     pub(super) fn end_step(&mut self, scope: Value<'p>, result: Value<'p>) -> Result<(), Trap> {
+        let thrown = result.is_undefined().then(|| self.machine.last_thrown());
+        self.end_span(scope.as_node(), thrown.as_ref());
         let Some(at) = self.find_step(scope) else {
             return Ok(());
         };
@@ -211,6 +216,7 @@ impl<'p> Scheduler<'_, 'p> {
     /// Returns the error for a try whose `alarm` has ended, or `undefined` if the try has made a request well after
     /// that deadline. Its run was then suspended or paused, which must not count against it.
     pub(super) fn step_timeout(&mut self, name: Value<'p>, alarm: Value<'p>) -> Completion<'p> {
+        self.discard_alarm_span();
         let deadline = alarm
             .as_node()
             .and_then(|alarm| self.term(alarm, wait::DEADLINE).as_number());

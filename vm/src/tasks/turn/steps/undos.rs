@@ -51,6 +51,7 @@ impl<'p> Scheduler<'_, 'p> {
     /// Returns the scope in which a step's undo runs and the step's result, or `undefined` if the step had no effect.
     pub(crate) fn begin_step_undo(&mut self, step: Value<'p>) -> Completion<'p> {
         let Some(at) = self.find_step(step) else {
+            self.discard_span(self.machine.state.scope);
             return Ok(Value::Undefined);
         };
         let StepRecord {
@@ -65,8 +66,10 @@ impl<'p> Scheduler<'_, 'p> {
         drop(requests);
         if result.is_none() && !has_effect && !is_in_doubt {
             self.report_partial_call(at);
+            self.discard_span(self.machine.state.scope);
             return Ok(Value::Undefined);
         }
+        self.name_undo_span(|scheduler| scheduler.ledger().steps[at].name.to_string());
         let scope = self.new_scope(scope::PLAIN)?;
         // One charge has one refund, whatever leads to it.
         let cause = first_key.map(|key| Cause::new(step_hash(b"undo", &[&key.0])));

@@ -12,7 +12,10 @@ fn stamp() -> Stamp {
 fn request_from(json: &str) -> Result<HttpRequest, ServiceFault> {
     let body = Data::from_json(json, &vm::Limits::default()).unwrap();
     request(
-        (&stamp(), StepKey([7; 16])),
+        (
+            &stamp().trace.child(stamp().id, HopKind::Effect),
+            StepKey([7; 16]),
+        ),
         &body,
         &DriverLimits::default(),
     )

@@ -4,7 +4,7 @@ import type { ReactNode } from "react";
 import { type Column, DataTable } from "../../../components/DataTable";
 import { Section } from "../../../components/Section";
 import { StatusBadge } from "../../../components/StatusBadge";
-import { type CallPage, type CallRecord, callRole, describeCall } from "../calls";
+import { type CallPage, type CallRecord, callOutcome, callRole, describeCall } from "../calls";
 
 type Row = CallRecord & { position: number };
 
@@ -38,7 +38,7 @@ const COLUMNS: Column<Row>[] = [
     id: "outcome",
     header: "Outcome",
     width: 128,
-    cell: ({ outcome }) => <StatusBadge status={outcome} tone={outcome === "unknown" ? "warning" : undefined} />,
+    cell: (call) => <StatusBadge status={callOutcome(call)} tone={call.outcome === "unknown" ? "warning" : undefined} />,
   },
 ];
 

@@ -40,6 +40,7 @@ fn run_in_context<'p>(
         node.set_slot(scope::PARENT, parent);
     }
     let inner = machine.allocate(node)?;
+    machine.host.enter_context(machine, argument(arguments, 0));
     machine.in_scope(Some(inner), |machine| {
         machine.call(argument(arguments, 1), &[])
     })

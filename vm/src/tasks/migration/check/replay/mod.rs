@@ -259,7 +259,7 @@ impl<'a> Replay<'a> {
         let RunState { core, tasks } = &mut self.run;
         (core.step, core.spawns) = (past.step, core.spawns.max(past.spawns));
         let first_call = core.calls;
-        let turn = run_tasks(self.side, core, tasks, input, &context, None);
+        let turn = run_tasks(self.side, core, tasks, input, &context, Default::default());
         self.instructions += turn.used.instructions;
         self.divergence = match &turn.outcome {
             _ if self.instructions > INSTRUCTIONS_MAX => {

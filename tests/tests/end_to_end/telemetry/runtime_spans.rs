@@ -1,4 +1,4 @@
-//! Tests traces from three nodes in a real Jaeger: one request is one trace across workers, nodes and a failover.
+//! Tests the runtime spans of three nodes in a real Jaeger: one request is one trace across workers, nodes and a failover.
 
 use std::time::Duration;
 
@@ -56,6 +56,7 @@ fn start() -> Option<(Jaeger, Cluster)> {
     let jaeger = Jaeger::start()?;
     let options = Options {
         otlp: Some(jaeger.otlp_url()),
+        settings: "spans = \"runtime\"\n".to_owned(),
         // Only messages between groups have `send` and `deliver` spans.
         ..Options::with_groups(16)
     };

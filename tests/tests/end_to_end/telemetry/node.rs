@@ -172,6 +172,7 @@ fn the_standard_variables_select_endpoint_name_and_sampler() {
         ("OTEL_EXPORTER_OTLP_ENDPOINT", &*jaeger.otlp_http_url()),
         ("OTEL_EXPORTER_OTLP_PROTOCOL", "http/protobuf"),
         ("OTEL_SERVICE_NAME", "checkout"),
+        ("TROUPE_SPANS", "both"),
         ("OTEL_RESOURCE_ATTRIBUTES", "service.instance.id=pod-7"),
         ("OTEL_TRACES_SAMPLER", "parentbased_always_off"),
     ];
@@ -184,7 +185,7 @@ fn the_standard_variables_select_endpoint_name_and_sampler() {
         Some("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"),
     );
     let is_child = |trace: &Trace, name: &str| {
-        let requests = trace.named("effect");
+        let requests = trace.named("GET");
         let below = |span: &&Span| {
             requests
                 .iter()

@@ -1,0 +1,119 @@
+//! Exports the spans of programs, and tells the followers through the log how far it has come.
+//!
+//! A span is exported twice only if its leader fails between the export and that commit.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::action::SpanBatch;
+use cluster::dispatch::Dispatch;
+use cluster::{Action, Command, SystemState};
+use futures::future::BoxFuture;
+use transport::{Headers, ShardId, Stamp, TraceContext};
+use vm::spans::Trace;
+
+use super::DriverParts;
+use crate::routing::Router;
+
+/// The pause after an export. It bounds the number of log entries that tracing adds.
+const INTERVAL: Duration = Duration::from_millis(200);
+/// How long a new leader waits for its predecessor to report a last export.
+const TAKEOVER: Duration = Duration::from_millis(500);
+/// How long a former leader tries to make that report.
+const REPORT_DEADLINE: Duration = Duration::from_secs(5);
+/// The size of one export, which is far below that of the sink's queue.
+const CHUNK_BYTES: usize = 1 << 20;
+
+/// Receives the spans of the programs that this node runs as their leader.
+pub trait ProgramSpanSink: std::fmt::Debug + Send + Sync {
+    /// Returns whether this node wants the spans of programs in this cluster.
+    fn wants_programs(&self, cluster: &SystemState) -> bool;
+
+    /// Returns whether a trace is exported.
+    fn samples_trace(&self, trace: Trace) -> bool;
+
+    /// Queues spans, and counts `dropped` others as lost.
+    fn record_spans(&self, batches: Vec<SpanBatch>, dropped: u64);
+
+    /// Queues the span of a failed attempt of a request. The times are Unix nanoseconds.
+    fn record_failed_attempt(&self, request: &Dispatch, times: (u64, u64), error: &str);
+
+    /// Queues the span that shows that a new leader sends a request.
+    fn record_takeover(&self, request: &Dispatch, unix_nanos: u64);
+
+    /// Waits until the queued spans are exported or dropped, but at most a few seconds.
+    fn flush_spans(&self) -> BoxFuture<'_, ()>;
+}
+
+/// Exports the group's backlog while this node is the leader.
+pub(super) async fn export(parts: Arc<DriverParts>) {
+    let Some(sink) = &parts.program_spans else {
+        return;
+    };
+    tokio::time::sleep(TAKEOVER).await;
+    loop {
+        let Some(chunk) = parts.span_backlog.take(CHUNK_BYTES) else {
+            tokio::time::sleep(INTERVAL).await;
+            continue;
+        };
+        let is_last = parts.span_backlog.is_empty();
+        sink.record_spans(chunk.batches, chunk.dropped);
+        // The spans leave this node even if it now loses its leadership, so the report must outlast this task.
+        let _ = tokio::spawn(report(
+            Arc::clone(sink),
+            Arc::clone(&parts.router),
+            parts.shard,
+            chunk.unit,
+        ))
+        .await;
+        if is_last {
+            tokio::time::sleep(INTERVAL).await;
+        }
+    }
+}
+
+/// Logs an export once it has ended, through whichever node leads then.
+async fn report(sink: Arc<dyn ProgramSpanSink>, router: Arc<Router>, shard: ShardId, unit: u64) {
+    sink.flush_spans().await;
+    let commands = vec![Command::SpansExported(unit)];
+    if let Err(error) = router.submit(shard, commands, REPORT_DEADLINE).await {
+        tracing::debug!(%shard, %error, "cannot log an export of spans; the next leader may repeat it");
+    }
+}
+
+/// Marks the open requests that a new leader sends, which its predecessor may have sent too.
+pub(super) fn mark_takeover(parts: &DriverParts, pending: &[Action]) {
+    for action in pending {
+        if let (Action::Dispatch(request), Some(sink)) = (action, &parts.program_spans) {
+            sink.record_takeover(request, parts.clock.unix_nanos());
+        }
+    }
+}
+
+/// Returns the trace context for the receiver of a request, if the span of a program has sent it.
+pub(super) fn context_of(parts: &DriverParts, request: &Dispatch) -> Option<TraceContext> {
+    let (span, sink) = request.body.span().zip(parts.program_spans.as_ref())?;
+    let of_story = &request.stamp.trace;
+    let mut context = TraceContext {
+        trace_id: span.trace.id,
+        span_id: span.id,
+        flags: of_story.flags,
+        state: of_story
+            .state
+            .clone()
+            .filter(|_| of_story.trace_id == span.trace.id),
+    };
+    context.set_sampled(sink.samples_trace(span.trace));
+    Some(context)
+}
+
+/// Returns the headers that identify a request on the bus.
+pub(super) fn headers_of(parts: &DriverParts, request: &Dispatch) -> Headers {
+    match context_of(parts, request) {
+        Some(trace) => Headers::of_stamp(&Stamp {
+            trace,
+            ..request.stamp
+        }),
+        None => Headers::of_stamp(&request.stamp),
+    }
+}

@@ -1,0 +1,58 @@
+//! The query for the names of the calls that the turns of a story have made. It requires semantics version 6.
+
+use cluster::query::{self, QueryError};
+use cluster::record::{CallRecord, Fact, RecordedRequest};
+use cluster::store::StateRead;
+use serde::{Deserialize, Serialize};
+use transport::{Address, MessageId};
+
+use super::ShardQuery;
+use crate::gateway::Gateway;
+use crate::telemetry::names;
+
+/// Queries the calls of these steps of history.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct StoryCalls(pub Vec<(Address, u64)>);
+
+/// What a trace calls a request and the step that made it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct CallNames {
+    /// The request.
+    pub name: String,
+    /// The step or undo.
+    pub within: Option<String>,
+}
+
+fn names_of(call: &CallRecord) -> CallNames {
+    let target = call.target.split('/').next().unwrap_or_default();
+    let method = call.request.method();
+    let name = match (target, &call.request) {
+        (_, RecordedRequest::Child(_)) => target.to_owned(),
+        ("Http", _) => {
+            let method = method.as_deref().and_then(|it| Some(it.split_once(' ')?.0));
+            names::http_method(method).unwrap_or("HTTP").to_owned()
+        }
+        _ => names::handler(target, method.as_deref()),
+    };
+    let within = names::step(call.context.step.as_deref(), call.context.is_undo);
+    CallNames { name, within }
+}
+
+impl ShardQuery for StoryCalls {
+    type Response = Vec<(MessageId, CallNames)>;
+    const QUERY_TAG: u32 = 190;
+    const RESPONSE_TAG: u32 = 190;
+
+    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
+        let mut calls = Vec::new();
+        for (instance, step) in &self.0 {
+            let steps = query::history(reader, instance, *step, 1)?;
+            let facts = steps.iter().flat_map(|(_, step)| &step.details.facts);
+            calls.extend(facts.filter_map(|fact| match fact {
+                Fact::Call(call) => Some((call.message, names_of(call))),
+                _ => None,
+            }));
+        }
+        Ok(calls)
+    }
+}

@@ -1,0 +1,82 @@
+//! The names of the spans of programs, which `troupe trace` and the console also show. None contains a key or an id.
+
+use vm::spans::{EndedSpan, Ending, Operation, Request, Wait, WaitKind};
+
+pub(super) const HTTP: &str = "Http";
+/// The number from which tries share a name.
+const TRIES_NAMED: u32 = 10;
+const HTTP_METHODS: [&str; 9] = [
+    "GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OPTIONS", "TRACE", "PATCH",
+];
+
+/// Returns the name of a handler, or of a call to it.
+pub(crate) fn handler(worker: &str, method: Option<&str>) -> String {
+    method.map_or_else(|| worker.to_owned(), |method| format!("{worker}.{method}"))
+}
+
+/// Returns the name of a step or of its undo.
+pub(crate) fn step(name: Option<&str>, is_undo: bool) -> Option<String> {
+    match (name, is_undo) {
+        (Some(name), true) => Some(format!("undo {name}")),
+        (None, true) => Some("undo".to_owned()),
+        (name, false) => name.map(str::to_owned),
+    }
+}
+
+/// Returns the method of an HTTP request, if it is one that OpenTelemetry's conventions know.
+pub(crate) fn http_method(method: Option<&str>) -> Option<&'static str> {
+    let method = method.unwrap_or("GET");
+    HTTP_METHODS
+        .into_iter()
+        .find(|known| known.eq_ignore_ascii_case(method))
+}
+
+fn request(request: &Request) -> String {
+    let (target, method) = (&request.target.name, request.method.as_deref());
+    let is_limiter = (request.target.key.as_ref())
+        .is_some_and(|key| key.starts_with(vm::worker::LIMITER_PREFIX));
+    let name = match request.call {
+        _ if target == HTTP => http_method(method).unwrap_or("HTTP").to_owned(),
+        _ if is_limiter => "wait for limit".to_owned(),
+        _ if request.is_child => format!("start {target}"),
+        Some(_) => handler(target, method),
+        None => format!("send {}", handler(target, method)),
+    };
+    step(Some(&name), request.is_undo).unwrap_or(name)
+}
+
+fn wait(wait: &Wait) -> String {
+    let kind = match wait.kind {
+        WaitKind::Receive => "receive",
+        WaitKind::Sleep => "sleep",
+        WaitKind::Backoff => "backoff",
+        WaitKind::Until => "until",
+        WaitKind::Value => "wait for value",
+    };
+    (wait.received.as_ref()).map_or_else(|| kind.to_owned(), |message| format!("{kind} {message}"))
+}
+
+pub(super) fn of(ended: &EndedSpan, worker: &str) -> String {
+    match &ended.span.operation {
+        Operation::Run => worker.to_owned(),
+        Operation::Handler { name, .. } => {
+            handler(worker, Some(name.as_deref().unwrap_or("message")))
+        }
+        Operation::Step(name) | Operation::Custom(name) => name.clone(),
+        Operation::Undo(name) => step(name.as_deref(), true).unwrap_or_default(),
+        Operation::Try(number @ ..TRIES_NAMED) => format!("try {number}"),
+        Operation::Try(_) => format!("try {TRIES_NAMED}+"),
+        Operation::Request(it) => request(it),
+        Operation::Wait(it) if ended.ending == Ending::Waiting => format!("waiting: {}", wait(it)),
+        Operation::Wait(it) => wait(it),
+        Operation::FailedTurn(step) => {
+            let what = if ended.ending == Ending::Suspended {
+                "suspended"
+            } else {
+                "rolled back"
+            };
+            step.as_ref()
+                .map_or_else(|| what.to_owned(), |step| format!("{what} in {step}"))
+        }
+    }
+}

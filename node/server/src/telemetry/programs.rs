@@ -1,0 +1,131 @@
+//! Queues the spans of programs for export, with those of client requests and failed attempts.
+
+use cluster::SystemState;
+use cluster::action::SpanBatch;
+use cluster::dispatch::Dispatch;
+use cluster_raft::leadership::ProgramSpanSink;
+use cluster_raft::state_machine::span_backlog::span_bytes;
+use futures::future::BoxFuture;
+use opentelemetry::trace::{SpanKind, Status};
+use transport::{Address, MessageId, Span, Stamp};
+use vm::spans::{SpanContext, SpanError, Trace};
+
+use super::exporter::OtlpSink;
+use super::program_spans::{plain, set, set_error, set_instance, set_rpc};
+use super::selection::SpanSelection;
+use super::spans::QueuedSpan;
+
+/// A client's request, as the first span of a program's trace.
+pub(crate) struct ClientRequest<'a> {
+    /// What the client asks for, such as `start`.
+    pub(crate) action: &'static str,
+    pub(crate) to: &'a Address,
+    pub(crate) stamp: &'a Stamp,
+}
+
+impl OtlpSink {
+    /// Queues a child of the span that has sent a request. The times are Unix nanoseconds.
+    fn record_within(
+        &self,
+        request: &Dispatch,
+        name: &str,
+        (start, end): (u64, u64),
+        status: Status,
+    ) {
+        let Some(parent) = request
+            .body
+            .span()
+            .filter(|it| self.samples_trace(it.trace))
+        else {
+            return;
+        };
+        let unique = u128::from(u64::from_le_bytes(parent.id)) << 64 | u128::from(start);
+        let context = SpanContext {
+            id: transport::trace::request_span_id(MessageId(unique.to_le_bytes())),
+            time_us: (start / 1000).max(parent.time_us),
+            ..parent
+        };
+        let mut span = plain(name.to_owned(), &context, Some(parent.id), end / 1000);
+        set(&mut span, "troupe.try", i64::from(request.attempt));
+        span.status = status;
+        self.queue.push(
+            QueuedSpan::Converted(Box::new(span), request.from.clone()),
+            0,
+        );
+    }
+
+    /// Queues the span of a request, given the runtime's span of it and the code of its error.
+    pub(crate) fn record_request(&self, request: &ClientRequest<'_>, gateway: &Span, code: &str) {
+        let ClientRequest { action, to, stamp } = *request;
+        let context = SpanContext {
+            trace: Trace {
+                id: stamp.trace.trace_id,
+                is_external: stamp.continues_trace(),
+            },
+            id: transport::trace::request_span_id(stamp.id),
+            // Its children have the shard's time, in whole milliseconds.
+            time_us: stamp.time.millis().saturating_mul(1000),
+        };
+        let elapsed_us = gateway
+            .end_unix_nanos
+            .saturating_sub(gateway.start_unix_nanos)
+            / 1000;
+        let name = format!("{action} {}", to.name());
+        let mut span = plain(name, &context, gateway.parent, context.time_us + elapsed_us);
+        span.parent_span_is_remote = true;
+        set_rpc(&mut span, SpanKind::Server, "troupe", Some(action));
+        set_instance(&mut span, to);
+        set(&mut span, "troupe.message.id", stamp.id.to_string());
+        if let Some(error) = &gateway.error {
+            set_error(&mut span, &SpanError::new(code, error, ""));
+        }
+        self.queue
+            .push(QueuedSpan::Converted(Box::new(span), None), 0);
+    }
+}
+
+impl ProgramSpanSink for OtlpSink {
+    fn wants_programs(&self, cluster: &SystemState) -> bool {
+        self.select_for(cluster) != SpanSelection::Runtime
+    }
+
+    fn samples_trace(&self, trace: Trace) -> bool {
+        // A shard records only the traces that a gateway has sampled, and those that it begins itself.
+        trace.is_external || self.samples_root(trace.id)
+    }
+
+    fn record_spans(&self, batches: Vec<SpanBatch>, dropped: u64) {
+        self.queue.count_dropped(dropped);
+        for mut batch in batches {
+            let mut spans = std::mem::take(&mut batch.spans);
+            spans.retain(|it| self.samples_trace(it.span.context.trace));
+            let run = std::sync::Arc::new(batch);
+            for span in spans {
+                let bytes = span_bytes(&span);
+                self.queue
+                    .push(QueuedSpan::Program(Box::new(span), run.clone()), bytes);
+            }
+        }
+    }
+
+    fn record_failed_attempt(&self, request: &Dispatch, times: (u64, u64), error: &str) {
+        // The span of a call with one attempt has the same error.
+        if request.attempts != Some(1) {
+            let status = Status::error(SpanError::new("", error, "").message);
+            self.record_within(request, "failed attempt", times, status);
+        }
+    }
+
+    fn record_takeover(&self, request: &Dispatch, unix_nanos: u64) {
+        self.record_within(
+            request,
+            "sent by a new leader",
+            (unix_nanos, unix_nanos),
+            Status::Unset,
+        );
+    }
+
+    fn flush_spans(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.flush())
+    }
+}

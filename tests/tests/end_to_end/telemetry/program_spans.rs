@@ -1,0 +1,344 @@
+//! Tests the spans of programs in a real Jaeger: their names and nesting, through failover, migration and suspension.
+
+use serde_json::json;
+use tests::cluster::{Cluster, Options, troupe};
+use tests::services::{HttpServer, Jaeger, RecordedRequest, Span, Trace, packages};
+use tests::wait::{TIMEOUT, until};
+
+const TRIP: &str = include_str!("../../../../examples/tracing/trip.ts");
+const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
+
+fn options(jaeger: &Jaeger, settings: &str) -> Options {
+    Options {
+        otlp: Some(jaeger.otlp_url()),
+        settings: settings.to_owned(),
+        ..Options::default()
+    }
+}
+
+fn cli(cluster: &Cluster, arguments: &[&str]) -> String {
+    let output = troupe(&[arguments, &["--url", &cluster.any().url()]].concat());
+    output.expect_code(0).stdout
+}
+
+/// Starts the instance `worker/1`, and returns the ids of its start and of its trace.
+fn start(cluster: &Cluster, worker: &str) -> (String, String) {
+    let http = cluster.any().http();
+    let path = format!("/v1/workers/{worker}/instances");
+    let started = http.post(&path, &json!({ "key": "1" })).body;
+    let message = started["message"].as_str().unwrap();
+    let story = http
+        .get(&format!("/v1/messages/{message}/trace"))
+        .expect(200)
+        .body;
+    (
+        message.to_owned(),
+        story["trace"].as_str().unwrap().to_owned(),
+    )
+}
+
+fn draw(trace: &Trace, span: &Span, depth: usize, lines: &mut Vec<String>) {
+    let mark = if span.tag("error") == Some("true") {
+        " !"
+    } else {
+        ""
+    };
+    let outcome = span
+        .tag("troupe.outcome")
+        .map(|it| format!(" ({it})"))
+        .unwrap_or_default();
+    lines.push(format!(
+        "{}{}{outcome}{mark}",
+        "  ".repeat(depth),
+        span.name
+    ));
+    for child in trace
+        .spans
+        .iter()
+        .filter(|it| it.parent.as_ref() == Some(&span.id))
+    {
+        draw(trace, child, depth + 1, lines);
+    }
+}
+
+/// Draws the trace as a viewer does. An orphan is not indented.
+fn outline(trace: &Trace) -> String {
+    let has_parent = |span: &&Span| {
+        trace
+            .spans
+            .iter()
+            .any(|it| span.parent.as_ref() == Some(&it.id))
+    };
+    let mut lines = Vec::new();
+    for root in trace.spans.iter().filter(|span| !has_parent(span)) {
+        draw(trace, root, 0, &mut lines);
+    }
+    lines.join("\n")
+}
+
+#[track_caller]
+fn assert_outline(jaeger: &Jaeger, id: &str, expected: &str) -> Trace {
+    let expected = expected.trim();
+    tests::wait::try_until(TIMEOUT, || {
+        jaeger.trace(id).filter(|it| outline(it) == expected)
+    })
+    .unwrap_or_else(|| {
+        let found = jaeger.trace(id).as_ref().map(outline).unwrap_or_default();
+        panic!("the trace is\n{found}\ninstead of\n{expected}")
+    })
+}
+
+const TRIP_TRACE: &str = "
+start Trip
+  Trip !
+    book flight
+      Airline.book
+        Airline.book
+          sleep
+    charge
+      try 1 !
+        Bank.charge !
+          Bank.charge !
+            sleep
+      backoff
+      try 2
+        Bank.charge
+          Bank.charge
+            sleep
+    receive confirmed
+    waiting: receive (waiting)
+    book hotel !
+      Hotel.book !
+        Hotel.book !
+          sleep
+    undo charge
+      try 1
+        Bank.refund
+          Bank.refund
+            sleep
+    undo book flight
+      Airline.release
+        Airline.release
+          sleep";
+
+#[test]
+fn a_saga_is_one_tree_through_the_loss_of_its_leader() {
+    let Some(jaeger) = Jaeger::start() else {
+        return;
+    };
+    let Some(mut cluster) = Cluster::start(3, &options(&jaeger, "")) else {
+        return;
+    };
+    cluster.deploy(&[("trip.ts", TRIP)]);
+    let (message, id) = start(&cluster, "Trip");
+    until(
+        "a search for the key finds the waiting run",
+        TIMEOUT,
+        || {
+            jaeger
+                .find(
+                    "Trip",
+                    &[("troupe.key", "1"), ("troupe.outcome", "waiting")],
+                )
+                .pop()
+        },
+    );
+    let story = cli(&cluster, &["trace", &message]);
+    assert!(
+        story.contains("(book flight: Airline.book)") && story.contains("(Trip)"),
+        "{story}"
+    );
+    // A later span shows that the leader has logged its last export.
+    cli(&cluster, &["call", "Airline/other", "release"]);
+    until("a later export", TIMEOUT, || {
+        jaeger.find_named("Airline", "Airline.release").pop()
+    });
+
+    let leader = cluster.leader_of("Trip", "1");
+    cluster.nodes[leader].kill();
+    cli(&cluster, &["send", "Trip/1", r#"{"type":"confirmed"}"#]);
+    let trace = assert_outline(&jaeger, &id, TRIP_TRACE);
+    let (flight, hotel) = (trace.named("book flight")[0], trace.named("book hotel")[0]);
+    assert_ne!(flight.instance, hotel.instance);
+    assert!(
+        hotel
+            .tag("otel.status_description")
+            .unwrap()
+            .contains("no room is free")
+    );
+    assert!(flight.duration_us >= 400_000);
+
+    let (confirmation, _) = &trace.named("receive confirmed")[0].links[0];
+    let other = assert_outline(&jaeger, confirmation, "send Trip\n  Trip.confirmed");
+    assert_eq!(
+        other.spans[1].links,
+        [(id, trace.named("Trip")[0].id.clone())]
+    );
+    cluster.nodes[leader].restart();
+    cluster.await_equal_replicas(TIMEOUT);
+}
+
+fn decline(_: &RecordedRequest) -> Option<String> {
+    Some(
+        "HTTP/1.1 402 Payment Required\r\nconnection: close\r\ncontent-length: 0\r\n\r\n"
+            .to_owned(),
+    )
+}
+
+#[test]
+fn own_spans_nest_with_steps_and_requests() {
+    let Some((jaeger, list)) = Jaeger::start().zip(packages()) else {
+        return;
+    };
+    let (server, directory) = (HttpServer::start(decline), tempfile::tempdir().unwrap());
+    let settings = format!("http_allow = [\"{}\"]\n", server.host());
+    let cluster = Cluster::single(&options(&jaeger, &settings));
+    let modules = list.canonicalize().unwrap().with_file_name("node_modules");
+    std::os::unix::fs::symlink(modules, directory.path().join("node_modules")).unwrap();
+    let script = directory.path().join("order.js");
+    let source = r#"
+        "use edition 2";
+        import { SpanStatusCode, trace } from "@opentelemetry/api";
+        const tracer = trace.getTracer("shop");
+        export const Order = act(async (self, { config }) => tracer.startActiveSpan("checkout", async span => {
+          await step("charge", async () => {
+            const inner = tracer.startSpan("sign", { attributes: { "shop.api_key": "hunter2" } });
+            inner.setStatus({ code: SpanStatusCode.ERROR, message: "expired" }).end();
+            await fetch(config.url, { method: "POST" });
+          });
+          trace.getActiveSpan().setAttribute("shop.cents", 900);
+          span.end();
+        }));"#;
+    std::fs::write(&script, source).unwrap();
+    cli(&cluster, &["deploy", script.to_str().unwrap()]);
+    let body = json!({ "config": { "url": format!("http://{}/pay?sig=abc", server.host()) } });
+    let parent = format!("00-{TRACE}-00f067aa0ba902b7-01");
+    let http = cluster.any().http();
+    http.post_with(
+        "/v1/workers/Order/instances",
+        &[("traceparent", &parent)],
+        &body.to_string(),
+    );
+    let expected = "start Order\n  Order\n    checkout\n      charge\n        sign !\n        POST !\n          connect";
+    let trace = assert_outline(&jaeger, TRACE, expected);
+    assert_eq!(trace.named("checkout")[0].tag("shop.cents"), Some("900"));
+    assert_eq!(trace.named("sign")[0].tag("shop.api_key"), Some("REDACTED"));
+    let request = trace.named("POST")[0];
+    assert_eq!(request.tag("http.response.status_code"), Some("402"));
+    assert_eq!(
+        request.tag("url.full"),
+        Some(&*format!("http://{}/pay", server.host()))
+    );
+    let sent = format!("00-{TRACE}-{}-01", request.id);
+    assert_eq!(server.requests()[0].header("traceparent"), Some(&*sent));
+}
+
+const SIGNUP: &str = r#"
+"use edition 2";
+export const Signup = act(async () => {
+  await step("greet", () => sleep(5));
+  const { user } = await receive(m => m.type === "verified", { timeout: "5s" });
+  await step("welcome", () => sleep(user.delay));
+});
+"#;
+
+#[test]
+fn a_run_keeps_its_trace_through_a_suspension_and_a_migration() {
+    let Some(jaeger) = Jaeger::start() else {
+        return;
+    };
+    let (cluster, directory) = (
+        Cluster::single(&options(&jaeger, "")),
+        tempfile::tempdir().unwrap(),
+    );
+    let source = SIGNUP.replace("5s", "1h");
+    cluster.deploy(&[("signup.js", &source)]);
+    let (_, id) = start(&cluster, "Signup");
+    let has = |name: &'static str| move |trace: &Trace| !trace.named(name).is_empty();
+    jaeger.wait_for_trace(&id, TIMEOUT, has("waiting: receive"));
+    cli(&cluster, &["send", "Signup/1", r#"{"type":"verified"}"#]);
+    let trace = jaeger.wait_for_trace(&id, TIMEOUT, has("welcome"));
+    assert!(
+        outline(&trace).contains("welcome (suspended) !"),
+        "{}",
+        outline(&trace)
+    );
+
+    let script = directory.path().join("signup.js");
+    std::fs::write(&script, source.replace("user.delay", "user?.delay ?? 5")).unwrap();
+    cli(&cluster, &["deploy", script.to_str().unwrap()]);
+    cli(&cluster, &["resume", "Signup/1"]);
+    let trace = jaeger.wait_for_trace(&id, TIMEOUT, has("Signup"));
+    let drawn = outline(&trace);
+    assert_eq!(
+        drawn.lines().filter(|line| !line.starts_with(' ')).count(),
+        1,
+        "{drawn}"
+    );
+    assert!(
+        drawn.contains("\n  Signup\n") && drawn.ends_with("    welcome\n      sleep"),
+        "{drawn}"
+    );
+}
+
+const TROUBLE: &str = r#"
+"use edition 2";
+export const Slow = act(class { async work() { await sleep("1h"); } async price() { await sleep(5); } });
+export const Trouble = act(async () => saga(async () => {
+  await remote(Slow, "a", { timeout: 50 }).work().catch(() => {});
+  await Promise.race([step("loser", () => remote(Slow, "b").work()), sleep(50)]);
+  await step("charge", () => remote(Slow, "c").price(), { undo: () => remote(Slow, "c").price() });
+  await step("price", async () => (await remote(Slow, "d").price()).cents);
+}));
+"#;
+
+#[test]
+fn timeouts_races_and_bugs_are_shown_where_they_happen() {
+    let Some(jaeger) = Jaeger::start() else {
+        return;
+    };
+    let cluster = Cluster::single(&options(&jaeger, ""));
+    cluster.deploy(&[("trouble.js", TROUBLE)]);
+    let (_, id) = start(&cluster, "Trouble");
+    let trace = jaeger.wait_for_trace(&id, TIMEOUT, |it| {
+        !it.named("suspended in price").is_empty()
+    });
+    let outcomes = |name: &str| {
+        let spans = trace
+            .named(name)
+            .into_iter()
+            .filter(|it| it.service == "Trouble");
+        spans
+            .map(|it| (it.tag("troupe.outcome"), it.tag("error").is_some()))
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(outcomes("Slow.work")[0], (Some("timed out"), true));
+    assert!(
+        outcomes("Slow.work")[1..]
+            .iter()
+            .all(|(_, is_error)| !is_error)
+    );
+    // The second call has ended although its run is suspended.
+    assert_eq!(outcomes("Slow.price"), [(None, false); 2]);
+    assert_eq!(outcomes("undo charge"), []);
+}
+
+#[test]
+fn the_time_of_a_suspension_is_not_charged_to_the_step_before_it() {
+    let Some(jaeger) = Jaeger::start() else {
+        return;
+    };
+    let cluster = Cluster::single(&options(&jaeger, ""));
+    let source = r#""use edition 2";
+        export const Report = act(async () => {
+          const profile = await step("load", () => sleep(5));
+          return step("format", () => profile.name);
+        });"#;
+    cluster.deploy(&[("report.js", source)]);
+    let (_, id) = start(&cluster, "Report");
+    jaeger.wait_for_trace(&id, TIMEOUT, |it| !it.named("format").is_empty());
+    cli(&cluster, &["kill", "Report/1"]);
+    let expected =
+        "start Report\n  Report (killed)\n    load\n      sleep\n    format (suspended) !";
+    assert_outline(&jaeger, &id, expected);
+}
