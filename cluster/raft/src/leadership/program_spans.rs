@@ -9,7 +9,8 @@ use cluster::action::SpanBatch;
 use cluster::dispatch::Dispatch;
 use cluster::{Action, Command, SystemState};
 use futures::future::BoxFuture;
-use transport::{Headers, ShardId, Stamp, TraceContext};
+use transport::headers::TRACEPARENT;
+use transport::{HeaderError, Headers, ShardId, Stamp, TraceContext};
 use vm::spans::Trace;
 
 use super::DriverParts;
@@ -108,12 +109,16 @@ pub(super) fn context_of(parts: &DriverParts, request: &Dispatch) -> Option<Trac
 }
 
 /// Returns the headers that identify a request on the bus.
-pub(super) fn headers_of(parts: &DriverParts, request: &Dispatch) -> Headers {
-    match context_of(parts, request) {
-        Some(trace) => Headers::of_stamp(&Stamp {
-            trace,
-            ..request.stamp
-        }),
-        None => Headers::of_stamp(&request.stamp),
-    }
+pub(super) fn headers_of(parts: &DriverParts, request: &Dispatch) -> Result<Headers, HeaderError> {
+    let Some(trace) = context_of(parts, request) else {
+        return Ok(Headers::of_stamp(&request.stamp));
+    };
+    let parent = trace.traceparent();
+    let mut headers = Headers::of_stamp(&Stamp {
+        trace,
+        ..request.stamp
+    });
+    // The parent that derives from the stamp is a runtime span.
+    headers.set(TRACEPARENT, parent)?;
+    Ok(headers)
 }

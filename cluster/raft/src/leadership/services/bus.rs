@@ -38,7 +38,8 @@ pub(super) async fn perform(
             is_retryable: false,
         });
     }
-    let mut headers = crate::leadership::program_spans::headers_of(parts, request);
+    let mut headers = crate::leadership::program_spans::headers_of(parts, request)
+        .map_err(|error| ServiceFault::request(error.to_string()))?;
     let (named, secrets) = fields.headers()?;
     if !secrets.is_empty() {
         return Err(ServiceFault::request(

@@ -38,7 +38,9 @@ const COLUMNS: Column<Row>[] = [
     id: "outcome",
     header: "Outcome",
     width: 128,
-    cell: (call) => <StatusBadge status={callOutcome(call)} tone={call.outcome === "unknown" ? "warning" : undefined} />,
+    cell: (call) => (
+      <StatusBadge status={callOutcome(call)} tone={call.outcome === "unknown" ? "warning" : undefined} />
+    ),
   },
 ];
 
