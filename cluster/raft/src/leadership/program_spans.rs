@@ -39,7 +39,7 @@ pub trait ProgramSpanSink: std::fmt::Debug + Send + Sync {
     /// Queues the span of a failed attempt of a request. The times are Unix nanoseconds.
     fn record_failed_attempt(&self, request: &Dispatch, times: (u64, u64), error: &str);
 
-    /// Queues the span that shows that a new leader sends a request.
+    /// Queues the span that shows that a new leader has taken over a request.
     fn record_takeover(&self, request: &Dispatch, unix_nanos: u64);
 
     /// Waits until the queued spans are exported or dropped, but at most a few seconds.
@@ -82,7 +82,7 @@ async fn report(sink: Arc<dyn ProgramSpanSink>, router: Arc<Router>, shard: Shar
     }
 }
 
-/// Marks the open requests that a new leader sends, which its predecessor may have sent too.
+/// Marks the open requests that a new leader takes over. It sends them again, or fails a broken stream.
 pub(super) fn mark_takeover(parts: &DriverParts, pending: &[Action]) {
     for action in pending {
         if let (Action::Dispatch(request), Some(sink)) = (action, &parts.program_spans) {

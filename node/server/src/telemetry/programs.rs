@@ -119,7 +119,7 @@ impl ProgramSpanSink for OtlpSink {
     fn record_takeover(&self, request: &Dispatch, unix_nanos: u64) {
         self.record_within(
             request,
-            "sent by a new leader",
+            "leader changed",
             (unix_nanos, unix_nanos),
             Status::Unset,
         );

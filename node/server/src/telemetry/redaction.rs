@@ -17,7 +17,7 @@ const NAME: &str = "(?:(?:api|access|private|secret)[_-]?key|token|secret|passw(
 const ASSIGN: &str = r#"(?:\\?["']?\s*(?:=>|[!=]==?|[:=])|\\?["'],)\s*"#;
 
 /// In each pattern, group 1 is kept, and the rest of the match is the credential.
-const PATTERNS: [&str; 16] = [
+const PATTERNS: [&str; 18] = [
     // The user and password of a URL. A password may contain a slash, but a port and a path look the same.
     r#"(://)(?:[^/\s"':]+:[^\s"'@\d][^\s"']*|[^/\s"']+)(?<end>@)"#,
     // Every parameter of a URL, because each provider has its own names for keys and signatures.
@@ -25,8 +25,10 @@ const PATTERNS: [&str; 16] = [
     // The webhooks of Slack and Discord, and Telegram's bots, have the credential in their path.
     r"(hooks\.slack\.com/)[\w/]+",
     r"(/api/webhooks/\d+/|/bot\d+:)[\w-]+",
-    r#"(?i)((?:authorization|cookie)\s*[:=]\s*)[^"'\\\s\[=>][^"'\\\r\n]*"#,
+    r#"(?i)((?:authorization|cookie)\s*[:=]\s*)[^"'\\\s\[=>][^\r\n]*"#,
     r"(?i)(\bbearer\s+)[\w.~+/=-]{8,}",
+    r#"(?i)({name}",\s*"value":\s*")(?:[^"\\]|\\.)+"#,
+    r"(?i)({name}{assign}\{)[^}]+",
     // A value in a list, in quotes, in escaped quotes, in an element, and without delimiters.
     r"(?i)({name}{assign}\[)[^\]]+",
     r#"(?i)({name}{assign}")(?:[^"\\]|\\.)+"#,
@@ -145,6 +147,8 @@ mod tests {
             r#"{"set-cookie":"«id=1; Secure»","x-api-key": "«two words»"}"#,
             r#"body {\"client_secret\":\"«abc»\"}"#,
             "rejected Bearer «abc.def-123», password=«hunter2», token: «12345678».",
+            r#"Cookie: «theme="dark"; sid=1»"#,
+            r#"{"secret":{«"value":"a"»}} {"name":"password","«value»":"«a»"}"#,
             "Incorrect API key provided: «sk-proj-0123456789abcdef»",
             r#"{"set-cookie":[«"sid=1","b=2"»],"password":"«a\"b»","secretKey":"«c»"}"#,
             r#"[["authorization","«Basic abc»"]] {"private_key":"«x\ny»"}"#,
