@@ -60,19 +60,14 @@ pub fn turn_with_spans(
 
     if let Some(rollback) = rollback_of(&turn, recorder.is_undone) {
         let is_input_final = is_answer || rollback.0 == Ending::Suspended;
-        return (
-            turn,
-            recorder.roll_back(&mut worker.core, rollback, is_input_final),
-        );
+        let spans = recorder.roll_back(&mut worker.core, rollback, is_input_final);
+        return (turn, spans);
     }
     if turn.outcome == Outcome::Deferred {
         return (turn, TurnSpans::default());
     }
-    send(
-        &mut recorder,
-        &mut turn,
-        !definition.is_async() && worker.undoes(),
-    );
+    let is_undo = !definition.is_async() && worker.undoes();
+    send(&mut recorder, &mut turn, is_undo);
     let spans = match &turn.outcome {
         Outcome::Failed { error } => {
             recorder.finish(&mut worker.core, Ending::Finished, Some(&error.into()))
