@@ -17,7 +17,7 @@ struct Difference {
     hint: &'static str,
 }
 
-const DIFFERENCES: [Difference; 5] = [
+const DIFFERENCES: [Difference; 6] = [
     Difference {
         package: "moment",
         is_used: selects_locale,
@@ -53,6 +53,16 @@ const DIFFERENCES: [Difference; 5] = [
         code: codes::BROWSER_BUILD,
         message: "in a worker, `exceljs` does not write a `Buffer` of Node.js",
         hint: "wrap the result in `Buffer.from(…)`",
+    },
+    Difference {
+        package: "i18n-iso-countries",
+        is_used: |text| {
+            text.contains("Name") || text.contains("Alpha2Code") || text.contains("Alpha3Code")
+        },
+        remedies: &["registerLocale"],
+        code: codes::BROWSER_BUILD,
+        message: "the browser build of `i18n-iso-countries` has no languages, so it finds no names",
+        hint: "import each language, such as \"i18n-iso-countries/langs/en.json\", and pass it to `registerLocale`",
     },
     Difference {
         package: "form-data",

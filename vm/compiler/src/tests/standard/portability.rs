@@ -241,6 +241,7 @@ fn popular_packages_with_known_differences() {
             "(() => { Buffer.from('a'); return p.write(config, { type: 'buffer' }) })()",
             Some("W0037"),
         ),
+        ("i18n-iso-countries", "p.getName('DE', 'en')", Some("W0037")),
         ("pino", "p({ redact: ['card'] })", Some("W0037")),
         (
             "pino",
