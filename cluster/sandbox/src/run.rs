@@ -89,7 +89,7 @@ pub enum RunError {
     Sandbox(#[from] SandboxError),
 }
 
-/// What a run has done.
+/// The results of a run.
 #[derive(Debug)]
 pub struct Observed {
     /// The events of all workers.

@@ -128,7 +128,7 @@ pub struct Span {
     pub parent: Option<SpanId>,
     /// A related span, usually in another trace.
     pub link: Option<SpanContext>,
-    /// What it describes.
+    /// The operation that it describes.
     pub operation: Operation,
 }
 

@@ -11,7 +11,7 @@ const TRACES_PATH: &str = "/v1/traces";
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 const FORMS: &str = "invalid OTLP endpoint; expected http://HOST:4317, https://HOST:4317 or HOST";
 
-/// What is exported.
+/// The kind of exported data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Signal {
     Traces,

@@ -17,7 +17,7 @@ use super::spans::QueuedSpan;
 
 /// A client's request, as the first span of a program's trace.
 pub(crate) struct ClientRequest<'a> {
-    /// What the client asks for, such as `start`.
+    /// The requested operation, such as `start`.
     pub(crate) action: &'static str,
     pub(crate) to: &'a Address,
     pub(crate) stamp: &'a Stamp,

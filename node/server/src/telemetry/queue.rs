@@ -25,7 +25,7 @@ const FLUSH_WAIT: Duration = Duration::from_secs(5);
 /// Sends one kind of record to a collector.
 pub(super) trait Exporter: Send + Sync + 'static {
     type Record: Send + 'static;
-    /// What is exported, for messages.
+    /// The name of the exported data, for log messages.
     const SIGNAL: &'static str;
 
     fn set_resource(&mut self, resource: &Resource);

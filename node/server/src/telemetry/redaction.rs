@@ -13,7 +13,7 @@ use regex::Regex;
 
 /// The names that mark a credential.
 const NAME: &str = "(?:(?:api|access|private|secret)[_-]?key|token|secret|passw(?:or)?d|pwd|_pass|\\bsig|signature|authorization|cookie)";
-/// What follows such a name in JSON, in a list of pairs, in an inspected value or in source text.
+/// The separator after such a name in JSON, in a list of pairs, in an inspected value or in source text.
 const ASSIGN: &str = r#"(?:\\?["']?\s*(?:=>|[!=]==?|[:=])|\\?["'],)\s*"#;
 
 /// In each pattern, group 1 is kept, and the rest of the match is the credential.

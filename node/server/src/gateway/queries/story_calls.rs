@@ -14,7 +14,7 @@ use crate::telemetry::names;
 #[derive(Debug, Serialize, Deserialize)]
 pub struct StoryCalls(pub Vec<(Address, u64)>);
 
-/// What a trace calls a request and the step that made it.
+/// The span names of a request and of the step that made it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct CallNames {
     /// The request.
