@@ -20,7 +20,7 @@ const PRELUDE: &str = "const ask = (name, options) => call(Bank, name, { timeout
 /// Reacts to each request by the next character of `reactions`, and succeeds once they are used up:
 ///
 /// `+` succeeds, `-` stays silent, `l` succeeds late, `p` reports progress and succeeds late, `d` declines, `b` is
-/// busy, and `r` is busy with `retryAfter`.
+/// busy, `r` is busy with `retryAfter`, and `u` is an HTTP response with the status 503.
 #[derive(Default)]
 pub(crate) struct Service {
     pub reactions: Vec<char>,
@@ -63,6 +63,7 @@ impl ExternalServices for Service {
         };
         match reaction.unwrap_or('+') {
             '+' => Some(success),
+            'u' => Some(RequestEvent::Answer(Some(body(r#"{"status":503}"#)))),
             '-' => None,
             'd' => error(402, None),
             'b' => error(503, None),

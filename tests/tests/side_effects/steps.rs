@@ -48,6 +48,19 @@ fn a_step_keeps_its_keys_until_its_own_undo_succeeds() {
 }
 
 #[test]
+fn an_undo_whose_request_gets_an_error_status_is_retried() {
+    for options in ["", ", timeout: 500"] {
+        let body = format!(
+            "await saga(async () => {{ await pay({{ undo: () => post('refund'), retry{options} }}); throw 1 }})"
+        );
+        let case = check(&body, "+uu", "pay:A refund:B refund:B refund:B");
+        assert_eq!(case.unresolved(), [""; 0]);
+        let case = check(&body, "+uuuu", "pay:A refund:B refund:B refund:B");
+        assert!(case.unresolved()[0].starts_with("undo failed"));
+    }
+}
+
+#[test]
 fn a_step_counts_its_own_attempts() {
     let case = check(
         "await step('pay', () => call(Bank, 'pay'), { retry })",

@@ -219,5 +219,7 @@ predicates! {
         explains_code_generation,
         /// A shard can record the spans of programs, which messages and snapshots then carry.
         records_spans,
+        /// The `retry` of a step also applies to an undo that fails because all its HTTP requests got an error status.
+        retries_refused_undos,
     }
 }

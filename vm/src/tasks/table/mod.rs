@@ -436,6 +436,11 @@ impl Table {
         roots
     }
 
+    /// Returns whether a saga is running its undos.
+    pub(crate) fn has_running_undo(&self) -> bool {
+        self.sagas.iter().any(|saga| saga.undo_scope.is_some())
+    }
+
     /// Updates the indexes after the nodes from `roots_from` have been renumbered.
     pub(crate) fn reindex(&mut self) {
         self.key_logs.iter_mut().for_each(|log| log.keys.reindex());

@@ -70,7 +70,16 @@ impl<'p> Host<'p> for TaskHost<'_> {
             }
             "runIn" => {
                 let function = arguments.get(1).copied().unwrap_or(Value::Undefined);
-                return machine.in_scope(first.as_node(), |machine| machine.call(&function, &[]));
+                return machine.in_scope(first.as_node(), |machine| {
+                    let result = machine.call(&function, &[])?;
+                    match self.changes.try_borrow_mut() {
+                        Ok(mut changes) if changes.table.has_running_undo() => {
+                            Scheduler::new(machine, &self.setting, &mut changes)
+                                .check_after_undo_try(result)
+                        }
+                        _ => Ok(result),
+                    }
+                });
             }
             _ => {}
         }
@@ -224,6 +233,7 @@ impl<'p> Scheduler<'_, 'p> {
             "stepTimeout" => self.step_timeout(first, second),
             "addStepUndo" => self.add_step_undo(first, second).map(nothing),
             "beginStepUndo" => self.begin_step_undo(first),
+            "checkStepUndo" => self.check_running_undo().map(nothing),
             "endStepUndo" => self.end_step_undo(first).map(nothing),
             "beginAttempt" => self.begin_attempt(first),
             "retryDelay" => self.retry_delay(first, second),

@@ -14,6 +14,7 @@ use js::data::Data;
 use js::data::value::{NodeId, Value};
 use js::error::Trap;
 use js::image::layout::scope;
+use js::image::{Intrinsic, Slot};
 use js::limits::WAITS_MAX;
 use js::machine::standard::Completion;
 
@@ -91,18 +92,58 @@ impl<'p> Scheduler<'_, 'p> {
         let StepRecord {
             scope, undo_scope, ..
         } = self.ledger().steps[at];
-        let step = &self.ledger().steps[at];
-        if step.is_undo_refused == Some(true) {
-            let message = format!("no request of the undo of \"{}\" has succeeded", step.name);
-            let error = self.coded(codes::SERVICE_REFUSED.code, &message);
-            return Err(self.machine.throw(Value::Node(error)));
-        }
+        self.check_undo_replies(at)?;
         for scope in undo_scope.into_iter().chain([scope]) {
             self.renew_within(scope);
         }
         let ledger = self.ledger();
         let searched = self.unless_indexed(ledger.requests.len() + ledger.steps.len());
         self.machine.spend(searched as u64 / 16)
+    }
+
+    /// Throws if all HTTP requests of a step's undo have got an error status.
+    fn check_undo_replies(&mut self, at: RecordId) -> Result<(), Trap> {
+        let step = &self.ledger().steps[at];
+        if step.is_undo_refused != Some(true) {
+            return Ok(());
+        }
+        let message = format!("no request of the undo of \"{}\" has succeeded", step.name);
+        let error = self.coded(codes::SERVICE_REFUSED.code, &message);
+        Err(self.machine.throw(Value::Node(error)))
+    }
+
+    pub(crate) fn check_running_undo(&mut self) -> Result<(), Trap> {
+        let step = self.step_undone_in(self.machine.state.scope);
+        step.map_or(Ok(()), |at| self.check_undo_replies(at))
+    }
+
+    /// If the current scope is a try of a step's undo, makes its `result` reject when its requests were refused.
+    ///
+    /// This is not in `steps.ts`, because stored programs keep their copy of that file.
+    pub(crate) fn check_after_undo_try(&mut self, result: Value<'p>) -> Completion<'p> {
+        if !js::semantics::retries_refused_undos(self.machine.semantics) {
+            return Ok(result);
+        }
+        // The scopes are those of the try, of its attempt and of the undo.
+        let undo_scope = self.scopes_from(self.machine.state.scope).nth(2);
+        let attempt = self.scopes_from(self.machine.state.scope).nth(1);
+        let last = self
+            .changes
+            .table
+            .attempts
+            .iter()
+            .rfind(|it| Some(it.scope) == attempt);
+        let step = last.and_then(|_| self.undone_step());
+        if !step.is_some_and(|step| step.has_retry && step.undo_scope == undo_scope) {
+            return Ok(result);
+        }
+        let machine = &mut *self.machine;
+        let constructor = Value::Node(Intrinsic::Promise.id());
+        let tried = machine.promise_of(&constructor, result)?;
+        let check = machine.new_native("#api", [Slot::from("checkStepUndo")])?;
+        let checked = machine.capability(&constructor)?;
+        machine.then(tried, [check, Value::Undefined], Some(&checked))?;
+        Ok(Value::Node(checked.promise))
     }
 
     /// Notes whether an undo has had an effect, because `fetch` does not throw on an error status.
