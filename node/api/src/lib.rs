@@ -59,7 +59,7 @@ pub use json::JsonText;
 pub use messages::{
     Accepted, MessageView, Outcome, StoryMessage, StoryView, TerminationView, WebhookReceipt,
 };
-pub use problem::Problem;
+pub use problem::{Problem, limit_remedy};
 pub use programs::{
     Accept, ChangedStates, DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView,
     DifferenceView, LintView, MigrateRequest, MigratedView, ObsoleteView, OutdatedInstancesView,

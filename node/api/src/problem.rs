@@ -71,3 +71,16 @@ impl std::fmt::Display for Problem {
 }
 
 impl std::error::Error for Problem {}
+
+/// Returns what a script can do about an exceeded limit. The stored message only names the node's setting.
+#[must_use]
+pub fn limit_remedy(code: &str) -> Option<&'static str> {
+    match code {
+        "E0401" | "E0402" => Some(
+            "split the work over several turns with `await sleep(0)`, or raise the worker's `budget` option if it is low",
+        ),
+        "E0403" => Some("check that the recursion ends, or rewrite it as a loop"),
+        "E0408" => Some("keep less data across waits, or spread it over several instances"),
+        _ => None,
+    }
+}

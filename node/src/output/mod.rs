@@ -139,17 +139,6 @@ pub fn error(error: &anyhow::Error) {
     }
 }
 
-/// Returns what a script can do about an exceeded limit. The stored message only names the node's setting.
-pub(crate) fn limit_remedy(code: &str) -> Option<&'static str> {
-    match code {
-        "E0401" | "E0402" => Some(
-            "split the work over several turns with `await sleep(0)`, or raise the worker's `budget` option if it is low",
-        ),
-        "E0408" => Some("keep less data across waits, or spread it over several instances"),
-        _ => None,
-    }
-}
-
 /// Formats a number with its noun: "1 test" or "2 tests".
 pub fn count(number: usize, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })

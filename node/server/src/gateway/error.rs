@@ -55,9 +55,9 @@ pub enum GatewayError {
     /// The worker processed the message without replying. Holds the reason and the value passed to `fail`.
     #[error("{0}")]
     NoReply(String, Box<api::Outcome>),
-    /// The handler of a class worker threw. Holds the message, and the error's `name`, `message` and own properties.
+    /// The handler of a class worker threw. Holds the message, the error's `name`, `message` and own properties, and its code.
     #[error("{0}")]
-    HandlerFailed(String, Option<api::JsonText>),
+    HandlerFailed(String, Option<api::JsonText>, String),
     /// A function of the `query` option threw an error.
     #[error("{0}")]
     QueryFailed(String),
@@ -149,7 +149,7 @@ impl GatewayError {
         if let GatewayError::Script(diagnostics) = self {
             problem.diagnostics.clone_from(diagnostics);
         }
-        if let GatewayError::HandlerFailed(_, value) = self {
+        if let GatewayError::HandlerFailed(_, value, _) = self {
             problem.value.clone_from(value);
         }
         if let GatewayError::NoReply(_, outcome) = self {
@@ -241,6 +241,8 @@ impl GatewayError {
             GatewayError::Refused(refusal) => {
                 return refused_hint(&refusal.code).map(str::to_owned);
             }
+            GatewayError::HandlerFailed(_, _, code) => api::limit_remedy(code)?,
+            GatewayError::NoReply(_, outcome) => api::limit_remedy(&outcome.error.as_ref()?.code)?,
             GatewayError::UnknownWorker { guess: None, .. } => UNKNOWN_WORKER_HINT,
             GatewayError::NotReady | GatewayError::Starting(_) => {
                 "wait until /readyz returns 200; `troupe cluster status` shows this node's view of the cluster"

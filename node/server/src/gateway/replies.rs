@@ -50,7 +50,11 @@ impl Replied {
         let outcome = match self {
             Replied::Value(body) => return outcomes::value(&body),
             Replied::Threw(error) => {
-                return Err(GatewayError::HandlerFailed(error.message, error.value));
+                return Err(GatewayError::HandlerFailed(
+                    error.message,
+                    error.value,
+                    error.code,
+                ));
             }
             Replied::Never(outcome) => outcome,
         };

@@ -202,7 +202,7 @@ pub(in crate::commands) fn failure(error: &ErrorView) -> String {
     if let Some(value) = value.filter(|value| !value.starts_with('"') && *value != error.message) {
         text.push_str(&format!("\n          value {value}"));
     }
-    if let Some(remedy) = output::limit_remedy(&error.code) {
+    if let Some(remedy) = api::limit_remedy(&error.code) {
         text.push_str(&format!("\n          hint: {remedy}"));
     }
     text

@@ -141,7 +141,7 @@ fn rendered(error: &vm::ScriptError, compiled: &compiler::Compiled) -> String {
         .zip(compiled.sources.iter())
         .collect();
     let shown = script_errors::rendered(error, &files, output::colours());
-    match output::limit_remedy(&error.code) {
+    match api::limit_remedy(&error.code) {
         Some(remedy) => format!("{shown}\nhint: {remedy}"),
         None => shown,
     }
