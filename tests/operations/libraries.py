@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs a remark pipeline and a LangGraph agent, and kills all nodes while both wait for an approval.
+"""Runs a remark pipeline and agents of LangGraph and Mastra, and kills all nodes while they wait for an approval.
 
 Their results must equal those of Node.js.
 Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
@@ -17,17 +17,25 @@ from pathlib import Path
 from testbed import Cluster, Failure, Testbed, main, run, until
 
 PACKAGES = (
-    "@langchain/core@1.5.1 @langchain/langgraph@1.7.5 zod@4.6.7 "
+    "@langchain/core@1.5.1 @langchain/langgraph@1.7.5 zod@4.6.7 @mastra/core@1.85.0 @ai-sdk/openai-compatible@3.0.103 "
     "unified@11.0.5 remark-parse@11.0.0 remark-gfm@4.0.1 remark-rehype@11.1.2 rehype-stringify@10.0.1"
 )
-WORKERS = """"use edition 2";
-import { publish, refund } from "./programs.mjs";
+ASK = """"use edition 2";
 const ask = async () => { state({ asks: true }); return (await receive()).by; };
-export const Publish = act(async () => publish(ask));
-export const Refund = act(async () => refund(ask));
 """
-REFERENCE = """const { publish, refund } = await import("./programs.mjs"), ask = async () => "Ann";
-console.log(JSON.stringify({ Publish: await publish(ask), Refund: await refund(ask) }));"""
+SCRIPTS = {
+    "workers.js": """import { publish, refund } from "./libraries.test.mjs";
+export const Publish = act(async () => publish(ask));
+export const Refund = act(async () => refund(ask));""",
+    "support.js": """import { support } from "./mastra.test.mjs";
+export const Support = act(async () => support(ask));""",
+}
+REFERENCE = """import { publish, refund } from "./libraries.test.mjs";
+import { support } from "./mastra.test.mjs";
+const ask = async () => "Ann";
+console.log(JSON.stringify({ Publish: await publish(ask), Refund: await refund(ask), Support: await support(ask) }));"""
+# Mastra would otherwise contact its makers.
+VARIABLES = {"MASTRA_TELEMETRY_DISABLED": "1", "MASTRA_OFFLINE": "true"}
 
 
 def is_asking(cluster: Cluster, worker: str) -> bool:
@@ -42,14 +50,18 @@ def test(testbed: Testbed) -> None:
     project = testbed.directory / "project"
     project.mkdir()
     (project / "package.json").write_text('{ "type": "module" }')
-    (project / "workers.js").write_text(WORKERS)
-    shutil.copy(Path(__file__).with_name("libraries.test.mjs"), project / "programs.mjs")
+    (project / "troupe.project.json").write_text(json.dumps({"variables": VARIABLES}))
+    for name, text in SCRIPTS.items():
+        (project / name).write_text(ASK + text)
+    for name in ("libraries.test.mjs", "mastra.test.mjs"):
+        shutil.copy(Path(__file__).with_name(name), project)
     options = ("--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline")
     run("npm", "install", *options, *PACKAGES.split(), cwd=project, env=os.environ)
-    expected = json.loads(run("node", "--input-type=module", "-e", REFERENCE, cwd=project))
+    expected = json.loads(run("node", "--input-type=module", "-e", REFERENCE, cwd=project, env=os.environ | VARIABLES))
 
     cluster = Cluster(testbed, troupe, {}, {})
-    cluster.command("deploy", project / "workers.js")
+    for name in SCRIPTS:
+        cluster.command("deploy", project / name)
     for worker in expected:
         cluster.command("start", worker, "--key", "1")
         until(f"{worker} to ask for the approval", partial(is_asking, cluster, worker))
