@@ -9,6 +9,7 @@
 # Variables: TROUPE (the binary), ROUNDS (3), SECS (4) per measurement, and VARIED=1 for responses with random text,
 # which shows the disk writes for data that does not compress.
 # SYSTEMS="Baseline Troupe Traced" compares the binary BASELINE with Troupe, and with Troupe exporting every trace.
+# INSTRUCTIONS=1 runs the nodes under callgrind, and reports millions of instructions in place of CPU milliseconds.
 # Exit code: 0 if all results were correct, 1 if not, 2 for invalid usage, 3 if a tool is not available.
 
 set -euo pipefail

@@ -61,7 +61,7 @@ function median(system, work, field) {
   return (values[values.length >> 1] + values[values.length - 1 >> 1]) / 2;
 }
 assert.equal(exportedBytes > 0, compared.includes("Traced"), "only the system Traced exports spans");
-const columns = ["/s", " CPU ms", " disk kB"].flatMap(unit => compared.map(system => system + unit));
+const columns = ["/s", process.env.INSTRUCTIONS ? " M instructions" : " CPU ms", " disk kB"].flatMap(unit => compared.map(system => system + unit));
 console.log(`| workload | ${columns.join(" | ")} |\n|${" --- |".repeat(columns.length + 1)}`);
 for (const { name } of workloads) {
   console.log(`| ${name} | ${["rate", "cpu", "disk"].flatMap(field => compared.map(s => median(s, name, field).toFixed(field === "cpu" ? 2 : 1))).join(" | ")} |`);

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 // An import would load undici, which needs WebAssembly, and `--jitless` has none.
 const http = process.getBuiltinModule("node:http");
-const { TROUPE, BASELINE, NATS_SERVER } = process.env;
+const { TROUPE, BASELINE, NATS_SERVER, INSTRUCTIONS } = process.env;
 const agent = new http.Agent({ keepAlive: true });
 
 const children = [];
@@ -50,7 +50,8 @@ export const systems = {
   async Troupe(data, nodes, script = "on-troupe.js", binary = TROUPE, flags = []) {
     const processes = nodes.length > 1 ? [start(NATS_SERVER, "-a", "127.0.0.1", "-p", 14222)] : [];
     const bus = nodes.length > 1 ? "nats://127.0.0.1:14222" : "embedded";
-    for (const i of nodes) processes.push(start(binary, "node", ...flags, "--bus", bus, "--expect", nodes.length, "--data", `${data}/${i}`,
+    const counter = INSTRUCTIONS ? ["valgrind", "--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=data-callgrind.%p"] : [];
+    for (const i of nodes) processes.push(start(...counter, binary, "node", ...flags, "--bus", bus, "--expect", nodes.length, "--data", `${data}/${i}`,
       "--http", `127.0.0.1:${18100 + i}`, "--http-allow", "127.0.0.1:19090"));
     await retry(() => execFileSync(binary, ["deploy", script, "--url", "http://127.0.0.1:18101"], { stdio: "pipe" }));
     const call = async (port, worker, key, input) => worker === "Cart"
@@ -60,11 +61,19 @@ export const systems = {
   },
 };
 
+// Millions of instructions since the first call.
+function instructionsOf({ pid, spawnfile }) {
+  if (spawnfile !== "valgrind") return 0;
+  for (const command of ["--instr=on", "--dump"]) execFileSync("callgrind_control", [command, String(pid)], { stdio: "pipe" });
+  const dumps = fs.readdirSync(".").filter(name => name.startsWith(`data-callgrind.${pid}.`));
+  return dumps.reduce((total, name) => total + fs.readFileSync(name, "utf8").match(/^totals: (\d+)/m)[1] / 1e6, 0);
+}
+
 // CPU milliseconds and kilobytes written to disk, summed over the processes.
 export function usage(processes) {
   const sum = (file, f) => processes.reduce((total, { pid }) => total + f(fs.readFileSync(`/proc/${pid}/${file}`, "utf8")), 0);
   return {
-    cpu: sum("stat", text => text.split(") ")[1].split(" ").slice(11, 13).reduce((a, b) => a + 10 * b, 0)),
+    cpu: INSTRUCTIONS ? processes.reduce((total, child) => total + instructionsOf(child), 0) : sum("stat", text => text.split(") ")[1].split(" ").slice(11, 13).reduce((a, b) => a + 10 * b, 0)),
     disk: sum("io", text => text.match(/^write_bytes: (\d+)/m)[1] / 1000),
   };
 }
