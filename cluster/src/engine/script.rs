@@ -58,13 +58,20 @@ impl ScriptRun {
         if let Some(origin) = origin {
             return vm::turn_with_spans(program, worker, input, context, origin);
         }
+        if !worker.has_spans() {
+            return (
+                vm::turn(program, worker, input, context),
+                TurnSpans::default(),
+            );
+        }
         // Tracing has been turned off, or this is a replay. Nothing would end these spans.
-        let traced = worker.has_spans().then(|| worker.clone());
+        let traced = worker.clone();
         worker.end_spans(context.now_ms, Ending::Abandoned, None);
         let turn = vm::turn(program, worker, input, context);
-        if let (Some(traced), vm::Outcome::Trapped { .. } | vm::Outcome::Deferred) =
-            (traced, &turn.outcome)
-        {
+        if matches!(
+            turn.outcome,
+            vm::Outcome::Trapped { .. } | vm::Outcome::Deferred
+        ) {
             *worker = traced;
         }
         (turn, TurnSpans::default())

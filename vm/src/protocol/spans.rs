@@ -10,6 +10,9 @@ use js::error::ScriptError;
 /// The maximum length of an error's message or stack in a span, in bytes.
 const ERROR_BYTES_MAX: usize = 2048;
 
+/// Precedes the message of an error's `cause`.
+pub(crate) const CAUSE_SEPARATOR: &str = "; caused by: ";
+
 /// The id of a span within its trace.
 pub type SpanId = [u8; 8];
 
@@ -195,6 +198,11 @@ impl SpanError {
             message: short(message),
             stack: short(stack),
         }
+    }
+
+    /// Returns the message without those of the causes.
+    pub(crate) fn own_message(&self) -> &str {
+        (self.message.split_once(CAUSE_SEPARATOR)).map_or(&self.message, |(own, _)| own)
     }
 }
 

@@ -489,7 +489,7 @@ impl Recorder {
                 && it
                     .error
                     .as_ref()
-                    .is_some_and(|own| error.message.contains(&own.message))
+                    .is_some_and(|own| error.message.contains(own.own_message()))
         };
         let failed = self.ended.iter().find(is_cause).cloned();
         // On its way out, the error may have begun the undos of a saga, which never run.
@@ -521,8 +521,13 @@ impl Recorder {
                 self.push_ended(open.span, ending, Some(error.clone()));
             }
         }
-        if let Some(around) =
-            around.filter(|around| around.time_us < first_us || self.ended.is_empty())
+        let is_shown = failed.is_none()
+            && self
+                .ended
+                .iter()
+                .any(|it| it.error.as_ref() == Some(&error));
+        if let Some(around) = around
+            .filter(|around| !is_shown && (around.time_us < first_us || self.ended.is_empty()))
         {
             let span = Span {
                 context: self.new_context(around.trace),

@@ -70,7 +70,7 @@ impl Request {
             }
             _ => false,
         };
-        if !is_request || to.name.starts_with(OUTBOX_PREFIX) {
+        if !is_request {
             return None;
         }
         let mut request = new(to, intent.call_id());
@@ -85,6 +85,16 @@ impl Request {
             false => request.method = type_of(message),
         }
         Some(request)
+    }
+}
+
+fn is_output(effect: &Effect) -> bool {
+    match effect {
+        Effect::Send { to, .. } => match to {
+            Target::Outbox => true,
+            Target::Address(to) => to.name.starts_with(OUTBOX_PREFIX),
+        },
+        _ => false,
     }
 }
 
@@ -147,6 +157,10 @@ impl Recorder {
         effect: &Effect,
         is_undo: bool,
     ) -> Option<SpanContext> {
+        // An output has no span of its own, because a run may emit one for each token.
+        if is_output(effect) {
+            return self.context_in(around);
+        }
         let request = Request {
             is_undo,
             ..Request::of(effect)?

@@ -26,7 +26,8 @@ pub(super) async fn run(
             }
         };
         let subject = endpoint.subjects.outbox(&output.instance);
-        let headers = Headers::of_stamp(&output.stamp);
+        let headers = super::program_spans::headers_of(&parts, &output.stamp, &output.body)
+            .unwrap_or_else(|_| Headers::of_stamp(&output.stamp));
         let bus = &endpoint.buses.traffic;
         match bus.publish(subject, headers, payload).await {
             Ok(()) => {}

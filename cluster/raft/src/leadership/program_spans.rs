@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use cluster::action::SpanBatch;
 use cluster::dispatch::Dispatch;
+use cluster::message::Body;
 use cluster::{Action, Command, SystemState};
 use futures::future::BoxFuture;
 use transport::headers::TRACEPARENT;
@@ -91,10 +92,10 @@ pub(super) fn mark_takeover(parts: &DriverParts, pending: &[Action]) {
     }
 }
 
-/// Returns the trace context for the receiver of a request, if the span of a program has sent it.
-pub(super) fn context_of(parts: &DriverParts, request: &Dispatch) -> Option<TraceContext> {
-    let (span, sink) = request.body.span().zip(parts.program_spans.as_ref())?;
-    let of_story = &request.stamp.trace;
+/// Returns the trace context for the receiver of a message, if the span of a program has sent it.
+pub(super) fn context_of(parts: &DriverParts, stamp: &Stamp, body: &Body) -> Option<TraceContext> {
+    let (span, sink) = body.span().zip(parts.program_spans.as_ref())?;
+    let of_story = &stamp.trace;
     let mut context = TraceContext {
         trace_id: span.trace.id,
         span_id: span.id,
@@ -108,16 +109,17 @@ pub(super) fn context_of(parts: &DriverParts, request: &Dispatch) -> Option<Trac
     Some(context)
 }
 
-/// Returns the headers that identify a request on the bus.
-pub(super) fn headers_of(parts: &DriverParts, request: &Dispatch) -> Result<Headers, HeaderError> {
-    let Some(trace) = context_of(parts, request) else {
-        return Ok(Headers::of_stamp(&request.stamp));
+/// Returns the headers that identify a message on the bus.
+pub(super) fn headers_of(
+    parts: &DriverParts,
+    stamp: &Stamp,
+    body: &Body,
+) -> Result<Headers, HeaderError> {
+    let Some(trace) = context_of(parts, stamp, body) else {
+        return Ok(Headers::of_stamp(stamp));
     };
     let parent = trace.traceparent();
-    let mut headers = Headers::of_stamp(&Stamp {
-        trace,
-        ..request.stamp
-    });
+    let mut headers = Headers::of_stamp(&Stamp { trace, ..*stamp });
     // The parent that derives from the stamp is a runtime span.
     headers.set(TRACEPARENT, parent)?;
     Ok(headers)

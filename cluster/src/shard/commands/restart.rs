@@ -27,7 +27,9 @@ pub(crate) fn apply(shard: &mut Shard, request: &RestartRequest) -> Result<Outco
         if workers.is_reactive_at(target)? {
             return reject(codes::REACTIVE, wording.restart_reactive(target));
         }
-        match workers.restart(target, request.gateway.stamp.clone())? {
+        let stamp = &request.gateway.stamp;
+        let span = workers.outbox.records.request_span(stamp);
+        match workers.restart(target, stamp.clone(), span)? {
             Ok(()) => workers.run_queue().map(|()| None),
             Err(failure) => Ok(Some(Rejection::new(&failure.code, failure.message))),
         }

@@ -337,7 +337,8 @@ impl Records {
             run: record.run,
             stamp: stamp.clone(),
             time_ms: self.now_ms,
-            body: body.clone(),
+            // Only the subscribers on the bus need the span.
+            body: body.clone().with_span(None),
         };
         let bytes = keys::encode_record(&output);
         record.chain = linked(&record.chain, keys::OUTPUT, &bytes);

@@ -161,7 +161,7 @@ impl Workers {
             instance.record.retry_replies = replies;
             self.cache.put(handle, instance);
             // This cannot fail: the program was just checked to have the worker.
-            return self.restart(address, stamp).map(drop);
+            return self.restart(address, stamp, None).map(drop);
         }
         // Command trees keep their released order, in which the timers come first.
         self.deliver_held(handle, instance, (replies, timers), facts.is_async)

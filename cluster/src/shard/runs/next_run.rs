@@ -48,7 +48,7 @@ impl Outbox {
         let run = program.resume(&snapshot);
         let run = run.map_err(|reason| corrupt(record, &reason))?;
         if spawn.config.bytes().is_empty() {
-            spawn.config = record.config.clone();
+            spawn.config = record.config.clone().with_span(spawn.config.span());
         }
         spawn.outbox = spawn.outbox.take().or_else(|| record.outbox.clone());
         Ok(Some(Carryover {
@@ -150,11 +150,12 @@ impl Workers {
     }
 
     /// Replaces the run with a new one in the program that now serves the name. Configuration, state and mailbox carry
-    /// over; the old run's waits are abandoned.
+    /// over; the old run's waits are abandoned. `parent` is the span that has requested it.
     pub(crate) fn restart(
         &mut self,
         address: &Address,
         stamp: Stamp,
+        parent: Option<vm::spans::SpanContext>,
     ) -> Result<Result<(), Failure>, ShardError> {
         let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(Ok(()));
@@ -180,7 +181,8 @@ impl Workers {
             instance.record.status = InstanceStatus::Failed;
         }
         let replies = std::mem::take(&mut instance.record.retry_replies);
-        let spawn = spawn_again(&instance.record, program, stamp);
+        let mut spawn = spawn_again(&instance.record, program, stamp);
+        spawn.config = spawn.config.with_span(parent);
         self.cache.put(handle, instance);
         let started = self.start_run(spawn, StartedBy::Restart)?;
         self.redeliver(replies)?;

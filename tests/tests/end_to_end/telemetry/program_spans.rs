@@ -281,6 +281,40 @@ fn a_run_keeps_its_trace_through_a_suspension_and_a_migration() {
     );
 }
 
+#[test]
+fn a_step_stays_open_through_a_migration_that_replays_its_run() {
+    let Some(jaeger) = Jaeger::start() else {
+        return;
+    };
+    let (cluster, directory) = (
+        Cluster::single(&options(&jaeger, "")),
+        tempfile::tempdir().unwrap(),
+    );
+    let source = r#""use edition 2";
+        export const Claim = act(async () => {
+          /* new step */
+          await step("review", async () => {
+            await receive(m => m.type === "approved");
+            await sleep(5);
+            throw new Error("no payout", { cause: new Error("the account is closed") });
+          }, { retry: { attempts: 1 } });
+        });"#;
+    cluster.deploy(&[("claim.js", source)]);
+    let (_, id) = start(&cluster, "Claim");
+    let script = directory.path().join("claim.js");
+    let changed = source.replace("/* new step */", "await step('archive', () => 1);");
+    std::fs::write(&script, changed).unwrap();
+    let deployed = cli(&cluster, &["deploy", script.to_str().unwrap(), "--migrate"]);
+    assert!(deployed.contains("migrated 1 running"), "{deployed}");
+    cli(&cluster, &["send", "Claim/1", r#"{"type":"approved"}"#]);
+    let expected = "start Claim\n  Claim !\n    review !\n      try 1 !\n        receive approved\n        sleep";
+    let trace = assert_outline(&jaeger, &id, expected);
+    assert_eq!(
+        trace.named("review")[0].tag("otel.status_description"),
+        Some("no payout; caused by: the account is closed")
+    );
+}
+
 const TROUBLE: &str = r#"
 "use edition 2";
 export const Slow = act(class { async work() { await sleep("1h"); } async price() { await sleep(5); } });

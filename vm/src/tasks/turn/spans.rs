@@ -7,7 +7,7 @@ use std::cell::RefMut;
 
 use super::{Changes, Scheduler, Setting};
 use crate::protocol::Effect;
-use crate::protocol::spans::SpanKey;
+use crate::protocol::spans::{CAUSE_SEPARATOR, SpanKey};
 use crate::spans::{Ending, Operation, Recorder, SpanContext, SpanError, Wait, WaitKind};
 use js::bytecode::standard::FileOrigin;
 use js::data::FunctionIndex;
@@ -23,6 +23,10 @@ const DEPTH_MAX: usize = 256;
 const CONDITION_BYTES_MAX: usize = 160;
 /// The maximum length of the texts of an error that are read, in UTF-16 code units.
 const ERROR_LENGTH_MAX: usize = 2048;
+/// The number of errors that are read from a chain of causes.
+const CAUSES_MAX: usize = 4;
+/// The number of properties that are read from a thrown object that is not an error.
+const FIELDS_MAX: usize = 8;
 
 /// The properties with which the runtime's `telemetry/opentelemetry.ts` marks a context.
 const ACTIVE: &str = "troupeActiveSpan";
@@ -61,19 +65,55 @@ fn span_around(
     keys.find(|key| recorder.is_open(*key))
 }
 
-fn error_of(machine: &Machine<'_>, thrown: &Value<'_>) -> SpanError {
-    let short = |text: &Text| {
-        text.slice(0, text.len().min(ERROR_LENGTH_MAX))
-            .to_string_lossy()
+fn short(text: &Text) -> String {
+    text.slice(0, text.len().min(ERROR_LENGTH_MAX))
+        .to_string_lossy()
+}
+
+/// Returns the message of an error, or else a thrown value's own properties that are strings or numbers.
+fn message_of(machine: &Machine<'_>, thrown: &Slot) -> Option<String> {
+    let Some(object) = thrown.as_node() else {
+        return primitive_text(thrown);
     };
+    if let Some(message) = machine.plain_text(object, "message") {
+        return Some(short(message));
+    }
+    let properties = machine.node(object).properties.iter().take(FIELDS_MAX);
+    let fields: Vec<String> = properties
+        .filter_map(|it| {
+            Some(format!(
+                "{}: {}",
+                short(it.key.as_text()?),
+                primitive_text(&it.value)?
+            ))
+        })
+        .collect();
+    (!fields.is_empty()).then(|| fields.join(", "))
+}
+
+fn primitive_text(value: &Slot) -> Option<String> {
+    let number = || value.as_number().map(|it| it.to_string());
+    value.as_text().map(short).or_else(number)
+}
+
+fn error_of(machine: &Machine<'_>, thrown: &Value<'_>) -> SpanError {
     let field = |name| Some(short(machine.plain_text(thrown.as_node()?, name)?));
     let kind = field("code").or_else(|| field("name"));
-    let message = field("message").or_else(|| thrown.as_text().map(short));
+    let thrown = Slot::from(*thrown);
+    let chain = std::iter::successors(Some(&thrown), |error| {
+        own_property(machine, error.as_node()?, "cause")
+    });
+    let mut messages = chain.take(CAUSES_MAX).map(|it| message_of(machine, it));
+    let mut message = (messages.next().flatten())
+        .unwrap_or_else(|| "a value that is not an error was thrown".to_owned());
+    for cause in messages.flatten() {
+        if !message.contains(&cause) {
+            message = format!("{message}{CAUSE_SEPARATOR}{cause}");
+        }
+    }
     SpanError::new(
         kind.as_deref().unwrap_or("_OTHER"),
-        message
-            .as_deref()
-            .unwrap_or("a value that is not an error was thrown"),
+        &message,
         &field("stack").unwrap_or_default(),
     )
 }

@@ -204,7 +204,8 @@ fn headers(
     request: &Dispatch,
     is_repeat: bool,
 ) -> Result<Headers, HeaderError> {
-    let mut headers = crate::leadership::program_spans::headers_of(parts, request)?;
+    let mut headers =
+        crate::leadership::program_spans::headers_of(parts, &request.stamp, &request.body)?;
     let attempt = match request.may_repeat || is_repeat {
         true => request.attempt.max(2),
         false => request.attempt,

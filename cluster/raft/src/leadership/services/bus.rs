@@ -38,8 +38,9 @@ pub(super) async fn perform(
             is_retryable: false,
         });
     }
-    let mut headers = crate::leadership::program_spans::headers_of(parts, request)
-        .map_err(|error| ServiceFault::request(error.to_string()))?;
+    let mut headers =
+        crate::leadership::program_spans::headers_of(parts, &request.stamp, &request.body)
+            .map_err(|error| ServiceFault::request(error.to_string()))?;
     let (named, secrets) = fields.headers()?;
     if !secrets.is_empty() {
         return Err(ServiceFault::request(

@@ -109,8 +109,8 @@ async fn send_request(
     let body = hooked.as_ref().unwrap_or(body);
     // The server's spans become children of this call's span.
     let of_attempt = || call.stamp.trace.child(call.stamp.id, HopKind::Effect);
-    let trace =
-        crate::leadership::program_spans::context_of(parts, call).unwrap_or_else(of_attempt);
+    let trace = crate::leadership::program_spans::context_of(parts, &call.stamp, &call.body)
+        .unwrap_or_else(of_attempt);
     let mut request = request((&trace, call.key), body, &parts.limits)?;
     request.namespace = call.service.namespace().clone();
     if body.property("timeout").is_none_or(Data::is_nullish) {

@@ -181,6 +181,7 @@ impl Replay<'_> {
         let (mut effects, deadlines) = self.adopt_alarms(&mut table, actual, &mut core);
         adopt_calls(&mut table, actual, &mut numbers)?;
         self.adopt_keys(&mut table, actual);
+        table.adopt_anchors(actual);
         if !deadlines.is_empty() || numbers.known.iter().any(|(new, old)| new != old) {
             tasks.image = rewrite_waits(&tasks, &mut numbers, &deadlines);
         }
