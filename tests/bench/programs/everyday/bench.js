@@ -25,7 +25,8 @@ const cart = [], cartResults = lines.map(() => addToCart(cart, lines[1]));
 async function load({ processes, call }, { worker, input, clients, expected }, seconds) {
   const before = usage(processes), began = performance.now();
   let done = 0;
-  await Promise.all(Array.from({ length: clients }, async (_, client) => {
+  // Under callgrind, more clients would exceed the deadline of a request.
+  await Promise.all(Array.from({ length: process.env.INSTRUCTIONS ? 8 : clients }, async (_, client) => {
     while (performance.now() - began < seconds * 1000) {
       const result = await call(18101 + client % nodes.length, worker, `k${worker === "Cart" ? serial++ % 100 : serial++}`, input);
       assert.deepStrictEqual(result, expected ?? cartResults[result.count - 1]);
