@@ -253,6 +253,11 @@ pub trait Run: Send {
         Vec::new()
     }
 
+    /// Returns the spans that show that the run is paused or resumed.
+    fn mark_pause(&self, _now_ms: u64, _is_paused: bool) -> Vec<EndedSpan> {
+        Vec::new()
+    }
+
     /// Encodes the run.
     fn snapshot(&self) -> Bytes;
 

@@ -50,7 +50,7 @@ def test(testbed: Testbed) -> None:
     project = testbed.directory / "project"
     project.mkdir()
     (project / "package.json").write_text('{ "type": "module" }')
-    (project / "troupe.project.json").write_text(json.dumps({"variables": VARIABLES}))
+    (project / "troupe.project.json").write_text(json.dumps({"edition": 2, "variables": VARIABLES}))
     for name, text in SCRIPTS.items():
         (project / name).write_text(ASK + text)
     for name in ("libraries.test.mjs", "mastra.test.mjs"):

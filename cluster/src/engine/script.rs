@@ -343,6 +343,10 @@ impl Run for ScriptRun {
         self.worker.end_spans(now_ms, ending, error)
     }
 
+    fn mark_pause(&self, now_ms: u64, is_paused: bool) -> Vec<EndedSpan> {
+        self.worker.mark_pause(now_ms, is_paused)
+    }
+
     fn snapshot(&self) -> Bytes {
         Bytes::from(self.worker.encode(&self.program))
     }

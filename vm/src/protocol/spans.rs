@@ -43,6 +43,8 @@ pub struct Origin {
     pub sender: Option<SpanContext>,
     /// The span of the request that led to it, if that request is sampled.
     pub request: Option<SpanContext>,
+    /// When it was sent, in milliseconds since 1970, if it is a message or a reply.
+    pub sent_ms: Option<u64>,
 }
 
 /// The part of a program that a span describes.
@@ -71,6 +73,12 @@ pub enum Operation {
     Custom(String),
     /// A turn that failed outside any span that it began, with the name of the step in which it failed.
     FailedTurn(Option<String>),
+    /// The time between the end of a request or a wait and the turn that continues after it.
+    Delay,
+    /// The moment at which an operator pauses the run.
+    Pause,
+    /// The moment at which that pause ends.
+    Resume,
 }
 
 /// A call, a one-way message or a child.
@@ -253,4 +261,6 @@ pub(crate) struct OpenSpans {
     pub(crate) last_segment: Option<SpanContext>,
     /// The number of spans that have begun after their outermost span ended.
     pub(crate) stragglers: u32,
+    /// Whether a span was left out because too many were open.
+    pub(crate) has_overflowed: bool,
 }

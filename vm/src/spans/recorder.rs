@@ -25,6 +25,8 @@ const TRACE_SPANS_MAX: u32 = 2000;
 const AHEAD_US_MAX: u64 = 50_000;
 /// The duration from which a wait is announced when it begins.
 const LONG_WAIT_US: u64 = 10_000_000;
+/// The time from which an input that waits for its turn gets a span.
+const DELAY_US_MIN: u64 = 1_000_000;
 /// The number of spans from which a run that receives messages quickly no longer announces its waits.
 const BUSY_SPANS_MIN: u32 = 16;
 /// Distinguishes the keys that derive from ids from those that the script counts.
@@ -282,9 +284,11 @@ impl Recorder {
         around: Option<SpanKey>,
         operation: Operation,
     ) -> Option<SpanKey> {
-        let parent = self
-            .parent(around)
-            .filter(|_| self.open.spans.len() < OPEN_MAX)?;
+        let parent = self.parent(around)?;
+        if self.open.spans.len() >= OPEN_MAX {
+            self.open.has_overflowed = true;
+            return None;
+        }
         match self.position(parent.outermost.key) {
             Some(at) => self.open.spans[at].descendants += 1,
             None => self.open.stragglers += 1,
@@ -344,6 +348,60 @@ impl Recorder {
         Some(self.push_ended(open.span, ending, error))
     }
 
+    /// Shows the failure of a step whose span was left out, as a span without a duration.
+    pub(crate) fn fail_left_out(
+        &mut self,
+        around: Option<SpanKey>,
+        step: String,
+        error: SpanError,
+    ) {
+        if let Some(parent) = self.parent(around) {
+            let span = Span {
+                context: self.new_context(parent.context.trace),
+                parent: Some(parent.context.id),
+                link: None,
+                operation: Operation::Step(step),
+            };
+            self.push_ended(span, Ending::Finished, Some(error));
+        }
+    }
+
+    pub(crate) fn has_overflowed(&self) -> bool {
+        self.open.has_overflowed
+    }
+
+    /// Moves the end of the last span back to the arrival of the input, if the turn runs much later. Otherwise a pause,
+    /// an outage or a backlog would look like a slow server.
+    pub(super) fn separate_delay(&mut self, deadline_ms: Option<u64>) {
+        let (Some(due_ms), Some(last)) =
+            (deadline_ms.or(self.origin.sent_ms), self.ended.last_mut())
+        else {
+            return;
+        };
+        let Span {
+            context, parent, ..
+        } = last.span;
+        let sent_us = self.origin.sender.map_or(0, |sender| sender.time_us);
+        let due_us = due_ms
+            .saturating_mul(1000)
+            .max(sent_us)
+            .max(context.time_us + 1);
+        if last.end_us.saturating_sub(due_us) < DELAY_US_MIN {
+            return;
+        }
+        last.end_us = due_us;
+        let span = Span {
+            context: SpanContext {
+                time_us: due_us,
+                ..self.new_context(context.trace)
+            },
+            parent,
+            link: None,
+            operation: Operation::Delay,
+        };
+        self.push_ended(span, Ending::Finished, None);
+    }
+
     /// Forgets a span that has no children.
     pub(crate) fn discard(&mut self, key: SpanKey) {
         if let Some(at) = self.position(key) {
@@ -386,6 +444,8 @@ impl Recorder {
             return;
         }
         wait.received = received;
+        let deadline_ms = wait.deadline_ms.filter(|_| ending == Ending::TimedOut);
+        let is_received = wait.kind == WaitKind::Receive && ending == Ending::Finished;
         span.link = self
             .origin
             .sender
@@ -396,6 +456,9 @@ impl Recorder {
             ending
         };
         self.push_ended(span, ending, None);
+        if deadline_ms.is_some() || is_received {
+            self.separate_delay(deadline_ms);
+        }
     }
 
     /// Returns whether the run has had so many spans that it is probably a loop over messages.
@@ -434,10 +497,8 @@ impl Recorder {
     }
 
     /// Stores the open spans of a run that waits.
-    pub(crate) fn store(mut self, core: &mut RunCore, announces_waits: bool) -> TurnSpans {
-        if announces_waits {
-            self.announce_wait();
-        }
+    pub(crate) fn store(mut self, core: &mut RunCore) -> TurnSpans {
+        self.announce_wait();
         let segments = self.open.spans.iter().filter(|open| open.is_segment);
         let idle = segments.filter(|open| !self.has_open_descendant(open.key));
         for key in idle.map(|open| open.key).collect::<Vec<_>>() {
@@ -521,11 +582,12 @@ impl Recorder {
                 self.push_ended(open.span, ending, Some(error.clone()));
             }
         }
-        let is_shown = failed.is_none()
-            && self
-                .ended
-                .iter()
-                .any(|it| it.error.as_ref() == Some(&error));
+        // The span of a message from another trace does not show the error in the run's own.
+        let shows_error = |it: &EndedSpan| {
+            it.error.as_ref() == Some(&error)
+                && around.is_some_and(|around| around.trace == it.span.context.trace)
+        };
+        let is_shown = failed.is_none() && self.ended.iter().any(shows_error);
         if let Some(around) = around
             .filter(|around| !is_shown && (around.time_us < first_us || self.ended.is_empty()))
         {

@@ -205,6 +205,7 @@ impl Recorder {
         request.status = status.or(request.status);
         let key = open.key;
         self.end(key, Ending::Finished, error);
+        self.separate_delay(None);
     }
 
     /// Notes the status of a response that arrives in parts, the first of which is its head.

@@ -24,7 +24,7 @@ pub fn turn_with_spans(
     origin: Origin,
 ) -> (Turn, TurnSpans) {
     let definition = program.definition(worker.core.definition);
-    let is_traced = worker.core.spans.is_some() || origin != Origin::default();
+    let is_traced = worker.core.spans.is_some() || origin.sender.or(origin.request).is_some();
     let Some(definition) = definition.filter(|it| is_traced && !it.options.reactive) else {
         return (
             super::turn(program, worker, input, context),
@@ -79,9 +79,7 @@ pub fn turn_with_spans(
             if !definition.is_async() && !has_segments {
                 begin_tree_wait(&mut recorder, worker, &turn);
             }
-            // A run that only waits for its first message usually gets it at once.
-            let is_prelude = is_start && turn.effects.is_empty() && worker.accepts_messages();
-            recorder.store(&mut worker.core, !is_prelude)
+            recorder.store(&mut worker.core)
         }
     };
     (turn, spans)

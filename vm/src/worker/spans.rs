@@ -1,10 +1,12 @@
-//! Ends or transfers the open spans of a run outside a turn.
+//! Ends, marks or transfers the open spans of a run outside a turn.
 
 use std::sync::Arc;
 
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
 use super::Worker;
 use crate::protocol::spans::{OpenSpan, OpenSpans};
-use crate::spans::{EndedSpan, Ending, Operation, SpanError, end_all};
+use crate::spans::{EndedSpan, Ending, Operation, Span, SpanContext, SpanError, end_all};
 
 impl Worker {
     /// Returns whether the run is traced.
@@ -28,6 +30,43 @@ impl Worker {
         }
         open.time_us = open.time_us.max(now_ms.saturating_mul(1000));
         end_all(open, ending, error)
+    }
+
+    /// Returns a span without a duration inside each open run or handler, to show that it is paused or resumed.
+    #[must_use]
+    pub fn mark_pause(&self, now_ms: u64, is_paused: bool) -> Vec<EndedSpan> {
+        let Some(open) = &self.core.spans else {
+            return Vec::new();
+        };
+        let time_us = open.time_us.max(now_ms.saturating_mul(1000));
+        let outermost = open.spans.iter().filter(|it| it.outermost.key == it.key);
+        let marks = outermost.map(|around| {
+            let SpanContext {
+                trace, id: parent, ..
+            } = around.span.context;
+            let id = xxh3_64_with_seed(&parent, now_ms << 1 | u64::from(is_paused));
+            EndedSpan {
+                span: Span {
+                    context: SpanContext {
+                        trace,
+                        id: id.max(1).to_le_bytes(),
+                        time_us,
+                    },
+                    parent: Some(parent),
+                    link: None,
+                    operation: if is_paused {
+                        Operation::Pause
+                    } else {
+                        Operation::Resume
+                    },
+                },
+                end_us: time_us,
+                ending: Ending::Finished,
+                error: None,
+                record: None,
+            }
+        });
+        marks.collect()
     }
 
     /// Takes over the open spans of the run that has migrated to this one, and ends those whose code it has left.

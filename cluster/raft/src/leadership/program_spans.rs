@@ -5,7 +5,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::action::SpanBatch;
 use cluster::dispatch::Dispatch;
 use cluster::message::Body;
 use cluster::{Action, Command, SystemState};
@@ -16,6 +15,7 @@ use vm::spans::Trace;
 
 use super::DriverParts;
 use crate::routing::Router;
+use crate::state_machine::span_backlog::LedBatch;
 
 /// The pause after an export. It bounds the number of log entries that tracing adds.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -35,7 +35,7 @@ pub trait ProgramSpanSink: std::fmt::Debug + Send + Sync {
     fn samples_trace(&self, trace: Trace) -> bool;
 
     /// Queues spans, and counts `dropped` others as lost.
-    fn record_spans(&self, batches: Vec<SpanBatch>, dropped: u64);
+    fn record_spans(&self, batches: Vec<LedBatch>, dropped: u64);
 
     /// Queues the span of a failed attempt of a request. The times are Unix nanoseconds.
     fn record_failed_attempt(&self, request: &Dispatch, times: (u64, u64), error: &str);

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cluster::store::{KeyPrefix, StateRead, StateStore};
 use serde::{Deserialize, Serialize};
 
+use super::span_backlog::Leader;
 use crate::errors::MachineError;
 use crate::rpc::encoding::{self, WireLogId, WireStoredMembership};
 use crate::types::{LeaderId, LogId, Membership, NodeInfo, ReplicaId, StoredMembership, units};
@@ -29,6 +30,16 @@ pub struct Applied {
 }
 
 impl Applied {
+    /// Returns the leader that logged the last entry.
+    pub(crate) fn leader(&self) -> Option<Leader> {
+        let replica = self.last.as_ref()?.leader_id.node_id;
+        let info = self.membership.membership().get_node(&replica)?;
+        Some(Leader {
+            node: replica.node(),
+            name: info.name.as_str().into(),
+        })
+    }
+
     /// Returns the position of a new single-member group that has applied `unit` entries.
     pub(crate) fn of_single_member(
         unit: u64,

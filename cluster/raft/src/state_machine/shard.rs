@@ -186,7 +186,7 @@ impl ShardMachine {
     /// Moves the spans of an entry from its actions to the backlog, and forgets those that it reports as exported.
     fn update_span_backlog<'a>(
         &self,
-        unit: u64,
+        (unit, position): (u64, &Applied),
         entry: &Entry,
         actions: impl Iterator<Item = &'a mut Vec<Action>>,
     ) {
@@ -199,7 +199,9 @@ impl ShardMachine {
             }
         }
         if !batches.is_empty() {
-            self.parts.span_backlog.add(unit, batches);
+            self.parts
+                .span_backlog
+                .add(unit, position.leader().as_ref(), batches);
         }
         for command in &entry.commands {
             if let Command::SpansExported(unit) = command {
@@ -328,7 +330,7 @@ impl Machine for ShardMachine {
         parts.time.observe(group.time_ms());
         self.update_agreement(unit, &entry, &applied.outcomes)?;
         self.update_span_backlog(
-            unit,
+            (unit, position),
             &entry,
             applied.shards.iter_mut().map(|it| &mut it.actions),
         );

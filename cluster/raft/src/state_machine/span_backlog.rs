@@ -1,10 +1,12 @@
 //! The spans of programs that a replica has computed and that no leader is known to have exported.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use cluster::action::SpanBatch;
 use vm::spans::EndedSpan;
+
+use crate::types::NodeId;
 
 /// The size of a backlog beyond which its oldest spans are dropped. That is about 40,000 ordinary spans.
 const BYTES_MAX: usize = 16 << 20;
@@ -24,17 +26,35 @@ struct Backlog {
     last: u64,
 }
 
+/// The node that led a group when it logged an entry. After a failover, another node exports that entry's spans.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Leader {
+    /// Its id.
+    pub node: NodeId,
+    /// Its name.
+    pub name: Arc<str>,
+}
+
+/// Spans of one run, with the leader under which they ended.
+#[derive(Debug, PartialEq)]
+pub struct LedBatch {
+    /// The spans.
+    pub batch: SpanBatch,
+    /// The leader, unless it had already left the group.
+    pub leader: Option<Leader>,
+}
+
 #[derive(Debug)]
 struct Pending {
     unit: u64,
     bytes: usize,
-    batch: SpanBatch,
+    batch: LedBatch,
 }
 
 /// The part of a backlog that the leader exports at once.
 #[derive(Debug)]
 pub(crate) struct Chunk {
-    pub(crate) batches: Vec<SpanBatch>,
+    pub(crate) batches: Vec<LedBatch>,
     /// The last entry that the chunk covers.
     pub(crate) unit: u64,
     /// The number of spans that were lost before it.
@@ -67,18 +87,20 @@ impl SpanBacklog {
     }
 
     /// Adds the spans of an entry together, so that no chunk ends in the middle of an entry.
-    pub(crate) fn add(&self, unit: u64, batches: Vec<SpanBatch>) {
+    pub(crate) fn add(&self, unit: u64, leader: Option<&Leader>, batches: Vec<SpanBatch>) {
         let mut backlog = self.lock();
         backlog.last = unit;
         for batch in batches {
             let bytes = batch.spans.iter().map(span_bytes).sum();
             backlog.bytes += bytes;
+            let leader = leader.cloned();
+            let batch = LedBatch { batch, leader };
             backlog.batches.push_back(Pending { unit, bytes, batch });
         }
         while backlog.bytes > BYTES_MAX
             && let Some(oldest) = backlog.pop_if(|_| true)
         {
-            backlog.dropped += oldest.batch.spans.len() as u64;
+            backlog.dropped += oldest.batch.batch.spans.len() as u64;
         }
     }
 
@@ -162,12 +184,13 @@ mod tests {
     #[test]
     fn a_new_leader_exports_only_what_the_old_one_has_not() {
         let follower = SpanBacklog::default();
-        follower.add(3, vec![batch(1)]);
-        follower.add(5, vec![batch(2), batch(3)]);
-        follower.add(6, vec![batch(4)]);
+        follower.add(3, None, vec![batch(1)]);
+        follower.add(5, None, vec![batch(2), batch(3)]);
+        follower.add(6, None, vec![batch(4)]);
         follower.mark_exported(3);
         let is_done = follower.progress();
-        assert_eq!(follower.take(1).unwrap().batches, [batch(2), batch(3)]);
+        let taken = follower.take(1).unwrap().batches.into_iter();
+        assert!(taken.map(|it| it.batch).eq([batch(2), batch(3)]));
         assert_eq!(follower.take(1).unwrap().unit, 6);
         assert!(follower.take(1).is_none() && !is_done());
         follower.mark_exported(6);
@@ -177,7 +200,7 @@ mod tests {
     #[test]
     fn a_full_backlog_counts_what_it_drops() {
         let backlog = SpanBacklog::default();
-        (1..=100).for_each(|unit| backlog.add(unit, vec![batch(1000)]));
+        (1..=100).for_each(|unit| backlog.add(unit, None, vec![batch(1000)]));
         let chunk = backlog.take(usize::MAX).unwrap();
         assert!(chunk.dropped > 0);
         assert_eq!(chunk.dropped + 1000 * chunk.batches.len() as u64, 100_000);

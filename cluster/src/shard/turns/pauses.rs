@@ -29,6 +29,7 @@ impl Workers {
             return Ok(());
         }
         instance.record.is_paused = paused;
+        self.outbox.mark_pause(&mut instance);
         // Time spent paused does not count as idle.
         instance.record.last_input_ms = self.outbox.records.now_ms;
         match paused {

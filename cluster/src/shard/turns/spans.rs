@@ -10,9 +10,9 @@ use crate::entries::action::{Action, SpanBatch};
 use crate::entries::outcome::Outcome;
 use crate::keys;
 use crate::record::{Failure, InstanceRecord, TurnInput};
-use crate::shard::Records;
 use crate::shard::state::cache::Instance;
 use crate::shard::turns::turn::TurnTrigger;
+use crate::shard::{Outbox, Records};
 
 impl Records {
     /// `SetTracing`
@@ -48,6 +48,11 @@ impl Records {
                 _ => None,
             },
             request: self.request_span(&trigger.stamp),
+            sent_ms: matches!(
+                trigger.input,
+                TurnInput::Message { .. } | TurnInput::Reply { .. }
+            )
+            .then(|| trigger.stamp.time.millis()),
         })
     }
 
@@ -79,6 +84,20 @@ impl Records {
             let error = failure.map(|failure| SpanError::new(&failure.code, &failure.message, ""));
             let spans = run.end_spans(self.now_ms, ending, error.as_ref());
             self.export_spans(&instance.record, spans);
+        }
+    }
+}
+
+impl Outbox {
+    /// Shows in the trace of a run that it has just been paused or resumed.
+    pub(super) fn mark_pause(&mut self, instance: &mut Instance) {
+        // A run that cannot be loaded must still be paused.
+        if self.records.is_tracing
+            && self.load_run(instance).is_ok()
+            && let Some(run) = instance.run.as_ref()
+        {
+            let spans = run.mark_pause(self.records.now_ms, instance.record.is_paused);
+            self.records.export_spans(&instance.record, spans);
         }
     }
 }

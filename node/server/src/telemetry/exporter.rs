@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use anyhow::Context as _;
 use cluster::SystemState;
+use cluster_raft::state_machine::span_backlog::Leader;
 use opentelemetry::trace::{SpanKind, TraceContextExt, TraceId};
 use opentelemetry::{Context, InstrumentationScope, KeyValue};
 use opentelemetry_otlp::SpanExporter as OtlpExporter;
@@ -192,7 +193,7 @@ struct TraceExporter {
 type Service = Option<(String, String)>;
 
 impl TraceExporter {
-    fn resource_of(&self, service: Service) -> Resource {
+    fn resource_of(&self, service: Service, leader: Option<Leader>) -> Resource {
         let of_node = self
             .node
             .iter()
@@ -203,8 +204,15 @@ impl TraceExporter {
                 KeyValue::new("service.name", name),
             ]
         });
+        let of_leader = leader.into_iter().flat_map(|Leader { node, name }| {
+            [
+                KeyValue::new("service.instance.id", node.to_string()),
+                KeyValue::new("troupe.node.name", name),
+            ]
+        });
         Resource::builder_empty()
             .with_attributes(of_node)
+            .with_attributes(of_leader)
             .with_attributes(of_worker)
             .build()
     }
@@ -225,24 +233,37 @@ impl Exporter for TraceExporter {
         let service = |instance: &Address, worker: &str| {
             (!is_named).then(|| (instance.namespace().to_string(), worker.to_owned()))
         };
-        let mut services = BTreeMap::<Service, Vec<SpanData>>::new();
+        let own_name = self.node.get(&"troupe.node.name".into());
+        let is_other = |it: &Leader| {
+            own_name
+                .as_ref()
+                .is_some_and(|own| own.as_str() != *it.name)
+        };
+        let mut services = BTreeMap::<(Service, Option<Leader>), Vec<SpanData>>::new();
         for span in batch {
+            let predecessor = match &span {
+                QueuedSpan::Program(_, run) => run.leader.clone().filter(is_other),
+                _ => None,
+            };
             let (service, mut span) = match span {
                 QueuedSpan::Message(span) => (None, span_data(*span, &scope)),
                 QueuedSpan::Program(span, run) => (
-                    service(&run.instance, &run.worker),
-                    program_spans::convert(&run, &span),
+                    service(&run.batch.instance, &run.batch.worker),
+                    program_spans::convert(&run.batch, &span),
                 ),
                 QueuedSpan::Converted(span, of) => {
                     (of.and_then(|it| service(&it, it.name())), *span)
                 }
             };
             redact_span(&mut span);
-            services.entry(service).or_default().push(span);
+            services
+                .entry((service, predecessor))
+                .or_default()
+                .push(span);
         }
         // The SDK's exporter has one resource for each request.
-        for (service, spans) in services {
-            let resource = self.resource_of(service);
+        for ((service, predecessor), spans) in services {
+            let resource = self.resource_of(service, predecessor);
             self.otlp.set_resource(&resource);
             self.otlp.export(spans).await?;
         }

@@ -133,7 +133,12 @@ pub(super) fn convert(batch: &SpanBatch, ended: &EndedSpan) -> SpanData {
         Operation::Custom(_) => {
             set_custom(&mut span, ended.record.as_ref().unwrap_or(&Data::Undefined));
         }
-        Operation::Step(_) | Operation::Undo(_) | Operation::FailedTurn(_) => {}
+        Operation::Step(_)
+        | Operation::Undo(_)
+        | Operation::FailedTurn(_)
+        | Operation::Delay
+        | Operation::Pause
+        | Operation::Resume => {}
     }
     if let Some(outcome) = outcome(ended.ending) {
         set(&mut span, "troupe.outcome", outcome);

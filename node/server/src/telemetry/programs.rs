@@ -1,10 +1,9 @@
 //! Queues the spans of programs for export, with those of client requests and failed attempts.
 
 use cluster::SystemState;
-use cluster::action::SpanBatch;
 use cluster::dispatch::Dispatch;
 use cluster_raft::leadership::ProgramSpanSink;
-use cluster_raft::state_machine::span_backlog::span_bytes;
+use cluster_raft::state_machine::span_backlog::{LedBatch, span_bytes};
 use futures::future::BoxFuture;
 use opentelemetry::trace::{SpanKind, Status};
 use transport::{Address, MessageId, Span, Stamp};
@@ -94,10 +93,10 @@ impl ProgramSpanSink for OtlpSink {
         trace.is_external || self.samples_root(trace.id)
     }
 
-    fn record_spans(&self, batches: Vec<SpanBatch>, dropped: u64) {
+    fn record_spans(&self, batches: Vec<LedBatch>, dropped: u64) {
         self.queue.count_dropped(dropped);
         for mut batch in batches {
-            let mut spans = std::mem::take(&mut batch.spans);
+            let mut spans = std::mem::take(&mut batch.batch.spans);
             spans.retain(|it| self.samples_trace(it.span.context.trace));
             let run = std::sync::Arc::new(batch);
             for span in spans {

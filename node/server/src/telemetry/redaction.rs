@@ -18,17 +18,21 @@ use regex::{Captures, Regex};
 const REDACTED: &str = "REDACTED";
 
 /// The endings of the names that mark a credential.
-const NAME: &str = r"(?:(?:api|access|private|secret|account|subscription|auth|signing|license)[_-]?key(?:[_-]?id)?|token|secret|passw(?:or)?d|passphrase|pwd|_pass|\bsig|signature|credentials?|session[_-]?id|\bjwt|\bauth|authorization|cookie)";
+const NAME: &str = r"(?:(?:api|access|private|secret|account|subscription|auth|signing|license)[_ -]?key(?:[_ -]?id)?|token|secret|passw(?:or)?d|passphrase|pwd|_pass|\bsig|signature|credentials?|session[_-]?id|\bjwt|\bauth|authorization|cookie)";
 
 /// Credentials that their form identifies. Group 1 is kept.
-const FORMS: [&str; 8] = [
+const FORMS: [&str; 11] = [
     // The user and password of a URL. A password may contain a slash, but a port and a path look the same.
-    r#"(://)(?:[^/\s"':]*:[^\s"'@\d][^\s"']*|[^/\s"']+)(?<end>@)"#,
+    r#"(:\\*/\\*/)(?:[^/\s"':]*:[^\s"'@\d][^\s"']*|[^/\s"']+)(?<end>@)"#,
+    r#"(?i)(%3A%2F%2F)[\w.-]*%3A[^\s"'&]*(?<end>%40)"#,
+    // The same in a data source name of Go, and in a command line of curl.
+    r#"()[\w.-]+:[^\s"']+(?<end>@(?:tcp|unix)\()"#,
+    r#"(\s(?:-u|--user|--proxy-user)[\s=]+\\*["']?)[^\s"':]*:[^\s"'\\]*"#,
     // Every parameter of a URL, because each provider has its own names for keys and signatures.
     r#"([?&#][\w.%\[\]-]+=)[^&\s"'<>]*[^&\s"'<>:,.)\\]"#,
     // The webhooks of Slack and Discord, and Telegram's bots, have the credential in their path.
-    r"(hooks\.slack\.com/)[\w/]+",
-    r"(/api/webhooks/\d+/|/bot\d+:)[\w-]+",
+    r"(hooks\.slack\.com\\*/)(?:\w|\\*/)+",
+    r"(/api\\*/webhooks\\*/\d+\\*/|/bot\d+:)[\w-]+",
     r"(\b(?i:bearer)\s+|\bBasic\s+)(?:[\w.~+/=-]*[\d.+/=_-][\w.~+/=-]{4,}|[\w.~+/=-]{16,}|[A-Za-z\d]{4,}[a-z\d][A-Z][\w+/=]*)",
     r"(-----BEGIN [A-Z ]*PRIVATE KEY-----)[^-]+",
     // Keys whose issuers mark them with a prefix, and JSON Web Tokens.
@@ -39,7 +43,7 @@ const FORMS: [&str; 8] = [
 /// The ways in which a name introduces its value. The match ends where the value begins.
 const INTRODUCTIONS: [&str; 4] = [
     // JSON at any depth of escaping, an inspected value, a header, or source text.
-    r#"(?<name>{name})\\*["']?[ \t]*(?:=>|[!=]==?|(?<colon>:)|=|%3D)\s*"#,
+    r#"(?<name>{name})(?: (?:provided|supplied|given|used|value))?\\*["']?[ \t]*(?:=>|[!=]==?|(?<colon>:)|=|%3D)\s*"#,
     // A list of pairs, or an object with a name and a value.
     r#"(?<paired>{name})\\*["'],\s*(?:\\*["']?value\\*["']?:\s*)?"#,
     r"(?<element><[\w:-]*{name}(?:\s[^<>]*)?>)",
@@ -113,7 +117,8 @@ fn value_after(introduction: &Captures<'_>, text: &str) -> Range<usize> {
     let word = word.trim_end_matches([':', ',', '.', ';', ')', '}', ']']);
     // In `invalid token: expired`, the colon is followed by a reason. Only a password can be an ordinary word.
     let is_reason = introduction.name("colon").is_some()
-        && name.is_some_and(|name| text[..name.start()].ends_with(' '))
+        && name
+            .is_some_and(|name| text[..name.start()].ends_with(' ') || name.as_str().contains(' '))
         && !is_named(&["password", "passwd", "passphrase", "pwd", "secret"])
         && is_ordinary_word(word);
     match is_reason || !word.contains(char::is_alphanumeric) {
@@ -257,6 +262,10 @@ mod tests {
             r#"Map {"password" => "«abc»"} <password>«abc»</password> m.token === '«abc»'"#,
             "postgres://«bob:a/b»@db/x postgres://«bob:p@ss/x»@db/x",
             "Uid=sa;Pwd=«abcd»; DB_PASS=«abcd» mysql --password «abc» %3Ftoken%3D«abc» sig=«abcd»",
+            r#"{"url":"https:\/\/«app:pw»@pay.example\/x","hook":"https:\\/\\/hooks.slack.com\\/«T01\\/ab»"}"#,
+            "next=https%3A%2F%2F«app%3Apw»%40pay.example «app:p@ss»@tcp(db:3306)/shop",
+            "curl -u «app:pw» --user '«app:pw»' https://pay.example",
+            "API key: «a1b2c3d4», Invalid API key provided: «a1b2c3d4». Access key id: «A1b2»",
             "«eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiIxIn0.c2ln» has expired",
         ] {
             let expected = marked.replace_all(case, "REDACTED");
@@ -269,6 +278,7 @@ mod tests {
         for text in [
             "#0 Bank charge step=refresh_token key=new",
             "Unexpected token: <, and max_tokens: 4096",
+            "API key: missing; write to mailto:ann@example.org, or run sort -u names.txt",
             "GET https://shop.example/users/ann@example.org/orders/pi_3MtwBwLkdIwHu7ix28a3tqPa",
             "GET https://shop.example:8443/users/ann@example.org",
             "invalid token: expired 5 minutes ago, bad signature: Mismatch",

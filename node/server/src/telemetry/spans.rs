@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use cluster::action::SpanBatch;
+use cluster_raft::state_machine::span_backlog::LedBatch;
 use opentelemetry::trace::{
     Link, SpanContext, SpanId, SpanKind, Status, TraceFlags, TraceId, TraceState,
 };
@@ -18,7 +18,7 @@ pub(super) enum QueuedSpan {
     /// A span for a message. The export task converts it to the SDK's type, so that messages are not slowed down.
     Message(Box<Span>),
     /// A span of a program, with its run.
-    Program(Box<EndedSpan>, Arc<SpanBatch>),
+    Program(Box<EndedSpan>, Arc<LedBatch>),
     /// A span of the node, or of this instance.
     Converted(Box<SpanData>, Option<Address>),
 }

@@ -55,7 +55,8 @@ fn draw(trace: &Trace, span: &Span, depth: usize, lines: &mut Vec<String>) {
     for child in trace
         .spans
         .iter()
-        .filter(|it| it.parent.as_ref() == Some(&span.id))
+        // A busy machine can delay any input.
+        .filter(|it| it.parent.as_ref() == Some(&span.id) && it.name != "delayed")
     {
         draw(trace, child, depth + 1, lines);
     }
@@ -307,7 +308,7 @@ fn a_step_stays_open_through_a_migration_that_replays_its_run() {
     let deployed = cli(&cluster, &["deploy", script.to_str().unwrap(), "--migrate"]);
     assert!(deployed.contains("migrated 1 running"), "{deployed}");
     cli(&cluster, &["send", "Claim/1", r#"{"type":"approved"}"#]);
-    let expected = "start Claim\n  Claim !\n    review !\n      try 1 !\n        receive approved\n        sleep";
+    let expected = "start Claim\n  Claim !\n    review !\n      try 1 !\n        receive approved\n        waiting: receive (waiting)\n        sleep";
     let trace = assert_outline(&jaeger, &id, expected);
     assert_eq!(
         trace.named("review")[0].tag("otel.status_description"),
@@ -375,4 +376,96 @@ fn the_time_of_a_suspension_is_not_charged_to_the_step_before_it() {
     let expected =
         "start Report\n  Report (killed)\n    load\n      sleep\n    format (suspended) !";
     assert_outline(&jaeger, &id, expected);
+}
+
+#[test]
+fn a_run_shows_its_first_wait_and_a_suspension_by_another_trace() {
+    let Some(jaeger) = Jaeger::start() else {
+        return;
+    };
+    let cluster = Cluster::single(&options(&jaeger, ""));
+    let source = r#""use edition 2";
+        export const Rental = act(async () => (await receive()).odometer.km);"#;
+    cluster.deploy(&[("rental.js", source)]);
+    let (_, id) = start(&cluster, "Rental");
+    assert_outline(&jaeger, &id, "start Rental\nwaiting: receive (waiting)");
+    cli(&cluster, &["send", "Rental/1", r#"{"type":"returned"}"#]);
+    let trace = jaeger.wait_for_trace(&id, TIMEOUT, |it| !it.named("suspended").is_empty());
+    let error = trace.named("suspended")[0].tag("otel.status_description");
+    assert!(error.unwrap().contains("'km'"), "{error:?}");
+}
+
+#[test]
+fn the_time_of_a_pause_is_not_charged_to_the_open_call() {
+    let Some(jaeger) = Jaeger::start() else {
+        return;
+    };
+    let cluster = Cluster::single(&options(&jaeger, ""));
+    let source = r#""use edition 2";
+        export const Bank = act(class { charge() {} async wait() { await sleep(1200); } });
+        export const Pay = act(async () => step("pay", () => remote(Bank, "1").charge()));"#;
+    cluster.deploy(&[("pay.js", source)]);
+    cli(&cluster, &["call", "Bank/1", "charge"]);
+    cli(&cluster, &["pause", "Bank/1"]);
+    let (_, id) = start(&cluster, "Pay");
+    cli(&cluster, &["pause", "Pay/1"]);
+    cli(&cluster, &["resume", "Bank/1"]);
+    cli(&cluster, &["call", "Bank/1", "wait"]);
+    cli(&cluster, &["resume", "Pay/1"]);
+    let trace = jaeger.wait_for_trace(&id, TIMEOUT, |it| !it.named("Pay").is_empty());
+    let own = |name| {
+        let mut spans = trace.named(name).into_iter();
+        spans.find(|it| it.service == "Pay").expect(name)
+    };
+    let (call, delay) = (own("Bank.charge"), own("delayed"));
+    assert_eq!(call.parent, delay.parent);
+    assert!(call.duration_us + delay.duration_us <= own("pay").duration_us);
+    for mark in ["paused", "resumed"] {
+        assert_eq!(own(mark).parent.as_ref(), Some(&own("Pay").id));
+    }
+}
+
+#[test]
+fn a_failed_step_is_shown_among_more_steps_than_have_spans() {
+    let Some(jaeger) = Jaeger::start() else {
+        return;
+    };
+    let cluster = Cluster::single(&options(&jaeger, ""));
+    let source = r#""use edition 2";
+        const check = async n => { await sleep(5); if (n === 599) throw new Error("row 599"); };
+        export const Import = act(async () => {
+          await Promise.allSettled(Array.from({ length: 600 }, (_, n) => step("row", () => check(n))));
+        });"#;
+    cluster.deploy(&[("import.js", source)]);
+    let (_, id) = start(&cluster, "Import");
+    jaeger.wait_for_trace(&id, TIMEOUT, |trace| {
+        let mut rows = trace.named("row").into_iter();
+        rows.any(|it| it.tag("otel.status_description") == Some("row 599"))
+    });
+}
+
+#[test]
+fn a_span_names_the_node_on_which_it_ended_although_another_exports_it() {
+    let Some(jaeger) = Jaeger::start() else {
+        return;
+    };
+    let Some(mut cluster) = Cluster::start(3, &options(&jaeger, "")) else {
+        return;
+    };
+    let source = r#""use edition 2"; export const Clock = act(class { tick() {} });"#;
+    cluster.deploy(&[("clock.js", source)]);
+    let ticks = || jaeger.find_named("Clock", "Clock.tick");
+    cli(&cluster, &["call", "Clock/1", "tick"]);
+    let first = until("the first tick", TIMEOUT, || ticks().pop());
+    let leader = cluster.leader_of("Clock", "1");
+    // The leader has just exported, so it is usually killed before it exports this one.
+    cli(&cluster, &["call", "Clock/1", "tick"]);
+    cluster.nodes[leader].kill();
+    let both = until("both ticks", TIMEOUT, || {
+        Some(ticks()).filter(|it| it.len() == 2)
+    });
+    for trace in both {
+        let tick = trace.named("Clock.tick")[0];
+        assert_eq!(tick.instance, first.named("Clock.tick")[0].instance);
+    }
 }

@@ -200,6 +200,21 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         }
     }
 
+    /// Reports the failure of a step, if it began while too many spans were open.
+    pub(super) fn report_left_out_step(
+        &self,
+        scope: Option<NodeId>,
+        thrown: &Value<'p>,
+        name: &str,
+    ) {
+        if let Some(mut recorder) = self.recorder().filter(|it| it.has_overflowed())
+            && scope.is_some_and(|scope| self.changes.table.anchors.get(scope).is_none())
+        {
+            let around = span_around(self.machine, self.changes, &recorder, scope);
+            recorder.fail_left_out(around, name.to_owned(), error_of(self.machine, thrown));
+        }
+    }
+
     /// Leaves out the span of a step or an undo that does not run.
     pub(super) fn discard_span(&mut self, scope: Option<NodeId>) {
         if let Some(mut recorder) = self.recorder()

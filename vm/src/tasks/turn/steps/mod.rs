@@ -172,8 +172,12 @@ impl<'p> Scheduler<'_, 'p> {
     /// Ends an execution. `result` is an array that holds the result, or `undefined` after an error.
     pub(super) fn end_step(&mut self, scope: Value<'p>, result: Value<'p>) -> Result<(), Trap> {
         let thrown = result.is_undefined().then(|| self.machine.last_thrown());
+        let found = self.find_step(scope);
+        if let Some((at, thrown)) = found.zip(thrown.as_ref()) {
+            self.report_left_out_step(scope.as_node(), thrown, &self.ledger().steps[at].name);
+        }
         self.end_span(scope.as_node(), thrown.as_ref());
-        let Some(at) = self.find_step(scope) else {
+        let Some(at) = found else {
             return Ok(());
         };
         let step = &mut self.ledger_mut().steps[at];
