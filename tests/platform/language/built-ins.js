@@ -28,6 +28,21 @@ const CASES = [
   }, [3, 5, "closed"]],
   [() => Promise.try((a, b) => a + b, 1, 2), 3],
   [() => Promise.try(() => JSON.parse("")).catch(error => [error.name]), ["SyntaxError"]],
+  [() => {
+    const sources = [], text = '{"a\\":" : [276098106012345678, "\\u00e9\\"é:", {"b":1, "b":-1.0E2}], "7":null}';
+    JSON.parse(text, (_, value, { source }) => (sources.push(source ?? "none"), value));
+    return sources;
+  }, ["null", "276098106012345678", '"\\u00e9\\"é:"', "-1.0E2", "none", "none", "none"]],
+  [() => JSON.parse("[1, 2]", function (key, value, { source }) {
+    if (key === "0") this[1] = 3;
+    return source ?? value;
+  }), ["1", 3]],
+  [async pause => {
+    const id = JSON.rawJSON(276098106012345678n);
+    await pause();
+    return [JSON.stringify({ id }), JSON.isRawJSON(id), JSON.isRawJSON({ ...id })];
+  }, ['{"id":276098106012345678}', true, false]],
+  [() => JSON.rawJSON("[]"), "SyntaxError"],
   [() => RegExp.escape("a.b-c \n\ud800😀"), "\\x61\\.b\\x2dc\\x20\\n\\ud800😀"],
   [pause => Array.fromAsync([pause().then(() => 1), 2], async (n, at) => n + at), [1, 3]],
   [() => Array.fromAsync({ length: 1, 0: Promise.resolve(1) }), [1]],

@@ -20,6 +20,10 @@ interface Natives {
   crc32(data: BufferSource, start: number): number;
   adler32(data: BufferSource, start: number): number;
 
+  /** Makes `JSON.stringify` write the object's property `rawJSON` in its place. */
+  markRawJson(object: object): object;
+  isRawJson(value: unknown): boolean;
+
   /** Returns the lower-case name of the encoding that a label of the Encoding standard refers to. */
   encodingName(label: string): string | undefined;
   /**

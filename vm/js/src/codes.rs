@@ -147,6 +147,7 @@ codes! {
     NEEDS_SERVICE = "W0040" "code needs sockets, files or processes";
     BUILT_IN_DIFFERS = "W0041" "built-in differs from Node.js";
     SKIPPED_STEP = "W0042" "retry skips a step that shares a variable";
+    DEPLOY_TIME_CLOCK = "W0043" "time read at deploy time";
 }
 
 /// The code of the error with which a cancelled run ends.

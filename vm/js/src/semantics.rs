@@ -221,5 +221,9 @@ predicates! {
         records_spans,
         /// The `retry` of a step also applies to an undo that fails because all its HTTP requests got an error status.
         retries_refused_undos,
+        /// A reviver of `JSON.parse` gets the source text of each primitive value.
+        passes_json_source,
+        /// A turn may take 48 scan steps for each instruction of its limit, instead of 64.
+        limits_scans_closely,
     }
 }

@@ -210,6 +210,7 @@ const WITHOUT_CASE: &[(&str, &str)] = &[
     ("W0040", "covered by the compiler's tests of portability"),
     ("W0041", "covered by the compiler's tests of portability"),
     ("W0042", "covered by the compiler's tests of lints"),
+    ("W0043", "covered by the compiler's tests of portability"),
 ];
 
 #[test]

@@ -186,6 +186,10 @@ impl<'p> Host<'p> for Stage<'_, 'p> {
         ))
     }
 
+    fn clock(&self, machine: &Machine<'p>, _: f64) -> f64 {
+        self.randomness.time_ms(machine)
+    }
+
     fn draw(&self, machine: &Machine<'p>, bytes: &mut [u8], is_secure: bool) {
         if !is_secure && let Ok(bytes) = <&mut [u8; 8]>::try_from(bytes) {
             *bytes = self.randomness.bits(machine).to_be_bytes();

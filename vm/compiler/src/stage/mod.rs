@@ -295,7 +295,7 @@ fn portability_lints(
         program.set_reachable(&module.code, &deployed.is_used);
     }
     let mut lints = module.facts.check(&program);
-    if randomness.is_requested.get() {
+    if randomness.needs_check(&program) {
         let repeat = |randomness: &Randomness| {
             let memory = Memory::default();
             let stage = Stage::new(&module.code, randomness);

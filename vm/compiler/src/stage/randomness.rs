@@ -3,6 +3,8 @@
 //! Whether a value is kept is measured: if a package has drawn one, the modules are evaluated again with other values,
 //! and the results are compared. A value that is discarded, or that no worker can reach, changes nothing. One that
 //! changes the name of a property or symbol is a private key, which need not differ between runs.
+//!
+//! The time, which is 0 at deploy time, is checked in the same way if the script has asked a package for it.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,14 +23,45 @@ use crate::portability::Program;
 
 /// The number of evaluations that single out one call. Further calls are reported without that proof.
 const TRIALS_MAX: usize = 8;
+/// The time of a trial. It differs from 0 in every field of a date.
+const VARIED_TIME_MS: f64 = 1_781_700_896_789.0;
 
-/// A place that draws random values.
+/// A place that draws random values or reads the time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Draw {
     /// The innermost call in the script's own files.
     caller: Option<Span>,
     /// The innermost call in a package.
     call: Option<Span>,
+    is_time: bool,
+}
+
+impl Draw {
+    fn of(machine: &Machine<'_>, is_time: bool) -> Draw {
+        let frames = machine.call_sites();
+        let innermost = |is_wanted: fn(&Source) -> bool| {
+            let mut spans = frames
+                .iter()
+                .map(|(function, at)| machine.code.function(*function).span_of(*at));
+            spans.find(|span| {
+                machine
+                    .code
+                    .sources
+                    .file_at(span.start)
+                    .is_some_and(|(it, _)| is_wanted(it))
+            })
+        };
+        Draw {
+            caller: innermost(Source::is_own),
+            call: innermost(Source::is_package),
+            is_time,
+        }
+    }
+
+    /// Returns the script's call, unless the package is merely being loaded.
+    fn own_call(&self, program: &Program<'_>) -> Option<Span> {
+        self.caller.filter(|span| !program.is_import(*span))
+    }
 }
 
 /// The source of random values during one evaluation.
@@ -43,25 +76,25 @@ pub(super) struct Randomness {
 }
 
 impl Randomness {
+    /// Returns whether this evaluation has used a value that [`check`] may report.
+    pub(super) fn needs_check(&self, program: &Program<'_>) -> bool {
+        let is_own = |draw: &Draw| draw.own_call(program).is_some();
+        self.is_requested.get() || self.counts.borrow().keys().any(is_own)
+    }
+
+    pub(super) fn time_ms(&self, machine: &Machine<'_>) -> f64 {
+        let draw = Draw::of(machine, true);
+        self.counts.borrow_mut().entry(draw).or_default();
+        if self.varied == Some(draw) {
+            VARIED_TIME_MS
+        } else {
+            0.0
+        }
+    }
+
     /// Returns bits that depend only on the place, so that varying one place leaves the others as they are.
     pub(super) fn bits(&self, machine: &Machine<'_>) -> u64 {
-        let frames = machine.call_sites();
-        let innermost = |is_wanted: fn(&Source) -> bool| {
-            let mut spans = frames
-                .iter()
-                .map(|(function, at)| machine.code.function(*function).span_of(*at));
-            spans.find(|span| {
-                machine
-                    .code
-                    .sources
-                    .file_at(span.start)
-                    .is_some_and(|(it, _)| is_wanted(it))
-            })
-        };
-        let draw = Draw {
-            caller: innermost(Source::is_own),
-            call: innermost(Source::is_package),
-        };
+        let draw = Draw::of(machine, false);
         let mut counts = self.counts.borrow_mut();
         let count = counts.entry(draw).or_default();
         *count += 1;
@@ -128,11 +161,12 @@ pub(super) fn check(
     };
     let (actual, (first, draws)) = (Outcome::of(built, module)?, trial(None)?);
     let (mut lints, mut trials) = (Vec::<Diagnostic>::new(), 0);
+    let random_draws = draws.keys().filter(|draw| !draw.is_time).count();
     for draw in draws.keys() {
         let call = draw
             .call
             .filter(|call| !module.facts.random_keys.includes(*call));
-        let Some(lint) = call.and_then(|call| lint(program, call, draw.caller)) else {
+        let Some(lint) = call.and_then(|call| lint(program, call, draw)) else {
             continue;
         };
         if lints
@@ -143,24 +177,33 @@ pub(super) fn check(
         }
         let differs = |other: &Outcome| *other != first && other.keys == first.keys;
         // Equal results of `actual` and `first` prove nothing: a draw with few possible results repeats by chance.
-        let is_kept = if draws.len() == 1 && actual != first {
+        let is_kept = if !draw.is_time && random_draws == 1 && actual != first {
             differs(&actual)
         } else if trials < TRIALS_MAX {
             trials += 1;
             trial(Some(*draw)).is_some_and(|(varied, _)| differs(&varied))
         } else {
-            actual != first
+            draw.is_time || actual != first
         };
         lints.extend(is_kept.then_some(lint));
     }
     Some(lints)
 }
 
-fn lint(program: &Program<'_>, call: Span, caller: Option<Span>) -> Option<Diagnostic> {
+fn lint(program: &Program<'_>, call: Span, draw: &Draw) -> Option<Diagnostic> {
     let sources = &program.graph.sources;
     let name = &sources.file_at(call.start)?.0.name;
     let package = Package::of(name)?;
-    let (span, message, hint) = match caller.filter(|span| !program.is_import(*span)) {
+    if draw.is_time {
+        let message = format!(
+            "this call reads the time in `{package}` at deploy time, and gets 1 January 1970"
+        );
+        let lint = Diagnostic::lint(codes::DEPLOY_TIME_CLOCK, draw.own_call(program)?, message);
+        let lint =
+            lint.with_hint("make the call inside a worker, or in a function that the worker calls");
+        return Some(lint.with_note(format!("{} reads it", program.location(call))));
+    }
+    let (span, message, hint) = match draw.own_call(program) {
         Some(caller) => (
             caller,
             format!(

@@ -47,6 +47,7 @@ const RUNTIME_FEATURES: &[&str] = &[
     "RegExp.escape",
     "explicit-resource-management",
     "iterator-helpers",
+    "json-parse-with-source",
     "promise-try",
     "uint8array-base64",
 ];
@@ -71,7 +72,6 @@ const LATER_FEATURES: &[&str] = &[
     "iterator-sequencing",
     "joint-iteration",
     "json-modules",
-    "json-parse-with-source",
     "legacy-regexp",
     "nonextensible-applies-to-private",
     "regexp-duplicate-named-groups",

@@ -140,6 +140,8 @@ impl Flags {
     pub const TIMED_OUT: Flags = Flags(1 << 10);
     /// The regular expression counts towards the state with the closer of the two bounds on its size.
     pub const CLOSE_BOUND: Flags = Flags(1 << 11);
+    /// The object is a result of `JSON.rawJSON`.
+    pub const RAW_JSON: Flags = Flags(1 << 13);
 }
 
 /// The contents of a node that are not values.

@@ -8,21 +8,31 @@ use super::Machine;
 use crate::error::Trap;
 use crate::semantics;
 
-/// The steps allowed for each instruction of the limit. A step takes about a nanosecond.
+/// The steps that are worth an instruction. A step takes about a nanosecond, or up to four if it misses the CPU's cache.
 const STEPS_PER_INSTRUCTION: u64 = 64;
+/// The steps allowed for each instruction of the limit, so that even the slowest take less than 50 times as long.
+const ALLOWED_PER_INSTRUCTION: u64 = 48;
 
 /// Fewer steps are covered by the fixed cost of a turn.
 const FREE_STEPS: u64 = 1 << 16;
 
 impl Machine<'_> {
+    #[inline]
+    fn steps_max(&self) -> u64 {
+        let allowed = match semantics::limits_scans_closely(self.semantics) {
+            true => ALLOWED_PER_INSTRUCTION,
+            false => STEPS_PER_INSTRUCTION,
+        };
+        (self.limits.turn_instructions.saturating_add(1)).saturating_mul(allowed)
+    }
+
     /// Counts steps. Returns false if the turn has exceeded their limit: it is going to be undone, so the caller may
     /// stop early with any result.
     #[inline]
     pub fn scan(&self, steps: usize) -> bool {
         let total = self.scanned.get().saturating_add(steps as u64);
         self.scanned.set(total);
-        total / STEPS_PER_INSTRUCTION <= self.limits.turn_instructions
-            || !semantics::meters_all_work(self.semantics)
+        total < self.steps_max() || !semantics::meters_all_work(self.semantics)
     }
 
     /// Like `scan`, for copies and comparisons of values, which earlier semantics versions did not count.
@@ -36,9 +46,7 @@ impl Machine<'_> {
         if !semantics::meters_copies(self.semantics) {
             return usize::MAX;
         }
-        let limit =
-            (self.limits.turn_instructions.saturating_add(1)).saturating_mul(STEPS_PER_INSTRUCTION);
-        usize::try_from(limit.saturating_sub(self.scanned.get())).unwrap_or(usize::MAX)
+        usize::try_from(self.steps_max().saturating_sub(self.scanned.get())).unwrap_or(usize::MAX)
     }
 
     /// Charges steps as instructions, for code that does not check the limit of steps. The next call checks the limit.

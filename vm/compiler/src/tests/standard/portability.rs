@@ -123,6 +123,15 @@ fn random_values_that_are_kept() {
 }
 
 #[test]
+fn a_time_that_the_script_asks_for_and_keeps() {
+    let main = "import f from 'p'; f(1); const year = f(); export const Main = act(async () => [year, f(2)])";
+    let package =
+        "const loaded = Date.now(); module.exports = () => [loaded, new Date().getFullYear()]";
+    let found = diagnostics(&[("main.ts", main), (INDEX, package)]);
+    assert_eq!(found, ["W0043 f()"]);
+}
+
+#[test]
 fn a_comment_at_the_import_suppresses_a_lint_about_a_package() {
     let main = "// troupe-ignore W0036: its ids are not used\nimport p from 'p'; export const Main = act(async () => p)";
     let found = diagnostics(&[("main.ts", main), (INDEX, "exports.id = Math.random()")]);

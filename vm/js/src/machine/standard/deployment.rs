@@ -70,7 +70,7 @@ impl<'p> Machine<'p> {
             .map(|now_ms| self.host.clock(self, now_ms))
             .or_else(|trap| {
                 if self.is_deploying_for_package() {
-                    Ok(0.0)
+                    Ok(self.host.clock(self, 0.0))
                 } else {
                     Err(trap)
                 }

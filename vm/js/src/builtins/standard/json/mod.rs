@@ -5,10 +5,11 @@
 mod clone;
 mod console;
 mod parse;
+mod sources;
 mod stringify;
 
 use super::Library;
-use crate::builtins::support::natives;
+use crate::builtins::support::{argument, natives};
 use crate::image::Intrinsic;
 use crate::machine::natives::Family;
 
@@ -16,6 +17,8 @@ static FAMILY: Family = Family {
     natives: natives! {
         "JSON.parse" / 2 => parse::parse;
         "JSON.stringify" / 3 => stringify::stringify;
+        "#native.markRawJson" / 1 => stringify::mark_raw;
+        "#native.isRawJson" / 1 => |machine, _, arguments| Ok(stringify::is_raw(machine, argument(arguments, 0)).into());
         "structuredClone" / 1 => clone::structured_clone;
         "uuid" / 0 => crate::builtins::uuid::uuid;
         "now" / 0 => crate::builtins::date::now;

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use super::sources::{SourceBuilder, Sources};
 use crate::builtins::standard::object::enumerable_keys;
 use crate::builtins::support::argument;
 use crate::data::value::{NodeId, Value};
@@ -10,6 +11,7 @@ use crate::error::Trap;
 use crate::image::{Attributes, Class, Intrinsic, Key, Node, Slot, Table};
 use crate::machine::Machine;
 use crate::machine::standard::{Completion, Descriptor};
+use crate::semantics;
 use crate::text::Text;
 
 pub(super) fn parse<'p>(
@@ -20,24 +22,38 @@ pub(super) fn parse<'p>(
     let text = machine.to_text(argument(arguments, 0))?;
     machine.spend(text.len() as u64 / 4)?;
     machine.charge(text.len() * 3)?;
-    let (limits, semantics) = (machine.limits, machine.semantics);
+    let reviver = argument(arguments, 1);
+    let has_sources = reviver.is_function() && semantics::passes_json_source(machine.semantics);
+    if has_sources {
+        machine.spend(text.len() as u64 / 2)?;
+        machine.charge(text.len() * 4)?;
+    }
+    let (limits, semantics, utf8) = (machine.limits, machine.semantics, to_utf8(&text));
     let mut builder = NodeBuilder {
         machine,
         trap: None,
     };
-    let value = match (
-        read_json(&to_utf8(&text), limits, &mut builder, semantics),
-        builder.trap,
-    ) {
+    let mut sources = Sources::default();
+    let read = match has_sources {
+        true => read_json(
+            &utf8,
+            limits,
+            SourceBuilder::new(&mut builder, &text, &mut sources),
+            semantics,
+        )
+        .map(|record| sources.value(record).clone()),
+        false => read_json(&utf8, limits, &mut builder, semantics),
+    };
+    let value = match (read, builder.trap) {
         (_, Some(trap)) => return Err(trap),
         (Err(error), _) => {
             return Err(machine.error(ErrorKind::SyntaxError, format!("JSON: {error}")));
         }
         (Ok(slot), _) => machine.load(&slot),
     };
-    match argument(arguments, 1) {
-        reviver if reviver.is_function() => revive(machine, value, reviver),
-        _ => Ok(value),
+    match reviver.is_function() {
+        true => revive(machine, value, reviver, &sources),
+        false => Ok(value),
     }
 }
 
@@ -104,10 +120,16 @@ struct Pending<'p> {
     value: Value<'p>,
     /// The keys of the members that remain, last first.
     members: Vec<Key>,
+    /// Its record in the [`Sources`], unless the reviver has replaced the value.
+    record: Option<usize>,
 }
 
 impl<'p> Pending<'p> {
-    fn of(machine: &mut Machine<'p>, holder: NodeId, key: Key) -> Result<Pending<'p>, Trap> {
+    fn of(
+        machine: &mut Machine<'p>,
+        (holder, key): (NodeId, Key),
+        (sources, record): (&Sources, Option<usize>),
+    ) -> Result<Pending<'p>, Trap> {
         machine.spend(2)?;
         let value = machine.get(holder, &key)?;
         let mut members = Vec::new();
@@ -128,28 +150,46 @@ impl<'p> Pending<'p> {
             key,
             value,
             members,
+            record: record.filter(|record| *sources.value(*record) == Slot::from(value)),
         })
     }
 }
 
 /// `InternalizeJSONProperty`
-fn revive<'p>(machine: &mut Machine<'p>, value: Value<'p>, reviver: &Value<'p>) -> Completion<'p> {
+fn revive<'p>(
+    machine: &mut Machine<'p>,
+    value: Value<'p>,
+    reviver: &Value<'p>,
+    sources: &Sources,
+) -> Completion<'p> {
     let root = machine.object_of([("", value)])?;
-    let (mut current, mut outer) = (Pending::of(machine, root, "".into())?, Vec::new());
+    let mut current = Pending::of(machine, (root, "".into()), (sources, sources.root()))?;
+    let mut outer = Vec::new();
     loop {
         if let (Some(object), Some(key)) = (current.value.as_node(), current.members.pop()) {
-            let member = Pending::of(machine, object, key)?;
+            let record = current
+                .record
+                .and_then(|record| sources.member(record, &key));
+            let member = Pending::of(machine, (object, key), (sources, record))?;
             outer.push(std::mem::replace(&mut current, member));
             continue;
         }
         let Pending {
-            holder, key, value, ..
+            holder,
+            key,
+            value,
+            record,
+            ..
         } = current;
-        let revived = machine.call_with_receiver(
-            reviver,
-            &Value::Node(holder),
-            &[machine.key_value(&key), value],
-        )?;
+        let mut arguments = [machine.key_value(&key), value, Value::Undefined];
+        let count = 2 + usize::from(sources.root().is_some());
+        if count > 2 {
+            let source = record.and_then(|record| sources.text(record));
+            let source = source.map(|text| ("source", machine.text(text.clone())));
+            arguments[2] = Value::Node(machine.object_of(source)?);
+        }
+        let revived =
+            machine.call_with_receiver(reviver, &Value::Node(holder), &arguments[..count])?;
         let Some(parent) = outer.pop() else {
             return Ok(revived);
         };

@@ -7,7 +7,7 @@ use crate::builtins::support::{TextBuilder, argument};
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
 use crate::image::{
-    Attributes, Class, Entries, Intrinsic, Key, Payload, Slot, Table, data_property,
+    Attributes, Class, Entries, Flags, Intrinsic, Key, Payload, Slot, Table, data_property,
 };
 use crate::machine::Machine;
 use crate::machine::host::Misuse;
@@ -31,6 +31,21 @@ pub(super) fn stringify<'p>(
         ..Writer::default()
     };
     writer.write(machine, *argument(arguments, 0))
+}
+
+/// Makes `stringify` write the property `rawJSON` of an object in its place.
+pub(super) fn mark_raw<'p>(
+    machine: &mut Machine<'p>,
+    _: &Value<'p>,
+    arguments: &[Value<'p>],
+) -> Completion<'p> {
+    let object = machine.require_node(argument(arguments, 0), "raw JSON")?;
+    machine.node_mut(object).set_flag(Flags::RAW_JSON, true);
+    Ok(Value::Node(object))
+}
+
+pub(super) fn is_raw(machine: &Machine<'_>, value: &Value<'_>) -> bool {
+    (value.as_node()).is_some_and(|object| machine.node(object).has(Flags::RAW_JSON))
 }
 
 /// Formats a value as single-line JSON, with a readable notation for whatever JSON would lose or reject: BigInts,
@@ -253,6 +268,10 @@ impl<'p> Writer<'p> {
     fn begin_object(&mut self, machine: &mut Machine<'p>, object: NodeId) -> Result<(), Trap> {
         let node = machine.node(object);
         let class = node.class;
+        if node.has(Flags::RAW_JSON) {
+            let text = machine.plain_text(object, "rawJSON").cloned();
+            return self.out.push_text(machine, &text.unwrap_or_default());
+        }
         if self.is_inspecting {
             if let Payload::RegExp(expression) = &node.payload {
                 let literal = expression.literal();
