@@ -27,6 +27,9 @@ const decodeText = native("decodeText");
 const ESCAPE = 0x1b;
 const CHARACTER_BYTES_MAX = 4;
 
+/** Gives an error the code that it has in Node.js. */
+const coded = (error: Error, code: string): Error => Object.assign(error, { code: `ERR_ENCODING_${code}` });
+
 export class TextEncoder {
   get encoding(): string {
     return "utf-8";
@@ -69,7 +72,7 @@ export class TextDecoder {
 
   constructor(label: unknown = "utf-8", options?: DecoderOptions) {
     const encoding = encodingName(`${label}`);
-    if (!encoding) throw new RangeError(`"${label}" is not the name of a supported encoding`);
+    if (!encoding) throw coded(new RangeError(`"${label}" is not the name of a supported encoding`), "NOT_SUPPORTED");
     const { fatal, ignoreBOM } = toOptions(options);
     this.#encoding = encoding;
     this.#fatal = !!fatal;
@@ -101,7 +104,7 @@ export class TextDecoder {
       this.#carry = continues && rest ? { bytes: rest, emitted } : undefined;
       this.#hasStarted = continues && (this.#hasStarted || text !== "");
     }
-    if (isRejected) throw new TypeError(`the data is not valid ${this.#encoding.toUpperCase()}`);
+    if (isRejected) throw coded(new TypeError(`the data is not valid ${this.#encoding.toUpperCase()}`), "INVALID_ENCODED_DATA");
     return stripsMark ? text.slice(1) : text;
   }
 

@@ -77,7 +77,7 @@ impl Resolver<'_> {
         Some(sources)
     }
 
-    /// Returns whether a file, with all that it imports, uses Node.js, but only the parts that workers have.
+    /// Returns whether a file, with all that it imports, uses parts of Node.js that workers have, and no others but files.
     pub(in super::super) fn needs_only_supported_node(&mut self, entry: &Location) -> Option<bool> {
         let (mut open, mut seen) = (vec![entry.clone()], BTreeSet::from([entry.clone()]));
         let (mut uses_node, mut bytes) = (false, 0);
@@ -94,6 +94,10 @@ impl Resolver<'_> {
                     Ok(target) => open.extend(seen.insert(target.clone()).then_some(target)),
                     Err(_) => {
                         let name = built_ins::name(&request.specifier)?;
+                        // Most such packages read files only on request, as a template engine does for a partial.
+                        if ["fs", "fs/promises", "module", "os"].contains(&name) {
+                            continue;
+                        }
                         // The modules for HTTP have only their constants.
                         if built_ins::is_missing(name) || name.starts_with("http") {
                             return Some(false);

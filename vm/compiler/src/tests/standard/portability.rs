@@ -190,7 +190,12 @@ fn a_browser_build_is_reported_if_the_node_build_would_run() {
             "exports.f = () => [Buffer.from('a'), require('https')]",
             None,
         ),
-        ("exports.f = () => [require('util'), require('fs')]", None),
+        (
+            "exports.f = () => [require('crypto'), require('fs')]",
+            Some("W0037 'p'"),
+        ),
+        ("exports.f = () => [require('util'), require('net')]", None),
+        ("exports.f = () => require('fs')", None),
         ("exports.f = () => 1", None),
     ] {
         let found = calling(&[
