@@ -73,12 +73,22 @@ pub enum Operation {
     Custom(String),
     /// A turn that failed outside any span that it began, with the name of the step in which it failed.
     FailedTurn(Option<String>),
-    /// The time between the end of a request or a wait and the turn that continues after it.
+    /// The time for which an input waited for its turn.
     Delay,
     /// The moment at which an operator pauses the run.
     Pause,
     /// The moment at which that pause ends.
     Resume,
+    /// The rest of a run whose start was not traced.
+    Rest,
+}
+
+impl Operation {
+    /// Returns whether this is a run or a part of one.
+    #[must_use]
+    pub fn is_run(&self) -> bool {
+        matches!(self, Operation::Run | Operation::Rest)
+    }
 }
 
 /// A call, a one-way message or a child.

@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed, xxh3_128};
 use super::TurnSpans;
 use crate::protocol::spans::{
     EndedSpan, Ending, OpenSpan, OpenSpans, Operation, Origin, Outermost, Span, SpanContext,
-    SpanError, SpanKey, Trace, Wait, WaitKind,
+    SpanError, SpanId, SpanKey, Trace, Wait, WaitKind,
 };
 use crate::protocol::{RunCore, TurnContext};
 use js::codes::CANCELLED;
@@ -85,10 +85,7 @@ impl Recorder {
         // A turn that was rolled back has the same input and step when it is repeated, but another time.
         let turn = (u128::from(context.now_ms) << 64 | u128::from(core.step)).to_le_bytes();
         let identity = [core.identity.run, context.input.unwrap_or_default(), turn];
-        let run = open
-            .spans
-            .iter()
-            .find(|it| it.span.operation == Operation::Run);
+        let run = open.spans.iter().find(|it| it.span.operation.is_run());
         Recorder {
             current: run.filter(|_| !has_segments).map(OpenSpan::as_parent),
             first_us: open.time_us + 1,
@@ -159,7 +156,11 @@ impl Recorder {
             return None;
         }
         let (trace, parent, link) = match std::mem::take(&mut self.continues_origin) {
-            true => (source.trace, self.origin.sender.map(|it| it.id), None),
+            true => {
+                let parent = self.origin.sender.map(|it| it.id);
+                self.record_delay(source.trace, parent, self.origin.sent_ms, 0);
+                (source.trace, parent, None)
+            }
             false => (
                 self.new_trace(),
                 None,
@@ -240,7 +241,12 @@ impl Recorder {
             return Some(self.open.spans[at].as_parent());
         }
         if self.current.is_none() || self.open.stragglers >= TRACE_SPANS_MAX {
-            self.begin_current(Operation::Run, self.has_segments)?;
+            let operation = if self.has_segments {
+                Operation::Run
+            } else {
+                Operation::Rest
+            };
+            self.begin_current(operation, self.has_segments)?;
         }
         self.current
     }
@@ -373,33 +379,58 @@ impl Recorder {
     /// Moves the end of the last span back to the arrival of the input, if the turn runs much later. Otherwise a pause,
     /// an outage or a backlog would look like a slow server.
     pub(super) fn separate_delay(&mut self, deadline_ms: Option<u64>) {
-        let (Some(due_ms), Some(last)) =
-            (deadline_ms.or(self.origin.sent_ms), self.ended.last_mut())
-        else {
+        let Some(at) = self.ended.len().checked_sub(1) else {
             return;
         };
         let Span {
             context, parent, ..
-        } = last.span;
-        let sent_us = self.origin.sender.map_or(0, |sender| sender.time_us);
-        let due_us = due_ms
-            .saturating_mul(1000)
-            .max(sent_us)
-            .max(context.time_us + 1);
-        if last.end_us.saturating_sub(due_us) < DELAY_US_MIN {
-            return;
+        } = self.ended[at].span;
+        let due_ms = deadline_ms.or(self.origin.sent_ms);
+        if let Some(due_us) = self.record_delay(context.trace, parent, due_ms, context.time_us + 1)
+        {
+            self.ended[at].end_us = due_us;
         }
-        last.end_us = due_us;
+    }
+
+    /// Adds a span for the time since the input was due, if that is long. Returns the start of that span.
+    fn record_delay(
+        &mut self,
+        trace: Trace,
+        parent: Option<SpanId>,
+        due_ms: Option<u64>,
+        start_us_min: u64,
+    ) -> Option<u64> {
+        let sent_us = self.origin.sender.map_or(0, |sender| sender.time_us);
+        let time_us = due_ms?.saturating_mul(1000).max(sent_us).max(start_us_min);
+        if self.open.time_us.saturating_sub(time_us) < DELAY_US_MIN {
+            return None;
+        }
         let span = Span {
             context: SpanContext {
-                time_us: due_us,
-                ..self.new_context(context.trace)
+                time_us,
+                ..self.new_context(trace)
             },
             parent,
             link: None,
             operation: Operation::Delay,
         };
         self.push_ended(span, Ending::Finished, None);
+        Some(time_us)
+    }
+
+    /// Gives an error to the wait that has just timed out.
+    pub(crate) fn fail_wait(&mut self, error: SpanError) {
+        let mut spans = self
+            .ended
+            .iter_mut()
+            .rev()
+            .skip_while(|it| it.span.operation == Operation::Delay);
+        let is_wait = |it: &&mut EndedSpan| {
+            it.ending == Ending::TimedOut && matches!(it.span.operation, Operation::Wait(_))
+        };
+        if let Some(wait) = spans.next().filter(is_wait) {
+            wait.error = Some(error);
+        }
     }
 
     /// Forgets a span that has no children.

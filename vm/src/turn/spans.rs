@@ -42,7 +42,14 @@ pub fn turn_with_spans(
         (has_segments, continues_origin),
     );
     if !has_segments && continues_origin && recorder.current().is_none() {
-        recorder.begin_current(Operation::Run, false);
+        recorder.begin_current(
+            if is_start {
+                Operation::Run
+            } else {
+                Operation::Rest
+            },
+            false,
+        );
     }
     if !definition.is_async() {
         end_tree_wait(&mut recorder, &input);

@@ -69,6 +69,7 @@ pub(super) fn of(ended: &EndedSpan, worker: &str) -> String {
         Operation::Request(it) => request(it),
         Operation::Wait(it) if ended.ending == Ending::Waiting => format!("waiting: {}", wait(it)),
         Operation::Wait(it) => wait(it),
+        Operation::Rest => format!("{worker} (already running)"),
         Operation::Delay => "delayed".to_owned(),
         Operation::Pause => "paused".to_owned(),
         Operation::Resume => "resumed".to_owned(),

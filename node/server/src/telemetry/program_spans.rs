@@ -124,7 +124,7 @@ pub(super) fn convert(batch: &SpanBatch, ended: &EndedSpan) -> SpanData {
             name,
             is_call: true,
         } => set_rpc(&mut span, SpanKind::Server, worker, name.as_deref()),
-        Operation::Run | Operation::Handler { .. } => {
+        Operation::Run | Operation::Rest | Operation::Handler { .. } => {
             set_messaging(&mut span, SpanKind::Consumer, worker);
         }
         Operation::Try(number) => set(&mut span, "troupe.try", i64::from(*number)),

@@ -46,6 +46,9 @@ impl OtlpSink {
         };
         let mut span = plain(name.to_owned(), &context, Some(parent.id), end / 1000);
         set(&mut span, "troupe.try", i64::from(request.attempt));
+        if let Some(instance) = &request.from {
+            set_instance(&mut span, instance);
+        }
         span.status = status;
         self.queue.push(
             QueuedSpan::Converted(Box::new(span), request.from.clone()),

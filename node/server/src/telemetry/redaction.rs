@@ -17,6 +17,9 @@ use regex::{Captures, Regex};
 
 const REDACTED: &str = "REDACTED";
 
+/// The length from which a text may have been shortened before it arrives here.
+const CUT_BYTES_MIN: usize = 2000;
+
 /// The endings of the names that mark a credential.
 const NAME: &str = r"(?:(?:api|access|private|secret|account|subscription|auth|signing|license)[_ -]?key(?:[_ -]?id)?|token|secret|passw(?:or)?d|passphrase|pwd|_pass|\bsig|signature|credentials?|session[_-]?id|\bjwt|\bauth|authorization|cookie)";
 
@@ -57,6 +60,9 @@ fn compile(pattern: &str) -> Regex {
 static FORM_EXPRESSIONS: LazyLock<[Regex; FORMS.len()]> = LazyLock::new(|| FORMS.map(compile));
 static INTRODUCTION: LazyLock<Regex> =
     LazyLock::new(|| compile(&format!("(?i){}", INTRODUCTIONS.join("|"))));
+/// The start of a URL that ends the text, and may have lost the `@` behind its password.
+static CUT_AUTHORITY: LazyLock<Regex> =
+    LazyLock::new(|| compile(r#"(:\\*/\\*/|%3A%2F%2F)[^\s"'@]*$"#));
 static NAME_AT_END: LazyLock<Regex> = LazyLock::new(|| compile("(?i){name}$"));
 
 /// Replaces what looks like a credential with `REDACTED`, as OpenTelemetry's conventions do.
@@ -66,7 +72,8 @@ pub(super) fn redact(text: &str) -> Cow<'_, str> {
         return Cow::Borrowed(text);
     }
     let mut text = Cow::Borrowed(text);
-    for expression in &*FORM_EXPRESSIONS {
+    let cut = (text.len() >= CUT_BYTES_MIN).then(|| &*CUT_AUTHORITY);
+    for expression in cut.into_iter().chain(&*FORM_EXPRESSIONS) {
         if let Cow::Owned(changed) = expression.replace_all(&text, "${1}REDACTED${end}") {
             text = Cow::Owned(changed);
         }
@@ -271,6 +278,15 @@ mod tests {
             let expected = marked.replace_all(case, "REDACTED");
             assert_eq!(redact(&case.replace(['«', '»'], "")), expected);
         }
+    }
+
+    #[test]
+    fn a_url_that_was_cut_before_its_host_loses_its_password() {
+        let start = "long ".repeat(CUT_BYTES_MIN);
+        assert_eq!(
+            redact(&format!("{start}postgres://app:1pass")),
+            format!("{start}postgres://REDACTED")
+        );
     }
 
     #[test]

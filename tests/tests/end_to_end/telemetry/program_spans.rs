@@ -469,3 +469,41 @@ fn a_span_names_the_node_on_which_it_ended_although_another_exports_it() {
         assert_eq!(tick.instance, first.named("Clock.tick")[0].instance);
     }
 }
+
+#[test]
+fn a_run_whose_start_was_not_sampled_shows_its_rest_with_queues_and_timeouts() {
+    let Some(jaeger) = Jaeger::start() else {
+        return;
+    };
+    let cluster = Cluster::single(&options(&jaeger, ""));
+    let source = r#""use edition 2";
+        export const Desk = act(class { async slow() { await sleep(1200); } quick() {} });
+        export const Loan = act(async () => {
+          await receive();
+          await Promise.all([remote(Desk, "1").slow(), remote(Desk, "1").quick()]);
+          await receive(() => true, { timeout: 5, otherwise: null });
+          await until(() => false, { timeout: 5 });
+        });"#;
+    cluster.deploy(&[("loan.js", source)]);
+    let post = |path: &str, flags: &str, body: &str| {
+        let parent = format!("00-{TRACE}-00f067aa0ba902b7-{flags}");
+        let path = format!("/v1/workers/Loan/{path}");
+        cluster
+            .any()
+            .http()
+            .post_with(&path, &[("traceparent", &parent)], body);
+    };
+    post("instances", "00", r#"{"key":"1"}"#);
+    post("instances/1/messages", "01", "{}");
+    let trace = jaeger.wait_for_trace(TRACE, TIMEOUT, |it| {
+        !it.named("Loan (already running)").is_empty() && it.named("Desk.quick").len() == 2
+    });
+    let is_error = |name| trace.named(name)[0].tag("error").is_some();
+    assert_eq!((is_error("receive"), is_error("until")), (false, true));
+    let call = trace
+        .named("Desk.quick")
+        .into_iter()
+        .find(|it| it.service == "Loan");
+    let mut delays = trace.named("delayed").into_iter();
+    assert!(delays.any(|it| it.service == "Desk" && it.parent.as_ref() == Some(&call.unwrap().id)));
+}

@@ -322,6 +322,12 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         }
     }
 
+    pub(super) fn fail_wait_span(&self, error: NodeId) {
+        if let Some(mut recorder) = self.recorder() {
+            recorder.fail_wait(error_of(self.machine, &Value::Node(error)));
+        }
+    }
+
     /// Returns the start of the source text of a function in the script's own files, on one line.
     fn source_of(&self, function: &Value<'p>) -> Option<String> {
         let closure = self.machine.node_of(function, Class::Closure)?;

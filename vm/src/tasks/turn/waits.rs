@@ -248,6 +248,7 @@ impl<'p> Scheduler<'_, 'p> {
         match self.term(promise, wait::OTHERWISE) {
             Value::Uninitialised => {
                 let error = self.timeout_error(awaited)?;
+                self.fail_wait_span(error);
                 self.reject(promise, error)
             }
             otherwise => self.machine.resolve_promise(promise, otherwise),
