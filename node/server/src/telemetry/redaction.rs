@@ -26,13 +26,13 @@ const NAME: &str = r"(?:(?:api|access|private|secret|account|subscription|auth|s
 /// Credentials that their form identifies. Group 1 is kept.
 const FORMS: [&str; 11] = [
     // The user and password of a URL. A password may contain a slash, but a port and a path look the same.
-    r#"(:\\*/\\*/)(?:[^/\s"':]*:[^\s"'@\d][^\s"']*|[^/\s"']+)(?<end>@)"#,
-    r#"(?i)(%3A%2F%2F)[\w.-]*%3A[^\s"'&]*(?<end>%40)"#,
+    r#"(:\\*/\\*/)(?:[^/\s":]*:[^\s"@\d][^\s"]*|[^/\s"]+)(?<end>@)"#,
+    r#"(?i)(%3A%2F%2F)[\w.-]*%3A[^\s"&]*(?<end>%40)"#,
     // The same in a data source name of Go, and in a command line of curl.
     r#"()[\w.-]+:[^\s"']+(?<end>@(?:tcp|unix)\()"#,
     r#"(\s(?:-u|--user|--proxy-user)[\s=]+\\*["']?)[^\s"':]*:[^\s"'\\]*"#,
     // Every parameter of a URL, because each provider has its own names for keys and signatures.
-    r#"([?&#][\w.%\[\]-]+=)[^&\s"'<>]*[^&\s"'<>:,.)\\]"#,
+    r#"([?&#][\w.%\[\]-]+=)[^&\s"<>]*[^&\s"'<>:,.)\\]"#,
     // The webhooks of Slack and Discord, and Telegram's bots, have the credential in their path.
     r"(hooks\.slack\.com\\*/)(?:\w|\\*/)+",
     r"(/api\\*/webhooks\\*/\d+\\*/|/bot\d+:)[\w-]+",
@@ -62,7 +62,9 @@ static INTRODUCTION: LazyLock<Regex> =
     LazyLock::new(|| compile(&format!("(?i){}", INTRODUCTIONS.join("|"))));
 /// The start of a URL that ends the text, and may have lost the `@` behind its password.
 static CUT_AUTHORITY: LazyLock<Regex> =
-    LazyLock::new(|| compile(r#"(:\\*/\\*/|%3A%2F%2F)[^\s"'@]*$"#));
+    LazyLock::new(|| compile(r#"(:\\*/\\*/|%3A%2F%2F)[^\s"@]*$"#));
+static POSTPONED: LazyLock<Regex> =
+    LazyLock::new(|| compile(r#"^(?:\\*["']?(?:Bearer )?%[sdijoO](?-u:\b)|[|>][+-]?\r?\n)"#));
 static NAME_AT_END: LazyLock<Regex> = LazyLock::new(|| compile("(?i){name}$"));
 
 /// Replaces what looks like a credential with `REDACTED`, as OpenTelemetry's conventions do.
@@ -100,6 +102,10 @@ fn redact_named_values(text: &str) -> Option<String> {
 fn value_after(introduction: &Captures<'_>, text: &str) -> Range<usize> {
     let rest = &text[introduction.get_match().end()..];
     let until = |ends: &[char]| rest.find(ends).unwrap_or(rest.len());
+    // The value follows later, after a format specifier of `console.log` or in a block of YAML.
+    if POSTPONED.is_match(rest) {
+        return 0..rest.len();
+    }
     if introduction.name("element").is_some() {
         return 0..rest.find("</").unwrap_or(rest.len());
     }
@@ -271,6 +277,9 @@ mod tests {
             "Uid=sa;Pwd=«abcd»; DB_PASS=«abcd» mysql --password «abc» %3Ftoken%3D«abc» sig=«abcd»",
             r#"{"url":"https:\/\/«app:pw»@pay.example\/x","hook":"https:\\/\\/hooks.slack.com\\/«T01\\/ab»"}"#,
             "next=https%3A%2F%2F«app%3Apw»%40pay.example «app:p@ss»@tcp(db:3306)/shop",
+            "'postgres://«admin:it's»@db.example/x?q=«o'brien»' failed",
+            "user=%s token=«%s ann abc»",
+            "password: «|\n  abc»",
             "curl -u «app:pw» --user '«app:pw»' https://pay.example",
             "API key: «a1b2c3d4», Invalid API key provided: «a1b2c3d4». Access key id: «A1b2»",
             "«eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiIxIn0.c2ln» has expired",
