@@ -14,6 +14,7 @@ mod intended;
 mod patterns;
 #[cfg(debug_assertions)]
 mod shortcuts;
+mod strings;
 
 use std::collections::BTreeMap;
 

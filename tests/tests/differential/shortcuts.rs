@@ -120,6 +120,31 @@ fn shortcuts_do_not_change_standard_expressions() {
 }
 
 #[test]
+fn shortcuts_do_not_change_typed_arrays() {
+    let arrays = [
+        "Uint8Array.of(1, 2, 255)",
+        "Float64Array.of(0.5, NaN, -0).subarray(1)",
+        "new Uint8ClampedArray(new ArrayBuffer(4, { maxByteLength: 8 }))",
+        "BigInt64Array.of(1n, -2n)",
+        "Object.defineProperty(new Int16Array(3), 'length', { value: 2 })",
+        "Object.create(new Int8Array(2))",
+    ];
+    let changes = [
+        "0",
+        "a.buffer.transfer()",
+        "a.buffer.resize(2)",
+        "a[1] = 300.5",
+        "a[9] = a[-1] = 1",
+    ];
+    let read = "const seen = []; for (let i = -1; i <= a.length; i++) seen.push(String(a[i])); return seen";
+    let texts = arrays.iter().flat_map(|array| {
+        changes.map(|change| format!("(a => {{ try {{ {change} }} catch {{}} {read} }})({array})"))
+    });
+    let texts: Vec<String> = texts.collect();
+    assert_eq!(compare_workers(&texts, 1, expression_workers), texts.len());
+}
+
+#[test]
 fn shortcuts_do_not_change_async_workers() {
     let compile = |texts: &[String]| Some(workers(texts).ok()?.program);
     for_batches(generate::async_program, |texts, seed| {

@@ -19,8 +19,8 @@ const PRELUDE: &str = "const ask = (name, options) => call(Bank, name, { timeout
 
 /// Reacts to each request by the next character of `reactions`, and succeeds once they are used up:
 ///
-/// `+` succeeds, `-` stays silent, `l` succeeds late, `p` reports progress and succeeds late, `d` declines, `b` is
-/// busy, `r` is busy with `retryAfter`, and `u` is an HTTP response with the status 503.
+/// `+` succeeds, `-` stays silent, `l` succeeds late, `p` reports progress and succeeds late, `c` does so
+/// with chunks, `d` declines, `b` is busy, `r` is busy with `retryAfter`, and `u` is an HTTP response with the status 503.
 #[derive(Default)]
 pub(crate) struct Service {
     pub reactions: Vec<char>,
@@ -71,9 +71,13 @@ impl ExternalServices for Service {
             late => {
                 self.late
                     .push((self.now_ms + LATE_MS, request.stamp.id, success));
-                (late == 'p').then(|| RequestEvent::Progress {
+                matches!(late, 'p' | 'c').then(|| RequestEvent::Progress {
                     for_ms: 10_000,
-                    body: body("0.5"),
+                    body: body(if late == 'p' {
+                        "0.5"
+                    } else {
+                        r#"{"type":"chunks"}"#
+                    }),
                 })
             }
         }

@@ -15,6 +15,7 @@ mod restores;
 mod sagas;
 mod script;
 mod steps;
+mod streams;
 mod trace;
 mod world;
 

@@ -225,5 +225,20 @@ predicates! {
         passes_json_source,
         /// A turn may take 48 scan steps for each instruction of its limit, instead of 64.
         limits_scans_closely,
+        /// A run that has received a stream continues in another turn when the limits of one run low.
+        divides_turns,
+        /// The end of a stream that reaches a run after its own end is dropped, instead of becoming a dead letter.
+        drops_late_stream_ends,
+        /// A run that begins a long wait is collected if it was busy during its last collection.
+        collects_when_idle,
+        /// A long `data:` URL, and a long string that is no URL, are not charged for the whole parser.
+        skips_url_parser,
+        /// Reading the `length` of a typed array does not count towards the depth of native calls.
+        inlines_typed_length,
+        /// Reading a string does not make the next append pay for all of it, and an image stores and counts the
+        /// characters of equal strings, and of a string and its prefixes, once.
+        shares_strings,
+        /// The error for the limit on the state names the largest value.
+        names_largest_value,
     }
 }

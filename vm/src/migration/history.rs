@@ -106,7 +106,10 @@ pub(super) fn past_of(
         }
         let turn = crate::turn::turn(program, worker, input.clone(), &context);
         instructions += turn.used.instructions;
-        if instructions > INSTRUCTIONS_MAX {
+        // Other code would divide its work at other points, and so draw other random values.
+        let tasks = worker.tasks.as_deref();
+        let is_divided = tasks.is_some_and(|tasks| tasks.table().continuation().is_some());
+        if instructions > INSTRUCTIONS_MAX || is_divided {
             return Err(NoHistory::TooLarge);
         }
         if let (Some(tasks), Outcome::Waiting) = (&worker.tasks, &turn.outcome) {

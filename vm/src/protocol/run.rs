@@ -102,7 +102,7 @@ pub(crate) enum PendingExit {
 }
 
 /// The value of a state that the next run inherits.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct KeptState {
     /// The state's `as` name, if any.
     pub name: Option<String>,

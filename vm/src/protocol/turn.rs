@@ -8,8 +8,8 @@ use js::data::{Address, Data};
 use js::error::ScriptError;
 use js::limits::Limits;
 
-/// The input of a turn.
-#[derive(Clone, Debug, PartialEq)]
+/// The input of a turn. A run stores the inputs that wait for its continuation, so variants are only ever appended.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Input {
     /// The first input of a run.
     Start {

@@ -36,6 +36,9 @@ pub(crate) struct Carried {
     /// The objects, which refer to each other by position. Encoded after the rest.
     #[serde(skip)]
     pub(crate) nodes: Vec<Node>,
+    /// The image from which they were copied.
+    #[serde(skip)]
+    source: Image,
 }
 
 /// A reference to a node outside the states.
@@ -57,11 +60,14 @@ impl Carried {
             roots: Vec::new(),
             links: BTreeMap::new(),
             nodes: Vec::new(),
+            source: Image::new(),
         }
     }
 
     pub(crate) fn encode(mut self, program: &Program) -> Data {
-        let image = Image::from_nodes(std::mem::take(&mut self.nodes), Vec::new());
+        let image = self
+            .source
+            .with_nodes(std::mem::take(&mut self.nodes), Vec::new());
         let mut bytes = postcard::to_extend(&self, vec![FORMAT]).unwrap_or_default();
         image.encode(&Base::default(), program.code().image_context(), &mut bytes);
         Data::text(STANDARD.encode(bytes))
@@ -85,6 +91,7 @@ impl Tasks {
         let of_states = self.table().states.iter().map(|state| state.version);
         let mut carried =
             Carried::of_versions(program, of_class.into_iter().chain(of_states).collect());
+        carried.source = self.image.clone();
         let mut copier = Copier {
             tasks: self,
             names: Names::new(self, program.code(), definition),

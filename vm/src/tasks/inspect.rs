@@ -112,6 +112,7 @@ impl Tasks {
             Chain {
                 waits_for: match timer.period_ms {
                     Some(period_ms) => format!("an interval of {period_ms} ms"),
+                    None if Some(timer) == table.continuation() => "its next turn".to_owned(),
                     None => "the timer of a `setTimeout`".to_owned(),
                 },
                 terms: Some(timer.terms),

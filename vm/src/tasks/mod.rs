@@ -6,6 +6,7 @@
 pub(crate) mod carried;
 pub(crate) mod inspect;
 mod invariants;
+mod largest;
 pub(crate) mod migration;
 pub(crate) mod names;
 mod status;

@@ -92,8 +92,10 @@ impl Workers {
         status: InstanceStatus,
     ) -> Result<(), ShardError> {
         // An error reply to an ended run is of no use. Before version 3 it became a dead letter.
-        if vm::semantics::reports_missing_replies(self.outbox.records.semantics)
+        let semantics = self.outbox.records.semantics;
+        if vm::semantics::reports_missing_replies(semantics)
             && matches!(message.body.data(), Ok(Data::Error(_)))
+            || vm::semantics::drops_late_stream_ends(semantics) && ends_stream(&message)
         {
             self.outbox
                 .records
@@ -150,4 +152,16 @@ impl Workers {
         let address: Address = record.address.clone();
         record.retry_replies.extend(trigger.as_message(&address));
     }
+}
+
+/// Returns whether a reply only says that a streamed response has ended. A reader that has seen the last event does not
+/// wait for it.
+fn ends_stream(message: &Message) -> bool {
+    let is_http = |from: &Address| from.name() == "Http" && from.key().is_none();
+    let has_no_body = |reply: Data| {
+        ["body", "base64"]
+            .iter()
+            .all(|name| reply.property(name).is_none())
+    };
+    message.from.as_ref().is_some_and(is_http) && message.body.data().is_ok_and(has_no_body)
 }

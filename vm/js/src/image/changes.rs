@@ -9,8 +9,10 @@ use smallvec::SmallVec;
 use super::collector::Marker;
 use super::copies::{Copies, Location};
 use super::lookups::LookupCache;
+use super::strings::Interner;
 use super::{Base, Class, Flags, INTRINSICS_MAX, Image, Node, Origin, Slot};
 use crate::data::value::NodeId;
+use crate::text::Owner;
 
 /// Room for the nodes of a typical turn, which saves growing the list twice.
 const CREATED_CAPACITY: usize = 16;
@@ -39,11 +41,15 @@ pub struct Nodes<'p> {
     copies: Copies<'p>,
     pub(crate) lookups: LookupCache<'p>,
     checkpoint: Option<Box<Checkpoint>>,
-    /// Whether a slot may hold a string that shares its memory with a longer one.
-    pub(crate) has_builders: bool,
+    /// Identifies this turn to the strings that it has made by appending or slicing.
+    pub(crate) owner: Option<Owner>,
+    /// Whether the commit moves long strings into the image's pool.
+    pub(crate) shares_strings: bool,
     /// Whether the regular expressions that this turn stores get [`Flags::CLOSE_BOUND`]. The nodes of earlier semantics
     /// versions and of the base lack it, so their sizes do not change.
     pub(crate) bounds_patterns_closely: bool,
+    /// The built-in that reads the `length` of a typed array, if a shortcut may replace its call.
+    pub(crate) typed_length: Option<u32>,
 }
 
 /// The information that `roll_back` needs.
@@ -81,8 +87,10 @@ impl<'p> Nodes<'p> {
             copies,
             lookups: LookupCache::default(),
             checkpoint: None,
-            has_builders: false,
+            owner: None,
+            shares_strings: false,
             bounds_patterns_closely: false,
+            typed_length: None,
         }
     }
 
@@ -344,45 +352,46 @@ impl<'p> Nodes<'p> {
             node.visit_slots(true, &mut |slot| marker.mark_slot(slot));
         }
         let numbering = has_grown.then(|| marker.numbering());
-        // Copies beyond the limit on the state would be wasted, and unbounded.
-        let mut room = if self.has_builders { bytes_max } else { 0 };
-        let mut stored = |mut node: Node| {
-            if room > 0 {
-                node.visit_slots_mut(false, &mut |slot| {
-                    if let Slot::Text(text) = slot
-                        && room > 0
-                    {
-                        room = room.saturating_sub(text.byte_size() as u64);
-                        text.detach();
-                    }
-                });
-            }
-            if let Some(numbering) = &numbering {
-                node.visit_slots_mut(false, &mut |slot| {
-                    if let Some(id) = slot.reference_mut() {
-                        *id = id.moved_to(numbering.index(*id));
-                    }
-                });
-            }
+        let mut image = self.image.clone();
+        let mut strings = Interner::new(
+            image.take_strings(),
+            self.shares_strings,
+            self.owner,
+            bytes_max,
+        );
+        // A copy of a base node is encoded as its differences from that node, whose strings are in no pool. Keys are
+        // hashed when they are decoded, so they must count in full.
+        let mut stored = |mut node: Node, is_own: bool| {
+            node.visit_slots_mut(false, &mut |slot, is_key| {
+                if let Slot::Text(text) = slot {
+                    strings.store(text, is_own && !is_key);
+                } else if let Some((id, numbering)) = slot.reference_mut().zip(numbering.as_ref()) {
+                    *id = id.moved_to(numbering.index(*id));
+                }
+            });
             if self.bounds_patterns_closely && node.class == Class::RegExp {
                 node.set_flag(Flags::CLOSE_BOUND, true);
             }
             node.seal();
             Arc::new(node)
         };
-        let mut image = self.image.clone();
         for (index, node) in self.written {
-            image.replace(self.base, index, stored(node));
+            image.replace(
+                self.base,
+                index,
+                stored(node, index as usize >= self.base.nodes.len()),
+            );
         }
         if let Some(numbering) = &numbering {
             let created = self.created.into_iter().zip(&numbering.indices);
             for (node, _) in created.filter(|(_, index)| index.is_some()) {
-                image.push(stored(node));
+                image.push(stored(node, true));
             }
             for root in roots.iter_mut() {
                 **root = root.moved_to(numbering.index(**root));
             }
         }
+        image.set_strings(strings.finish());
         let is_due = image.finish_turn(has_grown) || image.bytes > bytes_max;
         (image, is_due)
     }

@@ -3,17 +3,21 @@
 //! An overlay node is encoded as its differences from the base node. Built-in functions are encoded by name. Decoding
 //! is bounded by the size of the input and the base, checks every reference, and never panics.
 
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use num_bigint::BigInt;
 
 use super::list::{Item, List};
+use super::strings::{POOLED_UNITS_MIN, StringPool};
 use super::table::{Entries, Entry, Table};
 use super::{Base, Class, Flags, INTRINSICS_MAX, Image, Node, Origin, Payload, Slot};
 use crate::data::codec::{Reader, write_count, write_shared_text};
 use crate::data::value::{HostRef, NodeId};
 use crate::data::{Data, DecodeError};
 use crate::segments::{Output, PART_BYTES_MIN, PartKey};
+use crate::text::Text;
 
 /// Maps built-in functions between their indices in this binary and their stable names.
 pub trait NativeNames {
@@ -42,6 +46,9 @@ const HAS_PROPERTIES: u8 = 8;
 const HAS_SLOTS: u8 = 16;
 /// The position of the payload kind in the same byte.
 const PAYLOAD_SHIFT: u8 = 5;
+/// Bits of the encoded age, which a collection resets long before it gets that high.
+const WAS_BUSY: u32 = 1 << 30;
+const HAS_STRINGS: u32 = 1 << 29;
 
 impl Image {
     /// Appends the encoded image.
@@ -55,7 +62,12 @@ impl Image {
     pub fn write(&self, base: &Base, context: Context<'_>, out: &mut Output<'_>) {
         let mut writer = Writer { out, context };
         writer.count(self.collected_bytes as usize);
-        writer.count(self.age as usize);
+        let flags =
+            u32::from(self.was_busy) * WAS_BUSY + u32::from(self.strings.is_some()) * HAS_STRINGS;
+        writer.count((self.age | flags) as usize);
+        if let Some(pool) = &self.strings {
+            writer.list(&pool.entries.entries, None, Writer::entry);
+        }
         writer.count(self.nodes.len());
         writer.items(&self.nodes, Writer::own_node);
         writer.count(self.overlay().len());
@@ -69,12 +81,12 @@ impl Image {
     pub fn decode(bytes: &[u8], base: &Base, context: Context<'_>) -> Decoded<Image> {
         let mut bytes = Reader::new(bytes);
         let (collected_bytes, age) = (bytes.count()? as u64, bytes.index()?);
-        let count = bytes.length()?;
-        let mut decoder = Decoder {
-            bytes,
-            context,
-            nodes: base.nodes.len() + count,
-        };
+        let mut decoder = Decoder::new(bytes, context, 0);
+        let strings = (age & HAS_STRINGS != 0)
+            .then(|| decoder.pool())
+            .transpose()?;
+        let count = decoder.bytes.length()?;
+        decoder.nodes = base.nodes.len() + count;
         let nodes = (0..count)
             .map(|_| decoder.node(None))
             .collect::<Decoded<_>>()?;
@@ -91,8 +103,9 @@ impl Image {
         decoder.bytes.finish()?;
         Ok(Image {
             collected_bytes,
-            age,
-            ..Image::from_nodes(nodes, overlay)
+            age: age & !(WAS_BUSY | HAS_STRINGS),
+            was_busy: age & WAS_BUSY != 0,
+            ..Image::sealed(nodes, overlay, strings.map(Arc::new))
         })
     }
 }
@@ -125,11 +138,7 @@ impl Base {
         if nodes < INTRINSICS_MAX {
             return Err(DecodeError::Malformed);
         }
-        let mut decoder = Decoder {
-            bytes,
-            context,
-            nodes,
-        };
+        let mut decoder = Decoder::new(bytes, context, nodes);
         let mut base = Base::new();
         for _ in 0..nodes {
             let mut node = decoder.node(None)?;
@@ -304,6 +313,7 @@ impl Writer<'_, '_> {
             Slot::Null => 1,
             Slot::Boolean(boolean) => 2 + u8::from(*boolean),
             Slot::Number(number) => 5 - u8::from(is_count(*number)),
+            Slot::Text(text) if text.pool_key().is_some() => 14,
             Slot::Text(_) => 6,
             Slot::BigInt(_) => 7,
             Slot::Node(_) => 8,
@@ -317,7 +327,13 @@ impl Writer<'_, '_> {
             Slot::Number(number) if is_count(*number) => self.count(*number as usize),
             Slot::Number(number) if number.is_nan() => self.out.extend(f64::NAN.to_le_bytes()),
             Slot::Number(number) => self.out.extend(number.to_le_bytes()),
-            Slot::Text(text) => write_shared_text(text, self.out),
+            Slot::Text(text) => match text.pool_key() {
+                Some(key) => {
+                    self.count(key as usize);
+                    self.count(text.len());
+                }
+                None => write_shared_text(text, self.out),
+            },
             Slot::BigInt(integer) => self.bytes(&integer.to_signed_bytes_le()),
             Slot::Node(id) | Slot::Symbol(id) | Slot::Variable(id) => self.id(*id),
             Slot::Address(address) => self.bytes(&Data::Address(Arc::clone(address)).encode()),
@@ -332,9 +348,55 @@ struct Decoder<'a> {
     context: Context<'a>,
     /// The number of nodes that references may name.
     nodes: usize,
+    /// The entries of the pool, each with the lengths that a prefix may have.
+    strings: BTreeMap<u64, (Text, RangeInclusive<usize>)>,
 }
 
 impl<'a> Decoder<'a> {
+    fn new(bytes: Reader<'a>, context: Context<'a>, nodes: usize) -> Decoder<'a> {
+        Decoder {
+            bytes,
+            context,
+            nodes,
+            strings: BTreeMap::new(),
+        }
+    }
+
+    fn pool(&mut self) -> Decoded<StringPool> {
+        let entries = Table::of(self.list(None, Decoder::entry)?);
+        for entry in entries.iter() {
+            let (key, text) =
+                (entry.key.as_number().zip(entry.value.as_text())).ok_or(DecodeError::Malformed)?;
+            let first_wide = text
+                .is_wide()
+                .then(|| text.iter_units().position(|unit| unit >= 128));
+            let lengths =
+                POOLED_UNITS_MIN.max(first_wide.flatten().map_or(0, |at| at + 1))..=text.len();
+            let is_key = (key as u64 as f64).to_bits() == key.to_bits();
+            if !is_key
+                || self
+                    .strings
+                    .insert(key as u64, (text.clone(), lengths))
+                    .is_some()
+            {
+                return Err(DecodeError::Malformed);
+            }
+        }
+        StringPool::of(entries).ok_or(DecodeError::Malformed)
+    }
+
+    fn pooled_text(&mut self) -> Decoded<Text> {
+        let (key, length) = (self.bytes.count()? as u64, self.bytes.count()?);
+        let entry = self
+            .strings
+            .get(&key)
+            .filter(|(_, lengths)| lengths.contains(&length));
+        Ok(entry
+            .ok_or(DecodeError::Malformed)?
+            .0
+            .pooled_prefix(length, key))
+    }
+
     fn bytes(&mut self) -> Decoded<&'a [u8]> {
         let count = self.bytes.length()?;
         self.bytes.take(count)
@@ -461,6 +523,7 @@ impl<'a> Decoder<'a> {
             },
             12 => Slot::Host(HostRef::EXPIRED),
             13 => Slot::Empty,
+            14 => Slot::Text(self.pooled_text()?),
             _ => return Err(DecodeError::Malformed),
         })
     }

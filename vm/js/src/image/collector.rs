@@ -130,21 +130,38 @@ impl Image {
             }
         }
         let numbering = marker.numbering();
+        let live = || {
+            let nodes = self.nodes.iter().zip(&numbering.indices);
+            nodes.filter_map(|(node, index)| index.map(|_| node))
+        };
+        let strings =
+            (self.strings.as_ref()).and_then(|pool| pool.used_by(live().map(|node| &**node)));
         let relocated = |node: &Arc<Node>| {
-            let mut is_stale = node.is_weak();
+            let (mut is_stale, mut has_moved_string) = (node.is_weak(), false);
             node.for_each_reference(|id| is_stale |= numbering.index(id) != id.index());
+            if let Some(pool) = &strings {
+                node.visit_slots(true, &mut |slot| {
+                    has_moved_string |= pool.moved(slot).is_some();
+                });
+            }
+            is_stale |= has_moved_string;
             if !is_stale {
                 return Arc::clone(node);
             }
             let mut node = Node::clone(node);
             marker.sweep(&mut node);
             node.relocate(|id| id.moved_to(numbering.index(id)));
+            if let Some(pool) = strings.as_ref().filter(|_| has_moved_string) {
+                node.visit_slots_mut(true, &mut |slot, _| {
+                    if let Some(text) = pool.moved(slot) {
+                        *slot = text.into();
+                    }
+                });
+            }
             node.seal();
             Arc::new(node)
         };
-        let nodes = self.nodes.iter().zip(&numbering.indices);
-        let nodes = nodes.filter(|(_, index)| index.is_some());
-        let nodes = nodes.map(|(node, _)| relocated(node)).collect();
+        let nodes = live().map(relocated).collect();
         let overlay = self
             .overlay()
             .iter()
@@ -153,7 +170,8 @@ impl Image {
             let original = base.nodes.get(*index as usize);
             !original.is_some_and(|original| node.is_unchanged_copy_of(original))
         });
-        *self = Image::of(nodes, overlay.collect());
+        let overlay = overlay.collect();
+        *self = Image::of(nodes, overlay, strings.map(Arc::new));
         for root in roots {
             **root = root.moved_to(numbering.index(**root));
         }

@@ -152,3 +152,15 @@ pub mod wait {
     /// `setTimeout` or `setInterval`.
     pub const TIMER: u32 = 5;
 }
+
+/// The further slots of the timer's terms that stand for a run's continuation.
+pub mod continuation {
+    /// The record of the jobs that have not run, if there are any.
+    pub const JOBS: usize = super::wait::DETAIL;
+    /// The number of earlier turns since the job queue was last empty.
+    pub const TURNS: usize = 5;
+    /// Whether the jobs follow from a timer.
+    pub const IS_TIMER_TURN: usize = 6;
+    /// The first of the inputs that wait for the jobs.
+    pub const HELD: usize = 7;
+}

@@ -265,7 +265,8 @@ impl<T: Item> List<T> {
 
     /// Prepares the list for storage: splits a long one into chunks, and records the sizes of changed chunks.
     pub(super) fn seal(&mut self) {
-        if let Storage::Queue(_) = self.0 {
+        // A decoded list has the same form, so all replicas visit the same items as changed.
+        if matches!(self.0, Storage::Queue(_)) || self.len() <= T::CHUNK {
             self.flat_mut();
         }
         if let Storage::Flat(items) = &mut self.0 {

@@ -17,6 +17,7 @@ mod list;
 mod lookups;
 mod node;
 mod slot;
+mod strings;
 mod table;
 mod typed;
 mod view;
@@ -24,6 +25,7 @@ mod view;
 use std::sync::Arc;
 
 use crate::data::value::NodeId;
+use strings::{Interner, StringPool};
 
 pub use changes::Nodes;
 pub use codec::{Context, NativeNames};
@@ -44,6 +46,8 @@ const SMALL_NODES_MAX: usize = 64;
 const BYTES_PER_TURN: u64 = 256;
 /// The minimum number of turns between two such collections.
 const AGE_MIN: u32 = 16;
+/// The size up to which an image is not worth a collection before a long wait.
+const BUSY_BYTES_MIN: u64 = 16 << 10;
 
 /// The nodes that all instances of a program share.
 #[derive(Clone, Debug, Default)]
@@ -105,11 +109,14 @@ pub struct Image {
     /// The instance's own nodes, numbered from the end of the base.
     nodes: List<Arc<Node>>,
     overlay: Option<Arc<Overlay>>,
+    strings: Option<Arc<StringPool>>,
     bytes: u64,
     /// The value of `bytes` after the last collection.
     collected_bytes: u64,
     /// The number of turns since the last collection.
     age: u32,
+    /// Whether the last collection has kept the values of work in progress, which may since have become garbage.
+    was_busy: bool,
 }
 
 impl Image {
@@ -118,14 +125,39 @@ impl Image {
         Image {
             nodes: List::new(),
             overlay: None,
+            strings: None,
             bytes: 0,
             collected_bytes: 0,
             age: 0,
+            was_busy: false,
         }
     }
 
     /// Creates an image from its own nodes and its copies of base nodes, which must be sorted by index.
     pub fn from_nodes(nodes: Vec<Node>, overlay: Vec<(u32, Node)>) -> Image {
+        Image::new().with_nodes(nodes, overlay)
+    }
+
+    /// Like `from_nodes`, for nodes that derive from this image. Their strings are pooled if its own are.
+    #[must_use]
+    pub fn with_nodes(&self, mut nodes: Vec<Node>, mut overlay: Vec<(u32, Node)>) -> Image {
+        let mut strings = Interner::new(None, self.strings.is_some(), None, 0);
+        let own = nodes.iter_mut().map(|node| (node, true));
+        for (node, is_own) in own.chain(overlay.iter_mut().map(|(_, node)| (node, false))) {
+            node.visit_slots_mut(true, &mut |slot, is_key| {
+                if let Slot::Text(text) = slot {
+                    strings.store(text, is_own && !is_key);
+                }
+            });
+        }
+        Image::sealed(nodes, overlay, strings.finish())
+    }
+
+    fn sealed(
+        nodes: Vec<Node>,
+        overlay: Vec<(u32, Node)>,
+        strings: Option<Arc<StringPool>>,
+    ) -> Image {
         let sealed = |mut node: Node| {
             node.seal();
             Arc::new(node)
@@ -133,20 +165,27 @@ impl Image {
         let overlay = overlay
             .into_iter()
             .map(|(index, node)| (index, sealed(node)));
-        Image::of(nodes.into_iter().map(sealed).collect(), overlay.collect())
+        Image::of(
+            nodes.into_iter().map(sealed).collect(),
+            overlay.collect(),
+            strings,
+        )
     }
 
-    fn of(mut nodes: List<Arc<Node>>, overlay: Overlay) -> Image {
+    fn of(mut nodes: List<Arc<Node>>, overlay: Overlay, strings: Option<Arc<StringPool>>) -> Image {
         nodes.seal();
         let all = nodes.iter().chain(overlay.iter().map(|(_, node)| node));
-        let bytes = all.map(|node| Node::stored_bytes(node)).sum();
+        let bytes = all.map(|node| Node::stored_bytes(node)).sum::<u64>()
+            + strings.as_ref().map_or(0, |pool| pool.bytes);
         let overlay = (!overlay.is_empty()).then(|| Arc::new(overlay));
         Image {
             nodes,
             overlay,
+            strings,
             bytes,
             collected_bytes: bytes,
             age: 0,
+            was_busy: false,
         }
     }
 
@@ -154,6 +193,18 @@ impl Image {
     #[inline]
     pub fn stored_bytes(&self) -> u64 {
         self.bytes
+    }
+
+    /// Notes that the last collection happened during work. Another one is then worthwhile once that work has ended,
+    /// unless the image is small. Each is paid for by the one before it.
+    pub fn mark_busy(&mut self) {
+        self.was_busy = self.bytes > BUSY_BYTES_MIN;
+    }
+
+    /// Returns whether `mark_busy` has been called since the last collection.
+    #[inline]
+    pub fn was_busy(&self) -> bool {
+        self.was_busy
     }
 
     /// Iterates over the instance's own nodes in creation order.
@@ -184,6 +235,16 @@ impl Image {
         let overlay = self.overlay();
         let found = overlay.binary_search_by_key(&id.index(), |(index, _)| *index);
         Some(found.map_or(shared, |at| &overlay[at].1))
+    }
+
+    #[inline]
+    fn take_strings(&mut self) -> Option<Arc<StringPool>> {
+        self.strings.take().inspect(|pool| self.bytes -= pool.bytes)
+    }
+
+    #[inline]
+    fn set_strings(&mut self, strings: Option<Arc<StringPool>>) {
+        self.strings = strings.inspect(|pool| self.bytes += pool.bytes);
     }
 
     fn push(&mut self, node: Arc<Node>) {

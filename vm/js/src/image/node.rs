@@ -142,6 +142,8 @@ impl Flags {
     pub const CLOSE_BOUND: Flags = Flags(1 << 11);
     /// The object is a result of `JSON.rawJSON`.
     pub const RAW_JSON: Flags = Flags(1 << 13);
+    /// The node is the root of a run that has received a stream.
+    pub const HAS_STREAMED: Flags = Flags(1 << 12);
 }
 
 /// The contents of a node that are not values.
@@ -334,7 +336,7 @@ impl Node {
     }
 
     /// Like `visit_fields`, including the entries of a map or set.
-    pub(super) fn visit_slots(&self, all: bool, visit: &mut impl FnMut(&Slot)) {
+    pub fn visit_slots(&self, all: bool, visit: &mut impl FnMut(&Slot)) {
         self.visit_fields(all, visit);
         if let Some(entries) = self.entries() {
             entries.table.entries.visit(all, |entry| {
@@ -351,23 +353,23 @@ impl Node {
         });
     }
 
-    /// Like `visit_slots`, for modification.
-    pub(super) fn visit_slots_mut(&mut self, all: bool, visit: &mut impl FnMut(&mut Slot)) {
+    /// Like `visit_slots`, for modification. The second argument of `visit` says whether the slot is a key.
+    pub(super) fn visit_slots_mut(&mut self, all: bool, visit: &mut impl FnMut(&mut Slot, bool)) {
         let mut prototype = Slot::from(self.prototype);
-        visit(&mut prototype);
+        visit(&mut prototype, false);
         self.prototype = prototype.as_node();
-        self.slots.visit_mut(all, &mut *visit);
+        self.slots.visit_mut(all, |slot| visit(slot, false));
         for table in self.tables_mut() {
             table.entries.visit_mut(all, |entry| {
-                visit(&mut entry.key);
-                visit(&mut entry.value);
+                visit(&mut entry.key, true);
+                visit(&mut entry.value, false);
             });
         }
     }
 
     /// Rewrites every slot, including keys and the prototype.
     pub fn rewrite(&mut self, mut rewrite: impl FnMut(&mut Slot)) {
-        self.visit_slots_mut(true, &mut rewrite);
+        self.visit_slots_mut(true, &mut |slot, _| rewrite(slot));
         for table in self.tables_mut() {
             if table.iter().any(|entry| entry.key.reference().is_some()) {
                 table.rebuild_index();
@@ -412,6 +414,15 @@ impl Node {
     /// Returns the number of removed properties and entries that an iteration has to skip.
     pub fn gaps(&self) -> usize {
         self.properties.gaps() + self.entries().map_or(0, |entries| entries.table.gaps())
+    }
+
+    /// Returns the size of the node if its strings share nothing; see [`Slot::byte_size`].
+    pub fn byte_size(&self) -> u64 {
+        let mut bytes = self.stored_bytes();
+        self.visit_slots(true, &mut |slot| {
+            bytes += slot.byte_size() - slot.stored_bytes();
+        });
+        bytes
     }
 
     /// Returns the size that counts towards the state size limit.

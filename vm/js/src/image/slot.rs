@@ -189,6 +189,17 @@ impl Item for Slot {
 
     fn stored_bytes(&self) -> u64 {
         match self {
+            Slot::Text(text) if text.pool_key().is_some() => 8 + super::strings::slot_bytes(text),
+            _ => self.byte_size(),
+        }
+    }
+}
+
+impl Slot {
+    /// Returns the size of the value if it shares nothing. Unlike its stored size, this may decide a charge.
+    #[inline]
+    pub fn byte_size(&self) -> u64 {
+        match self {
             Slot::Text(text) => 8 + text.byte_size() as u64,
             Slot::BigInt(integer) => 16 + integer.bits() / 8,
             Slot::Address(address) => {

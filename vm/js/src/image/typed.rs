@@ -143,10 +143,12 @@ pub struct Bounds {
 
 impl Bounds {
     /// Returns the bounds of a view, or `None` if its buffer is detached or has become too short.
+    #[inline]
     pub fn of<'a>(nodes: impl Fn(NodeId) -> Option<&'a Node>, view: &Node) -> Option<Bounds> {
         let (buffer, element) = (view.slot(0).as_node()?, Element::of(view));
         let offset = view.slot(1).as_number()? as usize;
-        let available = nodes(buffer)?.bytes()?.len().checked_sub(offset)? / element.size();
+        let available =
+            nodes(buffer)?.bytes()?.len().checked_sub(offset)? >> element.size().trailing_zeros();
         let length = view
             .slot(2)
             .as_number()

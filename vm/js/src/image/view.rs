@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Attributes, Class, Flags, Item, Key, Node, Payload, Slot};
+use super::{Attributes, Class, Flags, Key, Node, Payload, Slot};
 use crate::data::value::NodeId;
 use crate::data::{Data, ErrorKind, PropertyTable};
 
@@ -66,7 +66,7 @@ struct Viewer<'n, 'a> {
 
 impl Viewer<'_, '_> {
     fn slot(&mut self, slot: &Slot) -> Option<Data> {
-        self.bytes += slot.stored_bytes();
+        self.bytes += slot.byte_size();
         self.steps += SLOT_STEPS;
         Some(match slot {
             Slot::Undefined | Slot::Empty => Data::Undefined,

@@ -19,7 +19,7 @@ impl<'p> Machine<'p> {
             && crate::semantics::appends_in_place(self.semantics)
     }
 
-    /// Concatenates without copying the longer string. Only the start of a builder pays for that part.
+    /// Concatenates without copying the longer string. Only the start of a builder or buffer pays for that part.
     #[cold]
     pub(super) fn append_text(&mut self, left: &Text, right: &Text) -> Result<Value<'p>, Trap> {
         let units = left.len() + right.len();
@@ -33,10 +33,11 @@ impl<'p> Machine<'p> {
         if units > TEXT_UNITS_MAX {
             return Err(self.range_error("Invalid string length"));
         }
-        self.heap.nodes.has_builders = true;
-        let owner = self.state.builder_owner();
+        let has_buffers = crate::semantics::shares_strings(self.semantics);
+        let owner = self.heap.nodes.owner.get_or_insert_default();
         let (text, paid) = match long.extend(short, end, owner) {
             Some(text) => (text, short.len()),
+            None if has_buffers && end == End::Back => (long.start_buffer(short, owner), units),
             None => (long.start_builder(short, end, owner), units),
         };
         self.charge_concat(paid, PART_BYTES + (paid << u8::from(text.is_wide())))?;
@@ -51,8 +52,8 @@ impl<'p> Machine<'p> {
         start: usize,
         length: usize,
     ) -> Result<Option<Value<'p>>, Trap> {
-        self.heap.nodes.has_builders = true;
-        let (part, examined) = text.share(start, length, self.state.builder_owner());
+        let (part, examined) =
+            text.share(start, length, self.heap.nodes.owner.get_or_insert_default());
         self.spend(examined as u64 / 8)?;
         self.charge(3 * PART_BYTES)?;
         Ok(part.map(|part| self.text(part)))

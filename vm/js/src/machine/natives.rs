@@ -85,6 +85,8 @@ pub struct Natives {
     methods: BTreeMap<&'static str, Methods>,
     /// For each built-in, the one that implements `new` for it.
     constructors: Vec<Option<NativeIndex>>,
+    /// The getter of the `length` of typed arrays.
+    pub(super) typed_length: Option<NativeIndex>,
 }
 
 impl Natives {
@@ -101,7 +103,9 @@ impl Natives {
             by_name,
             constants,
             constructors: Vec::new(),
+            typed_length: None,
         };
+        table.typed_length = table.find("get TypedArray.prototype.length");
         table.constructors = table
             .natives
             .iter()

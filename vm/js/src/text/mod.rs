@@ -4,6 +4,7 @@
 //! ASCII, otherwise 16-bit units. Hashes are the same on every platform. Short ASCII strings, such as most property
 //! names, are stored inline. Any other string uses one allocation.
 
+mod buffers;
 pub mod date;
 pub mod number;
 mod parts;
@@ -62,6 +63,34 @@ pub enum Units<'a> {
     Ascii(&'a [u8]),
     /// At least one unit is not ASCII.
     Wide(&'a [u16]),
+}
+
+impl<'a> Units<'a> {
+    #[inline]
+    pub(crate) fn len(self) -> usize {
+        match self {
+            Units::Ascii(ascii) => ascii.len(),
+            Units::Wide(wide) => wide.len(),
+        }
+    }
+
+    /// Returns some of the units. A range of wide units may be all ASCII.
+    #[inline]
+    pub(crate) fn range(self, start: usize, length: usize) -> Units<'a> {
+        match self {
+            Units::Ascii(ascii) => Units::Ascii(&ascii[start..][..length]),
+            Units::Wide(wide) => Units::Wide(&wide[start..][..length]),
+        }
+    }
+
+    /// Returns their memory, in the byte order of this machine.
+    #[inline]
+    pub(crate) fn as_bytes(self) -> &'a [u8] {
+        match self {
+            Units::Ascii(ascii) => ascii,
+            Units::Wide(wide) => bytemuck::cast_slice(wide),
+        }
+    }
 }
 
 impl Short {

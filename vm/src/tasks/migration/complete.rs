@@ -17,7 +17,7 @@ use js::data::Symbolic;
 use js::data::value::{NodeId, Value};
 use js::error::Trap;
 use js::image::layout::coroutine;
-use js::image::{Attributes, Class, Intrinsic, Key, Node, Nodes, Slot};
+use js::image::{Attributes, Class, Intrinsic, Key, Node, Slot};
 use js::machine::Machine;
 use js::machine::host::Host;
 use js::machine::host::PureHost;
@@ -102,7 +102,7 @@ pub(super) fn complete(
             &memory,
             context.semantics,
         );
-        machine.heap.nodes = Nodes::new(new.base, &image);
+        machine.load_image(&image);
         let addresses = RunHost::new(core, context);
         let addresses = [Symbolic::Itself, Symbolic::Outbox]
             .map(|name| Value::of(&addresses.resolve(name).unwrap_or_default()).into());

@@ -118,7 +118,7 @@ pub(super) fn relink<'p>(
     let root = relinker.id(root);
     nodes.append(&mut relinker.added);
     Ok(Heap {
-        image: Image::from_nodes(nodes, overlay),
+        image: image.with_nodes(nodes, overlay),
         table,
         root,
         ..relinker.heap

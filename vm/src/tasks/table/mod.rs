@@ -181,6 +181,11 @@ pub(crate) struct Timer {
     pub(crate) period_ms: Option<u64>,
 }
 
+impl Timer {
+    /// The id of the timer that resumes a run's continuation. No script gets it.
+    pub(crate) const CONTINUATION: u64 = 0;
+}
+
 /// An object that was passed to `state`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct State {
@@ -434,6 +439,13 @@ impl Table {
         self.ledger.add_roots(&mut roots, first);
         roots.extend(self.anchors.nodes());
         roots
+    }
+
+    /// Returns the timer of the jobs and inputs that earlier turns have left.
+    pub(crate) fn continuation(&self) -> Option<&Timer> {
+        self.timers
+            .first()
+            .filter(|it| it.id == Timer::CONTINUATION)
     }
 
     /// Returns whether a saga is running its undos.

@@ -8,6 +8,7 @@ mod bugs;
 mod calls;
 mod cancellation;
 mod causes;
+mod continuations;
 mod draining;
 mod errors;
 mod handler_ends;
@@ -51,13 +52,14 @@ use crate::tasks::{Kind, Table, Tasks};
 use js::data::Data;
 use js::data::value::{NodeId, Value};
 use js::error::{ScriptError, Trap};
-use js::image::{Flags, Image, Intrinsic, Nodes};
+use js::image::{Flags, Image, Intrinsic};
 use js::legacy_messages::Corruption;
-use js::limits::Limit;
+use js::limits::{Limit, Limits};
 use js::machine::Machine;
 use js::machine::host::Host;
 
 use bugs::OnBug;
+use continuations::Backlog;
 use host::TaskHost;
 use scheduler::Scheduler;
 use states::Inheritance;
@@ -69,6 +71,8 @@ pub(crate) use tracer::Tracer;
 /// The size of an image whose collection is covered by the fixed cost of a turn.
 const FREE_COLLECTED_BYTES: u64 = 64 << 10;
 const COLLECTED_BYTES_PER_INSTRUCTION: u64 = 4;
+/// The shortest wait before which a run's garbage is worth collecting.
+const IDLE_MS_MIN: u64 = 10_000;
 
 /// The parts of a turn that do not change.
 #[derive(Clone, Copy)]
@@ -141,6 +145,8 @@ struct Changes {
     /// Whether a restart cannot repeat this turn with another result.
     is_input_final: bool,
     is_killed: bool,
+    /// Set if the run has received a stream.
+    backlog: Option<Box<Backlog>>,
 }
 
 impl Changes {
@@ -180,7 +186,23 @@ impl Changes {
             collector_instructions: 0,
             is_input_final: false,
             is_killed: false,
+            backlog: None,
         }
+    }
+
+    /// Notes how the turn treats its input. Returns its limits, if they are not those of its context.
+    #[inline]
+    fn prepare(&mut self, setting: &Setting<'_>, input: &Input, on_bug: OnBug) -> Option<Limits> {
+        (self.on_bug, self.backlog) = (on_bug, Backlog::of(setting, input));
+        self.backlog.as_ref()?.raised(setting.context.limits)
+    }
+
+    /// Returns whether the run now waits, for at least a while, with no work in progress.
+    fn is_idle(&self, now_ms: u64) -> bool {
+        let is_soon = |effect: &Effect| matches!(effect, Effect::SetTimer { at_ms, .. } if *at_ms < now_ms + IDLE_MS_MIN);
+        self.table.calls.is_empty()
+            && self.table.handlers.is_empty()
+            && !self.effects.iter().any(is_soon)
     }
 
     /// Removes the matching effects in one pass.
@@ -281,14 +303,14 @@ pub(crate) fn run_tasks(
     let mut changes = RefCell::new(Changes::of(core, setting.tasks));
     let host = TaskHost::new(setting, &changes);
     let on_bug = OnBug::of(&setting, &input);
-    host.changes.borrow_mut().on_bug = on_bug;
+    let raised = host.changes.borrow_mut().prepare(&setting, &input, on_bug);
     let memory = program.pool.take();
     let (result, used) = {
         let code = program.code();
-        let (limits, semantics) = (context.limits, context.semantics);
+        let (limits, semantics) = (raised.as_ref().unwrap_or(context.limits), context.semantics);
         let mut machine = Machine::with(code.built_ins(), code, &host, limits, &memory, semantics);
         let image = setting.tasks.map_or(&NO_IMAGE, |tasks| &tasks.image);
-        machine.heap.nodes = Nodes::new(code.shared_base(), image);
+        machine.load_image(image);
         let end = match drive(&mut machine, &host, input) {
             Err(_) if host.changes.borrow().is_killed => Ok(End::KilledSelf),
             end => end,
@@ -354,8 +376,10 @@ fn undone(core: &mut RunCore, abort: Abort, on_bug: OnBug, context: &TurnContext
 
 /// Delivers the input, and runs until the run waits or ends.
 fn drive<'p>(machine: &mut Machine<'p>, host: &TaskHost<'_>, input: Input) -> Result<End, Abort> {
+    let has_backlog = host.changes.borrow().backlog.is_some();
     let mut step = match host.setting.tasks {
         None => start(machine, host, input)?,
+        Some(_) if has_backlog => host.schedule(machine, |it| it.deliver_in_order(input))?,
         Some(_) => host.schedule(machine, |scheduler| scheduler.deliver(input))?,
     };
     loop {
@@ -365,6 +389,9 @@ fn drive<'p>(machine: &mut Machine<'p>, host: &TaskHost<'_>, input: Input) -> Re
         let ran = match step {
             Step::End(end) => {
                 host.schedule(machine, |scheduler| scheduler.check_pending_bug())?;
+                if has_backlog {
+                    host.schedule(machine, |scheduler| scheduler.store_continuation(&end))?;
+                }
                 return Ok(end);
             }
             Step::Continue => Ok(()),
@@ -385,24 +412,29 @@ fn drive<'p>(machine: &mut Machine<'p>, host: &TaskHost<'_>, input: Input) -> Re
             }
         };
         let ran = match ran {
-            Ok(()) => run_jobs(machine, host)?,
+            Ok(()) => run_jobs(machine, host, has_backlog)?,
             Err(trap) => machine.caught(Err(trap))?,
         };
         step = host.schedule(machine, |scheduler| match ran {
+            Ok(()) if scheduler.machine.has_jobs() => Ok(Step::End(End::Waiting)),
             Ok(()) => scheduler.next_step(),
             Err(thrown) => scheduler.fail(&thrown),
         })?;
     }
 }
 
-/// Runs jobs until none is left, or one throws a value that no promise receives.
+/// Runs jobs until none is left, one throws a value that no promise receives, or the rest needs another turn.
 fn run_jobs<'p>(
     machine: &mut Machine<'p>,
     host: &TaskHost<'_>,
+    has_backlog: bool,
 ) -> Result<Result<(), Value<'p>>, Abort> {
     loop {
         if !machine.state.events.is_empty() {
             host.schedule(machine, |scheduler| scheduler.after_job())?;
+        }
+        if has_backlog && host.schedule(machine, |scheduler| scheduler.must_yield()) {
+            return Ok(Ok(()));
         }
         let ran = machine.run_job();
         match machine.caught(ran)? {
@@ -489,7 +521,8 @@ fn commit(
             committed
         }
     };
-    if is_due || end != End::Waiting {
+    let collects_when_idle = js::semantics::collects_when_idle(context.semantics);
+    if is_due || end != End::Waiting || image.was_busy() && changes.is_idle(context.now_ms) {
         if js::semantics::meters_copies(context.semantics) {
             let bytes = image.stored_bytes().saturating_sub(FREE_COLLECTED_BYTES);
             changes.collector_instructions = bytes / COLLECTED_BYTES_PER_INSTRUCTION;
@@ -499,13 +532,37 @@ fn commit(
         let mut roots = changes.table.roots();
         roots.push(&mut root);
         image.collect(host.setting.program.code().shared_base(), &mut roots);
+        if collects_when_idle && end == End::Waiting && !changes.is_idle(context.now_ms) {
+            image.mark_busy();
+        }
     }
     if image.stored_bytes() > bytes_max {
-        return Err(
-            ScriptError::limit(Limit::StateBytes, context.limits, context.semantics).into(),
-        );
+        return Err(too_large(&host.setting, &image, root, &mut changes.table).into());
     }
     Ok(Committed { end, image, root })
+}
+
+#[cold]
+fn too_large(setting: &Setting<'_>, image: &Image, root: NodeId, table: &mut Table) -> ScriptError {
+    let TurnContext {
+        limits, semantics, ..
+    } = *setting.context;
+    let mut error = ScriptError::limit(Limit::StateBytes, limits, semantics);
+    if js::semantics::names_largest_value(semantics) {
+        let (heap, instance) = ((setting.program.code(), image), setting.class.map(|_| root));
+        let roots: Vec<NodeId> = table
+            .roots()
+            .into_iter()
+            .map(|id| *id)
+            .chain([root])
+            .collect();
+        if let Some(largest) =
+            super::largest::describe(heap, instance, &table.suspended, roots.into_iter())
+        {
+            error.message = format!("{}; {largest}", error.message);
+        }
+    }
+    error
 }
 
 fn store(
@@ -546,7 +603,9 @@ fn store(
     // Any turn may change what the predicate of a `receive` accepts.
     let retries_deferred = match tasks.kind {
         Kind::Function => tasks.accepts_messages(),
-        Kind::Class { .. } => changes.has_finished_handler,
+        Kind::Class { .. } => {
+            changes.has_finished_handler || changes.backlog.as_ref().is_some_and(|it| it.is_resumed)
+        }
     };
     (core.spawns, core.timers, core.calls) = (changes.spawns, changes.timers, changes.calls);
     if let Some(unresolved) = changes.unresolved.take() {

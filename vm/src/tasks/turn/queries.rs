@@ -5,7 +5,6 @@ use crate::tasks::Tasks;
 use js::data::Data;
 use js::data::value::Value;
 use js::error::ScriptError;
-use js::image::Nodes;
 use js::limits::Limits;
 use js::machine::Machine;
 use js::machine::freeze::Purpose;
@@ -21,7 +20,7 @@ pub(crate) fn read_getter(
     let (code, memory, host) = (program.code(), program.pool.take(), PureHost(LATEST));
     let result = {
         let mut machine = Machine::with(code.built_ins(), code, &host, limits, &memory, LATEST);
-        machine.heap.nodes = Nodes::new(code.shared_base(), &tasks.image);
+        machine.load_image(&tasks.image);
         let result = machine.get(tasks.root, name).and_then(|value| match value {
             Value::Undefined => Ok(Data::Null),
             value => machine.freeze(&value, Purpose::Message),
@@ -45,7 +44,7 @@ pub(crate) fn apply_to_state(
     let (code, memory, host) = (program.code(), program.pool.take(), PureHost(semantics));
     let result = {
         let mut machine = Machine::with(code.built_ins(), code, &host, limits, &memory, semantics);
-        machine.heap.nodes = Nodes::new(code.shared_base(), &tasks.image);
+        machine.load_image(&tasks.image);
         let result = machine
             .thaw(function)
             .and_then(|function| machine.call(&function, &[Value::Node(state)]))

@@ -6,7 +6,10 @@ use std::sync::Arc;
 use super::{Out, write, write_count, write_text};
 use crate::data::{Data, ObjectData};
 use crate::segments::{Output, PART_BYTES_MIN, PartKey};
-use crate::text::Text;
+use crate::text::{Text, Units};
+
+/// The length of the segments of a string that is being appended to.
+const BLOCK_UNITS: usize = 4096;
 
 /// The number of consecutive items of an array, map or set that form a part.
 const PART_ITEMS: usize = 128;
@@ -32,9 +35,33 @@ pub(crate) fn write_shared_text(text: &Text, out: &mut Output<'_>) {
     if !out.is_segmented() || text.byte_size() < PART_BYTES_MIN {
         return write_text(text, out);
     }
+    if text.is_buffered() {
+        return write_growing_text(text, out);
+    }
     if let Some(part) = out.begin_part(PartKey::Address(text.identity()), |_| true) {
         write_text(text, out);
         out.end_part(part, text.clone(), 0);
+    }
+}
+
+/// Gives each full block of a string its own segment, so that an append rewrites only the last one.
+fn write_growing_text(text: &Text, out: &mut Output<'_>) {
+    write_count(text.len() << 1 | usize::from(text.is_wide()), out);
+    for start in (0..text.len()).step_by(BLOCK_UNITS) {
+        let block = text
+            .units()
+            .range(start, BLOCK_UNITS.min(text.len() - start));
+        let write = |out: &mut Output<'_>| match block {
+            Units::Ascii(ascii) => out.extend_from_slice(ascii),
+            Units::Wide(wide) => out.extend(wide.iter().flat_map(|unit| unit.to_le_bytes())),
+        };
+        let key = PartKey::Address(block.as_bytes().as_ptr().addr() as u64);
+        if block.len() < BLOCK_UNITS {
+            write(out);
+        } else if let Some(part) = out.begin_part(key, |_| true) {
+            write(out);
+            out.end_part(part, text.clone(), 0);
+        }
     }
 }
 

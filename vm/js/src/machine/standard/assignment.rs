@@ -6,7 +6,7 @@ use super::search::{find, uses_table};
 use super::{Descriptor, Machine};
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
-use crate::image::{Attributes, Class, Entry, Flags, Key, KeyRef, Slot};
+use crate::image::{Attributes, Class, Element, Entry, Flags, Key, KeyRef, Slot};
 
 #[inline(always)]
 fn is_assignable(entry: &Entry) -> bool {
@@ -188,6 +188,15 @@ impl<'p> Machine<'p> {
 
     #[inline(never)]
     fn assign_index(&mut self, object: NodeId, index: u32, value: Value<'p>) -> Result<bool, Trap> {
+        let node = self.node(object);
+        if node.class == Class::TypedArray
+            && value.as_number().is_some()
+            && !Element::of(node).is_big()
+        {
+            return self
+                .set_typed(object, &Key::from(u64::from(index)), value)
+                .map(|()| true);
+        }
         self.assign(object, KeyRef::Index(index), value)
     }
 

@@ -10,7 +10,8 @@ use crate::bytecode::Code;
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
 use crate::image::layout::symbol;
-use crate::image::{Attributes, Class, Entry, Key, KeyRef, Nodes, Slot};
+use crate::image::{Attributes, Bounds, Class, Element, Entry, Key, KeyRef, Node, Nodes, Slot};
+use crate::machine::calls::NATIVE_INSTRUCTIONS;
 use crate::machine::memory::Memory;
 use crate::machine::meter::Meter;
 use crate::text::Text;
@@ -91,9 +92,39 @@ impl<'p> Reader<'_, 'p> {
             }
             _ => {
                 let (entry, steps) = find(self.nodes, object, key)?;
-                Some((self.data(entry)?, steps))
+                match self.data(entry) {
+                    Some(value) => Some((value, steps)),
+                    None => self.typed_length(object, entry, steps),
+                }
             }
         }
+    }
+
+    /// Returns the result and the cost of an accessor, if it is the built-in `length` of a typed array.
+    #[inline(never)]
+    fn typed_length(self, object: NodeId, entry: &Entry, steps: u32) -> Option<(Value<'p>, u32)> {
+        let array = Some(self.nodes.get(object)).filter(|node| node.class == Class::TypedArray)?;
+        let accessor = self.nodes.get_inline(entry.value.as_node()?);
+        let getter = self.nodes.get_inline(accessor.slot(0).as_node()?);
+        let is_built_in =
+            getter.class == Class::Native && self.nodes.typed_length == Some(getter.word);
+        let bounds = Bounds::of(|id| Some(self.nodes.get(id)), array).filter(|_| is_built_in)?;
+        Some((
+            Value::number(bounds.length as f64),
+            steps + NATIVE_INSTRUCTIONS as u32,
+        ))
+    }
+
+    /// Reads a number from a typed array.
+    #[inline(never)]
+    fn typed_element(self, array: &Node, at: usize) -> Option<Value<'p>> {
+        let buffer = self.nodes.get(array.slot(0).as_node()?);
+        let bounds = Bounds::of(|_| Some(buffer), array)?;
+        let offset = bounds.offset_of(at)?;
+        Some(Value::number(match bounds.element {
+            Element::Uint8 => f64::from(*buffer.bytes()?.get(offset)?),
+            element => element.decode(element.read(buffer, offset)?).as_number()?,
+        }))
     }
 
     /// Returns `target.name` and its cost.
@@ -156,12 +187,16 @@ impl<'p> Reader<'_, 'p> {
         object: NodeId,
         key: Value<'p>,
     ) -> Option<Value<'p>> {
-        if let Some(at) = key.as_index()
-            && let node = self.nodes.get(object)
-            && node.class == Class::Array
-            && let Some(slot) = node.slots.get(at)
-        {
-            return self.value(slot);
+        if let Some(at) = key.as_index() {
+            let node = self.nodes.get(object);
+            if node.class == Class::Array
+                && let Some(slot) = node.slots.get(at)
+            {
+                return self.value(slot);
+            }
+            if node.class == Class::TypedArray {
+                return self.typed_element(node, at);
+            }
         }
         self.member(meter, object, key)
     }

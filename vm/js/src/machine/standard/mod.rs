@@ -37,8 +37,7 @@ use crate::bytecode::standard::FileOrigin;
 use crate::data::Data;
 use crate::data::value::{NodeId, Value};
 use crate::error::{CallSites, Trap, TrapKind};
-use crate::image::{Class, Flags, Intrinsic, Node, Slot};
-use crate::text::Owner;
+use crate::image::{Class, Flags, Image, Intrinsic, Node, Nodes, Slot};
 
 pub use bigints::{BIGINT_BITS_MAX, bigint_to_number, parse_bigint};
 pub use coroutines::Resume;
@@ -97,7 +96,6 @@ struct Rare {
     roots: Vec<Slot>,
     /// The first node and the index of each top-level statement that has run.
     statements: Vec<(u32, u32)>,
-    builder_owner: Option<Owner>,
     /// The arrays that this turn has prepared for changes at their front.
     queues: BTreeSet<u32>,
 }
@@ -132,10 +130,6 @@ impl<'p> State<'p> {
         self.rare.get_or_insert_default()
     }
 
-    pub(super) fn builder_owner(&mut self) -> &Owner {
-        self.rare().builder_owner.get_or_insert_default()
-    }
-
     /// Records a change at the front of an array, and returns whether it is the first in this turn.
     pub(crate) fn note_queue(&mut self, array: NodeId) -> bool {
         self.rare().queues.insert(array.index())
@@ -147,6 +141,16 @@ impl<'p> Machine<'p> {
     #[inline]
     pub fn is_standard(&self) -> bool {
         self.code.standard.is_some()
+    }
+
+    /// Makes the machine work on the heap of an instance.
+    #[inline]
+    pub fn load_image(&mut self, image: &'p Image) {
+        self.heap.nodes = Nodes::new(self.code.shared_base(), image);
+        self.heap.nodes.shares_strings = crate::semantics::shares_strings(self.semantics);
+        let getter = self.natives.typed_length.map(|native| native.0 as u32);
+        self.heap.nodes.typed_length =
+            getter.filter(|_| crate::semantics::inlines_typed_length(self.semantics));
     }
 
     /// Returns a node.

@@ -1,7 +1,7 @@
 //! Promises and the job queue.
 //!
-//! The queue is empty between turns, so jobs are never stored. A promise's listeners are, and a run's scheduler follows
-//! them through [`Event`]s: a wait is active only while its promise has a listener.
+//! Jobs are stored only if a turn ends before its queue is empty. A run's scheduler follows the listeners of promises
+//! through [`Event`]s: a wait is active only while its promise has a listener.
 
 use super::{Completion, Machine};
 use crate::data::value::{NodeId, Value};
@@ -25,6 +25,38 @@ pub(super) enum Job {
         function: NodeId,
         scope: Option<NodeId>,
     },
+}
+
+/// The stored form of a job: its promise, its listener or thenable, its function and its scope.
+type JobNodes = [Option<NodeId>; 4];
+
+impl Job {
+    fn into_nodes(self) -> JobNodes {
+        match self {
+            Job::Notify { listener, promise } => [Some(promise), Some(listener), None, None],
+            Job::Follow {
+                promise,
+                thenable,
+                then,
+                scope,
+            } => [Some(promise), Some(thenable), Some(then), scope],
+            Job::Call { function, scope } => [None, None, Some(function), scope],
+        }
+    }
+
+    fn of_nodes(nodes: JobNodes) -> Option<Job> {
+        Some(match nodes {
+            [Some(promise), Some(listener), None, _] => Job::Notify { listener, promise },
+            [Some(promise), Some(thenable), Some(then), scope] => Job::Follow {
+                promise,
+                thenable,
+                then,
+                scope,
+            },
+            [None, None, Some(function), scope] => Job::Call { function, scope },
+            _ => return None,
+        })
+    }
 }
 
 /// A change that the scheduler of a run must see.
@@ -327,6 +359,31 @@ impl<'p> Machine<'p> {
             .jobs
             .retain(|job| !matches!(job, Job::Notify { listener, .. } if *listener == coroutine));
         self.spend(self.state.jobs.len() as u64 / 16)
+    }
+
+    /// Returns whether a job is queued.
+    #[inline]
+    pub fn has_jobs(&self) -> bool {
+        !self.state.jobs.is_empty()
+    }
+
+    /// Moves the queued jobs into a record, if there are any.
+    pub fn store_jobs(&mut self) -> Result<Option<NodeId>, Trap> {
+        let jobs = std::mem::take(&mut self.state.jobs);
+        self.spend(jobs.len() as u64)?;
+        let slots = jobs.into_iter().flat_map(Job::into_nodes).map(Slot::from);
+        let record = Node::internal(Class::Record, slots.collect::<Vec<_>>());
+        (!record.slots.is_empty())
+            .then(|| self.allocate(record))
+            .transpose()
+    }
+
+    /// Queues the jobs of a record from `store_jobs`.
+    pub fn restore_jobs(&mut self, record: NodeId) -> Result<(), Trap> {
+        let nodes: Vec<_> = self.node(record).slots.iter().map(Slot::as_node).collect();
+        let stored = nodes.as_chunks().0.iter().copied();
+        self.state.jobs.extend(stored.filter_map(Job::of_nodes));
+        self.spend(self.state.jobs.len() as u64)
     }
 
     /// Runs the oldest job. Returns false if there is none. A value that the job throws has no handler.

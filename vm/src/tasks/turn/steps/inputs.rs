@@ -188,7 +188,7 @@ impl Scheduler<'_, '_> {
             let items =
                 old.slots.len() + old.properties.len() + old.entries().map_or(0, |own| own.len());
             let steps = (items + old.gaps() + new.gaps()) * (8 + pairs.len() / 2)
-                + old.stored_bytes() as usize / 16;
+                + old.byte_size() as usize / 16;
             if !self.machine.scan_copy(steps) || old.payload != new.payload {
                 return false;
             }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use cluster::dispatch::{Dispatch, HostEvent, HostReport, ServiceError};
 use cluster::{Body, Command, Outcome, query};
 use futures::StreamExt;
@@ -179,6 +179,7 @@ pub(super) async fn forward(
         Data::object(first.map(|(name, value)| (name.into(), value)).collect()).unwrap_or_default();
     let mut reader = BatchReader {
         body: Some(body),
+        batch: BytesMut::new(),
         error: None,
         read,
         idle: options.idle.unwrap_or(IDLE_DEFAULT),
@@ -198,7 +199,8 @@ pub(super) async fn forward(
             // This task reports a stall itself, after waiting for the caller and for the server.
             for_ms: 3 * reader.idle.as_millis() as u64 + 60_000,
         };
-        if !commit(parts, call, Some(stream), event).await {
+        let commit = std::pin::pin!(commit(parts, call, Some(stream), event));
+        if !reader.read_during(commit).await {
             return Performed::Ended("the caller no longer reads the response".to_owned());
         }
         chunk = match reader.next(due).await {
@@ -218,6 +220,8 @@ struct BatchReader {
     /// `None` once it has ended. `error` is then reported after the bytes that came before it.
     body: Option<BodyStream>,
     error: Option<HttpError>,
+    /// The bytes that have arrived since the previous batch.
+    batch: BytesMut,
     read: watch::Receiver<u64>,
     idle: Duration,
     end: Instant,
@@ -225,6 +229,27 @@ struct BatchReader {
 }
 
 impl BatchReader {
+    fn add(&mut self, part: Option<Result<Bytes, HttpError>>) {
+        match part {
+            Some(Ok(bytes)) => self.batch.extend_from_slice(&bytes),
+            end => (self.body, self.error) = (None, end.and_then(Result::err)),
+        }
+    }
+
+    /// Fills the next batch while the previous one is committed, so that a slow commit makes batches larger.
+    async fn read_during<T>(&mut self, mut commit: impl Future<Output = T> + Unpin) -> T {
+        while self.batch.len() < BATCH_BYTES
+            && let Some(body) = &mut self.body
+        {
+            tokio::select! {
+                biased;
+                result = &mut commit => return result,
+                part = body.next() => self.add(part),
+            }
+        }
+        commit.await
+    }
+
     /// Waits for bytes, and returns all that have arrived by `due`. Returns `None` at the end of the body.
     async fn next(&mut self, due: Instant) -> Result<Option<BytesMut>, HttpError> {
         let unread_from = (self.received as u64).saturating_sub(UNREAD_BYTES_MAX);
@@ -238,24 +263,24 @@ impl BatchReader {
             );
             return Err(HttpError::Connection(reason));
         }
-        let (mut batch, silence) = (BytesMut::new(), Instant::now() + self.idle);
-        while batch.len() < BATCH_BYTES
+        let silence = Instant::now() + self.idle;
+        while self.batch.len() < BATCH_BYTES
             && let Some(body) = &mut self.body
         {
-            let until = if batch.is_empty() {
+            let until = if self.batch.is_empty() {
                 silence.min(self.end)
             } else {
                 due
             };
             match timeout_at(until, body.next()).await {
-                Ok(Some(Ok(bytes))) => batch.extend_from_slice(&bytes),
-                Ok(end) => (self.body, self.error) = (None, end.and_then(Result::err)),
-                Err(_) if batch.is_empty() && silence < self.end => {
+                Ok(part) => self.add(part),
+                Err(_) if self.batch.is_empty() && silence < self.end => {
                     return Err(HttpError::Stalled(self.idle));
                 }
                 Err(_) => break,
             }
         }
+        let batch = std::mem::take(&mut self.batch);
         self.received += batch.len();
         if self.received > STREAM_BYTES_MAX {
             return Err(HttpError::TooLarge {

@@ -7,7 +7,7 @@ use crate::builtins::support::argument;
 use crate::data::value::{NodeId, Value};
 use crate::data::{Data, ErrorKind};
 use crate::error::Trap;
-use crate::image::{Attributes, Class, Element, Entries, Intrinsic, Item, Node, Payload, Slot};
+use crate::image::{Attributes, Class, Element, Entries, Intrinsic, Node, Payload, Slot};
 use crate::machine::Machine;
 use crate::machine::host::Misuse;
 use crate::machine::standard::Completion;
@@ -139,7 +139,7 @@ impl Cloner {
                 Slot::from(self.copy(machine, key)?),
                 self.copy(machine, value)?,
             );
-            machine.spend_on_units(key.stored_bytes() as usize)?;
+            machine.spend_on_units(key.byte_size() as usize)?;
             machine.entries_mut(target)?.insert(key, value.into());
         }
         Ok(())

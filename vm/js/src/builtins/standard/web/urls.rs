@@ -9,6 +9,7 @@ use crate::error::Trap;
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
+use crate::text::Text;
 
 pub(super) static FAMILY: Family = Family {
     natives: natives! {
@@ -22,6 +23,9 @@ pub(super) static FAMILY: Family = Family {
 
 /// The length up to which the `idna` crate converts a label of a host name. The conversion takes quadratic time.
 const LABEL_LENGTH_MAX: u64 = 2000;
+
+/// The length from which the parser is worth avoiding.
+const LONG_UNITS_MIN: usize = 4096;
 
 /// The schemes whose hosts are domain names.
 const SPECIAL_SCHEMES: [&str; 6] = ["file", "ftp", "http", "https", "ws", "wss"];
@@ -62,12 +66,42 @@ fn parse_url<'p>(
     _: &Value<'p>,
     arguments: &[Value<'p>],
 ) -> Completion<'p> {
+    if let (Value::Text(text), Value::Undefined) = (argument(arguments, 0), argument(arguments, 1))
+        && let Some(parts) = parse_long(machine, text)?
+    {
+        return Ok(parts);
+    }
     let input = url_text(machine, argument(arguments, 0))?;
     let url = match argument(arguments, 1) {
         Value::Undefined => Url::parse(&input),
         base => Url::parse(&url_text(machine, base)?).and_then(|base| base.join(&input)),
     };
     parts_of(machine, url.ok().as_ref())
+}
+
+/// Handles a long string without a scheme, and a long `data:` URL that needs no escapes, which are files in Base64.
+fn parse_long<'p>(machine: &mut Machine<'p>, text: &Text) -> Result<Option<Value<'p>>, Trap> {
+    let is_long =
+        text.len() >= LONG_UNITS_MIN && crate::semantics::skips_url_parser(machine.semantics);
+    let Some(bytes) = is_long.then(|| text.as_ascii_bytes()).flatten() else {
+        return Ok(None);
+    };
+    machine.spend(bytes.len() as u64 / 8)?;
+    if !bytes.contains(&b':') {
+        return Ok(Some(Value::Undefined));
+    }
+    let is_plain = |byte: &u8| byte.is_ascii_graphic() && !matches!(byte, b'?' | b'#');
+    if !bytes.starts_with(b"data:") || bytes.starts_with(b"data:/") || !bytes.iter().all(is_plain) {
+        return Ok(None);
+    }
+    let parts = parts_of(machine, Url::parse("data:").ok().as_ref())?;
+    if let Some(parts) = parts.as_node() {
+        machine.charge(bytes.len())?;
+        let path = text.slice("data:".len(), bytes.len());
+        machine.set(parts, "href", machine.text(text.clone()))?;
+        machine.set(parts, "pathname", machine.text(path))?;
+    }
+    Ok(Some(parts))
 }
 
 fn update_url<'p>(

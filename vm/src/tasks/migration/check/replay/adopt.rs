@@ -387,5 +387,5 @@ fn rewrite_waits(tasks: &Tasks, numbers: &mut Numbers, deadlines: &BTreeMap<u32,
         .overlay()
         .iter()
         .map(|(index, node)| (*index, js::image::Node::clone(node)));
-    Image::from_nodes(nodes.collect(), overlay.collect())
+    tasks.image.with_nodes(nodes.collect(), overlay.collect())
 }

@@ -265,6 +265,12 @@ impl<'a> Replay<'a> {
             _ if self.instructions > INSTRUCTIONS_MAX => {
                 Some("needs too many instructions for a replay".to_owned())
             }
+            _ if tasks
+                .as_ref()
+                .is_some_and(|it| it.table().continuation().is_some()) =>
+            {
+                Some("would need more turns than the run has had".to_owned())
+            }
             Outcome::Waiting | Outcome::Deferred => None,
             Outcome::Completed { .. } | Outcome::KilledSelf => Some("would have ended".to_owned()),
             Outcome::Failed { error } | Outcome::Trapped { error } => {

@@ -1,0 +1,59 @@
+//! A batch of chunks that needs several turns. The notation is that of `keys`.
+
+use cluster::record::InstanceStatus;
+
+use crate::case::Case;
+use crate::steps::TOP;
+
+/// `burn` takes about a twentieth of a turn's instructions, with little time. `busy` needs three turns.
+const WORK: &str = "const text = 'a'.repeat(1e6), burn = () => { for (let n = 0; n < 4; n++) text.toUpperCase(); }, \
+    busy = async () => { for (let n = 0; n < 60; n++) { burn(); await null; } }, \
+    stream = progress => ask('stream', { timeout: 500, progress });";
+
+fn start(body: &str, reactions: &str) -> Case {
+    let definition = format!("async self => {{ const seen = []; {body}; await ask(seen.join()) }}");
+    Case::with(&format!("{TOP}{WORK}"), &definition, reactions)
+}
+
+#[track_caller]
+fn assert_requests(case: &mut Case, expected: &str) {
+    let requests = case.pass(300).requests();
+    assert_eq!(requests, expected, "{:?}", case.view().error);
+}
+
+#[test]
+fn only_a_run_that_has_received_chunks_continues_in_another_turn() {
+    let body = "await stream(async () => { await busy(); seen.push('done') })";
+    assert_requests(&mut start(body, "c"), "stream:A done:B");
+    assert!(start(body, "p").pass(300).is_suspended());
+    let later = "await stream(() => {}); await busy(); seen.push('done')";
+    assert_requests(&mut start(later, "c"), "stream:A done:B");
+}
+
+#[test]
+fn no_input_overtakes_the_jobs_of_an_earlier_one() {
+    let body = "await stream(() => {});
+        const reply = ask('quick').then(() => seen.push('reply')), timer = sleep(0).then(() => seen.push('timer'));
+        send(self, 'hello');
+        const message = receive().then(() => seen.push('message'));
+        await busy(); seen.push('jobs');
+        await Promise.all([reply, timer, message]); seen.push(...seen.splice(1).sort())";
+    let expected = "stream:A quick:B jobs,message,reply,timer:C";
+    assert_requests(&mut start(body, "c"), expected);
+}
+
+#[test]
+fn a_cancellation_of_a_suspended_continuation_runs_the_undos() {
+    let body = "await saga(async () => { await pay(); await stream(() => {}); await busy(); seen[0].missing })";
+    let mut case = start(body, "+c");
+    assert!(case.pass(300).is_suspended());
+    assert_requests(case.cancel(), "pay:A stream:B refund200:C");
+    assert_eq!(case.view().status, InstanceStatus::Failed);
+}
+
+#[test]
+fn one_job_still_has_a_limit() {
+    let mut case = start("await stream(() => {}); await busy(); for (;;) burn()", "c");
+    assert!(case.pass(300).is_suspended());
+    assert_eq!(case.view().error.unwrap().code, "E0401");
+}

@@ -1,0 +1,165 @@
+//! Names the value that takes most of a run's state, for the error that reports the limit.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::names::{captures, variables};
+use js::bytecode::Code;
+use js::bytecode::standard::FileOrigin;
+use js::data::FunctionIndex;
+use js::data::value::NodeId;
+use js::image::layout::coroutine;
+use js::image::{Class, Image, Node, Slot};
+
+/// The number of names in a path.
+const NAMES_MAX: usize = 4;
+/// The length up to which a key is shown.
+const KEY_UNITS_MAX: usize = 40;
+
+/// A value, in a tree that reaches each node by its shortest path from a variable.
+struct Item {
+    parent: Option<usize>,
+    name: Option<String>,
+    node: Option<NodeId>,
+    /// Its size, and at last that of its descendants too.
+    bytes: u64,
+}
+
+struct Survey<'a> {
+    code: &'a Code,
+    image: &'a Image,
+    items: Vec<Item>,
+    seen: BTreeSet<u32>,
+    /// The part of each entry of the image's pool that has been counted.
+    strings: BTreeMap<u64, u64>,
+    /// The number of items whose references have been followed.
+    followed: usize,
+}
+
+impl<'a> Survey<'a> {
+    fn node(&self, id: NodeId) -> Option<&'a Node> {
+        self.image.node(self.code.shared_base(), id)
+    }
+
+    fn add(&mut self, parent: Option<usize>, name: impl FnOnce() -> Option<String>, slot: &Slot) {
+        let (node, bytes) = match (slot.reference(), slot.as_text()) {
+            (Some(id), _) if self.seen.insert(id.index()) => {
+                let shared = self.code.shared_base().nodes.get(id.index() as usize);
+                let own = self
+                    .node(id)
+                    .filter(|node| shared.is_none_or(|it| !std::ptr::eq(it, *node)));
+                let Some(own) = own else { return };
+                (Some(id), own.stored_bytes())
+            }
+            (_, Some(text)) if let Some(key) = text.pool_key() => {
+                let counted = self.strings.entry(key).or_default();
+                let size = text.byte_size() as u64;
+                (
+                    None,
+                    size.saturating_sub(std::mem::replace(counted, size.max(*counted))),
+                )
+            }
+            _ => return,
+        };
+        self.items.push(Item {
+            parent,
+            name: name(),
+            node,
+            bytes,
+        });
+    }
+
+    fn add_variables(&mut self, call: &'a Node) -> Option<()> {
+        let function = self.node(call.slot(coroutine::FUNCTION).as_node()?)?;
+        let details = self.code.details(FunctionIndex(function.word));
+        let details = details.filter(|it| it.origin == FileOrigin::Script)?;
+        for variable in details
+            .variables
+            .iter()
+            .filter(|it| (it.start..it.end).contains(&call.word))
+        {
+            let name = self.code.keys.get(variable.name as usize);
+            let slot = call.slot(coroutine::REGISTERS + usize::from(variable.slot));
+            self.add(None, || name.map(ToString::to_string), slot);
+        }
+        Some(())
+    }
+
+    fn follow(&mut self) {
+        while let Some(item) = self.items.get(self.followed) {
+            let (parent, node) = (Some(self.followed), item.node.and_then(|id| self.node(id)));
+            self.followed += 1;
+            let Some(node) = node else { continue };
+            for entry in node.properties.iter() {
+                let key = entry.key.as_text().filter(|key| key.len() <= KEY_UNITS_MAX);
+                self.add(parent, || key.map(ToString::to_string), &entry.value);
+            }
+            if node.class == Class::Closure {
+                captures(self.code, node)
+                    .for_each(|(name, slot)| self.add(parent, || Some(name), slot));
+            }
+            node.visit_slots(true, &mut |slot| self.add(parent, || None, slot));
+        }
+    }
+}
+
+/// Describes the largest value. `instance` is that of a class, `calls` are suspended, and `roots` reach all the rest.
+pub(super) fn describe(
+    (code, image): (&Code, &Image),
+    instance: Option<NodeId>,
+    calls: &[NodeId],
+    roots: impl Iterator<Item = NodeId>,
+) -> Option<String> {
+    let mut survey = Survey {
+        code,
+        image,
+        items: Vec::new(),
+        seen: BTreeSet::new(),
+        strings: BTreeMap::new(),
+        followed: 0,
+    };
+    survey.add(None, || Some("this".to_owned()), &instance.into());
+    for call in calls {
+        survey
+            .node(*call)
+            .and_then(|call| survey.add_variables(call));
+    }
+    for (_, name, slot) in variables(code) {
+        let value = slot
+            .reference()
+            .and_then(|id| survey.node(id))
+            .map(|it| it.slot(0));
+        value
+            .into_iter()
+            .for_each(|value| survey.add(None, || Some(name.clone()), value));
+    }
+    survey.follow();
+    roots.for_each(|root| survey.add(None, || None, &root.into()));
+    survey.follow();
+
+    let items = &mut survey.items;
+    let mut largest_child = BTreeMap::<Option<usize>, usize>::new();
+    for at in (0..items.len()).rev() {
+        let Item { parent, bytes, .. } = items[at];
+        parent
+            .into_iter()
+            .for_each(|parent| items[parent].bytes += bytes);
+        let known = largest_child.entry(parent).or_insert(at);
+        if bytes >= items[*known].bytes {
+            *known = at;
+        }
+    }
+    let first = *largest_child.get(&None)?;
+    let path = std::iter::successors(Some(first), |at| largest_child.get(&Some(*at)).copied());
+    let path = path
+        .map(|at| &items[at])
+        .take_while(|it| it.bytes > items[first].bytes / 2);
+    let named: Vec<_> = path
+        .filter_map(|it| Some((it.name.as_deref()?, it.bytes)))
+        .take(NAMES_MAX)
+        .collect();
+    let (names, bytes) = (Vec::from_iter(named.iter().map(|it| it.0)), named.last()?.1);
+    Some(format!(
+        "the largest value is `{}`, with about {bytes} bytes",
+        names.join(".")
+    ))
+}
