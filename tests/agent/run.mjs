@@ -4,7 +4,7 @@
 //   tests/agent/run.mjs [--long] [--screenshots DIR] TROUPE_BINARY
 //
 // Covers streaming, approval, rejection, a reload, and a kill of the node during a response. With --long, also runs the
-// project's type check and its own tests.
+// project's type check and its own tests, and reloads a long conversation.
 // Exit code: 0 if all passes, 1 if not, 2 for invalid usage, 3 if Chromium or Playwright is not available.
 
 import assert from "node:assert/strict";
@@ -156,6 +156,16 @@ async function drive(page) {
   await ready();
   assert.deepEqual(await entries(), all);
   console.log("only the approved refund was made, once");
+  if (!options.long) return;
+
+  await page.getByLabel("Message").fill("Count to 11000.");
+  await button("Send").click();
+  const counted = async () => page.locator(".agent", { hasText: /^1 2 3 .* 11000$/ }).waitFor().then(ready).then(entries);
+  const long = await counted();
+  assert.deepEqual(long.slice(0, -2), all);
+  await page.reload();
+  assert.deepEqual(await counted(), long);
+  console.log("a reload shows all of a conversation that is longer than the retained output");
 }
 
 symlinkSync(resolve(positionals[0]), join(work, "troupe"));

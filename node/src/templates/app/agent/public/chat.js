@@ -1,4 +1,4 @@
-// Builds the conversation from the agent's output. After a reload, the stream begins again with the first update.
+// Builds the conversation from the agent's output. After a reload, the stream begins again with the oldest retained update.
 
 if (!location.hash) history.replaceState(null, "", `#${crypto.randomUUID()}`);
 addEventListener("hashchange", () => location.reload());
@@ -48,6 +48,10 @@ function showDecision({ id, approved }) {
 /** @param {import("../workers/protocol.ts").Update} update */
 function show(update) {
   const { type } = update;
+  if (type === "transcript") {
+    log.replaceChildren();
+    return update.updates.forEach(show);
+  }
   if (type === "user") add("user", update.text);
   if (type === "text") (log.lastChild?.className === "agent" ? log.lastChild : add("agent", "")).append(update.text);
   if (type === "tool") add("tool", `${update.name} → ${JSON.stringify(update.result, null, 1)}`);

@@ -16,15 +16,17 @@ export function mockArguments(url: string): string[] {
 
 export const mockModel = new Hono().post("/chat/completions", async c => {
   const { messages } = await c.req.json<{ messages: Message[] }>();
-  const order = messages.findLast(message => message.role === "user")?.content?.match(/\d+/)?.[0];
-  const { text, tool } = chooseReply(order, messages.at(-1));
+  const prompt = messages.findLast(message => message.role === "user")?.content ?? "";
+  const order = prompt.match(/\d+/)?.[0];
+  const count = Number(prompt.match(/^count to (\d{1,5})\b/i)?.[1]);
+  const { text, tool } = count ? countTo(count) : chooseReply(order, messages.at(-1));
 
   return streamSSE(c, async stream => {
     const write = (delta: object, finish_reason: string | null = null) =>
       stream.writeSSE({ data: JSON.stringify({ choices: [{ index: 0, delta, finish_reason }] }) });
     for (const word of text.split(/(?= )/)) {
       await write({ content: word });
-      await stream.sleep(WORD_MS);
+      if (!count) await stream.sleep(WORD_MS);
     }
     const request = { name: tool, arguments: JSON.stringify({ order }) };
     if (tool) await write({ tool_calls: [{ index: 0, id: randomUUID(), type: "function", function: request }] });
@@ -32,6 +34,11 @@ export const mockModel = new Hono().post("/chat/completions", async c => {
     await stream.writeSSE({ data: "[DONE]" });
   });
 });
+
+/** Returns a long answer, which is written without pauses. */
+function countTo(count: number): Reply {
+  return { text: Array.from({ length: count }, (_, at) => at + 1).join(" ") };
+}
 
 function chooseReply(order: string | undefined, last: Message | undefined): Reply {
   if (!order) return { text: "I am a mock model, and all I know is refunds. Ask me to refund order 1001 or 1002." };

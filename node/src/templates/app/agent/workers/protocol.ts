@@ -14,7 +14,9 @@ export type Update =
   | { type: "step" }
   /** The response was interrupted, so everything since the last step is void. */
   | { type: "discard" }
+  /** Replaces all earlier updates, of which a page that reloads may have received only the latest. */
+  | { type: "transcript"; updates: Update[] }
   | { type: "done"; error?: string };
 
 export type Context = Troupe.Context<unknown, Update>;
-export type Outbox = Context["outbox"];
+export type Publish = (update: Update) => void;
