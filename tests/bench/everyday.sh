@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the same application code on Troupe and on Restate, checks every result against Node.js, and prints a table.
 #
-#   tests/bench/everyday.sh NODES [WORKLOAD…]   the workloads are cart, checkout, slow-api, import and agent
+#   tests/bench/everyday.sh NODES [WORKLOAD…]   the workloads are cart, checkout, slow-api, import, agent, mail and chat
 #   tests/bench/everyday.sh engine              their computations alone, on Troupe and in `node --jitless`
 #
 # Requires Node.js 22, for Restate's SDK, and root: Restate looks for updates when it starts, so all processes run in a
