@@ -5,7 +5,7 @@ use cluster::record::InstanceStatus;
 use crate::case::Case;
 use crate::steps::TOP;
 
-/// `burn` takes about a twentieth of a turn's instructions, with little time. `busy` needs three turns.
+/// `burn` takes about a sixteenth of a turn's memory, with little time. `busy` needs several turns.
 const WORK: &str = "const text = 'a'.repeat(1e6), burn = () => { for (let n = 0; n < 4; n++) text.toUpperCase(); }, \
     busy = async () => { for (let n = 0; n < 60; n++) { burn(); await null; } }, \
     stream = progress => ask('stream', { timeout: 500, progress });";
@@ -48,12 +48,12 @@ fn a_cancellation_of_a_suspended_continuation_runs_the_undos() {
     let mut case = start(body, "+c");
     assert!(case.pass(300).is_suspended());
     assert_requests(case.cancel(), "pay:A stream:B refund200:C");
-    assert_eq!(case.view().status, InstanceStatus::Failed);
+    assert_eq!(case.view().status, InstanceStatus::Killed);
 }
 
 #[test]
 fn one_job_still_has_a_limit() {
     let mut case = start("await stream(() => {}); await busy(); for (;;) burn()", "c");
     assert!(case.pass(300).is_suspended());
-    assert_eq!(case.view().error.unwrap().code, "E0401");
+    assert_eq!(case.view().error.unwrap().code, "E0402");
 }

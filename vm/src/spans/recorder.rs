@@ -199,6 +199,15 @@ impl Recorder {
         Some(parent.outermost.key)
     }
 
+    /// Begins the span of a run that ends, at its start or at its first input that is sampled.
+    pub(crate) fn begin_run(&mut self, is_start: bool) {
+        let operation = match is_start {
+            true => Operation::Run,
+            false => Operation::Rest,
+        };
+        self.begin_current(operation, false);
+    }
+
     /// Shows in the sender's trace that a message has reached a run, and links to the span of that run.
     pub(crate) fn begin_delivery(&mut self, operation: Operation) {
         let run = self

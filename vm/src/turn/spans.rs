@@ -42,14 +42,7 @@ pub fn turn_with_spans(
         (has_segments, continues_origin),
     );
     if !has_segments && continues_origin && recorder.current().is_none() {
-        recorder.begin_current(
-            if is_start {
-                Operation::Run
-            } else {
-                Operation::Rest
-            },
-            false,
-        );
+        recorder.begin_run(is_start);
     }
     if !definition.is_async() {
         end_tree_wait(&mut recorder, &input);

@@ -184,12 +184,19 @@ impl PartialEq for Slot {
     }
 }
 
+/// Returns the part of a pooled string's size that each of its slots counts. It bounds the work of reading all strings
+/// of an image.
+pub(super) fn pooled_bytes(text: &Text) -> u64 {
+    const BYTES_PER_COUNTED_BYTE: usize = 4096;
+    (text.byte_size() / BYTES_PER_COUNTED_BYTE) as u64
+}
+
 impl Item for Slot {
     const CHUNK: usize = 128;
 
     fn stored_bytes(&self) -> u64 {
         match self {
-            Slot::Text(text) if text.pool_key().is_some() => 8 + super::strings::slot_bytes(text),
+            Slot::Text(text) if text.pool_key().is_some() => 8 + pooled_bytes(text),
             _ => self.byte_size(),
         }
     }

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::slot::pooled_bytes;
 use super::{Attributes, Node, Slot, Table};
 use crate::text::{Owner, Text};
 
@@ -16,8 +17,6 @@ pub(super) const POOLED_UNITS_MIN: usize = 1024;
 const KEY_UNITS: usize = 64;
 /// The number of entries that are tried for a string. Each next key includes its first difference from the previous entry.
 const PROBES_MAX: usize = 8;
-/// Each slot counts a byte for this many of its string, which bounds the work of reading all strings of an image.
-const BYTES_PER_COUNTED_BYTE: usize = 4096;
 
 /// The entries, by keys that fit in a number.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -27,14 +26,9 @@ pub(super) struct StringPool {
     pub(super) bytes: u64,
 }
 
-/// Returns the part of a pooled string's size that its slot counts.
-pub(super) fn slot_bytes(text: &Text) -> u64 {
-    (text.byte_size() / BYTES_PER_COUNTED_BYTE) as u64
-}
-
-/// Returns the rest, so that a string with one slot counts as much as without a pool.
+/// Returns the size that a slot does not count, so that a string with one slot counts as much as without a pool.
 fn entry_bytes(text: &Text) -> u64 {
-    text.byte_size() as u64 - slot_bytes(text)
+    text.byte_size() as u64 - pooled_bytes(text)
 }
 
 fn mix(key: u64, word: u64) -> u64 {
@@ -261,7 +255,7 @@ mod tests {
     fn unused_characters_are_released() {
         let texts = [2000, 9000].map(|length| Text::from("a".repeat(length)));
         let (stored, pool) = pooled(&texts);
-        assert_eq!(pool.bytes + slot_bytes(&stored[1]), 9000);
+        assert_eq!(pool.bytes + pooled_bytes(&stored[1]), 9000);
         let node = Node::internal(super::super::Class::Record, [stored[0].clone().into()]);
         let used = pool.used_by([&node].into_iter()).unwrap();
         assert_eq!(
