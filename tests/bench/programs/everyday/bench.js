@@ -3,6 +3,7 @@ import assert from "node:assert";
 import fs from "node:fs";
 import http from "node:http";
 import { addToCart, workflows } from "./app.js";
+import { chat } from "./chat.js";
 import { lines, order } from "./data.js";
 import { retry, start, systems, usage } from "./systems.js";
 
@@ -43,7 +44,7 @@ start(process.execPath, "api.js");
 // A collector that discards its spans, so that the cost is that of the node.
 let exportedBytes = 0;
 http.createServer((request, response) => request.on("data", part => exportedBytes += part.length).on("end", () => response.end())).listen(19091, "127.0.0.1");
-for (const work of workloads) work.expected = await retry(() => workflows[work.worker]?.(work.input, (_name, f) => f(), () => {}));
+for (const work of workloads) work.expected = await retry(() => ({ ...workflows, Chat: chat })[work.worker]?.(work.input, (_name, f) => f(), () => {}));
 const results = [];
 for (let round = 0; round < ROUNDS; round++) {
   for (const name of round % 2 ? compared.toReversed() : compared) {
