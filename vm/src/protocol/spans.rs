@@ -196,7 +196,7 @@ pub enum Ending {
 }
 
 /// The error of a span.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpanError {
     /// The code of the error, or else its class.
     pub kind: String,
@@ -273,4 +273,6 @@ pub(crate) struct OpenSpans {
     pub(crate) stragglers: u32,
     /// Whether a span was left out because too many were open.
     pub(crate) has_overflowed: bool,
+    /// The error that the run has thrown, while it undoes its steps.
+    pub(crate) failure: Option<Box<SpanError>>,
 }

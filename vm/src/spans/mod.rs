@@ -3,14 +3,17 @@
 //! Recording only observes a turn. It changes no heap and charges nothing, so a turn has the same result with and
 //! without it. Ids derive from the turn's input, so all replicas compute the same spans.
 
+mod outcomes;
 mod recorder;
 mod requests;
+mod waits;
 
 pub use crate::protocol::spans::{
     EndedSpan, Ending, Operation, Origin, Request, Span, SpanContext, SpanError, SpanId, Trace,
     Wait, WaitKind,
 };
-pub(crate) use recorder::{Recorder, end_all};
+pub(crate) use outcomes::end_all;
+pub(crate) use recorder::Recorder;
 pub(crate) use requests::type_of;
 
 /// The spans that one turn has ended.

@@ -1,5 +1,6 @@
 //! Exports the `console` output of workers to the node's log, or over OTLP.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -20,6 +21,7 @@ use super::endpoint::{Endpoint, Signal, variable};
 use super::exporter::otlp_exporter;
 use super::queue::{Exporter, Queue, SinkCounts};
 use super::redaction::redact;
+use super::resources::{Service, resource_of, service_of};
 
 /// Where a node sends the `console` output of workers, which history keeps in any case.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
@@ -107,6 +109,7 @@ fn connect(otlp: Option<&str>) -> anyhow::Result<Queue<Line>> {
     let exporter = LineExporter {
         otlp: otlp_exporter!(OtlpExporter, &endpoint)?,
         logger: SdkLoggerProvider::builder().build().logger("troupe"),
+        node: Resource::builder_empty().build(),
     };
     Ok(Queue::start(exporter, endpoint.timeout))
 }
@@ -126,6 +129,7 @@ struct LineExporter {
     otlp: OtlpExporter,
     /// The only way to create a record.
     logger: SdkLogger,
+    node: Resource,
 }
 
 impl LineExporter {
@@ -150,13 +154,23 @@ impl Exporter for LineExporter {
     const SIGNAL: &'static str = "logs";
 
     fn set_resource(&mut self, resource: &Resource) {
-        self.otlp.set_resource(resource);
+        self.node = resource.clone();
     }
 
     async fn export(&mut self, batch: Vec<Line>) -> OTelSdkResult {
         let scope = InstrumentationScope::builder("troupe").build();
-        let records: Vec<_> = batch.into_iter().map(|it| self.log_record(it)).collect();
-        let scoped: Vec<_> = records.iter().map(|record| (record, &scope)).collect();
-        self.otlp.export(LogBatch::new(&scoped)).await
+        let mut services = BTreeMap::<Service, Vec<SdkLogRecord>>::new();
+        for line in batch {
+            let service = service_of(&self.node, &line.instance, line.instance.name());
+            let records = services.entry(service).or_default();
+            records.push(self.log_record(line));
+        }
+        for (service, records) in services {
+            let resource = resource_of(&self.node, service, None);
+            self.otlp.set_resource(&resource);
+            let scoped: Vec<_> = records.iter().map(|record| (record, &scope)).collect();
+            self.otlp.export(LogBatch::new(&scoped)).await?;
+        }
+        Ok(())
     }
 }

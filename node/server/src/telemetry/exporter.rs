@@ -7,17 +7,17 @@ use anyhow::Context as _;
 use cluster::SystemState;
 use cluster_raft::state_machine::span_backlog::Leader;
 use opentelemetry::trace::{SpanKind, TraceContextExt, TraceId};
-use opentelemetry::{Context, InstrumentationScope, KeyValue};
+use opentelemetry::{Context, InstrumentationScope};
 use opentelemetry_otlp::SpanExporter as OtlpExporter;
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::error::OTelSdkResult;
-use opentelemetry_sdk::resource::EnvResourceDetector;
 use opentelemetry_sdk::trace::{Config, SamplingDecision, ShouldSample, SpanData, SpanExporter};
-use transport::{Address, Attribute, NodeId, Span, SpanSink, Stamp};
+use transport::{Address, Attribute, Span, SpanSink, Stamp};
 
 use super::endpoint::{Endpoint, Signal, variable};
 use super::queue::{Exporter, Queue, SinkCounts};
 use super::redaction::redact_span;
+use super::resources::{Service, resource_of, service_of};
 use super::selection::SpanSelection;
 use super::spans::{QueuedSpan, span_context, span_data};
 use super::{operations, program_spans};
@@ -50,22 +50,6 @@ macro_rules! otlp_exporter {
     }};
 }
 pub(super) use otlp_exporter;
-
-/// Describes this node to a collector. Includes the id, because several nodes may share a host name.
-pub(crate) fn resource(node: NodeId, name: &str) -> Resource {
-    let service = variable("OTEL_SERVICE_NAME").map(|name| KeyValue::new("service.name", name));
-    Resource::builder_empty()
-        .with_attributes([
-            KeyValue::new("service.name", "troupe"),
-            KeyValue::new("service.version", env!("CARGO_PKG_VERSION")),
-            // Decimal, as in `cluster status` and the HTTP API.
-            KeyValue::new("service.instance.id", node.0.to_string()),
-            KeyValue::new("troupe.node.name", name.to_owned()),
-        ])
-        .with_detector(Box::new(EnvResourceDetector::new()))
-        .with_attributes(service)
-        .build()
-}
 
 /// A span sink that exports over OTLP.
 #[derive(Debug)]
@@ -189,35 +173,6 @@ struct TraceExporter {
     node: Resource,
 }
 
-/// The namespace and name of a worker that a collector sees as a service, or `None` for the node.
-type Service = Option<(String, String)>;
-
-impl TraceExporter {
-    fn resource_of(&self, service: Service, leader: Option<Leader>) -> Resource {
-        let of_node = self
-            .node
-            .iter()
-            .map(|(name, value)| KeyValue::new(name.clone(), value.clone()));
-        let of_worker = service.into_iter().flat_map(|(namespace, name)| {
-            [
-                KeyValue::new("troupe.namespace", namespace),
-                KeyValue::new("service.name", name),
-            ]
-        });
-        let of_leader = leader.into_iter().flat_map(|Leader { node, name }| {
-            [
-                KeyValue::new("service.instance.id", node.to_string()),
-                KeyValue::new("troupe.node.name", name),
-            ]
-        });
-        Resource::builder_empty()
-            .with_attributes(of_node)
-            .with_attributes(of_leader)
-            .with_attributes(of_worker)
-            .build()
-    }
-}
-
 impl Exporter for TraceExporter {
     type Record = QueuedSpan;
     const SIGNAL: &'static str = "traces";
@@ -228,11 +183,7 @@ impl Exporter for TraceExporter {
 
     async fn export(&mut self, batch: Vec<QueuedSpan>) -> OTelSdkResult {
         let scope = InstrumentationScope::builder("troupe").build();
-        // An operator who has named the service gets that name on all spans.
-        let is_named = self.node.get(&"service.name".into()) != Some("troupe".into());
-        let service = |instance: &Address, worker: &str| {
-            (!is_named).then(|| (instance.namespace().to_string(), worker.to_owned()))
-        };
+        let service = |instance: &Address, worker: &str| service_of(&self.node, instance, worker);
         let own_name = self.node.get(&"troupe.node.name".into());
         let is_other = |it: &Leader| {
             own_name
@@ -263,7 +214,7 @@ impl Exporter for TraceExporter {
         }
         // The SDK's exporter has one resource for each request.
         for ((service, predecessor), spans) in services {
-            let resource = self.resource_of(service, predecessor);
+            let resource = resource_of(&self.node, service, predecessor);
             self.otlp.set_resource(&resource);
             self.otlp.export(spans).await?;
         }

@@ -186,16 +186,74 @@ fn decline(_: &RecordedRequest) -> Option<String> {
     )
 }
 
+/// Creates a directory in which the packages of a list can be imported.
+fn directory_with(list: &std::path::Path) -> tempfile::TempDir {
+    let directory = tempfile::tempdir().unwrap();
+    let modules = list.canonicalize().unwrap().with_file_name("node_modules");
+    std::os::unix::fs::symlink(modules, directory.path().join("node_modules")).unwrap();
+    directory
+}
+
+#[test]
+fn own_spans_stay_open_through_a_suspension() {
+    let Some((jaeger, list)) = Jaeger::start().zip(packages()) else {
+        return;
+    };
+    let (cluster, directory) = (
+        Cluster::single(&options(&jaeger, "")),
+        directory_with(&list),
+    );
+    let script = directory.path().join("parcel.js");
+    let source = r#"
+        "use edition 2";
+        import { trace } from "@opentelemetry/api";
+        const tracer = trace.getTracer("parcels");
+        export const Parcel = act(async () => tracer.startActiveSpan("customs", async span => {
+          const duty = await tracer.startActiveSpan("assess", async inner => {
+            try {
+              const rates = await tracer.startActiveSpan("load", it => sleep(5).then(() => it.end()));
+              return rates.duty;
+            } finally {
+              inner.end();
+            }
+          });
+          await sleep(5);
+          span.setAttribute("duty", duty).end();
+          throw new RangeError("too heavy", { cause: { limit: 30 } });
+        }));"#;
+    std::fs::write(&script, source).unwrap();
+    cli(&cluster, &["deploy", script.to_str().unwrap()]);
+    let (_, id) = start(&cluster, "Parcel");
+    jaeger.wait_for_trace(&id, TIMEOUT, |it| !it.named("suspended").is_empty());
+    std::fs::write(&script, source.replace("rates.duty", "rates?.duty ?? 7")).unwrap();
+    cli(&cluster, &["deploy", script.to_str().unwrap()]);
+    cli(&cluster, &["resume", "Parcel/1"]);
+    let expected = "
+start Parcel
+  Parcel !
+    customs
+      assess
+        load
+          sleep
+        suspended (suspended) !
+      sleep";
+    let trace = assert_outline(&jaeger, &id, expected);
+    assert_eq!(trace.named("customs")[0].tag("duty"), Some("7"));
+    let run = trace.named("Parcel")[0];
+    assert_eq!(
+        [run.tag("error.type"), run.tag("otel.status_description")],
+        [Some("RangeError"), Some("too heavy; caused by: limit: 30")]
+    );
+}
+
 #[test]
 fn own_spans_nest_with_steps_and_requests() {
     let Some((jaeger, list)) = Jaeger::start().zip(packages()) else {
         return;
     };
-    let (server, directory) = (HttpServer::start(decline), tempfile::tempdir().unwrap());
+    let (server, directory) = (HttpServer::start(decline), directory_with(&list));
     let settings = format!("http_allow = [\"{}\"]\n", server.host());
     let cluster = Cluster::single(&options(&jaeger, &settings));
-    let modules = list.canonicalize().unwrap().with_file_name("node_modules");
-    std::os::unix::fs::symlink(modules, directory.path().join("node_modules")).unwrap();
     let script = directory.path().join("order.js");
     let source = r#"
         "use edition 2";

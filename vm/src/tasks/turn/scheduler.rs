@@ -242,6 +242,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         match restarts {
             true => Err(Abort::Failure(error.into())),
             false => {
+                self.expect_failure_span(thrown);
                 let error = self.failure_for_parent(error, thrown)?;
                 self.conclude(PendingExit::Failure(None, error))
             }

@@ -128,6 +128,10 @@ pub(super) fn observe_context(
     if let Some(record) = own_property(machine, context, ENDED).and_then(Slot::as_node) {
         let ended = recorder.end(key_in(machine, record, "key")?, Ending::Finished, None)?;
         ended.record = Some(view(&|id| Some(machine.node(id)), &record.into()));
+        let ended = ended.span.context;
+        if machine.pending_engine_error().is_some() {
+            recorder.unwound.get_or_insert(ended);
+        }
         return Some(());
     }
     let record = own_property(machine, context, STARTED)?.as_node()?;
@@ -197,6 +201,13 @@ impl<'s, 'p> Scheduler<'s, 'p> {
                 Ending::Finished,
                 thrown.map(|it| error_of(self.machine, it)),
             );
+        }
+    }
+
+    /// Makes the run's span show an error that has left the worker's function, with its class and causes.
+    pub(super) fn expect_failure_span(&self, thrown: &Value<'p>) {
+        if let Some(mut recorder) = self.recorder() {
+            recorder.expect_failure(error_of(self.machine, thrown));
         }
     }
 

@@ -1,0 +1,171 @@
+//! The end of a turn: its open spans are stored, end with the run, or are rolled back.
+
+use std::sync::Arc;
+
+use super::{Recorder, TurnSpans};
+use crate::protocol::RunCore;
+use crate::protocol::spans::{EndedSpan, Ending, OpenSpan, OpenSpans, Operation, Span, SpanError};
+
+impl Recorder {
+    /// Stores the open spans of a run that waits.
+    pub(crate) fn store(mut self, core: &mut RunCore) -> TurnSpans {
+        self.announce_wait();
+        let segments = self.open.spans.iter().filter(|open| open.is_segment);
+        let idle = segments.filter(|open| !self.has_open_descendant(open.key));
+        for key in idle.map(|open| open.key).collect::<Vec<_>>() {
+            let context = self
+                .end(key, Ending::Finished, None)
+                .map(|it| it.span.context);
+            self.open.last_segment = context.filter(|_| self.has_segments);
+        }
+        let current = self.current();
+        let is_needed = !self.open.spans.is_empty() || self.open.last_segment.is_some();
+        core.spans = is_needed.then(|| Arc::new(self.open));
+        TurnSpans {
+            ended: self.ended,
+            current,
+        }
+    }
+
+    /// Ends all spans of a run that has ended.
+    pub(crate) fn finish(
+        mut self,
+        core: &mut RunCore,
+        ending: Ending,
+        error: Option<&SpanError>,
+    ) -> TurnSpans {
+        if error.is_some() {
+            // A class or a daemon may have failed outside any span.
+            self.parent(None);
+        }
+        let current = self.current();
+        let error = error.map(|error| match self.open.failure.take() {
+            Some(thrown) => SpanError {
+                stack: error.stack.clone(),
+                ..*thrown
+            },
+            None => error.clone(),
+        });
+        core.spans = None;
+        self.ended
+            .extend(end_all(self.open, ending, error.as_ref()));
+        TurnSpans {
+            ended: self.ended,
+            current,
+        }
+    }
+
+    /// Returns the spans that show why a turn was rolled back. `is_input_final` says that the run will not wait for
+    /// another input in place of this one, as it does after a dead letter.
+    pub(crate) fn roll_back(
+        mut self,
+        core: &mut RunCore,
+        (ending, error): (Ending, SpanError),
+        is_input_final: bool,
+    ) -> TurnSpans {
+        let first_us = self.first_us;
+        let is_cause = |it: &&EndedSpan| {
+            let has_error =
+                (it.error.as_ref()).is_some_and(|own| error.message.contains(own.own_message()));
+            is_code(&it.span) && has_error || Some(it.span.context) == self.unwound
+        };
+        let failed = self.ended.iter().find(is_cause).cloned();
+        // On its way out, the error may have begun the undos of a saga, which never run.
+        let open = self.open.spans.iter().map(|it| &it.span);
+        let spans = open.chain(self.ended.iter().map(|it| &it.span));
+        let undos = spans.filter(|span| matches!(span.operation, Operation::Undo(_)));
+        let starts = undos
+            .map(|undo| undo.context.time_us)
+            .filter(|us| *us >= first_us);
+        let until_us = failed
+            .as_ref()
+            .map(|it| it.end_us)
+            .or(starts.min())
+            .unwrap_or(u64::MAX);
+        // The requests were never sent, and the waits never began.
+        let is_new =
+            |span: &Span| (first_us..until_us).contains(&span.context.time_us) && is_code(span);
+        let around = match &failed {
+            Some(failed) => Some(failed.span.context),
+            None => self.parent(None).map(|parent| parent.context),
+        };
+        let finished = match is_input_final {
+            true => self.take_finished(core, until_us),
+            false => Vec::new(),
+        };
+        self.ended.retain(|it| is_new(&it.span));
+        for open in std::mem::take(&mut self.open.spans).into_iter().rev() {
+            if is_new(&open.span) {
+                self.push_ended(open.span, ending, Some(error.clone()));
+            }
+        }
+        // The span of a message from another trace does not show the error in the run's own.
+        let shows_error = |it: &EndedSpan| {
+            it.error.as_ref() == Some(&error)
+                && around.is_some_and(|around| around.trace == it.span.context.trace)
+        };
+        let is_shown = failed.is_none() && self.ended.iter().any(shows_error);
+        if let Some(around) = around
+            .filter(|around| !is_shown && (around.time_us < first_us || self.ended.is_empty()))
+        {
+            let span = Span {
+                context: self.new_context(around.trace),
+                parent: Some(around.id),
+                link: None,
+                operation: Operation::FailedTurn(failed.and_then(|it| step_name(it.span))),
+            };
+            self.push_ended(span, ending, Some(error));
+        }
+        self.ended.iter_mut().for_each(|span| span.ending = ending);
+        self.ended.extend(finished);
+        TurnSpans {
+            current: self.current(),
+            ended: self.ended,
+        }
+    }
+
+    /// Removes from the run the earlier spans that its input had ended before the failure. Otherwise they would last
+    /// until the turn is repeated, and the time of a suspension would count as theirs.
+    fn take_finished(&self, core: &mut RunCore, failed_us: u64) -> Vec<EndedSpan> {
+        let is_finished = |it: &&EndedSpan| {
+            it.span.context.time_us < self.first_us
+                && it.end_us < failed_us
+                && matches!(it.ending, Ending::Finished | Ending::TimedOut)
+        };
+        let finished: Vec<_> = self.ended.iter().filter(is_finished).cloned().collect();
+        if let Some(stored) = core.spans.as_mut().filter(|_| !finished.is_empty()) {
+            let is_open = |open: &OpenSpan| {
+                finished
+                    .iter()
+                    .all(|it| it.span.context != open.span.context)
+            };
+            Arc::make_mut(stored).spans.retain(is_open);
+        }
+        finished
+    }
+}
+
+fn is_code(span: &Span) -> bool {
+    !matches!(span.operation, Operation::Request(_) | Operation::Wait(_))
+}
+
+fn step_name(span: Span) -> Option<String> {
+    match span.operation {
+        Operation::Step(name) => Some(name),
+        _ => None,
+    }
+}
+
+/// Ends the spans of a run, innermost first. Only the outermost ones get its error.
+pub(crate) fn end_all(
+    open: OpenSpans,
+    ending: Ending,
+    error: Option<&SpanError>,
+) -> Vec<EndedSpan> {
+    let spans = open.spans.into_iter().rev().zip(open.time_us + 1..);
+    let all = spans.map(|(open, end_us)| match open.outermost.key == open.key {
+        true => EndedSpan::new(open.span, end_us, ending, error.cloned()),
+        false => EndedSpan::new(open.span, end_us, Ending::Abandoned, None),
+    });
+    all.collect()
+}
