@@ -3,6 +3,7 @@
 #
 #   tests/bench/everyday.sh NODES [WORKLOAD…]   the workloads are cart, checkout, slow-api, import, agent, mail and chat
 #   tests/bench/everyday.sh engine              their computations alone, on Troupe and in `node --jitless`
+#   tests/bench/everyday.sh operations [REGEX]  the same for each kind of operation, such as `array push` or `json parse`
 #
 # Requires Node.js 22, for Restate's SDK, and root: Restate looks for updates when it starts, so all processes run in a
 # network namespace that has only loopback. The clients and the mock API share the machine with the servers.
@@ -15,7 +16,7 @@
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 case ${1:-} in
-  engine) program=(--jitless engine.js) ;;
+  engine | operations) program=(--jitless engine.js "$@") ;;
   [1-9]) program=(bench.js "$@") ;;
   *)
     sed -n '2,/^$/s/^# \{0,1\}//p' "$0"

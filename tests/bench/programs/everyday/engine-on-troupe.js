@@ -3,5 +3,5 @@
 import { repeat } from "./computations.js";
 
 export const Engine = act(class {
-  repeat(name) { return repeat(name); }
-});
+  repeat(name, times) { return repeat(name, times); }
+}, { budget: 4 });
