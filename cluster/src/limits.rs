@@ -155,7 +155,7 @@ pub const FAILURE_TEXT_BYTES_MAX: usize = 1024 * 1024;
 pub const INPUT_BYTES_MAX: usize = VALUE_BYTES_MAX - 2 * FAILURE_TEXT_BYTES_MAX;
 
 /// The default message size limit, from which the other bounds in this file derive.
-const MESSAGE_BYTES: usize = 8 * 1024 * 1024;
+pub(crate) const MESSAGE_BYTES: usize = 8 * 1024 * 1024;
 
 // A channel batch always fits into an entry, and a record with a message into one store value.
 const _: () = assert!(PARCEL_BYTES_MAX + 64 * 1024 < ENTRY_BYTES_MAX);

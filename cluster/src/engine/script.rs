@@ -602,7 +602,7 @@ fn effect(effect: vm::Effect) -> Effect {
                 vm::Target::Outbox => None,
                 vm::Target::Address(address) => Some(target(address)),
             },
-            body: Body::from_data(message),
+            body: Body::of_script(message),
             intent,
         },
         vm::Effect::Spawn {

@@ -145,6 +145,43 @@ fn shortcuts_do_not_change_typed_arrays() {
 }
 
 #[test]
+fn shortcuts_do_not_change_copies_and_private_members() {
+    let values = [
+        "[1, 'two', {}, 4n]",
+        "[1, , 3]",
+        "Object.assign([1, 2], { length: 4 })",
+        "new (class extends Array {})(1, 2)",
+        "Object.assign([1], { constructor: { [Symbol.species]: Object } })",
+        "({ a: 1, b: 'a longer string', c: [] })",
+        "({ b: 1, 2: 1, 1: 1, [Symbol.iterator]: undefined })",
+        "({ get a() { delete this.b }, b: 2 })",
+        "Object.create({ inherited: 1, a: 2 }, { a: { value: 1 }, b: { value: 1, enumerable: true } })",
+        "Object.fromEntries([...'abcdefghijkl'].entries().map(([at, key]) => [key, at]))",
+        "Uint8Array.of(1, 2, 3)",
+    ];
+    let uses = [
+        "[0, ...a]",
+        "Array.from(a)",
+        "[a.slice(1), a.concat(a, 1), a.subarray?.(1)]",
+        "(([, ...rest]) => rest)(a)",
+        "[{ ...a }, { c: 0, ...a }]",
+        "(({ a, ...rest }) => rest)(a)",
+        "(keys => { for (const key in a) keys.push(key); return keys })([])",
+        "new (class { #own = a; #get() { return this.#own } run(other) { this.#own = [a]; return [this.#get(), other.#get()] } })().run(a)",
+    ];
+    let texts = values
+        .iter()
+        .flat_map(|value| uses.map(|used| format!("(a => {used})({value})")));
+    let texts: Vec<String> = texts.collect();
+    for first in [1, 1000, 2000] {
+        assert_eq!(
+            compare_workers(&texts, first, expression_workers),
+            texts.len()
+        );
+    }
+}
+
+#[test]
 fn shortcuts_do_not_change_async_workers() {
     let compile = |texts: &[String]| Some(workers(texts).ok()?.program);
     for_batches(generate::async_program, |texts, seed| {

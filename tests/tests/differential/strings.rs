@@ -7,6 +7,7 @@ use vm::{
 };
 
 const SCRIPT: &str = r#""use edition 2";
+import { Buffer } from "node:buffer";
 const shared = ["module ".repeat(300)];
 export const Run = act(async (self, { outbox }) => {
   const below = count => Math.floor(Math.random() * count);
@@ -30,6 +31,29 @@ export const Run = act(async (self, { outbox }) => {
     for (let count = below(12); count > 0; count--) operations[below(operations.length)]();
     send(outbox, [pick(), pick(), shared[1], ...byText.values()]);
   }
+});
+export const Album = act(async (self, { outbox }) => {
+  const below = count => Math.floor(Math.random() * count);
+  const photo = () => Buffer.from(crypto.getRandomValues(new Uint8Array(30_000 + below(9000)))).toString("base64");
+  const texts = [photo(), photo()], pick = () => texts[below(texts.length)];
+  const operations = [
+    () => `data:image/jpeg;base64,${pick()}`,
+    () => JSON.stringify({ question: below(2) ? "Size?" : "Größe?", photos: [pick(), pick()] }).slice(0, 150_000),
+    () => pick() + ` ${below(9)}`,
+    () => pick().slice(below(3000), -below(3000) - 1),
+    () => pick() + photo(),
+  ];
+  for (;;) {
+    await receive();
+    texts[below(6) % (texts.length + 1)] = operations[below(operations.length)]();
+    send(outbox, [pick()]);
+  }
+});
+export const Prompt = act(async () => {
+  const photos = await receive(), urls = photos.map(data => `data:image/jpeg;base64,${data}`);
+  const body = JSON.stringify({ question: "Größe?", urls });
+  await fetch("https://model.example/", { method: "POST", body });
+  return [photos, urls, body].length;
 });
 export const Growing = act(async (self, { outbox }) => {
   const texts = [];
@@ -90,8 +114,8 @@ fn message(body: Data) -> Input {
 #[test]
 fn shared_strings_change_no_result_and_are_equal_on_all_replicas() {
     let (program, latest) = (compile(), vm::semantics::LATEST);
-    for round in 0..4 {
-        let (mut hot, mut plain) = (start(&program, "Run", latest), start(&program, "Run", 5));
+    for (round, name) in (0..).zip(["Run", "Run", "Run", "Run", "Album"]) {
+        let (mut hot, mut plain) = (start(&program, name, latest), start(&program, name, 5));
         let (mut body, mut cache) = (Data::text("first"), SegmentCache::default());
         for seed in round * 1000..round * 1000 + 100 {
             let mut cold =
@@ -135,4 +159,27 @@ fn the_prefixes_of_a_growing_string_take_linear_space() {
         worker.encode(&program).len()
     });
     assert!(large < 12 * small, "{small} and {large} bytes");
+}
+
+#[test]
+fn photos_are_stored_once_although_urls_and_a_request_contain_them() {
+    let (program, latest) = (compile(), vm::semantics::LATEST);
+    let mut random = crate::generate::Random::new(1);
+    let mut photo =
+        || String::from_iter((0..1_400_000).map(|_| char::from(b'a' + random.below(26) as u8)));
+    let photos = Data::array((0..5).map(|_| Data::text(photo())).collect()).unwrap();
+    let mut worker = start(&program, "Prompt", latest);
+    let done = run(&program, &mut worker, message(photos), (1, latest));
+    assert!(
+        done.effects
+            .iter()
+            .any(|it| matches!(it, Effect::Send { .. }))
+    );
+    let encoded = worker.encode(&program);
+    assert!(
+        (7_000_000..7_100_000).contains(&encoded.len()),
+        "{}",
+        encoded.len()
+    );
+    assert!(Worker::decode(&encoded, &program, &Limits::default()).unwrap() == worker);
 }

@@ -240,5 +240,15 @@ predicates! {
         shares_strings,
         /// The error for the limit on the state names the largest value.
         names_largest_value,
+        /// `console.log` replaces specifiers such as `%s` in its first argument.
+        replaces_console_specifiers,
+        /// A request to `Http` fits the limit on messages if its strings do as UTF-8.
+        measures_requests_in_utf8,
+        /// A call that has only one attempt does not store its message for a retry.
+        drops_unrepeated_messages,
+        /// Copying the bytes of a buffer, and searching a `Uint8Array`, are charged by the block instead of by the byte.
+        copies_bytes_in_blocks,
+        /// A deploy compiles the templates of Handlebars, instead of leaving that to each run.
+        compiles_templates,
     }
 }

@@ -210,16 +210,17 @@ impl TextBuilder {
     }
 
     /// Appends a Rust string and charges for it.
+    #[inline]
     pub(crate) fn push_str<'p>(
         &mut self,
         machine: &mut Machine<'p>,
         text: &str,
     ) -> Result<(), Trap> {
         machine.charge(text.len())?;
-        if self.wide.is_none() && text.is_ascii() {
-            self.ascii.extend_from_slice(text.as_bytes());
-        } else {
-            self.widen().extend(text.encode_utf16());
+        match (&mut self.wide, text.is_ascii()) {
+            (None, true) => self.ascii.extend_from_slice(text.as_bytes()),
+            (Some(wide), true) => wide.extend(text.bytes().map(u16::from)),
+            _ => self.widen().extend(text.encode_utf16()),
         }
         Ok(())
     }

@@ -157,6 +157,12 @@ impl<'p> Nodes<'p> {
         }
     }
 
+    /// Returns whether a node has the index of one in the base.
+    #[inline(always)]
+    pub(crate) fn is_shared(&self, id: NodeId) -> bool {
+        (id.index() as usize) < self.base.nodes.len()
+    }
+
     /// Like `get`, without a call for the base, for the interpreter's fast paths.
     #[inline(always)]
     pub(crate) fn get_inline(&self, id: NodeId) -> &Node {
@@ -170,7 +176,8 @@ impl<'p> Nodes<'p> {
 
     #[inline(never)]
     fn earlier_out_of_line(&self, index: u32) -> &Node {
-        self.unmodified(index).unwrap_or_else(|| self.other(index))
+        self.unmodified(index)
+            .unwrap_or_else(|| self.other_inline(index))
     }
 
     /// Returns a node of the base that is known to have no copy.
@@ -184,6 +191,11 @@ impl<'p> Nodes<'p> {
 
     #[inline(never)]
     fn other(&self, index: u32) -> &Node {
+        self.other_inline(index)
+    }
+
+    #[inline(always)]
+    fn other_inline(&self, index: u32) -> &Node {
         match self.copies.get(index) {
             None => self.original(index),
             Some(Location::Stored(node)) => node,
@@ -199,7 +211,7 @@ impl<'p> Nodes<'p> {
         let own = || {
             self.image
                 .nodes
-                .get(index - base.len())
+                .get_inline(index - base.len())
                 .map_or(&MISSING, |node| &**node)
         };
         base.get(index).unwrap_or_else(own)
@@ -227,7 +239,7 @@ impl<'p> Nodes<'p> {
             None => self.original(index),
         };
         let at = self.written.len();
-        self.lookups.invalidate();
+        self.lookups.invalidate(index);
         self.copies.insert(index, Location::Written(at));
         self.written.push((index, stored.clone()));
         &mut self.written[at].1

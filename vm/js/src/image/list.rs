@@ -2,6 +2,7 @@
 //!
 //! A list is flat while it is small or new, and is split into chunks when it is stored. Scripts cannot observe which.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 /// An item of a [`List`].
@@ -92,7 +93,7 @@ impl<T: Item> List<T> {
 
     /// Returns the items if they are in one vector.
     #[inline(always)]
-    pub(super) fn as_flat(&self) -> Option<&[T]> {
+    pub(crate) fn as_flat(&self) -> Option<&[T]> {
         match &self.0 {
             Storage::Flat(items) => Some(items),
             _ => None,
@@ -101,7 +102,7 @@ impl<T: Item> List<T> {
 
     /// Like `get`, without a call, for which a short function would have to save its registers.
     #[inline(always)]
-    pub(super) fn get_inline(&self, at: usize) -> Option<&T> {
+    pub(crate) fn get_inline(&self, at: usize) -> Option<&T> {
         if let Some(items) = self.as_flat() {
             return items.get(at);
         }
@@ -238,6 +239,54 @@ impl<T: Item> List<T> {
             .chain(chunks.iter().flat_map(|chunk| &chunk.items))
     }
 
+    /// Iterates over the contiguous parts of a range, each with its position. The range is clamped to the length.
+    pub fn slices(&self, range: Range<usize>) -> impl DoubleEndedIterator<Item = (usize, &[T])> {
+        let (flat, chunks) = self.parts();
+        let (start, end) = (range.start.min(range.end), range.end);
+        let chunks = chunks.iter().enumerate();
+        let chunks = chunks.take(end.div_ceil(T::CHUNK)).skip(start / T::CHUNK);
+        let parts = chunks.map(|(number, chunk)| (number * T::CHUNK, &chunk.items[..]));
+        let parts = std::iter::once((0, flat)).chain(parts);
+        parts.map(move |(position, items)| {
+            let [from, to] = [start, end].map(|at| at.saturating_sub(position).min(items.len()));
+            (position + from, &items[from..to])
+        })
+    }
+
+    /// Copies the items of a range, which is clamped to the length.
+    pub fn to_vec(&self, range: Range<usize>) -> Vec<T> {
+        let mut items = Vec::with_capacity(range.end.min(self.len()).saturating_sub(range.start));
+        self.slices(range)
+            .for_each(|(_, slice)| items.extend_from_slice(slice));
+        items
+    }
+
+    /// Overwrites the items from a position on, as far as the list reaches.
+    pub fn overwrite(&mut self, mut at: usize, mut items: &[T]) {
+        let length = self.len();
+        while !items.is_empty() && at < length {
+            let target = match &mut self.0 {
+                Storage::Flat(own) => &mut own[at..],
+                Storage::Queue(queue) => &mut queue.items[queue.start + at..],
+                Storage::Chunked(chunks) => {
+                    &mut Chunk::items_mut(&mut chunks[at / T::CHUNK])[at % T::CHUNK..]
+                }
+            };
+            let count = target.len().min(items.len());
+            target[..count].clone_from_slice(&items[..count]);
+            (at, items) = (at + count, &items[count..]);
+        }
+    }
+
+    /// Appends items.
+    pub fn append(&mut self, items: Vec<T>) {
+        match &mut self.0 {
+            Storage::Flat(own) if own.is_empty() => *own = items,
+            Storage::Flat(own) => own.extend(items),
+            _ => items.into_iter().for_each(|item| self.push_indirect(item)),
+        }
+    }
+
     /// Visits the items. Unless `all` is set, skips the chunks that are unchanged since the list was sealed.
     pub(super) fn visit(&self, all: bool, mut visit: impl FnMut(&T)) {
         let (flat, chunks) = self.parts();
@@ -372,6 +421,37 @@ mod tests {
             assert_eq!(list.get(model.len()), None);
         }
         assert!(copy.iter().copied().eq(0..3000));
+    }
+
+    #[test]
+    fn ranges_are_read_and_written_as_in_a_vector() {
+        for is_sealed in [false, true] {
+            let mut model: Vec<u32> = (0..3000).collect();
+            let mut list = List::from(model.clone());
+            if is_sealed {
+                list.seal();
+            }
+            for (start, end) in [
+                (0, 0),
+                (5, 9),
+                (1000, 2100),
+                (1024, 2048),
+                (2990, 4000),
+                (3500, 9000),
+            ] {
+                let (clamped, items) = (
+                    start.min(3000)..end.min(3000),
+                    vec![end as u32; end - start],
+                );
+                assert_eq!(list.to_vec(start..end), model[clamped.clone()]);
+                for (position, slice) in list.slices(start..end) {
+                    assert!(model[position..].starts_with(slice));
+                }
+                list.overwrite(start, &items);
+                model[clamped].fill(end as u32);
+                assert!(list.iter().eq(&model));
+            }
+        }
     }
 
     #[test]

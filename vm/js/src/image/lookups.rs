@@ -1,6 +1,6 @@
 //! A turn's cache of property lookups in the nodes that it has not modified: prototypes, modules and schemas.
 //!
-//! Those nodes are immutable, so a result holds until the turn copies another node. A hit returns the cost of the lookup
+//! Those nodes are immutable, so a result holds until the turn copies one that a lookup has visited. A hit returns the cost of the lookup
 //! that it replaces, so the cache affects neither results nor metering.
 
 use std::cell::{Cell, OnceCell};
@@ -12,6 +12,7 @@ use crate::data::value::NodeId;
 pub(crate) type Lookup<'a> = (&'a Entry, u32);
 
 const LINES: usize = 512;
+const VISITED_WORDS: usize = 16;
 /// A turn with fewer lookups would not earn back the time to create the cache.
 const MISSES_MIN: u32 = 96;
 
@@ -22,6 +23,8 @@ pub(crate) struct LookupCache<'p> {
     misses: Cell<u32>,
     /// Counts the invalidations. Each copies a node, so a turn cannot overflow it.
     generation: u32,
+    /// A bit for each remainder of an index, set if a cached lookup may have visited a node with it.
+    visited: [Cell<u64>; VISITED_WORDS],
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -87,7 +90,18 @@ impl<'p> LookupCache<'p> {
         }
     }
 
-    pub(super) fn invalidate(&mut self) {
-        self.generation += 1;
+    /// Notes that a lookup visits a node.
+    #[inline(always)]
+    pub(crate) fn depend_on(&self, node: NodeId) {
+        let word = &self.visited[node.index() as usize / 64 % VISITED_WORDS];
+        word.set(word.get() | 1 << (node.index() % 64));
+    }
+
+    /// Forgets all results if any may depend on the node with this index.
+    pub(super) fn invalidate(&mut self, index: u32) {
+        if self.visited[index as usize / 64 % VISITED_WORDS].get() >> (index % 64) & 1 == 1 {
+            self.generation += 1;
+            self.visited = Default::default();
+        }
     }
 }

@@ -11,6 +11,7 @@ mod changes;
 mod codec;
 mod collector;
 mod copies;
+mod excerpts;
 mod intrinsics;
 pub mod layout;
 mod list;
@@ -150,7 +151,9 @@ impl Image {
                 }
             });
         }
-        Image::sealed(nodes, overlay, strings.finish())
+        let strings =
+            (strings.finish()).map(|pool| Arc::new(Arc::unwrap_or_clone(pool).compacted(None)));
+        Image::sealed(nodes, overlay, strings)
     }
 
     fn sealed(

@@ -298,6 +298,7 @@ impl Node {
     }
 
     /// Returns the bytes of a buffer that is not detached.
+    #[inline]
     pub fn bytes(&self) -> Option<&List<u8>> {
         match &self.payload {
             Payload::Bytes(bytes) => Some(bytes),

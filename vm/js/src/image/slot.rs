@@ -110,6 +110,12 @@ impl Slot {
         })
     }
 
+    /// Returns whether reading the slot as a value, and storing that value, gives an equal slot.
+    #[inline]
+    pub(crate) fn is_plain(&self) -> bool {
+        !matches!(self, Slot::Empty | Slot::Variable(_) | Slot::Symbolic(_))
+    }
+
     /// Like `From`, without a call for the most frequent values.
     #[inline(always)]
     pub(crate) fn from_inline(value: Value<'_>) -> Slot {

@@ -1,5 +1,5 @@
 //! The pool in which an image stores its long strings, so that equal strings and the prefixes of a growing one take
-//! the space of the longest.
+//! the space of the longest. A collection also finds the [excerpts](super::excerpts) that entries have in common.
 //!
 //! A slot's entry depends only on the characters. One replica may hold two strings in the same memory where another has
 //! decoded them separately, and both must count and encode the same bytes. Addresses only save comparisons.
@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::excerpts::{self, Excerpts};
 use super::slot::pooled_bytes;
 use super::{Attributes, Node, Slot, Table};
 use crate::text::{Owner, Text};
@@ -22,6 +23,8 @@ const PROBES_MAX: usize = 8;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct StringPool {
     pub(super) entries: Table,
+    /// The ranges that are stored as references to earlier entries, by the key of the entry that has them.
+    pub(super) excerpts: BTreeMap<u64, Arc<Excerpts>>,
     /// The size that counts towards the state size limit.
     pub(super) bytes: u64,
 }
@@ -65,13 +68,46 @@ fn common_length(left: &Text, right: &Text, known: usize) -> usize {
 
 impl StringPool {
     /// Returns `None` if an entry is not a string with a key.
-    pub(super) fn of(mut entries: Table) -> Option<StringPool> {
+    pub(super) fn of(
+        mut entries: Table,
+        excerpts: Vec<(u64, Arc<Excerpts>)>,
+    ) -> Option<StringPool> {
         entries.seal();
         let sizes = entries
             .iter()
             .map(|it| it.key.as_number().and(it.value.as_text()).map(entry_bytes));
         let bytes = sizes.sum::<Option<u64>>()?;
-        Some(StringPool { entries, bytes })
+        let pool = StringPool {
+            entries,
+            excerpts: BTreeMap::new(),
+            bytes,
+        };
+        Some(pool.with_excerpts(excerpts))
+    }
+
+    fn with_excerpts(mut self, all: Vec<(u64, Arc<Excerpts>)>) -> StringPool {
+        for (key, excerpts) in all {
+            self.bytes -= self.get(key).map_or(0, |entry| excerpts.saved_bytes(entry));
+            self.excerpts.insert(key, excerpts);
+        }
+        self
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (u64, &Text)> {
+        let entries = self.entries.iter();
+        entries.filter_map(|it| Some((it.key.as_number()? as u64, it.value.as_text()?)))
+    }
+
+    /// Finds the excerpts of a pool that has none. Those that `earlier` has too keep their address, by which their
+    /// stored segments are found.
+    pub(super) fn compacted(self, earlier: Option<&StringPool>) -> StringPool {
+        let found = excerpts::find(self.iter()).into_iter().map(|(key, found)| {
+            let known = earlier.and_then(|pool| pool.excerpts.get(&key));
+            let same = known.filter(|known| ***known == found).cloned();
+            (key, same.unwrap_or_else(|| Arc::new(found)))
+        });
+        let found = found.collect();
+        self.with_excerpts(found)
     }
 
     pub(super) fn get(&self, key: u64) -> Option<&Text> {
@@ -79,6 +115,10 @@ impl StringPool {
     }
 
     fn set(&mut self, key: u64, text: Text) {
+        // A growing entry is stored in full until the next collection, so that a turn rewrites only its end.
+        if let Some(excerpts) = self.excerpts.remove(&key) {
+            self.bytes += self.get(key).map_or(0, |entry| excerpts.saved_bytes(entry));
+        }
         self.bytes -= self.get(key).map_or(0, entry_bytes);
         self.bytes += entry_bytes(&text);
         self.entries
@@ -98,14 +138,13 @@ impl StringPool {
             });
         }
         let mut pool = StringPool::default();
-        for entry in self.entries.iter() {
-            let key = entry.key.as_number()? as u64;
-            if let Some((text, length)) = entry.value.as_text().zip(lengths.get(&key)) {
+        for (key, text) in self.iter() {
+            if let Some(length) = lengths.get(&key) {
                 pool.set(key, text.slice(0, *length));
             }
         }
         pool.entries.seal();
-        (!pool.entries.is_empty()).then_some(pool)
+        (!pool.entries.is_empty()).then(|| pool.compacted(Some(self)))
     }
 
     /// Returns an equal string in the memory of its entry, if a slot keeps an earlier copy of that entry alive.

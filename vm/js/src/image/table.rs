@@ -64,6 +64,13 @@ impl Entry {
         tag: Attributes::ALL.0 as u64,
     };
 
+    /// Creates a property.
+    #[inline]
+    pub(crate) fn new(key: Slot, value: Slot, attributes: Attributes) -> Entry {
+        let tag = u64::from(attributes.0);
+        Entry { key, value, tag }
+    }
+
     /// Returns the attributes of a property.
     #[inline]
     pub fn attributes(&self) -> Attributes {
@@ -119,8 +126,9 @@ impl Table {
         }
     }
 
+    /// Creates a table from entries with distinct keys.
     #[inline]
-    pub(super) fn of(entries: List<Entry>) -> Table {
+    pub(crate) fn of(entries: List<Entry>) -> Table {
         let mut table = Table {
             entries,
             index: None,

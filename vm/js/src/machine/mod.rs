@@ -194,6 +194,18 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
+    /// Counts instructions and bytes only if both stay within their limits, and returns whether they do.
+    #[inline]
+    fn try_pay(&mut self, instructions: usize, bytes: usize) -> bool {
+        let allocated_bytes = self.allocated_bytes.saturating_add(bytes as u64);
+        let fits = allocated_bytes <= self.limits.turn_allocated_bytes
+            && u32::try_from(instructions).is_ok_and(|count| self.meter.try_add(count));
+        if fits {
+            self.allocated_bytes = allocated_bytes;
+        }
+        fits
+    }
+
     /// Charges instructions for scanning a string. Short strings cost nothing extra.
     #[inline]
     pub fn spend_on_units(&mut self, units: usize) -> Result<(), Trap> {

@@ -87,6 +87,8 @@ pub struct Natives {
     constructors: Vec<Option<NativeIndex>>,
     /// The getter of the `length` of typed arrays.
     pub(super) typed_length: Option<NativeIndex>,
+    /// The `resolve` and `reject` functions of promises, which are created too often to be found by name.
+    pub(super) resolvers: [Option<NativeIndex>; 2],
 }
 
 impl Natives {
@@ -104,8 +106,10 @@ impl Natives {
             constants,
             constructors: Vec::new(),
             typed_length: None,
+            resolvers: [None; 2],
         };
         table.typed_length = table.find("get TypedArray.prototype.length");
+        table.resolvers = ["#resolve", "#reject"].map(|name| table.find(name));
         table.constructors = table
             .natives
             .iter()

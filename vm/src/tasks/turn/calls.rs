@@ -64,12 +64,30 @@ impl<'p> Scheduler<'_, 'p> {
             call.number |= CallId::ABORTS_ATTEMPTS;
         }
         call.request = request;
-        call.retries = policy.zip(timeout_ms).map(|retry| retries(retry, &message));
+        call.retries = policy
+            .zip(timeout_ms)
+            .map(|retry| self.retries(retry, &message));
         if let Some(repeat) = prepared.repeat {
             return self.repeat_call(call, repeat, message, timeout_ms);
         }
         self.emit_request(self.request_effect(&call, message), prepared.label)?;
         Ok(self.open_call(call, timeout_ms))
+    }
+
+    fn retries(&self, (policy, timeout_ms): (Retry, u64), message: &Data) -> Box<Retries> {
+        let is_dropped = policy.attempts == 1
+            && js::semantics::drops_unrepeated_messages(self.machine.semantics);
+        Box::new(Retries {
+            policy,
+            timeout_ms,
+            message: if is_dropped {
+                Data::Null
+            } else {
+                message.clone()
+            },
+            attempts: 1,
+            is_backing_off: false,
+        })
     }
 
     /// Leaves the retries of a service to a step that has `retry`. Otherwise the host would retry for a day.
@@ -400,14 +418,4 @@ impl<'p> Scheduler<'_, 'p> {
             }
         }
     }
-}
-
-fn retries((policy, timeout_ms): (Retry, u64), message: &Data) -> Box<Retries> {
-    Box::new(Retries {
-        policy,
-        timeout_ms,
-        message: message.clone(),
-        attempts: 1,
-        is_backing_off: false,
-    })
 }

@@ -11,14 +11,36 @@ use js::data::tagged::Tag;
 use js::data::value::Value;
 use js::data::{Address, Data};
 use js::error::{ScriptError, Trap};
+use js::machine::freeze::Purpose;
 
 impl<'p> Scheduler<'_, 'p> {
     /// Copies the message of a `call` or `send`.
     pub(super) fn message_for(&mut self, to: &Target, value: &Value<'p>) -> Result<Data, Trap> {
         match to {
+            Target::Address(to) if to.name == "Http" && value.as_node().is_some() => {
+                self.http_request(value)
+            }
             Target::Address(to) if !value.is_undefined() => self.copy_for(Some(&to.name), value),
             _ => self.normalise(value),
         }
+    }
+
+    /// Copies a request to `Http`. One accent doubles the size of a string, but not that of the body that is sent.
+    fn http_request(&mut self, value: &Value<'p>) -> Result<Data, Trap> {
+        let message = self.freeze_for(Some("Http"), value)?;
+        let (bytes, bytes_max) = (
+            message.shape().byte_count,
+            self.machine.limits.message_bytes,
+        );
+        if u64::from(bytes) > bytes_max
+            && js::semantics::measures_requests_in_utf8(self.machine.semantics)
+        {
+            self.machine.charge(bytes as usize)?;
+            if message.encode_compact().len() as u64 <= bytes_max {
+                return Ok(message);
+            }
+        }
+        self.charge_message(message)
     }
 
     /// Copies the result of a handler.
@@ -50,8 +72,13 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Copies a value for the worker or service `name`, or for a client.
     pub(super) fn copy_for(&mut self, name: Option<&str>, value: &Value<'p>) -> Result<Data, Trap> {
+        let message = self.freeze_for(name, value)?;
+        self.charge_message(message)
+    }
+
+    fn freeze_for(&mut self, name: Option<&str>, value: &Value<'p>) -> Result<Data, Trap> {
         let Some(name) = name.filter(|name| self.may_preserve(name)) else {
-            return self.normalise(value);
+            return self.machine.freeze(value, Purpose::Message);
         };
         let message = self.machine.freeze_tagged(value)?;
         let receiver = self.setting.program.worker(name);
@@ -60,7 +87,7 @@ impl<'p> Scheduler<'_, 'p> {
                 .machine
                 .coded_error(codes::NOT_A_MESSAGE, refusal.to_string()));
         }
-        self.charge_message(message)
+        Ok(message)
     }
 
     fn may_preserve(&self, name: &str) -> bool {

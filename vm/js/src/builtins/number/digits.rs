@@ -13,8 +13,15 @@ pub(super) struct Digits {
 impl Digits {
     /// Returns all digits of a number.
     pub(super) fn exact(number: f64) -> Digits {
-        // A double has at most 1074 fractional digits, and Rust formats them exactly.
-        let fraction = if number.fract() == 0.0 { 0 } else { 1074 };
+        // A double has a decimal place for each binary one, at most 1074, and Rust formats them exactly.
+        let bits = number.to_bits();
+        let lowest_bit = (bits >> 52).max(1) + u64::from(bits.trailing_zeros().min(52));
+        let fraction = if number == 0.0 {
+            0
+        } else {
+            1075u64.saturating_sub(lowest_bit)
+        };
+        let fraction = fraction as usize;
         Digits::of_plain(&format!("{number:.fraction$}"))
     }
 
@@ -101,5 +108,20 @@ mod tests {
         assert_eq!((nines.point, nines.text(0..4).as_str()), (3, "1000"));
         assert_eq!(Digits::shortest(1e-7).point, -6);
         assert!(Digits::exact(0.0).digits.is_empty());
+        for number in [
+            0.1,
+            1.5,
+            3.0,
+            1e21,
+            123.456,
+            f64::MIN_POSITIVE,
+            5e-324,
+            f64::MAX,
+        ] {
+            assert_eq!(
+                Digits::exact(number),
+                Digits::of_plain(&format!("{number:.1074}"))
+            );
+        }
     }
 }

@@ -25,7 +25,7 @@ fn text_to_read<'p>(machine: &mut Machine<'p>, value: &Value<'p>) -> Result<Stri
     Ok(text.to_string_lossy())
 }
 
-fn parse_int<'p>(
+pub(crate) fn parse_int<'p>(
     machine: &mut Machine<'p>,
     _: &Value<'p>,
     arguments: &[Value<'p>],
@@ -57,7 +57,7 @@ fn parse_int<'p>(
     Ok(Value::number(if negative { -number } else { number }))
 }
 
-fn parse_float<'p>(
+pub(crate) fn parse_float<'p>(
     machine: &mut Machine<'p>,
     _: &Value<'p>,
     arguments: &[Value<'p>],

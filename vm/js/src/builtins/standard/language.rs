@@ -4,10 +4,10 @@ use super::{Library, Realm};
 use crate::builtins::support::{argument, natives};
 use crate::data::value::Value;
 use crate::data::{Data, ErrorKind};
-use crate::image::{Attributes, Class, Flags, Intrinsic, Key, Node, Slot};
+use crate::image::{Attributes, Class, Entry, Flags, Intrinsic, Key, Node, Slot, Table};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
-use crate::machine::standard::{Completion, Descriptor};
+use crate::machine::standard::{Completion, Descriptor, PROPERTY_BYTES};
 
 pub(super) static LIBRARY: Library = Library {
     families: &[&Family {
@@ -98,26 +98,27 @@ fn arguments_object<'p>(
         Class::Arguments,
         Some(Intrinsic::ObjectPrototype.id()),
     ))?;
-    for (index, value) in (0u64..).zip(&values) {
-        machine.insert(object, index, *value, Attributes::ALL)?;
-    }
-    machine.insert(object, "length", values.len() as f64, Attributes::METHOD)?;
-    let thrower = Some(Intrinsic::ThrowTypeError.value());
-    machine.define(
-        object,
-        "callee",
-        Descriptor {
-            get: thrower,
-            set: thrower,
-            ..Descriptor::default()
-        },
-    )?;
-    machine.insert(
-        object,
-        Intrinsic::SymbolIterator,
-        Intrinsic::ArrayValues.id(),
-        Attributes::METHOD,
-    )?;
+    let thrower = Slot::Node(Intrinsic::ThrowTypeError.id());
+    let callee = machine.allocate(Node::internal(Class::Accessor, [thrower.clone(), thrower]))?;
+    let elements = (0u32..).zip(&values);
+    let elements = elements
+        .map(|(at, value)| Entry::new(f64::from(at).into(), (*value).into(), Attributes::ALL));
+    let iterator = Slot::Symbol(Intrinsic::SymbolIterator.id());
+    let named = [
+        Entry::new(
+            "length".into(),
+            (values.len() as f64).into(),
+            Attributes::METHOD,
+        ),
+        Entry::new("callee".into(), callee.into(), Attributes::ACCESSOR),
+        Entry::new(
+            iterator,
+            Intrinsic::ArrayValues.id().into(),
+            Attributes::METHOD,
+        ),
+    ];
+    machine.charge((values.len() + named.len()) * PROPERTY_BYTES)?;
+    machine.node_mut(object).properties = Table::of(elements.chain(named).collect());
     Ok(Value::Node(object))
 }
 

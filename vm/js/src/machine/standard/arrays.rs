@@ -43,6 +43,29 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
+    /// The shortcut for appending a range of another array element by element, at an instruction each. Returns false,
+    /// and changes nothing, if the range has a hole or the work would exceed a limit.
+    pub fn try_append_all(
+        &mut self,
+        array: NodeId,
+        source: NodeId,
+        range: std::ops::Range<usize>,
+    ) -> bool {
+        let node = self.node(source);
+        let is_stored = node.class == Class::Array && range.end <= node.slots.len();
+        if !self.takes_shortcuts() || !is_stored || range.is_empty() || array == source {
+            return false;
+        }
+        let items = node.slots.to_vec(range);
+        if !items.iter().all(Slot::is_plain) || !self.try_pay(items.len(), 16 * items.len()) {
+            return false;
+        }
+        let node = self.node_mut(array);
+        node.slots.append(items);
+        node.word = node.word.max(node.slots.len() as u32);
+        true
+    }
+
     /// Returns whether an object is an extensible array that stores all its positions, some of which may be holes.
     /// Its `slots` and `word` may then be modified directly.
     pub fn is_dense(&self, object: NodeId) -> bool {

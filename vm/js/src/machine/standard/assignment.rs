@@ -6,6 +6,7 @@ use super::search::{find, uses_table};
 use super::{Descriptor, Machine};
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
+use crate::image::layout::symbol;
 use crate::image::{Attributes, Class, Element, Entry, Flags, Key, KeyRef, Slot};
 
 #[inline(always)]
@@ -56,6 +57,8 @@ impl<'p> Machine<'p> {
         match (target, key_of(key)) {
             (Value::Node(object), Some(key))
                 if !key.is_private() && self.try_assign(object, key, value)? => {}
+            (Value::Node(object), Some(KeyRef::Symbol(name)))
+                if name.is_marked() && self.try_assign_field(object, name, value) => {}
             _ => {
                 let key = self.member_key(&target, &key)?;
                 self.write_member(&target, &key, value)?;
@@ -179,6 +182,17 @@ impl<'p> Machine<'p> {
             KeyRef::Index(index) => self.assign_index(object, index, value),
             _ => self.assign_other(object, key, value),
         }
+    }
+
+    /// Assigns a private field. Returns false for a method, an accessor, or an object that does not have it.
+    fn try_assign_field(&mut self, object: NodeId, name: NodeId, value: Value<'p>) -> bool {
+        let is_field = self.takes_shortcuts() && self.node(name).word == symbol::IS_FIELD;
+        let found = self.node(object).properties.find(KeyRef::Symbol(name));
+        let Some((at, _)) = found.filter(|_| is_field) else {
+            return false;
+        };
+        (self.node_mut(object).properties).set_at(at, Slot::from_inline(value));
+        true
     }
 
     #[inline(never)]

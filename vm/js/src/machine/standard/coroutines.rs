@@ -73,11 +73,14 @@ impl<'p> Machine<'p> {
             ),
             _ => (coroutine::RUNNING, Some(self.new_promise()?)),
         };
-        let slots = [
+        // With room for the frame, which is saved at the first `await` or `yield`.
+        let mut slots =
+            Vec::with_capacity(coroutine::REGISTERS + usize::from(self.frame.code.slots).min(32));
+        slots.extend([
             f64::from(state).into(),
             result.into(),
             self.state.scope.into(),
-        ];
+        ]);
         self.allocate(Node::new(class, prototype).with_slots(slots))
             .map(Value::Node)
     }
@@ -88,15 +91,17 @@ impl<'p> Machine<'p> {
         let id = self.require_node(&popped, "a coroutine")?;
         let (code, base) = (self.frame.code, self.frame.base as usize);
         let operands = base + usize::from(code.slots)..self.stack.len() - 1;
-        let saved = (base - 1..base + usize::from(live_slots)).chain(operands);
-        let saved: Vec<Slot> = saved.map(|at| self.stack[at].into()).collect();
-        self.spend(saved.len() as u64 / 8)?;
+        let variables = base - 1..base + usize::from(live_slots);
+        self.spend((variables.len() + operands.len()) as u64 / 8)?;
         let at = code.origins[self.frame.next as usize - 1].site;
-        let node = self.node_mut(id);
-        node.word = at;
-        let slots = node.slots.flat_mut();
+        self.node_mut(id).word = at;
+        let slots = self.heap.nodes.get_mut(id).slots.flat_mut();
         slots.resize(coroutine::FUNCTION, Slot::Undefined);
-        slots.extend(saved);
+        slots.extend(
+            variables
+                .chain(operands)
+                .map(|at| Slot::from_inline(self.stack[at])),
+        );
         Ok(())
     }
 

@@ -34,12 +34,17 @@ impl<'p> Machine<'p> {
 
     /// Creates an instance of a built-in function with its own state, which the built-in reads from `callee`.
     pub fn new_native(&mut self, name: &str, state: impl Into<Vec<Slot>>) -> Completion<'p> {
-        let Some(native) = self.natives.find(name) else {
-            return Err(Trap::fatal(
-                crate::codes::INTERNAL,
-                format!("unknown built-in `{name}`"),
-            ));
-        };
+        self.instantiate_native(self.natives.find(name), state)
+    }
+
+    /// Like `new_native`, for the result of an earlier search by name.
+    pub(super) fn instantiate_native(
+        &mut self,
+        native: Option<NativeIndex>,
+        state: impl Into<Vec<Slot>>,
+    ) -> Completion<'p> {
+        let native =
+            native.ok_or_else(|| Trap::fatal(crate::codes::INTERNAL, "a built-in is missing"))?;
         let node = Node::new(Class::Native, Some(Intrinsic::FunctionPrototype.id()));
         let node = node
             .with_word(native.0 as u32)

@@ -130,6 +130,12 @@ impl<'p> Machine<'p> {
                 self.stack[top - 2] = Value::Node(object);
             }
             PopHandler => self.pop_handler(),
+            Construct(count) => {
+                self.stack.set_known_top(top);
+                if self.start_construct(usize::from(count))? == Flow::Next {
+                    self.set_frame_top();
+                }
+            }
             NewArray(0) => self.empty_array_step(top)?,
             ObjectLiteral(template) => self.object_literal_step(template, top)?,
             ClearCell(slot) => self.make_cell(slot, Value::Uninitialised)?,
@@ -232,7 +238,7 @@ impl<'p> Machine<'p> {
             (Instruction::ArrayPush, _) => self.append(object, value)?,
             _ => {
                 let cursor = self.cursor(&value)?;
-                self.for_each_value(cursor, |machine, item| machine.append(object, item))?;
+                self.append_remaining(object, cursor)?;
             }
         }
         Ok(target)

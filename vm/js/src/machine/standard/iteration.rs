@@ -1,11 +1,15 @@
 //! The iterator protocol. A *cursor* holds the state of one loop or destructuring, and is stored like any other node.
 
+use super::properties::is_ordinary;
+use super::search::CHAIN_MAX;
 use super::{Completion, Machine};
 use crate::bytecode::steps::Target;
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
 use crate::image::layout::cursor;
-use crate::image::{Class, Flags, Intrinsic, Key, Node, Slot, Table, data_property};
+use crate::image::{
+    Attributes, Class, Entry, Flags, Intrinsic, Key, Node, Slot, Table, data_property,
+};
 use crate::machine::host::Misuse;
 use crate::machine::is_truthy;
 
@@ -62,22 +66,39 @@ impl<'p> Machine<'p> {
         let mut slots = vec![Slot::from(object), Slot::Number(0.0)];
         let mut seen = Table::new();
         let mut holder = object;
+        let is_alone = object.is_some_and(|object| self.inherits_no_keys(object));
         while let Some(id) = holder {
-            for key in self
-                .own_keys(id)?
-                .into_iter()
-                .filter(|key| key.as_symbol().is_none())
-            {
-                if seen.insert(key.slot(), Slot::Null, Default::default())
+            let keys = match is_alone && holder != object {
+                true => self
+                    .pay_for_keys(self.node(id).properties.len())
+                    .map(|()| Vec::new())?,
+                false => self.own_keys(id)?,
+            };
+            for key in keys.into_iter().filter(|key| key.as_symbol().is_none()) {
+                if (is_alone || seen.insert(key.slot(), Slot::Null, Default::default()))
                     && self.is_enumerable(id, &key)?
                 {
-                    slots.push(key.slot().clone());
+                    slots.push(key.into());
                 }
             }
             self.spend(1)?;
             holder = self.prototype(id)?;
         }
         self.allocate(Node::internal(Class::Cursor, slots).with_word(cursor::OF_KEYS))
+    }
+
+    /// The shortcut of `key_cursor`: returns whether the prototypes of an ordinary object have nothing to enumerate.
+    fn inherits_no_keys(&self, object: NodeId) -> bool {
+        let prototypes = std::iter::successors(Some(self.node(object)), |node| {
+            Some(self.node(node.prototype?))
+        });
+        let is_hidden = |entry: &Entry| !entry.attributes().has(Attributes::ENUMERABLE);
+        self.takes_shortcuts()
+            && prototypes.zip(0..).all(|(node, steps)| {
+                is_ordinary(node)
+                    && steps < CHAIN_MAX
+                    && (steps == 0 || node.properties.iter().all(is_hidden))
+            })
     }
 
     /// `IteratorStepValue`. After the end or an error, the cursor is done and is not closed.
@@ -233,7 +254,29 @@ impl<'p> Machine<'p> {
     /// Collects the remaining values of a cursor into a new array.
     pub fn remaining_values(&mut self, id: NodeId) -> Completion<'p> {
         let array = self.array_of::<Slot>([])?;
-        self.for_each_value(id, |machine, value| machine.append(array, value))?;
-        Ok(Value::Node(array))
+        self.append_remaining(array, id)
+            .map(|()| Value::Node(array))
+    }
+
+    /// Appends the remaining values of a cursor to an array that no script has modified.
+    pub(super) fn append_remaining(&mut self, array: NodeId, id: NodeId) -> Result<(), Trap> {
+        self.try_append_remaining(array, id);
+        self.for_each_value(id, |machine, value| machine.append(array, value))
+    }
+
+    /// The shortcut of `append_remaining`, for a cursor over an array. Returns the number of values that it has taken.
+    pub fn try_append_remaining(&mut self, array: NodeId, id: NodeId) -> usize {
+        let node = self.node(id);
+        let source = (node.slot(cursor::SOURCE).as_node())
+            .filter(|_| node.word == cursor::OF_ARRAY && !node.has(Flags::DONE));
+        let Some((source, start)) = source.zip(node.slot(cursor::NEXT).as_number()) else {
+            return 0;
+        };
+        let range = start as usize..self.node(source).word as usize;
+        if !self.try_append_all(array, source, range.clone()) {
+            return 0;
+        }
+        self.set_field(id, cursor::NEXT, range.end as f64);
+        range.len()
     }
 }

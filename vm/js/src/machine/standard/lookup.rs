@@ -10,7 +10,9 @@ use crate::bytecode::Code;
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
 use crate::image::layout::symbol;
-use crate::image::{Attributes, Bounds, Class, Element, Entry, Key, KeyRef, Node, Nodes, Slot};
+use crate::image::{
+    Attributes, Bounds, Class, Element, Entry, Key, KeyRef, List, Node, Nodes, Slot,
+};
 use crate::machine::calls::NATIVE_INSTRUCTIONS;
 use crate::machine::memory::Memory;
 use crate::machine::meter::Meter;
@@ -18,6 +20,9 @@ use crate::text::Text;
 
 /// The length from which using a string as a key, or comparing it, costs instructions.
 pub(super) const FREE_UNITS: usize = 64;
+
+/// The `word` of a `Uint8Array`.
+const UINT8: u32 = Element::Uint8 as u32;
 
 /// Read access to the heap of a turn.
 #[derive(Clone, Copy)]
@@ -32,7 +37,7 @@ pub(super) fn paid<T>(meter: &mut Meter, (result, steps): (T, u32)) -> Option<T>
     (steps == 0 || meter.try_add(steps)).then_some(result)
 }
 
-impl<'p> Reader<'_, 'p> {
+impl<'m, 'p> Reader<'m, 'p> {
     #[inline(always)]
     pub(super) fn value(self, slot: &Slot) -> Option<Value<'p>> {
         match slot {
@@ -108,23 +113,60 @@ impl<'p> Reader<'_, 'p> {
         let getter = self.nodes.get_inline(accessor.slot(0).as_node()?);
         let is_built_in =
             getter.class == Class::Native && self.nodes.typed_length == Some(getter.word);
-        let bounds = Bounds::of(|id| Some(self.nodes.get(id)), array).filter(|_| is_built_in)?;
+        let length = match self.byte_view(array) {
+            _ if !is_built_in => return None,
+            Some((_, _, length)) => length,
+            None => self.bounds(array)?.length,
+        };
         Some((
-            Value::number(bounds.length as f64),
+            Value::number(length as f64),
             steps + NATIVE_INSTRUCTIONS as u32,
         ))
+    }
+
+    /// Returns the buffer, the offset and the length of a `Uint8Array` that has a fixed length and is within bounds.
+    #[inline(always)]
+    fn byte_view(self, array: &Node) -> Option<(&'m List<u8>, usize, usize)> {
+        let (
+            Some(
+                [
+                    Slot::Node(buffer),
+                    Slot::Number(offset),
+                    Slot::Number(length),
+                ],
+            ),
+            UINT8,
+        ) = (array.slots.as_flat(), array.word)
+        else {
+            return None;
+        };
+        // The limit on memory keeps buffers below 4 GiB, and converting to 32 bits is cheaper.
+        let (offset, length) = (*offset as u32 as usize, *length as u32 as usize);
+        let bytes = self.nodes.get_inline(*buffer).bytes()?;
+        (offset + length <= bytes.len()).then_some((bytes, offset, length))
+    }
+
+    #[inline(never)]
+    fn bounds(self, array: &Node) -> Option<Bounds> {
+        Bounds::of(|id| Some(self.nodes.get(id)), array)
     }
 
     /// Reads a number from a typed array.
     #[inline(never)]
     fn typed_element(self, array: &Node, at: usize) -> Option<Value<'p>> {
-        let buffer = self.nodes.get(array.slot(0).as_node()?);
-        let bounds = Bounds::of(|_| Some(buffer), array)?;
-        let offset = bounds.offset_of(at)?;
-        Some(Value::number(match bounds.element {
-            Element::Uint8 => f64::from(*buffer.bytes()?.get(offset)?),
-            element => element.decode(element.read(buffer, offset)?).as_number()?,
-        }))
+        match self.byte_view(array) {
+            Some((bytes, offset, length)) if at < length => {
+                Some(Value::number(f64::from(*bytes.get_inline(offset + at)?)))
+            }
+            _ => self.other_element(array, at),
+        }
+    }
+
+    #[inline(never)]
+    fn other_element(self, array: &Node, at: usize) -> Option<Value<'p>> {
+        let bounds = self.bounds(array)?;
+        let bits = (bounds.element).read(self.nodes.get(bounds.buffer), bounds.offset_of(at)?)?;
+        Some(Value::number(bounds.element.decode(bits).as_number()?))
     }
 
     /// Returns `target.name` and its cost.
@@ -204,23 +246,25 @@ impl<'p> Reader<'_, 'p> {
     #[inline(never)]
     fn member(self, meter: &mut Meter, object: NodeId, key: Value<'p>) -> Option<Value<'p>> {
         match key_of(key)? {
-            KeyRef::Symbol(name) if name.is_marked() => self.private_field(object, name),
+            KeyRef::Symbol(name) if name.is_marked() => self.private_member(object, name),
             key => paid(meter, self.get(object, key)?),
         }
     }
 
-    fn private_field(self, object: NodeId, name: NodeId) -> Option<Value<'p>> {
-        if self.nodes.get(name).word != symbol::IS_FIELD {
-            return None;
+    /// Reads a private field or method.
+    fn private_member(self, object: NodeId, name: NodeId) -> Option<Value<'p>> {
+        let (member, own) = (
+            self.nodes.get_inline(name),
+            &self.nodes.get(object).properties,
+        );
+        match member.word {
+            symbol::IS_FIELD => self.value(&own.find(KeyRef::Symbol(name))?.1.value),
+            symbol::IS_METHOD => {
+                own.get(member.slot(symbol::BRAND))?;
+                self.value(member.slot(symbol::METHOD))
+            }
+            _ => None,
         }
-        self.value(
-            &self
-                .nodes
-                .get(object)
-                .properties
-                .get(&Slot::Symbol(name))?
-                .value,
-        )
     }
 }
 

@@ -54,7 +54,7 @@ const fn node_bytes(slots: usize, properties: usize) -> usize {
 }
 
 /// The memory that a property is charged when it is added to an existing object.
-const PROPERTY_BYTES: usize = 48;
+pub(crate) const PROPERTY_BYTES: usize = 48;
 
 /// The interpreter state that only standard programs use.
 #[derive(Debug)]

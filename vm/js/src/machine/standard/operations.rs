@@ -1,10 +1,14 @@
 //! The abstract operations on objects that instructions and built-ins share.
 
 use super::properties::Own;
+use super::search::find;
 use super::{Completion, Descriptor, Machine};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{NativeIndex, NodeId, Value};
 use crate::error::Trap;
-use crate::image::{Class, Entries, Flags, Intrinsic, Key, NAMES, Node, Slot, Table};
+use crate::image::{
+    Attributes, Class, Entries, Entry, Flags, Intrinsic, Key, KeyRef, NAMES, Node, Slot, Table,
+};
+use crate::machine::calls::NATIVE_INSTRUCTIONS;
 use crate::machine::host::Misuse;
 use crate::machine::is_truthy;
 use crate::text::Text;
@@ -218,7 +222,7 @@ impl<'p> Machine<'p> {
             return Ok(default.value());
         }
         let constructor = self.require_node(&constructor, "`constructor`")?;
-        match self.get(constructor, Intrinsic::SymbolSpecies)? {
+        match self.species_of(constructor)? {
             species if species.is_nullish() => Ok(default.value()),
             species if self.is_constructor(&species) => Ok(species),
             _ => Err(self.type_error("`Symbol.species` must be a constructor")),
@@ -243,13 +247,65 @@ impl<'p> Machine<'p> {
             return Ok(());
         }
         let source = self.to_object(source)?;
+        if self.try_copy_properties(target, source, excluded) {
+            return Ok(());
+        }
         for key in self.own_keys(source)? {
             if !excluded.contains(&key) && self.is_enumerable(source, &key)? {
                 let value = self.get_by(source, &key)?;
-                self.insert(target, key, value, crate::image::Attributes::ALL)?;
+                self.insert(target, key, value, Attributes::ALL)?;
             }
         }
         Ok(())
+    }
+
+    /// The shortcut of `copy_data_properties`, from a plain object with names and values to an empty one.
+    fn try_copy_properties(&mut self, target: NodeId, source: NodeId, excluded: &[Key]) -> bool {
+        let (node, own) = (self.node(source), &self.node(target).properties);
+        let is_plain = |entry: &Entry| {
+            entry.attributes() == Attributes::ALL
+                && entry.key.as_text().is_some()
+                && entry.value.is_plain()
+        };
+        let is_copied = self.takes_shortcuts() && node.class == Class::Object && own.is_empty();
+        if !is_copied || !node.properties.iter().all(is_plain) {
+            return false;
+        }
+        let count = node.properties.len();
+        let mut kept = Vec::with_capacity(count + 1);
+        let entries = node.properties.iter();
+        kept.extend(
+            entries
+                .filter(|entry| excluded.iter().all(|key| *key.slot() != entry.key))
+                .cloned(),
+        );
+        let fits = self.try_pay(count, 16 * count + super::PROPERTY_BYTES * kept.len());
+        if fits {
+            self.node_mut(target).properties = Table::of(kept.into());
+        }
+        fits
+    }
+
+    /// Reads `Symbol.species` of a constructor.
+    pub fn species_of(&mut self, constructor: NodeId) -> Completion<'p> {
+        match self.try_species(constructor) {
+            Some(()) => Ok(Value::Node(constructor)),
+            None => self.get(constructor, Intrinsic::SymbolSpecies),
+        }
+    }
+
+    /// The shortcut of `species_of`, if the property is a built-in getter, all of which return their receiver.
+    fn try_species(&mut self, constructor: NodeId) -> Option<()> {
+        if !self.takes_shortcuts() || self.native_depth >= self.limits.native_depth {
+            return None;
+        }
+        let key = KeyRef::Symbol(Intrinsic::SymbolSpecies.id());
+        let (entry, steps) = find(&self.heap.nodes, constructor, key)
+            .filter(|(entry, _)| entry.attributes().has(Attributes::ACCESSOR))?;
+        let getter = self.node(self.node(entry.value.as_node()?).slot(0).as_node()?);
+        let native = (getter.class == Class::Native).then_some(NativeIndex(getter.word.into()))?;
+        let is_built_in = self.natives.get(native).name.ends_with("[@@species]");
+        (is_built_in && self.meter.try_add(steps + NATIVE_INSTRUCTIONS as u32)).then_some(())
     }
 
     /// `ToPropertyDescriptor`

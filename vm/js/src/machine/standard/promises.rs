@@ -231,9 +231,10 @@ impl<'p> Machine<'p> {
     /// `CreateResolvingFunctions`
     pub fn resolving_functions(&mut self, id: NodeId) -> Result<(Value<'p>, Value<'p>), Trap> {
         let once = Slot::Node(self.allocate(Node::internal(Class::Record, [Slot::Node(id)]))?);
+        let [resolve, reject] = self.natives.resolvers;
         Ok((
-            self.new_native("#resolve", [once.clone()])?,
-            self.new_native("#reject", [once])?,
+            self.instantiate_native(resolve, [once.clone()])?,
+            self.instantiate_native(reject, [once])?,
         ))
     }
 
@@ -302,9 +303,14 @@ impl<'p> Machine<'p> {
                 Slot::Undefined
             }
         });
-        let mut node = Node::internal(Class::Reaction, callbacks);
-        node.set_slot(reaction::PROMISE, result.map(|result| result.promise));
-        node.set_slot(reaction::SCOPE, self.state.scope);
+        let ([on_fulfilled, on_rejected], promise) = (callbacks, result.map(|it| it.promise));
+        let slots = [
+            on_fulfilled,
+            on_rejected,
+            promise.into(),
+            self.state.scope.into(),
+        ];
+        let mut node = Node::internal(Class::Reaction, slots);
         if let Some(combinator) = self.state.combinator.take()
             && self.node(combinator).word == promise::PENDING
         {

@@ -344,9 +344,7 @@ impl<'p> Machine<'p> {
             _ => {}
         }
         let (indices, names) = self.exotic_keys(object);
-        let count = indices + self.node(object).properties.len();
-        self.spend(count as u64)?;
-        self.charge(count * 16)?;
+        self.pay_for_keys(indices + self.node(object).properties.len())?;
         let node = self.node(object);
         let indices =
             (0..indices).filter(|at| node.class != Class::Array || !node.slot(*at).is_empty());
@@ -367,6 +365,12 @@ impl<'p> Machine<'p> {
             keys.sort_by_key(rank);
         }
         Ok(keys)
+    }
+
+    /// Charges for listing the keys of an object.
+    pub(super) fn pay_for_keys(&mut self, count: usize) -> Result<(), Trap> {
+        self.spend(count as u64)?;
+        self.charge(count * 16)
     }
 
     /// Returns the number of indices and the names that an object has outside its table.

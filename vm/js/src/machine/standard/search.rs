@@ -117,10 +117,22 @@ fn walk<'m>(
     key: impl KeyKind,
     steps: u32,
 ) -> Option<Lookup<'m>> {
-    let key = key.key();
+    let (mut object, mut steps, key) = (object, steps, key.key());
+    // An instance's own objects are many and change often, so only the rest of their lookups is cached.
+    if steps == 0 && !nodes.is_shared(object) {
+        let node = Some(nodes.get_inline(object)).filter(|node| uses_table(node, key))?;
+        (object, steps) = match (node.properties.find(key), node.prototype) {
+            (Some((_, entry)), _) => return Some((entry, 0)),
+            (None, None) => return Some((Entry::ABSENT, 0)),
+            (None, Some(prototype)) => (prototype, 1),
+        };
+        if let Some((entry, more)) = nodes.lookups.get(object, key) {
+            return Some((entry, steps + more));
+        }
+    }
     let (entry, more) = match search(
         #[inline(always)]
-        |id| nodes.stored(id),
+        |id| nodes.stored(id).inspect(|_| nodes.lookups.depend_on(id)),
         object,
         key,
     ) {

@@ -37,7 +37,7 @@ pub(super) fn species_array(
         return new_array(machine, length);
     }
     let species = match machine.get_by(original.object, &crate::image::NAMES.constructor)? {
-        Value::Node(constructor) => match machine.get(constructor, Intrinsic::SymbolSpecies)? {
+        Value::Node(constructor) => match machine.species_of(constructor)? {
             Value::Null => Value::Undefined,
             species => species,
         },
@@ -100,7 +100,7 @@ fn from<'p>(
         machine.require_function(map)?;
     }
     let mut count = 0;
-    let mut add = |machine: &mut Machine<'p>, result: Elements, mut item: Value<'p>| {
+    let add = |machine: &mut Machine<'p>, result: Elements, count: u64, mut item: Value<'p>| {
         if !map.is_undefined() {
             item = machine.call_with_receiver(
                 map,
@@ -108,21 +108,27 @@ fn from<'p>(
                 &[item, Value::number(count as f64)],
             )?;
         }
-        count += 1;
-        result.create(machine, count - 1, item)
+        result.create(machine, count, item)
     };
     let result;
     if let Some(method) = machine.method(source, Intrinsic::SymbolIterator)? {
         result = instantiate(machine, this, None)?;
         let cursor = machine.cursor_from(source, &method)?;
-        machine.for_each_value(cursor, |machine, item| add(machine, result, item))?;
+        if map.is_undefined() && result.ends_at(machine, 0) {
+            count = machine.try_append_remaining(result.object, cursor) as u64;
+        }
+        machine.for_each_value(cursor, |machine, item| {
+            count += 1;
+            add(machine, result, count - 1, item)
+        })?;
     } else {
         let source = ArrayLike::elements(machine, source)?;
         result = instantiate(machine, this, Some(source.length))?;
         for index in 0..source.length {
             let item = source.get(machine, index)?;
-            add(machine, result, item)?;
+            add(machine, result, index, item)?;
         }
+        count = source.length;
     }
     result.set_length(machine, count)?;
     Ok(result.value())

@@ -2,10 +2,12 @@
 //!
 //! Each access checks its fast path again, because a callback or a getter may have changed the array.
 
+use std::ops::Range;
+
 use crate::builtins::support::relative_index;
 use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
-use crate::image::{Class, Flags, Intrinsic, Node, Slot};
+use crate::image::{Class, Element, Flags, Intrinsic, Node, Slot};
 use crate::machine::Machine;
 use crate::machine::standard::Completion;
 
@@ -116,6 +118,48 @@ impl Elements {
             true => self.present(machine, index),
             false => self.get(machine, index).map(Some),
         }
+    }
+
+    /// Returns the index of a byte in a range of a `Uint8Array`, or -1. Returns `None` for any other array or value.
+    pub(super) fn find_byte(
+        self,
+        machine: &mut Machine<'_>,
+        wanted: &Value<'_>,
+        range: Range<u64>,
+        is_forward: bool,
+    ) -> Result<Option<f64>, Trap> {
+        let is_searched = machine.node(self.object).class == Class::TypedArray
+            && crate::semantics::copies_bytes_in_blocks(machine.semantics);
+        let bounds = is_searched.then(|| machine.bounds(self.object)).flatten();
+        let byte = wanted
+            .as_index()
+            .and_then(|number| u8::try_from(number).ok());
+        let Some((bounds, byte)) = bounds.filter(|it| it.element == Element::Uint8).zip(byte)
+        else {
+            return Ok(None);
+        };
+        let [start, end] =
+            [range.start, range.end].map(|at| bounds.offset + bounds.length.min(at as usize));
+        let found = machine.node(bounds.buffer).bytes().and_then(|bytes| {
+            let mut slices = bytes.slices(start..end);
+            match is_forward {
+                false => (slices.rev()).find_map(|(at, it)| Some(at + memchr::memrchr(byte, it)?)),
+                true => slices.find_map(|(at, it)| Some(at + memchr::memchr(byte, it)?)),
+            }
+        });
+        let searched = match found {
+            Some(at) if is_forward => at - start,
+            Some(at) => end - at,
+            None => end.saturating_sub(start),
+        };
+        machine.spend(GENERAL_ACCESS + searched as u64 / 64)?;
+        Ok(Some(found.map_or(-1.0, |at| (at - bounds.offset) as f64)))
+    }
+
+    /// Returns whether elements can be appended directly, the first of them at `index`.
+    pub(super) fn ends_at(self, machine: &Machine<'_>, index: u64) -> bool {
+        let node = machine.node(self.object);
+        is_unrestricted(node) && index == node.slots.len() as u64
     }
 
     /// `Set`

@@ -120,6 +120,12 @@ pub(super) fn copy_present(
     result: Elements,
     start: u64,
 ) -> Result<(), Trap> {
+    let indices = range.start as usize..range.end as usize;
+    if result.ends_at(machine, start)
+        && machine.try_append_all(result.object, source.object, indices)
+    {
+        return Ok(());
+    }
     for (from, to) in range.zip(start..) {
         if let Some(item) = source.present(machine, from)? {
             result.create(machine, to, item)?;

@@ -203,7 +203,11 @@ pub(crate) fn includes<'p, K: Kind>(
     arguments: &[Value<'p>],
 ) -> Completion<'p> {
     let (source, wanted) = (K::elements(machine, this)?, argument(arguments, 0));
-    for index in search_start(machine, source, arguments)?..source.length {
+    let indices = search_start(machine, source, arguments)?..source.length;
+    if let Some(index) = source.find_byte(machine, wanted, indices.clone(), FORWARD)? {
+        return Ok(Value::boolean(index >= 0.0));
+    }
+    for index in indices {
         let item = source.get(machine, index)?;
         let is_equal = match wanted {
             Value::Number(_) => same_value_zero(&item, wanted),
@@ -236,12 +240,11 @@ pub(crate) fn index_of<'p, K: Kind>(
 ) -> Completion<'p> {
     let source = K::elements(machine, this)?;
     let start = search_start(machine, source, arguments)?;
-    search(
-        machine,
-        source,
-        argument(arguments, 0),
-        start..source.length,
-    )
+    let (wanted, indices) = (argument(arguments, 0), start..source.length);
+    match source.find_byte(machine, wanted, indices.clone(), FORWARD)? {
+        Some(index) => Ok(Value::number(index)),
+        None => search(machine, source, wanted, indices),
+    }
 }
 
 /// `lastIndexOf`
@@ -258,7 +261,11 @@ pub(crate) fn last_index_of<'p, K: Kind>(
             from => source.length.min((from + 1.0) as u64),
         },
     };
-    search(machine, source, argument(arguments, 0), (0..end).rev())
+    let wanted = argument(arguments, 0);
+    match source.find_byte(machine, wanted, 0..end, BACKWARD)? {
+        Some(index) => Ok(Value::number(index)),
+        None => search(machine, source, wanted, (0..end).rev()),
+    }
 }
 
 fn search<'p>(

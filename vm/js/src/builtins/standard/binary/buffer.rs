@@ -30,8 +30,9 @@ pub(super) static FAMILY: Family = Family {
 
 /// The largest length of a buffer. The turn's memory limit is normally far lower.
 const LENGTH_MAX: u64 = 1 << 32;
-/// The number of bytes that one instruction reads or writes.
+/// The number of bytes that one instruction writes one by one, and that it copies as a block.
 const BYTES_PER_INSTRUCTION: usize = 4;
+const COPIED_BYTES_PER_INSTRUCTION: usize = 64;
 
 /// Implements a call of a constructor without `new`.
 pub(super) fn without_new<'p>(
@@ -90,15 +91,23 @@ pub(super) fn maximum(machine: &Machine<'_>, buffer: NodeId) -> Option<u64> {
         .map(|maximum| (maximum as u64).min(LENGTH_MAX))
 }
 
+fn pay_for_copy(machine: &mut Machine<'_>, bytes: usize) -> Result<(), Trap> {
+    let rate = match crate::semantics::copies_bytes_in_blocks(machine.semantics) {
+        true => COPIED_BYTES_PER_INSTRUCTION,
+        false => BYTES_PER_INSTRUCTION,
+    };
+    machine.spend((bytes / rate) as u64)
+}
+
 /// Copies the part of a range that is within a buffer. The caller charges for the copy if it keeps it.
 pub(super) fn read(
     machine: &mut Machine<'_>,
     buffer: NodeId,
     range: Range<usize>,
 ) -> Result<Vec<u8>, Trap> {
-    machine.spend((range.len() / BYTES_PER_INSTRUCTION) as u64)?;
+    pay_for_copy(machine, range.len())?;
     let bytes = machine.node(buffer).bytes();
-    Ok(range.map_while(|at| bytes?.get(at).copied()).collect())
+    Ok(bytes.map_or_else(Vec::new, |bytes| bytes.to_vec(range)))
 }
 
 /// Overwrites the part of a range that is within a buffer.
@@ -106,15 +115,26 @@ pub(super) fn write(
     machine: &mut Machine<'_>,
     buffer: NodeId,
     range: Range<usize>,
+    source: &[u8],
+) -> Result<(), Trap> {
+    pay_for_copy(machine, range.len())?;
+    if let Some(bytes) = machine.node_mut(buffer).bytes_mut() {
+        bytes.overwrite(range.start, &source[..range.len().min(source.len())]);
+    }
+    Ok(())
+}
+
+/// Like `write`, for bytes that are computed one by one.
+pub(super) fn write_each(
+    machine: &mut Machine<'_>,
+    buffer: NodeId,
+    range: Range<usize>,
     source: impl IntoIterator<Item = u8>,
 ) -> Result<(), Trap> {
     machine.spend((range.len() / BYTES_PER_INSTRUCTION) as u64)?;
     if let Some(bytes) = machine.node_mut(buffer).bytes_mut() {
-        for (at, byte) in range.zip(source) {
-            if let Some(old) = bytes.get_mut(at) {
-                *old = byte;
-            }
-        }
+        let computed: Vec<u8> = source.into_iter().take(range.len()).collect();
+        bytes.overwrite(range.start, &computed);
     }
     Ok(())
 }
@@ -128,7 +148,7 @@ pub(super) fn copy(
     offset: usize,
 ) -> Result<(), Trap> {
     let bytes = read(machine, source, range)?;
-    write(machine, target, offset..offset + bytes.len(), bytes)
+    write(machine, target, offset..offset + bytes.len(), &bytes)
 }
 
 /// Converts an optional length argument.

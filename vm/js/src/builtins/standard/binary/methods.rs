@@ -115,7 +115,7 @@ fn copy_within<'p>(
             machine,
             bounds.buffer,
             byte_range(bounds, target..target + count),
-            bytes,
+            &bytes,
         )?;
     }
     Ok(*this)
@@ -131,7 +131,7 @@ fn fill<'p>(
     let (start, count) = range(machine, array, arguments, 1)?;
     let bounds = require_bounds(machine, array.object)?;
     let bytes = typed::element_bytes(element, bits).cycle();
-    buffer::write(
+    buffer::write_each(
         machine,
         bounds.buffer,
         byte_range(bounds, start..start + count),
@@ -183,7 +183,7 @@ fn reverse<'p>(machine: &mut Machine<'p>, this: &Value<'p>, _: &[Value<'p>]) -> 
     let range = byte_range(bounds, 0..bounds.length);
     let bytes = buffer::read(machine, bounds.buffer, range.clone())?;
     let reversed = bytes.rchunks(bounds.element.size()).flatten().copied();
-    buffer::write(machine, bounds.buffer, range, reversed)?;
+    buffer::write_each(machine, bounds.buffer, range, reversed)?;
     Ok(*this)
 }
 

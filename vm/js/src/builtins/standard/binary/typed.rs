@@ -185,7 +185,7 @@ pub(super) fn copy_elements(
     let bytes = buffer::read(machine, source.buffer, byte_range(source, 0..source.length))?;
     let range = byte_range(target, start..start + source.length);
     if source.element == target.element {
-        return buffer::write(machine, target.buffer, range, bytes);
+        return buffer::write(machine, target.buffer, range, &bytes);
     }
     machine.spend(source.length as u64)?;
     let converted = bytes.chunks(source.element.size()).flat_map(|bytes| {
@@ -197,7 +197,7 @@ pub(super) fn copy_elements(
             target.element.encode(&source.element.decode(bits)),
         )
     });
-    buffer::write(machine, target.buffer, range, converted)
+    buffer::write_each(machine, target.buffer, range, converted)
 }
 
 /// Iterates over the bytes that store the bits of an element.

@@ -3,13 +3,15 @@
 //! The console keeps no state and time stands still during a turn, so groups do not indent, and counters and timers
 //! write nothing.
 
-use super::stringify::inspect;
+use super::stringify::{inspect, stringify};
+use crate::builtins::number::parsing::{parse_float, parse_int};
 use crate::builtins::support::{argument, natives};
 use crate::data::value::Value;
 use crate::error::Trap;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
 use crate::machine::{Machine, is_truthy};
+use crate::semantics;
 use crate::text::Text;
 
 pub(super) static FAMILY: Family = Family {
@@ -93,19 +95,70 @@ fn trace<'p>(
     log(machine, this, &[stack])
 }
 
-/// Formats values, separated by spaces. A value whose conversion throws is described instead.
+/// Formats values, separated by spaces. The first one may have specifiers such as `%s` for those that follow.
 fn line<'p>(machine: &mut Machine<'p>, values: &[Value<'p>]) -> Result<String, Trap> {
-    let mut parts = Vec::with_capacity(values.len());
-    for value in values {
-        let text = format(machine, value);
-        let part = match machine.caught(text)? {
-            Ok(text) => text.to_string_lossy(),
-            Err(_) => machine.describe(value),
-        };
-        machine.charge(32 + part.len())?;
-        parts.push(part);
+    let (mut parts, mut rest) = (Vec::with_capacity(values.len()), values.iter());
+    if let [Value::Text(_), _, ..] = values
+        && semantics::replaces_console_specifiers(machine.semantics)
+        && let Some(first) = rest.next()
+    {
+        let template = part(machine, first)?;
+        parts.push(substitute(machine, &template, &mut rest)?);
+    }
+    for value in rest {
+        parts.push(part(machine, value)?);
     }
     Ok(parts.join(" "))
+}
+
+/// Replaces the specifiers of the Console Standard, and Node.js's `%j`, for as long as values remain.
+fn substitute<'p>(
+    machine: &mut Machine<'p>,
+    mut template: &str,
+    values: &mut std::slice::Iter<'_, Value<'p>>,
+) -> Result<String, Trap> {
+    let mut line = String::new();
+    while let Some((before, after)) = template.split_once('%') {
+        line.push_str(before);
+        let letter = after.chars().next().filter(|it| "sdifjoOc".contains(*it));
+        template = match letter.and_then(|letter| Some((letter, values.next()?))) {
+            Some((letter, value)) => {
+                let converted = convert(machine, letter, value);
+                let converted = machine.caught(converted)?.unwrap_or(*value);
+                line.push_str(&part(machine, &converted)?);
+                &after[1..]
+            }
+            None => {
+                line.push('%');
+                after.strip_prefix('%').unwrap_or(after)
+            }
+        };
+    }
+    Ok(line + template)
+}
+
+fn convert<'p>(machine: &mut Machine<'p>, letter: char, value: &Value<'p>) -> Completion<'p> {
+    match (letter, value) {
+        // A style for a browser's console.
+        ('c', _) => Ok(machine.text("")),
+        ('j', _) => stringify(machine, &Value::Undefined, &[*value]),
+        ('d' | 'i', Value::BigInt(_)) => Ok(*value),
+        ('d', _) => machine.to_number(value).map(Value::number),
+        ('i', _) => parse_int(machine, &Value::Undefined, &[*value]),
+        ('f', _) => parse_float(machine, &Value::Undefined, &[*value]),
+        _ => Ok(*value),
+    }
+}
+
+/// Formats one value. A value whose conversion throws is described instead.
+fn part<'p>(machine: &mut Machine<'p>, value: &Value<'p>) -> Result<String, Trap> {
+    let text = format(machine, value);
+    let part = match machine.caught(text)? {
+        Ok(text) => text.to_string_lossy(),
+        Err(_) => machine.describe(value),
+    };
+    machine.charge(32 + part.len())?;
+    Ok(part)
 }
 
 /// Formats errors, functions, addresses and most primitives as strings, and other values with [`inspect`].

@@ -17,6 +17,8 @@ use crate::text::number::number_to_text;
 
 /// The maximum indentation per level, in characters.
 const GAP_MAX: usize = 10;
+/// The number of open containers that are searched one by one, which is faster than keeping them in a set.
+const SEARCHED_DEPTH: usize = 16;
 
 pub(super) fn stringify<'p>(
     machine: &mut Machine<'p>,
@@ -128,7 +130,7 @@ struct Writer<'p> {
     gap: Text,
     is_inspecting: bool,
     open: Vec<Container<'p>>,
-    /// The node indices of `open`, for detecting cycles.
+    /// The node indices of `open` beyond `SEARCHED_DEPTH`, for detecting cycles.
     ancestors: BTreeSet<u32>,
 }
 
@@ -283,7 +285,13 @@ impl<'p> Writer<'p> {
                     .push_str(machine, &format!("[{}]", machine.error_summary(object)));
             }
         }
-        if !self.ancestors.insert(object.index()) {
+        if self
+            .open
+            .iter()
+            .take(SEARCHED_DEPTH)
+            .any(|it| it.object == object)
+            || self.open.len() >= SEARCHED_DEPTH && !self.ancestors.insert(object.index())
+        {
             return match self.is_inspecting {
                 true => self.out.push_str(machine, "[Circular]"),
                 false => Err(machine.type_error("Converting circular structure to JSON")),

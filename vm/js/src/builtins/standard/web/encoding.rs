@@ -61,12 +61,15 @@ fn decode_utf8<'p>(
 ) -> Completion<'p> {
     let bytes = source_of(machine, argument(arguments, 0))?;
     pay(machine, bytes.len(), if bytes.is_ascii() { 0 } else { 3 })?;
-    let (whole, rest) = match is_truthy(argument(arguments, 1)) {
+    let ascii = Text::from_ascii(&bytes);
+    let (whole, rest) = match ascii.is_none() && is_truthy(argument(arguments, 1)) {
         true => split_incomplete(&bytes),
         false => (bytes.as_slice(), &[][..]),
     };
-    let is_valid = Value::boolean(std::str::from_utf8(whole).is_ok());
-    let text = machine.new_text(&*String::from_utf8_lossy(whole))?;
+    let valid = ascii.or_else(|| std::str::from_utf8(whole).ok().map(Text::from));
+    let is_valid = Value::boolean(valid.is_some());
+    let text =
+        machine.new_text(valid.unwrap_or_else(|| (*String::from_utf8_lossy(whole)).into()))?;
     let rest = match rest {
         [] => Value::Undefined,
         rest => buffer(machine, rest.to_vec())?,
