@@ -9,7 +9,15 @@ use std::{env, fs, io};
 
 const MODE: &str = "TROUPE_CONSOLE_BUILD";
 /// The directories of the runtime's own files, apart from the top one.
-const DIRECTORIES: [&str; 6] = ["crypto", "intl", "language", "node", "telemetry", "web"];
+const DIRECTORIES: [&str; 7] = [
+    "crypto",
+    "intl",
+    "language",
+    "node",
+    "packages",
+    "telemetry",
+    "web",
+];
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-env-changed={MODE}");

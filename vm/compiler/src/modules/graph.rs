@@ -48,6 +48,8 @@ pub(crate) struct Graph {
     pub(crate) has_platform: bool,
     /// Whether it records the spans that a script creates.
     pub(crate) records_spans: bool,
+    /// Whether the templates of Handlebars are compiled at deploy time.
+    pub(crate) compiles_templates: bool,
     /// The imports of Node.js modules, by file and specifier. They are resolved with the runtime's files.
     pub(crate) built_ins: Vec<(usize, String)>,
     /// The settings of the files whose classes are not compiled by the defaults.
@@ -147,6 +149,7 @@ impl Graph {
         add_variables(&mut loader.graph.variables, files.variables());
         loader.graph.has_platform = vm::semantics::has_platform(files.semantics());
         loader.graph.records_spans = vm::semantics::records_spans(files.semantics());
+        loader.graph.compiles_templates = vm::semantics::compiles_templates(files.semantics());
         loader.resolver.has_platform = loader.graph.has_platform;
         let location = Location {
             package: None,

@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::catalog::Forms;
+use super::handlebars;
 use super::mentions::Mentions;
 use crate::modules::Graph;
 
@@ -24,6 +25,7 @@ pub(super) fn text(path: &str, graph: &Graph, mentions: &Mentions) -> Option<Str
             "usesNode": !graph.built_ins.is_empty(),
         })
         .to_string(),
+        handlebars::PATH => handlebars::EXPORTS.to_owned(),
         "locales.cjs" => mentions.tags.to_source(),
         // As CommonJS, a module of Node.js can be a function, and any name can be imported from it.
         _ => match path.strip_prefix("node:")?.strip_suffix(".cjs")? {

@@ -88,6 +88,8 @@ impl<'g> Loader<'g> {
     /// Resolves an import of the file with this index and path.
     pub(super) fn link(&mut self, file: usize, path: &str, specifier: &str) {
         let target = match specifier.split_once(':') {
+            // `provide` resolves it.
+            Some(("package", _)) => return,
             Some(("troupe", name)) => format!("{name}.cjs"),
             Some((_, name)) => format!("node:{name}.cjs"),
             None if specifier.starts_with('/') => normalize(specifier),
@@ -100,6 +102,13 @@ impl<'g> Loader<'g> {
     /// Makes an import of a file lead to the runtime's file at `path`.
     pub(super) fn redirect(&mut self, file: usize, specifier: &str, path: &str) {
         if let Some(target) = self.include(path) {
+            self.graph.imports[file].insert(specifier.to_owned(), target);
+        }
+    }
+
+    /// Makes an import of the runtime's file at `path` lead to a file of a package.
+    pub(super) fn provide(&mut self, path: &str, specifier: &str, target: usize) {
+        if let Some(file) = self.include(path) {
             self.graph.imports[file].insert(specifier.to_owned(), target);
         }
     }

@@ -4,6 +4,7 @@
 
 mod catalog;
 mod generated;
+mod handlebars;
 mod linked;
 mod loader;
 pub(crate) mod locales;
@@ -65,6 +66,7 @@ pub(crate) fn add_to(graph: &mut Graph, limits: &BuildLimits) -> Vec<Diagnostic>
         true => telemetry::replaced_imports(graph),
         false => Vec::new(),
     };
+    let templates = handlebars::files(graph).filter(|_| graph.compiles_templates);
     let mut loader = Loader::new(graph, &mentions, limits);
     for path in paths {
         loader.include(path);
@@ -74,6 +76,10 @@ pub(crate) fn add_to(graph: &mut Graph, limits: &BuildLimits) -> Vec<Diagnostic>
     }
     for (file, specifier) in traced {
         loader.redirect(file, &specifier, telemetry::PATH);
+    }
+    if let Some((entry, compiler)) = templates {
+        loader.redirect(entry, handlebars::SPECIFIER, handlebars::PATH);
+        loader.provide(handlebars::PATH, handlebars::ORIGINAL, compiler);
     }
     loader.finish()
 }
