@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use super::{Recorder, TurnSpans};
 use crate::protocol::RunCore;
-use crate::protocol::spans::{EndedSpan, Ending, OpenSpan, OpenSpans, Operation, Span, SpanError};
+use crate::protocol::spans::{
+    EndedSpan, Ending, OpenSpan, OpenSpans, Operation, Span, SpanContext, SpanError,
+};
 
 impl Recorder {
     /// Stores the open spans of a run that waits.
@@ -94,6 +96,8 @@ impl Recorder {
             false => Vec::new(),
         };
         self.ended.retain(|it| is_new(&it.span));
+        let is_first = ending == Ending::Suspended && core.spans.is_none();
+        let run = is_first.then(|| self.take_run()).flatten();
         for open in std::mem::take(&mut self.open.spans).into_iter().rev() {
             if is_new(&open.span) {
                 self.push_ended(open.span, ending, Some(error.clone()));
@@ -105,8 +109,11 @@ impl Recorder {
                 && around.is_some_and(|around| around.trace == it.span.context.trace)
         };
         let is_shown = failed.is_none() && self.ended.iter().any(shows_error);
-        if let Some(around) = around
-            .filter(|around| !is_shown && (around.time_us < first_us || self.ended.is_empty()))
+        let stays_open = |around: &SpanContext| {
+            around.time_us < first_us || run.as_ref().is_some_and(|run| run.span.context == *around)
+        };
+        if let Some(around) =
+            around.filter(|it| !is_shown && (stays_open(it) || self.ended.is_empty()))
         {
             let span = Span {
                 context: self.new_context(around.trace),
@@ -118,10 +125,24 @@ impl Recorder {
         }
         self.ended.iter_mut().for_each(|span| span.ending = ending);
         self.ended.extend(finished);
+        if let Some(run) = run {
+            core.spans = Some(Arc::new(OpenSpans {
+                spans: vec![run],
+                time_us: self.open.time_us,
+                ..OpenSpans::default()
+            }));
+        }
         TurnSpans {
             current: self.current(),
             ended: self.ended,
         }
+    }
+
+    /// Removes the span of the run, which outlasts a suspension even if this turn has begun it.
+    fn take_run(&mut self) -> Option<OpenSpan> {
+        let is_run = |it: &OpenSpan| it.span.operation.is_run() && !it.is_segment;
+        let at = self.open.spans.iter().position(is_run)?;
+        Some(self.open.spans.remove(at))
     }
 
     /// Removes from the run the earlier spans that its input had ended before the failure. Otherwise they would last

@@ -437,6 +437,62 @@ fn the_time_of_a_suspension_is_not_charged_to_the_step_before_it() {
 }
 
 #[test]
+fn a_suspension_in_the_first_turn_leaves_the_run_open() {
+    let Some(jaeger) = Jaeger::start() else {
+        return;
+    };
+    let (cluster, directory) = (
+        Cluster::single(&options(&jaeger, "")),
+        tempfile::tempdir().unwrap(),
+    );
+    let source = r#""use edition 2";
+        const pay = async (self, { config }) => sleep(config.month.days);
+        export const Fixed = act(pay), Cancelled = act(pay);"#;
+    cluster.deploy(&[("payroll.js", source)]);
+    let ids = ["Fixed", "Cancelled"].map(|worker| start(&cluster, worker).1);
+    for id in &ids {
+        jaeger.wait_for_trace(id, TIMEOUT, |it| !it.named("suspended").is_empty());
+    }
+    cli(&cluster, &["cancel", "Cancelled/1"]);
+    let script = directory.path().join("payroll.js");
+    std::fs::write(&script, source.replace("config.month.days", "5")).unwrap();
+    cli(&cluster, &["deploy", script.to_str().unwrap()]);
+    cli(&cluster, &["resume", "Fixed/1"]);
+    let suspension = "\n    suspended (suspended) !";
+    assert_outline(
+        &jaeger,
+        &ids[0],
+        &format!("start Fixed\n  Fixed{suspension}\n    sleep"),
+    );
+    assert_outline(
+        &jaeger,
+        &ids[1],
+        &format!("start Cancelled\n  Cancelled (cancelled){suspension}"),
+    );
+}
+
+#[test]
+fn the_start_of_a_cancelled_child_lasts_until_its_undos_have_ended() {
+    let Some(jaeger) = Jaeger::start() else {
+        return;
+    };
+    let cluster = Cluster::single(&options(&jaeger, ""));
+    let source = r#""use edition 2";
+        const Slip = act(async (self, { config }) => saga(async () => {
+          await step("book", () => send(config.parent, "booked"), { undo: () => sleep(5) });
+          await receive();
+        }));
+        export const Payroll = act(async self => race([() => spawn(Slip, { parent: self }, { result: true }), () => receive()]));"#;
+    cluster.deploy(&[("payroll.js", source)]);
+    let (_, id) = start(&cluster, "Payroll");
+    let trace = jaeger.wait_for_trace(&id, TIMEOUT, |it| !it.named("Payroll").is_empty());
+    assert_eq!(
+        trace.named("start Slip")[0].tag("troupe.outcome"),
+        Some("cancelled")
+    );
+}
+
+#[test]
 fn a_run_shows_its_first_wait_and_a_suspension_by_another_trace() {
     let Some(jaeger) = Jaeger::start() else {
         return;

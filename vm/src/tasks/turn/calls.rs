@@ -373,7 +373,10 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Stops waiting for a call or child, and returns its promise.
     pub(super) fn withdraw(&mut self, at: usize, reason: &str) -> NodeId {
-        self.end_request_span(at, false);
+        // The run waits for the undos of a child, whose reply ends the span.
+        if !self.may_undo(&self.changes.table.calls[at]) {
+            self.end_request_span(at, false);
+        }
         if self.detach_call(at) {
             return self.changes.table.calls[at].promise;
         }
