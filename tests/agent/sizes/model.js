@@ -59,4 +59,6 @@ const server = createServer(async (request, response) => {
   }
   response.end(events.join(""));
 });
+// The client blocks while it deploys, and would not notice that an idle connection was closed meanwhile.
+server.keepAliveTimeout = 0;
 server.listen(0, "127.0.0.1", () => console.log(server.address().port));

@@ -57,3 +57,22 @@ fn one_job_still_has_a_limit() {
     assert!(case.pass(300).is_suspended());
     assert_eq!(case.view().error.unwrap().code, "E0402");
 }
+
+#[test]
+fn a_fix_resumes_a_run_whose_continuation_has_failed() {
+    let body = "await pay(); await stream(() => {}); await busy(); seen.push(seen[0].missing)";
+    let mut case = start(body, "+c");
+    assert!(case.pass(300).is_suspended());
+    assert_requests(
+        case.edit("seen[0].missing", "'fixed'"),
+        "pay:A stream:B fixed:C",
+    );
+}
+
+#[test]
+fn a_run_whose_turns_were_divided_migrates() {
+    let body = "await stream(() => {}); await busy(); await receive(); seen.push('old')";
+    let mut case = start(body, "c");
+    case.pass(300).edit("'old'", "'new'").send("1");
+    assert_requests(&mut case, "stream:A new:B");
+}

@@ -238,7 +238,7 @@ predicates! {
         /// Reading a string does not make the next append pay for all of it, and an image stores and counts the
         /// characters of equal strings, and of a string and its prefixes, once.
         shares_strings,
-        /// The error for the limit on the state names the largest value.
+        /// The errors for the limits on a state, a message and a value name the largest part.
         names_largest_value,
         /// `console.log` replaces specifiers such as `%s` in its first argument.
         replaces_console_specifiers,

@@ -140,8 +140,10 @@ impl<'p> FastPath<'_, 'p> {
                 w.set_some(to, read.property(cursor.meter, w[object], &code.links.property_keys[key as usize])),
             GetPath { to, object, path } =>
                 w.set_some(to, read.path(cursor.meter, w[object], code, &self.function.paths[path as usize])),
-            GetElement { to, object, key } =>
-                w.set_some(to, w[object].as_node().and_then(|id| read.element(cursor.meter, id, w[key]))),
+            GetElement { to, object, key } => match w[object] {
+                Value::Node(id) => w.set_some(to, read.element(cursor.meter, id, w[key])),
+                other => w.set_some(to, Reader::character(other, w[key])),
+            },
             GetCapture { to, capture, .. } => match self.captured {
                 Captured::Node(id) => w.set_some(to, read.capture(id, capture.into())),
                 _ => false,

@@ -238,9 +238,11 @@ impl<'p> Scheduler<'_, 'p> {
     pub(super) fn charge_message(&mut self, message: Data) -> Result<Data, Trap> {
         let bytes = message.shape().byte_count;
         if u64::from(bytes) > self.machine.limits.message_bytes {
-            return Err(self
-                .machine
-                .limit_exceeded(codes::LIMIT_MESSAGE, Limit::MessageBytes));
+            return Err(self.machine.too_large(
+                codes::LIMIT_MESSAGE,
+                Limit::MessageBytes,
+                &message,
+            ));
         }
         self.machine.charge(bytes as usize).map(|()| message)
     }

@@ -25,6 +25,22 @@ impl Digits {
         Digits::of_plain(&format!("{number:.fraction$}"))
     }
 
+    /// Returns the digits of a number, rounded to `places` decimal places.
+    pub(super) fn fixed(number: f64, places: i32) -> Digits {
+        let (bits, shift) = (number.to_bits(), 1075 - (number.to_bits() >> 52) as i32);
+        // Usual amounts need no big integers.
+        if (1..120).contains(&shift) && (0..=20).contains(&places) {
+            let scaled = u128::from(bits & ((1 << 52) - 1) | 1 << 52) * 10u128.pow(places as u32);
+            let mut digits =
+                Digits::of_plain(&((scaled + (1 << (shift - 1))) >> shift).to_string());
+            digits.point -= places;
+            return digits;
+        }
+        let mut digits = Digits::exact(number);
+        digits.round(digits.point + places);
+        digits
+    }
+
     /// Returns the shortest digits that round-trip.
     pub(super) fn shortest(number: f64) -> Digits {
         let text = format!("{number:e}");
@@ -93,6 +109,19 @@ impl Digits {
 #[cfg(test)]
 mod tests {
     use super::Digits;
+
+    #[test]
+    fn fixed_digits_equal_the_rounded_exact_ones() {
+        let amounts = (0..3000).map(|at| f64::from(at) * 0.005);
+        for number in amounts.chain([1e-9, 1e-30, 999.9999, 4e15 + 0.5, 1e20]) {
+            for places in [0, 1, 2, 20, 21] {
+                let (fixed, mut exact) = (Digits::fixed(number, places), Digits::exact(number));
+                exact.round(exact.point + places);
+                let text = |it: &Digits| it.text(it.point - 25..it.point + places);
+                assert_eq!(text(&fixed), text(&exact), "{number}, {places}");
+            }
+        }
+    }
 
     #[test]
     fn digits_are_exact_and_rounded_half_up() {

@@ -177,8 +177,7 @@ fn to_fixed<'p>(
     if !number.is_finite() || number.abs() >= 1e21 {
         return machine.new_text(number_to_text(number));
     }
-    let mut digits = Digits::exact(number.abs());
-    digits.round(digits.point + count);
+    let digits = Digits::fixed(number.abs(), count);
     let sign = if number < 0.0 { "-" } else { "" };
     let integer = if digits.point > 0 {
         digits.text(0..digits.point)

@@ -5,6 +5,7 @@
 
 mod captures;
 mod message;
+mod sizes;
 
 pub(crate) use captures::CapturedCells;
 
@@ -97,7 +98,7 @@ impl<'p> Machine<'p> {
             return Err(self.limit_exceeded(codes::LIMIT_VALUE_DEPTH, Limit::ValueDepth));
         }
         if shape.byte_count > self.limits.value_bytes {
-            return Err(self.limit_exceeded(codes::LIMIT_VALUE_SIZE, Limit::ValueBytes));
+            return Err(self.too_large(codes::LIMIT_VALUE_SIZE, Limit::ValueBytes, data));
         }
         Ok(())
     }

@@ -3,6 +3,8 @@
 //! A shortcut has the results and the charges of the general method. It returns `None`, and changes nothing, if that
 //! method is needed.
 
+use std::sync::LazyLock;
+
 use super::properties::Own;
 use super::search::{LENGTH, find};
 use super::{Completion, Machine};
@@ -241,6 +243,15 @@ impl<'m, 'p> Reader<'m, 'p> {
             }
         }
         self.member(meter, object, key)
+    }
+
+    /// Reads `text[index]`, if that is an ASCII character.
+    #[inline(never)]
+    pub(in crate::machine) fn character(text: Value<'p>, index: Value<'p>) -> Option<Value<'p>> {
+        static CHARACTERS: LazyLock<[Text; 128]> =
+            LazyLock::new(|| std::array::from_fn(|unit| Text::from_unit(unit as u16)));
+        let unit = text.as_text()?.unit_at(index.as_index()?)?;
+        CHARACTERS.get(usize::from(unit)).map(Value::Text)
     }
 
     #[inline(never)]
