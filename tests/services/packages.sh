@@ -11,7 +11,7 @@ read_options "$@"
 
 packages=(
   zod@4.6.7 valibot@1.6.0 date-fns@4.4.0 lodash-es@4.18.1 decimal.js@10.6.0 ms@2.1.3 uuid@14.0.3 immer@11.2.26
-  openai@6.49.0 @opentelemetry/api@1.9.0
+  handlebars@4.7.10 openai@6.49.0 @opentelemetry/api@1.9.0
 )
 list="$cache_dir/packages/installed.txt"
 

@@ -176,8 +176,9 @@ fn photos_are_stored_once_although_urls_and_a_request_contain_them() {
             .any(|it| matches!(it, Effect::Send { .. }))
     );
     let encoded = worker.encode(&program);
+    // The stored copy is that in the request, whose accent makes each unit two bytes.
     assert!(
-        (7_000_000..7_100_000).contains(&encoded.len()),
+        (14_000_000..14_100_000).contains(&encoded.len()),
         "{}",
         encoded.len()
     );

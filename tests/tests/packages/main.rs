@@ -64,6 +64,21 @@ fn immer() {
 }
 
 #[test]
+fn handlebars() {
+    compare(include_str!("samples/handlebars.js"));
+}
+
+#[test]
+fn a_template_from_the_top_level_is_compiled_at_deploy_time() {
+    // A run that compiles the template has to store the result.
+    let sample = "import Handlebars from 'handlebars';
+        const list = Handlebars.compile('{{#each items}}<li>{{this}}</li>{{/each}}');
+        const use = round => list({ items: [round, 'a'] });";
+    let Some(run) = compare(sample) else { return };
+    assert!(run.stored_bytes < 2048, "{}", run.stored_bytes);
+}
+
+#[test]
 fn an_idle_instance_that_has_used_zod_stores_under_4_kib() {
     let sample = "import { z } from 'zod';
         const Order = z.object({ id: z.string().min(1), cents: z.number().int().positive() });

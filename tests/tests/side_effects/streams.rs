@@ -60,7 +60,7 @@ fn one_job_still_has_a_limit() {
 
 #[test]
 fn a_fix_resumes_a_run_whose_continuation_has_failed() {
-    let body = "await pay(); await stream(() => {}); await busy(); seen.push(seen[0].missing)";
+    let body = "await ask('pay'); await stream(() => {}); await busy(); seen.push(seen[0].missing)";
     let mut case = start(body, "+c");
     assert!(case.pass(300).is_suspended());
     assert_requests(
