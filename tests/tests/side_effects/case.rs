@@ -20,7 +20,8 @@ const PRELUDE: &str = "const ask = (name, options) => call(Bank, name, { timeout
 /// Reacts to each request by the next character of `reactions`, and succeeds once they are used up:
 ///
 /// `+` succeeds, `-` stays silent, `l` succeeds late, `p` reports progress and succeeds late, `c` does so
-/// with chunks, `d` declines, `b` is busy, `r` is busy with `retryAfter`, and `u` is an HTTP response with the status 503.
+/// with chunks, `d` declines, `b` is busy, `r` is busy with `retryAfter`, `u` is an HTTP response with the status 503, and
+/// `L` is a large reply.
 #[derive(Default)]
 pub(crate) struct Service {
     pub reactions: Vec<char>,
@@ -64,6 +65,10 @@ impl ExternalServices for Service {
         match reaction.unwrap_or('+') {
             '+' => Some(success),
             'u' => Some(RequestEvent::Answer(Some(body(r#"{"status":503}"#)))),
+            'L' => {
+                let large = Data::text("a".repeat(300_000));
+                Some(RequestEvent::Answer(Some(Body::from_data(large))))
+            }
             '-' => None,
             'd' => error(402, None),
             'b' => error(503, None),

@@ -138,6 +138,8 @@ pub enum WaitKind {
     Until,
     /// For a value of another instance.
     Value,
+    /// For the `timeout` of a step. The script has no such wait, so its span is not exported.
+    StepTimeout,
 }
 
 /// A span that has begun.

@@ -72,18 +72,7 @@ impl Recorder {
             is_code(&it.span) && has_error || Some(it.span.context) == self.unwound
         };
         let failed = self.ended.iter().find(is_cause).cloned();
-        // On its way out, the error may have begun the undos of a saga, which never run.
-        let open = self.open.spans.iter().map(|it| &it.span);
-        let spans = open.chain(self.ended.iter().map(|it| &it.span));
-        let undos = spans.filter(|span| matches!(span.operation, Operation::Undo(_)));
-        let starts = undos
-            .map(|undo| undo.context.time_us)
-            .filter(|us| *us >= first_us);
-        let until_us = failed
-            .as_ref()
-            .map(|it| it.end_us)
-            .or(starts.min())
-            .unwrap_or(u64::MAX);
+        let until_us = (failed.as_ref()).map_or_else(|| self.first_undo_us(), |it| it.end_us);
         // The requests were never sent, and the waits never began.
         let is_new =
             |span: &Span| (first_us..until_us).contains(&span.context.time_us) && is_code(span);
@@ -136,6 +125,16 @@ impl Recorder {
             current: self.current(),
             ended: self.ended,
         }
+    }
+
+    /// Returns the time at which an error of this turn, on its way out, began the undos of a saga. They never run.
+    fn first_undo_us(&self) -> u64 {
+        let open = self.open.spans.iter().map(|it| &it.span);
+        let spans = open.chain(self.ended.iter().map(|it| &it.span));
+        let undos = spans.filter(|span| matches!(span.operation, Operation::Undo(_)));
+        let starts = undos.map(|undo| undo.context.time_us);
+        let new = starts.filter(|us| *us >= self.first_us);
+        new.min().unwrap_or(u64::MAX)
     }
 
     /// Removes the span of the run, which outlasts a suspension even if this turn has begun it.

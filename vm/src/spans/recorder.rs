@@ -3,11 +3,14 @@
 //! A run that ends has one outermost span. A class has one for each handler. The remaining work of classes and daemons
 //! is divided into *segments*, each of which lasts until nothing inside it is open, so that no trace grows for ever.
 
+use std::collections::BTreeMap;
+
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed, xxh3_128};
 
+use super::waits::is_wait_for;
 use crate::protocol::spans::{
     EndedSpan, Ending, OpenSpan, OpenSpans, Operation, Origin, Outermost, Span, SpanContext,
-    SpanError, SpanKey, Trace,
+    SpanError, SpanKey, Trace, WaitKind,
 };
 use crate::protocol::{RunCore, TurnContext};
 use js::codes::{CANCELLED, TIMED_OUT};
@@ -57,6 +60,8 @@ pub(crate) struct Recorder {
     pub(super) is_busy: bool,
     /// Whether the next sleep is the backoff of an `attempt`.
     pub(crate) is_backing_off: bool,
+    /// The sleeps that the runtime has made in this turn, by the index of their promise.
+    pub(crate) internal_sleeps: BTreeMap<u32, WaitKind>,
     /// The first span that the script has ended while a bug was on its way out.
     pub(crate) unwound: Option<SpanContext>,
     /// Whether the turn was rolled back.
@@ -91,6 +96,7 @@ impl Recorder {
             ids: 0,
             is_busy: false,
             is_backing_off: false,
+            internal_sleeps: BTreeMap::new(),
             unwound: None,
             is_undone: false,
         }
@@ -393,6 +399,12 @@ impl Recorder {
 }
 
 impl EndedSpan {
+    /// Returns whether the span belongs in a trace.
+    #[must_use]
+    pub fn is_visible(&self) -> bool {
+        !is_wait_for(&self.span, WaitKind::StepTimeout)
+    }
+
     /// Derives the ending from the error, if that is a cancellation or a timeout. A cancellation is not a failure.
     pub(super) fn new(span: Span, end_us: u64, ending: Ending, error: Option<SpanError>) -> Self {
         let has_kind = |kind| error.as_ref().is_some_and(|error| error.kind == kind);

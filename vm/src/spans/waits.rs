@@ -13,8 +13,8 @@ const DELAY_US_MIN: u64 = 1_000_000;
 /// The number of spans from which a run that receives messages quickly no longer announces its waits.
 const BUSY_SPANS_MIN: u32 = 16;
 
-fn is_sleep(span: &Span) -> bool {
-    matches!(&span.operation, Operation::Wait(wait) if wait.kind == WaitKind::Sleep)
+pub(super) fn is_wait_for(span: &Span, kind: WaitKind) -> bool {
+    matches!(&span.operation, Operation::Wait(wait) if wait.kind == kind)
 }
 
 impl Recorder {
@@ -75,13 +75,6 @@ impl Recorder {
         }
     }
 
-    /// Forgets the sleep that this turn's timer has ended, because it was the timeout of a step.
-    pub(crate) fn discard_alarm(&mut self) {
-        if let Some(at) = self.ended.iter().position(|it| is_sleep(&it.span)) {
-            self.ended.remove(at);
-        }
-    }
-
     /// Returns the wait that began last, if one is open.
     pub(crate) fn last_wait(&self) -> Option<SpanKey> {
         let mut spans = self.open.spans.iter();
@@ -103,7 +96,10 @@ impl Recorder {
             return;
         };
         let waited_us = self.open.time_us.saturating_sub(span.context.time_us);
-        let is_sleep = matches!(wait.kind, WaitKind::Sleep | WaitKind::Backoff);
+        let is_sleep = matches!(
+            wait.kind,
+            WaitKind::Sleep | WaitKind::Backoff | WaitKind::StepTimeout
+        );
         self.is_busy |=
             wait.kind == WaitKind::Receive && waited_us < LONG_WAIT_US && self.has_waited_often();
         if span.context.time_us >= self.first_us || is_sleep && ending == Ending::Abandoned {
@@ -140,8 +136,8 @@ impl Recorder {
         let spans = &self.open.spans;
         let is_long = |wait: &Wait| {
             let left_us = |at_ms: u64| at_ms.saturating_mul(1000).saturating_sub(self.open.time_us);
-            wait.deadline_ms
-                .is_none_or(|at_ms| left_us(at_ms) >= LONG_WAIT_US)
+            wait.kind != WaitKind::StepTimeout
+                && (wait.deadline_ms).is_none_or(|at_ms| left_us(at_ms) >= LONG_WAIT_US)
         };
         let is_new = |open: &&OpenSpan| {
             open.span.context.time_us >= self.first_us
@@ -153,7 +149,7 @@ impl Recorder {
         if let Some(wait) = spans
             .iter()
             .filter(is_new)
-            .min_by_key(|open| is_sleep(&open.span))
+            .min_by_key(|open| is_wait_for(&open.span, WaitKind::Sleep))
             .filter(|_| !self.is_busy && !spans.iter().any(is_calling))
         {
             let mut span = wait.span.clone();

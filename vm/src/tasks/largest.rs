@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::names::{captures, variables};
+use crate::program::Program;
 use js::bytecode::Code;
 use js::bytecode::standard::FileOrigin;
 use js::data::FunctionIndex;
@@ -33,6 +34,11 @@ struct Survey<'a> {
     strings: BTreeMap<u64, u64>,
     /// The number of items whose references have been followed.
     followed: usize,
+}
+
+/// Returns whether a variable is one that the compiler has added.
+fn is_hidden(name: &str) -> bool {
+    name.starts_with('(')
 }
 
 impl<'a> Survey<'a> {
@@ -68,10 +74,23 @@ impl<'a> Survey<'a> {
         });
     }
 
+    /// Returns the function of a suspended call, if it is in the script's own files.
+    fn function_of(&self, call: &Node) -> Option<FunctionIndex> {
+        let closure = self.node(call.slot(coroutine::FUNCTION).as_node()?)?;
+        let function = FunctionIndex(closure.word);
+        (self.code.details(function)?.origin == FileOrigin::Script).then_some(function)
+    }
+
+    /// Returns the file and line at which a call of the script waits.
+    fn place_of(&self, program: &Program, call: NodeId) -> Option<String> {
+        let call = self.node(call)?;
+        let offset = self.code.offset_of(self.function_of(call)?, call.word)?;
+        let (source, position) = program.sources().locate(offset)?;
+        Some(format!("{}:{}", source.name, position.line))
+    }
+
     fn add_variables(&mut self, call: &'a Node) -> Option<()> {
-        let function = self.node(call.slot(coroutine::FUNCTION).as_node()?)?;
-        let details = self.code.details(FunctionIndex(function.word));
-        let details = details.filter(|it| it.origin == FileOrigin::Script)?;
+        let details = self.code.details(self.function_of(call)?)?;
         for variable in details
             .variables
             .iter()
@@ -79,7 +98,9 @@ impl<'a> Survey<'a> {
         {
             let name = self.code.keys.get(variable.name as usize);
             let slot = call.slot(coroutine::REGISTERS + usize::from(variable.slot));
-            self.add(None, || name.map(ToString::to_string), slot);
+            if let Some(name) = name.map(ToString::to_string).filter(|it| !is_hidden(it)) {
+                self.add(None, || Some(name), slot);
+            }
         }
         Some(())
     }
@@ -95,6 +116,7 @@ impl<'a> Survey<'a> {
             }
             if node.class == Class::Closure {
                 captures(self.code, node)
+                    .filter(|(name, _)| !is_hidden(name))
                     .for_each(|(name, slot)| self.add(parent, || Some(name), slot));
             }
             node.visit_slots(true, &mut |slot| self.add(parent, || None, slot));
@@ -104,11 +126,12 @@ impl<'a> Survey<'a> {
 
 /// Describes the largest value. `instance` is that of a class, `calls` are suspended, and `roots` reach all the rest.
 pub(super) fn describe(
-    (code, image): (&Code, &Image),
+    (program, image): (&Program, &Image),
     instance: Option<NodeId>,
     calls: &[NodeId],
     roots: impl Iterator<Item = NodeId>,
 ) -> Option<String> {
+    let code = program.code();
     let mut survey = Survey {
         code,
         image,
@@ -133,10 +156,31 @@ pub(super) fn describe(
             .for_each(|value| survey.add(None, || Some(name.clone()), value));
     }
     survey.follow();
+    let named_count = survey.items.len();
     roots.for_each(|root| survey.add(None, || None, &root.into()));
     survey.follow();
 
-    let items = &mut survey.items;
+    let path = largest_path(&mut survey.items);
+    // The names on a path from another root are those of the runtime's code.
+    if *path.first()? >= named_count {
+        let place = (calls.iter()).find_map(|call| survey.place_of(program, *call))?;
+        return Some(format!(
+            "no variable holds the largest value, as for the results of an unfinished `Promise.all`; the run waits at {place}"
+        ));
+    }
+    let named: Vec<_> = (path.iter().map(|at| &survey.items[*at]))
+        .filter_map(|it| Some((it.name.as_deref()?, it.bytes)))
+        .take(NAMES_MAX)
+        .collect();
+    let (names, bytes) = (Vec::from_iter(named.iter().map(|it| it.0)), named.last()?.1);
+    Some(format!(
+        "the largest value is `{}`, with about {bytes} bytes",
+        names.join(".")
+    ))
+}
+
+/// Adds up the sizes, and returns the largest item with the descendants that have more than half of its size.
+fn largest_path(items: &mut [Item]) -> Vec<usize> {
     let mut largest_child = BTreeMap::<Option<usize>, usize>::new();
     for at in (0..items.len()).rev() {
         let Item { parent, bytes, .. } = items[at];
@@ -148,18 +192,9 @@ pub(super) fn describe(
             *known = at;
         }
     }
-    let first = *largest_child.get(&None)?;
-    let path = std::iter::successors(Some(first), |at| largest_child.get(&Some(*at)).copied());
-    let path = path
-        .map(|at| &items[at])
-        .take_while(|it| it.bytes > items[first].bytes / 2);
-    let named: Vec<_> = path
-        .filter_map(|it| Some((it.name.as_deref()?, it.bytes)))
-        .take(NAMES_MAX)
-        .collect();
-    let (names, bytes) = (Vec::from_iter(named.iter().map(|it| it.0)), named.last()?.1);
-    Some(format!(
-        "the largest value is `{}`, with about {bytes} bytes",
-        names.join(".")
-    ))
+    let first = largest_child.get(&None).copied();
+    let half = first.map_or(0, |first| items[first].bytes / 2);
+    std::iter::successors(first, |at| largest_child.get(&Some(*at)).copied())
+        .take_while(|at| items[*at].bytes > half)
+        .collect()
 }

@@ -195,8 +195,16 @@ async fn perform_once(parts: &DriverParts, service: BuiltIn, request: &Dispatch)
     report
 }
 
-/// Records the metrics and the span of an attempt.
+/// Records the metrics and the spans of an attempt.
 fn note_attempt(parts: &DriverParts, request: &Dispatch, start: u64, error: Option<String>) {
+    if let (Some(sink), Some(error)) = (&parts.program_spans, &error) {
+        sink.record_failed_attempt(request, (start, parts.clock.unix_nanos()), error);
+    }
+    observe_attempt(parts, request, start, error);
+}
+
+/// Records the metrics and the runtime span of an attempt.
+fn observe_attempt(parts: &DriverParts, request: &Dispatch, start: u64, error: Option<String>) {
     if let (Some(from), Some(_)) = (&request.from, &error) {
         parts.activity.note_service_error(from);
     }
@@ -204,9 +212,6 @@ fn note_attempt(parts: &DriverParts, request: &Dispatch, start: u64, error: Opti
     parts
         .latencies
         .observe_service_call(&request.service, times.1.saturating_sub(start));
-    if let (Some(sink), Some(error)) = (&parts.program_spans, &error) {
-        sink.record_failed_attempt(request, times, error);
-    }
     if parts.spans.is_enabled() {
         let service = request.service.to_string();
         spans::effect(&request.stamp, &service, times, error, &*parts.spans);

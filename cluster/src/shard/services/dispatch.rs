@@ -42,7 +42,9 @@ impl Workers {
     /// Accepts a message for a service.
     pub(crate) fn request_service(&mut self, message: Message) -> Result<(), ShardError> {
         if let Some(call) = message.intent.call_id() {
-            if let Some(request) = self.outbox.records.request_of_call(&call)? {
+            if let Some(mut request) = self.outbox.records.request_of_call(&call)? {
+                // The caller has begun a span for this attempt.
+                request.message.body = request.message.body.with_span(message.body.span());
                 return self.retry_after_timeout(request);
             }
             // The call was answered or abandoned while this retry was in transit.

@@ -59,8 +59,9 @@ impl Records {
     pub(in crate::shard) fn export_spans(
         &mut self,
         record: &InstanceRecord,
-        spans: Vec<EndedSpan>,
+        mut spans: Vec<EndedSpan>,
     ) {
+        spans.retain(EndedSpan::is_visible);
         if self.is_tracing && !spans.is_empty() {
             self.actions.push(Action::Spans(SpanBatch {
                 instance: record.address.clone(),

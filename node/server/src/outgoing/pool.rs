@@ -12,11 +12,13 @@ use hyper::header::PROXY_AUTHORIZATION;
 use hyper::{Method, Request, Response};
 use hyper_util::client::legacy::{self, Client};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
+use transport::TraceContext;
 
 use super::connect::{Connector, TRACE, Tls, is_https};
 use super::stream::Usage;
 use crate::access::AddressScope;
 use crate::proxy::Proxies;
+use crate::telemetry::{child_of, operation, traced};
 
 /// How long an idle connection is reused. Many servers close theirs after five seconds, and a request that is sent at
 /// that moment has an unknown outcome.
@@ -86,7 +88,9 @@ where
         let host = request.uri().host().unwrap_or("").to_owned();
         match self.send_with(&self.pooled, request.clone()).await {
             Err(error) if error.connect_info().is_some_and(Usage::is_reused) => {
-                let repeated = self.send_with(&self.unpooled, request).await;
+                let span = operation!("repeated after a broken connection");
+                let span = child_of(trace_of(&request).as_ref(), span);
+                let repeated = traced(span, self.send_with(&self.unpooled, request)).await;
                 // Whatever happens now, the server may have received the first request.
                 repeated.map_err(|error| broken(&host, error.source().unwrap_or(&error)))
             }
@@ -108,12 +112,17 @@ where
             let headers = request.headers_mut();
             headers.insert(PROXY_AUTHORIZATION, credentials.clone());
         }
-        let parent = request.headers().get("traceparent");
-        let parent = parent.and_then(|value| value.to_str().ok()?.parse().ok());
-        let response = TRACE.scope(parent, client.request(request)).await?;
+        let response = TRACE
+            .scope(trace_of(&request), client.request(request))
+            .await?;
         Usage::record(response.extensions());
         Ok(response)
     }
+}
+
+fn trace_of<B>(request: &Request<B>) -> Option<TraceContext> {
+    let header = request.headers().get("traceparent")?;
+    header.to_str().ok()?.parse().ok()
 }
 
 fn classify(host: &str, error: &legacy::Error) -> HttpError {

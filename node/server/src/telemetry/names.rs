@@ -50,6 +50,7 @@ fn wait(wait: &Wait) -> String {
         WaitKind::Receive => "receive",
         WaitKind::Sleep => "sleep",
         WaitKind::Backoff => "backoff",
+        WaitKind::StepTimeout => "timeout",
         WaitKind::Until => "until",
         WaitKind::Value => "wait for value",
     };

@@ -417,6 +417,51 @@ fn timeouts_races_and_bugs_are_shown_where_they_happen() {
 }
 
 #[test]
+fn the_timeout_of_a_step_is_not_a_sleep() {
+    let Some(jaeger) = Jaeger::start() else {
+        return;
+    };
+    let cluster = Cluster::single(&options(&jaeger, ""));
+    let source = r#""use edition 2"; export const Lab = act(async () => {
+          await step("rest", () => sleep(50), { timeout: "1m" });
+          await race([() => step("collect", () => new Promise(done => setTimeout(done, 60_000)), { timeout: "1h" }), () => sleep(50)]);
+        });"#;
+    cluster.deploy(&[("lab.js", source)]);
+    let (_, id) = start(&cluster, "Lab");
+    let trace = jaeger.wait_for_trace(&id, TIMEOUT, |it| !it.named("Lab").is_empty());
+    let outline = outline(&trace);
+    assert_eq!(outline.matches("sleep").count(), 2, "{outline}");
+    assert!(!outline.contains("timeout"), "{outline}");
+}
+
+#[test]
+fn each_attempt_of_a_request_that_times_out_has_one_span_which_the_server_continues() {
+    let Some(jaeger) = Jaeger::start() else {
+        return;
+    };
+    let (_release, released) = std::sync::mpsc::channel::<()>();
+    let released = std::sync::Mutex::new(released);
+    let server = HttpServer::start(move |_| released.lock().unwrap().recv().ok().and(None));
+    let settings = format!("http_allow = [\"{}\"]\n", server.host());
+    let cluster = Cluster::single(&options(&jaeger, &settings));
+    let source = format!(
+        r#""use edition 2"; export const Lab = act(async () => {{
+          await fetch("http://{}/", {{ timeout: "1s", retry: {{ attempts: 2, backoff: 10 }} }}).catch(() => {{}});
+        }});"#,
+        server.host()
+    );
+    cluster.deploy(&[("lab.js", &source)]);
+    let (_, id) = start(&cluster, "Lab");
+    let trace = jaeger.wait_for_trace(&id, TIMEOUT, |it| !it.named("Lab").is_empty());
+    let (attempts, requests) = (trace.named("GET"), server.requests());
+    assert_eq!((attempts.len(), requests.len()), (2, 2));
+    for (attempt, request) in attempts.iter().zip(&requests) {
+        assert!(request.header("traceparent").unwrap().contains(&attempt.id));
+    }
+    assert!(trace.named("failed attempt").is_empty());
+}
+
+#[test]
 fn the_time_of_a_suspension_is_not_charged_to_the_step_before_it() {
     let Some(jaeger) = Jaeger::start() else {
         return;

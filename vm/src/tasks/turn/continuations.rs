@@ -1,7 +1,7 @@
-//! Divides the work that a stream causes over several turns, so that the size of a batch never decides whether a run
-//! succeeds.
+//! Divides the work that a stream or a large reply causes over several turns, so that the size of a batch never decides
+//! whether a run succeeds.
 //!
-//! Once a turn has used half of a limit, it ends after the current job. The remaining jobs are stored as the run's
+//! Once a turn has used its share of a limit, it ends after the current job. The remaining jobs are stored as the run's
 //! *continuation*, which a timer without delay resumes. An input that arrives first is held behind those jobs, as
 //! JavaScript requires: a reply must not overtake the job that has already given up waiting for it.
 
@@ -20,6 +20,9 @@ use js::limits::Limits;
 /// The number of turns after which jobs that keep causing others count as an endless loop.
 const TURNS_MAX: u32 = 1000;
 
+/// The size from which a reply lets its run divide its turns.
+const LARGE_REPLY_BYTES: u32 = 256 << 10;
+
 /// The `word` of a held input that a message may overtake.
 const IS_PROGRESS: u32 = 1;
 
@@ -28,6 +31,8 @@ const IS_PROGRESS: u32 = 1;
 pub(super) struct Backlog {
     /// Whether the turn may end before its jobs do.
     is_divisible: bool,
+    /// Whether the run has received a stream, and not only a large reply.
+    has_streamed: bool,
     /// Whether the turn has taken over a continuation, during which messages may have been deferred.
     pub(super) is_resumed: bool,
     /// The inputs that wait for the jobs, oldest first.
@@ -40,24 +45,37 @@ fn has_chunks(input: &Input) -> bool {
     matches!(input, Input::Progress { body, .. } if body.property("type") == Some(&Data::text("chunks")))
 }
 
+fn is_large_reply(input: &Input) -> bool {
+    matches!(input, Input::Reply { body, .. } if body.shape().byte_count >= LARGE_REPLY_BYTES)
+}
+
 impl Backlog {
     /// A turn that begins with a message is never divided, because its failure must be able to reject that message.
     #[inline]
     pub(super) fn of(setting: &Setting<'_>, input: &Input) -> Option<Box<Backlog>> {
         let tasks = setting.tasks?;
-        let has_streamed = tasks.node(tasks.root)?.has(Flags::HAS_STREAMED)
-            || has_chunks(input) && js::semantics::divides_turns(setting.context.semantics);
-        has_streamed.then(|| {
+        let root = tasks.node(tasks.root)?;
+        let divides = js::semantics::divides_turns(setting.context.semantics);
+        let has_streamed = root.has(Flags::HAS_STREAMED) || divides && has_chunks(input);
+        let has_downloaded = root.has(Flags::HAS_DOWNLOADED) || divides && is_large_reply(input);
+        (has_streamed || has_downloaded).then(|| {
             Box::new(Backlog {
                 is_divisible: !matches!(input, Input::Message { .. }),
+                has_streamed,
                 ..Backlog::default()
             })
         })
     }
 
+    /// Returns the part of a limit after which the turn ends. Without a stream that is all of it, so that a turn which
+    /// fits its limits stays atomic.
+    fn share(&self, limit: u64) -> u64 {
+        if self.has_streamed { limit / 2 } else { limit }
+    }
+
     /// Returns the limits with which the last job of a turn still has all of `limits` to itself.
     pub(super) fn raised(&self, limits: &Limits) -> Option<Limits> {
-        let raise = |limit: u64| limit.saturating_add(limit / 2);
+        let raise = |limit: u64| limit.saturating_add(self.share(limit));
         self.is_divisible.then(|| Limits {
             turn_instructions: raise(limits.turn_instructions),
             turn_regex_steps: raise(limits.turn_regex_steps),
@@ -68,13 +86,16 @@ impl Backlog {
 }
 
 impl<'p> Scheduler<'_, 'p> {
-    /// Like `deliver`, for a run that has received a stream. Its continuation comes before the input.
+    /// Like `deliver`, for a run that can divide its turns. Its continuation comes before the input.
     pub(super) fn deliver_in_order(&mut self, input: Input) -> Result<Step<'p>, Abort> {
         let root = self.changes.root;
-        if !self.machine.node(root).has(Flags::HAS_STREAMED) {
-            self.machine
-                .node_mut(root)
-                .set_flag(Flags::HAS_STREAMED, true);
+        let flag = if self.backlog().has_streamed {
+            Flags::HAS_STREAMED
+        } else {
+            Flags::HAS_DOWNLOADED
+        };
+        if !self.machine.node(root).has(flag) {
+            self.machine.node_mut(root).set_flag(flag, true);
         }
         let Some(Timer { timer, terms, .. }) = self.changes.table.continuation().cloned() else {
             return self.deliver(input);
@@ -149,14 +170,17 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Returns whether the turn should end before its next job.
     pub(super) fn must_yield(&self) -> bool {
+        let Some(backlog) = &self.changes.backlog else {
+            return false;
+        };
         let (limits, used) = (self.setting.context.limits, self.machine.used());
-        let is_half_spent = self.machine.cost() > limits.turn_instructions / 2
-            || used.allocated_bytes > limits.turn_allocated_bytes / 2
-            || used.regex_steps > limits.turn_regex_steps / 2
-            || self.changes.sends > limits.turn_sends / 2;
-        let backlog = self.changes.backlog.as_ref();
-        is_half_spent
-            && backlog.is_some_and(|it| it.is_divisible && it.turns < TURNS_MAX)
+        let is_spent = self.machine.cost() > backlog.share(limits.turn_instructions)
+            || used.allocated_bytes > backlog.share(limits.turn_allocated_bytes)
+            || used.regex_steps > backlog.share(limits.turn_regex_steps)
+            || self.changes.sends > backlog.share(limits.turn_sends);
+        is_spent
+            && backlog.is_divisible
+            && backlog.turns < TURNS_MAX
             && self.machine.has_jobs()
             // Only the turn that throws a bug can tell whether the script catches it.
             && self.machine.pending_engine_error().is_none()

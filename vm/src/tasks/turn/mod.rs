@@ -549,7 +549,7 @@ fn too_large(setting: &Setting<'_>, image: &Image, root: NodeId, table: &mut Tab
     } = *setting.context;
     let mut error = ScriptError::limit(Limit::StateBytes, limits, semantics);
     if js::semantics::names_largest_value(semantics) {
-        let (heap, instance) = ((setting.program.code(), image), setting.class.map(|_| root));
+        let (heap, instance) = ((setting.program, image), setting.class.map(|_| root));
         let roots: Vec<NodeId> = table
             .roots()
             .into_iter()

@@ -249,10 +249,19 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         }
     }
 
-    /// Leaves out the sleep by which a step has timed out.
-    pub(super) fn discard_alarm_span(&mut self) {
-        if let Some(mut recorder) = self.recorder() {
-            recorder.discard_alarm();
+    /// Notes the purpose of a new sleep if the runtime has made it, which it does only for backoffs and steps' timeouts.
+    pub(super) fn classify_sleep_span(&mut self, promise: NodeId) {
+        if let Some(mut recorder) = self.recorder()
+            && let Some(caller) = self.machine.running_functions().next()
+            && (self.machine.code.details(caller))
+                .is_some_and(|it| it.origin == FileOrigin::Runtime)
+        {
+            let kind = if std::mem::take(&mut recorder.is_backing_off) {
+                WaitKind::Backoff
+            } else {
+                WaitKind::StepTimeout
+            };
+            recorder.internal_sleeps.insert(promise.index(), kind);
         }
     }
 
@@ -293,8 +302,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
             wait::RECEIVE => WaitKind::Receive,
             wait::UNTIL => WaitKind::Until,
             wait::VALUE => WaitKind::Value,
-            _ if std::mem::take(&mut recorder.is_backing_off) => WaitKind::Backoff,
-            _ => WaitKind::Sleep,
+            _ => (recorder.internal_sleeps.remove(&promise.index())).unwrap_or(WaitKind::Sleep),
         };
         let around = span_around(
             self.machine,

@@ -35,9 +35,9 @@ impl<'p> Scheduler<'_, 'p> {
         if u64::from(bytes) > bytes_max
             && js::semantics::measures_requests_in_utf8(self.machine.semantics)
         {
-            self.machine.charge(bytes as usize)?;
-            if message.encode_compact().len() as u64 <= bytes_max {
-                return Ok(message);
+            let sent_bytes = message.encode_compact().len();
+            if sent_bytes as u64 <= bytes_max {
+                return self.machine.charge(sent_bytes).map(|()| message);
             }
         }
         self.charge_message(message)

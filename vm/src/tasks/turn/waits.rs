@@ -83,8 +83,9 @@ impl<'p> Scheduler<'_, 'p> {
             None => time,
         };
         let deadline = now_ms + self.duration("sleep", &time)? as f64;
-        self.new_wait(wait::SLEEP, [deadline.into(), Slot::Undefined])
-            .map(Value::Node)
+        let promise = self.new_wait(wait::SLEEP, [deadline.into(), Slot::Undefined])?;
+        self.classify_sleep_span(promise);
+        Ok(Value::Node(promise))
     }
 
     pub(super) fn until(&mut self, predicate: Value<'p>, options: Value<'p>) -> Completion<'p> {

@@ -8,7 +8,7 @@ use cluster::dispatch::{Dispatch, RequestEvent, is_long_request};
 use tokio::sync::{Semaphore, watch};
 use transport::MessageId;
 
-use super::{DriverParts, admission, note_attempt, perform_once, record};
+use super::{DriverParts, admission, observe_attempt, perform_once, record};
 
 /// The requests that have an attempt queued or in flight.
 pub(super) struct Attempts {
@@ -103,7 +103,8 @@ impl Attempt {
         let Some(report) = self.unless_aborted(performed).await else {
             let timed_out = admission::is_expired(parts, request);
             let error = timed_out.then(|| "no response before the call timed out".to_owned());
-            note_attempt(parts, request, start, error);
+            // In the program's trace, the span of the call shows the timeout.
+            observe_attempt(parts, request, start, error);
             return None;
         };
         // Drop a retryable network error if a newer attempt has started: the shard already counted this one as failed.

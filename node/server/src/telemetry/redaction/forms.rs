@@ -6,10 +6,11 @@ use std::sync::LazyLock;
 use regex::Regex;
 
 /// In each pattern, group 1 is the credential.
-const FORMS: [&str; 11] = [
+const FORMS: [&str; 12] = [
     // The user and password of a URL. A password may contain a slash, but a port and a path look the same.
     r#"://([^/\s":]*:[^\s"@\d][^\s"]*|[^/\s"]+)@"#,
-    // The same in a data source name of Go, and in a command line of curl.
+    // The same in a data source name of Go or Oracle, and in a command line of curl.
+    r#"jdbc:oracle:\w+:([^\s"]+)@"#,
     r#"([\w.-]+:[^\s"']+)@(?:tcp|unix)\("#,
     r#"\s(?:-u|--user|--proxy-user)[\s=]+["']?([^\s"':\\]*:[^\s"'\\]*)"#,
     // Every parameter of a URL, because each provider has its own names for keys and signatures.

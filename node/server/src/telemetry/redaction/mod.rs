@@ -29,7 +29,8 @@ const LEVELS_MAX: usize = 5;
 /// Replaces what looks like a credential with `REDACTED`, as OpenTelemetry's conventions do.
 pub(super) fn redact(text: &str) -> Cow<'_, str> {
     // Most texts are short names, which no pattern matches.
-    if text.len() < 16 && !text.contains([':', '=', '/', '>', ',', '%']) {
+    let has_scheme = || text.contains("earer ") || text.contains("asic ");
+    if text.len() < 16 && !text.contains([':', '=', '/', '>', ',', '%', '-']) && !has_scheme() {
         return Cow::Borrowed(text);
     }
     let may_be_cut = text.len() >= CUT_BYTES_MIN;
@@ -93,9 +94,13 @@ pub(super) fn redact_span(span: &mut SpanData) {
         .iter_mut()
         .flat_map(|event| &mut event.attributes);
     for attribute in span.attributes.iter_mut().chain(of_events) {
-        // A number is a measurement, such as the time to the first token.
-        let is_text = matches!(attribute.value, Value::String(_) | Value::Array(_));
-        if is_text && is_credential(attribute.key.as_str()) {
+        let name = attribute.key.as_str();
+        let is_harmless = || match attribute.value {
+            Value::Bool(_) => true,
+            Value::I64(_) | Value::F64(_) => names::is_measurement(name),
+            _ => false,
+        };
+        if is_credential(name) && !is_harmless() {
             attribute.value = REDACTED.into();
         }
         if let Value::Array(Array::String(texts)) = &mut attribute.value {
@@ -158,6 +163,11 @@ mod tests {
             "'postgres://«admin:it's»@db.example/x?q=«o'brien»' failed",
             "user=%s token=«%s ann abc»",
             "password: «|\n  abc»",
+            "bearer «Ab34x»",
+            r#"<property name="password" value="«abc»"/> <add key='ApiKey' value='«abc»'/>"#,
+            r#"<entry key="db.password">«abc»</entry> <input name="token" type="hidden" value="«abc»">"#,
+            "- name: DB_PASSWORD\n  value: «abc»\n- name: DB_USER\n  value: ann",
+            "jdbc:oracle:thin:«lab/abc»@//db:1521/x",
             "curl -u «app:pw» --user '«app:pw»' https://pay.example",
             "API key: «a1b2c3d4», Invalid API key provided: «a1b2c3d4». Access key id: «A1b2»",
             "«eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiIxIn0.c2ln» has expired",
@@ -174,6 +184,26 @@ mod tests {
             redact(&format!("{start}postgres://app:1pass")),
             format!("{start}postgres://REDACTED")
         );
+    }
+
+    #[test]
+    fn a_number_is_a_credential_unless_its_name_is_that_of_a_measurement() {
+        for name in [
+            "ai.usage.inputTokens",
+            "gen_ai.time_to_first_token",
+            "cost.perToken",
+        ] {
+            assert!(
+                names::is_credential(name) && names::is_measurement(name),
+                "{name}"
+            );
+        }
+        for name in ["otp.token", "user.password"] {
+            assert!(
+                names::is_credential(name) && !names::is_measurement(name),
+                "{name}"
+            );
+        }
     }
 
     #[test]

@@ -9,12 +9,14 @@ use regex::{Captures, Regex};
 const NAME: &str = r"(?:(?:api|access|private|secret|account|subscription|auth|signing|license)[_ -]?key(?:[_ -]?id)?|token|secret|passw(?:or)?d|passphrase|pwd|_pass|\bsig|signature|credentials?|session[_-]?id|\bjwt|\bauth|authorization|cookie)";
 
 /// The ways in which a name introduces its value. The match ends where the value begins.
-const INTRODUCTIONS: [&str; 4] = [
+const INTRODUCTIONS: [&str; 5] = [
     // JSON, an inspected value, a header, or source text.
     r#"(?<name>{name})(?<plural>s)?(?: (?:provided|supplied|given|used|value))?["']?[ \t]*(?:=>|[!=]==?|(?<colon>:)|=)\s*"#,
     // A list of pairs, or an object with a name and a value.
     r#"(?<paired>{name})["'],\s*(?:["']?value["']?:\s*)?"#,
-    r"(?<element><[\w:-]*{name}(?:\s[^<>]*)?>)",
+    // A name and a value as attributes in XML, or as fields in YAML.
+    r#"{name}["']?(?:\s+\w+="[^"]*")*?\s+value\s*[:=]\s*"#,
+    r#"(?<element><[\w:-]*{name}(?:\s[^<>]*)?>|{name}["']>)"#,
     r"--[\w-]*{name}\s+",
 ];
 
@@ -31,6 +33,13 @@ static INTRODUCTION: LazyLock<Regex> =
 static POSTPONED: LazyLock<Regex> =
     LazyLock::new(|| compile(r#"^(?:["']?(?:Bearer )?%[sdijoO](?-u:\b)|[|>][+-]?\r?\n)"#));
 static NAME_AT_END: LazyLock<Regex> = LazyLock::new(|| compile("(?i){name}s?$"));
+static MEASUREMENT: LazyLock<Regex> =
+    LazyLock::new(|| compile("(?i)(?:tokens|(?:first|last|per|input|output)[_ .-]?token)$"));
+
+/// Returns whether a number with the name of a credential is a count, or a figure such as the time to the first token.
+pub(super) fn is_measurement(name: &str) -> bool {
+    MEASUREMENT.is_match(name)
+}
 
 pub(super) fn is_credential(name: &str) -> bool {
     NAME_AT_END.is_match(name)

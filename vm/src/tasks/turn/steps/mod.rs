@@ -220,7 +220,6 @@ impl<'p> Scheduler<'_, 'p> {
     /// Returns the error for a try whose `alarm` has ended, or `undefined` if the try has made a request well after
     /// that deadline. Its run was then suspended or paused, which must not count against it.
     pub(super) fn step_timeout(&mut self, name: Value<'p>, alarm: Value<'p>) -> Completion<'p> {
-        self.discard_alarm_span();
         let deadline = alarm
             .as_node()
             .and_then(|alarm| self.term(alarm, wait::DEADLINE).as_number());
