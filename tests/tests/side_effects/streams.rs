@@ -5,7 +5,7 @@ use cluster::record::InstanceStatus;
 use crate::case::Case;
 use crate::steps::TOP;
 
-/// `burn` takes about a sixteenth of a turn's memory, with little time. `busy` needs several turns.
+/// `burn` takes about a fifth of a turn's memory, with little time. `busy` needs several turns.
 const WORK: &str = "const text = 'a'.repeat(1e6), burn = () => { for (let n = 0; n < 4; n++) text.toUpperCase(); }, \
     busy = async () => { for (let n = 0; n < 60; n++) { burn(); await null; } }, \
     stream = progress => ask('stream', { timeout: 500, progress });";
@@ -36,7 +36,7 @@ fn after_a_large_reply_only_a_turn_that_exceeds_a_limit_is_divided() {
     assert_requests(&mut start(body, "L"), "photo:A done:B");
     assert!(start(body, "+").pass(300).is_suspended());
     // The bug rolls back the whole turn, with its request.
-    let fitting = "await ask('photo'); ask('early'); for (let n = 0; n < 12; n++) { burn(); await null; } seen[0].missing";
+    let fitting = "await ask('photo'); ask('early'); for (let n = 0; n < 4; n++) { burn(); await null; } seen[0].missing";
     assert_requests(&mut start(fitting, "L"), "photo:A");
 }
 
