@@ -80,6 +80,7 @@ impl Recorder {
             Some(failed) => Some(failed.span.context),
             None => self.parent(None).map(|parent| parent.context),
         };
+        let name = failed.as_ref().and_then(|it| self.name_around(&it.span));
         let finished = match is_input_final {
             true => self.take_finished(core, until_us),
             false => Vec::new(),
@@ -108,7 +109,7 @@ impl Recorder {
                 context: self.new_context(around.trace),
                 parent: Some(around.id),
                 link: None,
-                operation: Operation::FailedTurn(failed.and_then(|it| step_name(it.span))),
+                operation: Operation::FailedTurn(name),
             };
             self.push_ended(span, ending, Some(error));
         }
@@ -125,6 +126,20 @@ impl Recorder {
             current: self.current(),
             ended: self.ended,
         }
+    }
+
+    /// Returns the name of the innermost step, undo or span of the script that is or contains a span.
+    fn name_around<'a>(&'a self, span: &'a Span) -> Option<String> {
+        let parent_of = |span: &&'a Span| {
+            let open = self.open.spans.iter().map(|it| &it.span);
+            let mut spans = open.chain(self.ended.iter().map(|it| &it.span));
+            spans.find(|it| Some(it.context.id) == span.parent)
+        };
+        std::iter::successors(Some(span), parent_of).find_map(|span| match &span.operation {
+            Operation::Step(name) | Operation::Custom(name) => Some(name.clone()),
+            Operation::Undo(Some(name)) => Some(format!("undo {name}")),
+            _ => None,
+        })
     }
 
     /// Returns the time at which an error of this turn, on its way out, began the undos of a saga. They never run.
@@ -167,13 +182,6 @@ impl Recorder {
 
 fn is_code(span: &Span) -> bool {
     !matches!(span.operation, Operation::Request(_) | Operation::Wait(_))
-}
-
-fn step_name(span: Span) -> Option<String> {
-    match span.operation {
-        Operation::Step(name) => Some(name),
-        _ => None,
-    }
 }
 
 /// Ends the spans of a run, innermost first. Only the outermost ones get its error.

@@ -224,7 +224,9 @@ fn own_spans_stay_open_through_a_suspension() {
     std::fs::write(&script, source).unwrap();
     cli(&cluster, &["deploy", script.to_str().unwrap()]);
     let (_, id) = start(&cluster, "Parcel");
-    jaeger.wait_for_trace(&id, TIMEOUT, |it| !it.named("suspended").is_empty());
+    jaeger.wait_for_trace(&id, TIMEOUT, |it| {
+        !it.named("suspended in assess").is_empty()
+    });
     std::fs::write(&script, source.replace("rates.duty", "rates?.duty ?? 7")).unwrap();
     cli(&cluster, &["deploy", script.to_str().unwrap()]);
     cli(&cluster, &["resume", "Parcel/1"]);
@@ -235,7 +237,7 @@ start Parcel
       assess
         load
           sleep
-        suspended (suspended) !
+        suspended in assess (suspended) !
       sleep";
     let trace = assert_outline(&jaeger, &id, expected);
     assert_eq!(trace.named("customs")[0].tag("duty"), Some("7"));
@@ -243,6 +245,36 @@ start Parcel
     assert_eq!(
         [run.tag("error.type"), run.tag("otel.status_description")],
         [Some("RangeError"), Some("too heavy; caused by: limit: 30")]
+    );
+}
+
+#[test]
+fn a_cancelled_span_is_no_error_and_a_suspension_names_the_step_of_its_try() {
+    let Some((jaeger, list)) = Jaeger::start().zip(packages()) else {
+        return;
+    };
+    let (cluster, directory) = (
+        Cluster::single(&options(&jaeger, "")),
+        directory_with(&list),
+    );
+    let script = directory.path().join("sale.js");
+    let source = r#"
+        "use edition 2";
+        import { trace } from "@opentelemetry/api";
+        export const Sale = act(async (self, { config }) => {
+          await race([() => trace.getTracer("t").startActiveSpan("check", () => sleep("1h")), () => sleep(5)]);
+          await step("charge", async () => { await sleep(5); return config.card.number; }, { retry: { attempts: 3 } });
+        });"#;
+    std::fs::write(&script, source).unwrap();
+    cli(&cluster, &["deploy", script.to_str().unwrap()]);
+    let (_, id) = start(&cluster, "Sale");
+    let trace = jaeger.wait_for_trace(&id, TIMEOUT, |it| {
+        !it.named("suspended in charge").is_empty()
+    });
+    let check = trace.named("check")[0];
+    assert_eq!(
+        (check.tag("troupe.outcome"), check.tag("error")),
+        (Some("cancelled"), None)
     );
 }
 

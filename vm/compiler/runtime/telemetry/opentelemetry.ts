@@ -59,6 +59,7 @@ interface SpanRecord {
   message: string;
   attributes: Pairs;
   events: SpanEvent[];
+  isCancelled?: true;
 }
 
 function contextOf(values: Map<symbol, unknown>): Context {
@@ -176,9 +177,13 @@ class Span {
     });
   }
 
-  /** Ends the span with an error, unless it has ended. */
+  /** Ends the span with an error or as cancelled, unless it has ended. */
   fail(thrown: unknown): void {
     if (!this.#record) return;
+    if ((thrown as { code?: unknown } | null)?.code === "E-cancelled") {
+      this.#record.isCancelled = true;
+      return this.end();
+    }
     const error = thrown instanceof Error ? thrown : { message: typeof thrown === "string" ? thrown : undefined };
     this.recordException(error);
     this.setStatus({ code: STATUS_ERROR, message: error.message }).end();

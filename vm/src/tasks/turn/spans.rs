@@ -126,7 +126,9 @@ pub(super) fn observe_context(
     context: NodeId,
 ) -> Option<()> {
     if let Some(record) = own_property(machine, context, ENDED).and_then(Slot::as_node) {
-        let ended = recorder.end(key_in(machine, record, "key")?, Ending::Finished, None)?;
+        let ending = own_property(machine, record, "isCancelled")
+            .map_or(Ending::Finished, |_| Ending::Cancelled);
+        let ended = recorder.end(key_in(machine, record, "key")?, ending, None)?;
         ended.record = Some(view(&|id| Some(machine.node(id)), &record.into()));
         let ended = ended.span.context;
         if machine.pending_engine_error().is_some() {
