@@ -31,10 +31,13 @@ fn only_a_run_that_has_received_chunks_continues_in_another_turn() {
 }
 
 #[test]
-fn after_a_large_reply_only_a_turn_that_exceeds_a_limit_is_divided() {
-    let body = "await ask('photo'); await sleep(1); await busy(); seen.push('done')";
+fn with_large_data_only_a_turn_that_exceeds_a_limit_is_divided() {
+    let body = "await ask('photo'); await busy(); seen.push('done')";
     assert_requests(&mut start(body, "L"), "photo:A done:B");
     assert!(start(body, "+").pass(300).is_suspended());
+    let kept =
+        "const photo = 'b'.repeat(3e6); await sleep(1); await busy(); seen.push(photo.length)";
+    assert_requests(&mut start(kept, ""), "3000000:A");
     // The bug rolls back the whole turn, with its request.
     let fitting = "await ask('photo'); ask('early'); for (let n = 0; n < 4; n++) { burn(); await null; } seen[0].missing";
     assert_requests(&mut start(fitting, "L"), "photo:A");

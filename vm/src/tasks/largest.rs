@@ -111,7 +111,10 @@ impl<'a> Survey<'a> {
             self.followed += 1;
             let Some(node) = node else { continue };
             for entry in node.properties.iter() {
-                let key = entry.key.as_text().filter(|key| key.len() <= KEY_UNITS_MAX);
+                let key = entry
+                    .key
+                    .as_text()
+                    .filter(|key| (1..=KEY_UNITS_MAX).contains(&key.len()));
                 self.add(parent, || key.map(ToString::to_string), &entry.value);
             }
             if node.class == Class::Closure {
@@ -165,7 +168,7 @@ pub(super) fn describe(
     if *path.first()? >= named_count {
         let place = (calls.iter()).find_map(|call| survey.place_of(program, *call))?;
         return Some(format!(
-            "no variable holds the largest value, as for the results of an unfinished `Promise.all`; the run waits at {place}"
+            "the largest value is in no variable of the script, but in a package or an unfinished `Promise.all`; the run waits at {place}"
         ));
     }
     let named: Vec<_> = (path.iter().map(|at| &survey.items[*at]))

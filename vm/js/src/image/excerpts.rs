@@ -17,6 +17,8 @@ pub(super) const EXCERPTED_UNITS_MAX: usize = 128 << 20;
 const SAMPLE_BITS: u32 = 10;
 /// The distance to the next sample that is tried, which bounds the comparisons in repetitive text.
 const SAMPLE_DISTANCE_MIN: usize = 256;
+/// Repetitive text may have no sample of its own. This distance is prime, so that it visits every phase of a period.
+const SAMPLE_DISTANCE_MAX: usize = 8191;
 /// An excerpt has its own memory in a decoded image, so a part of it counts towards the state size limit.
 const BYTES_PER_COUNTED_BYTE: usize = 8;
 
@@ -57,7 +59,8 @@ fn visit_samples(text: &Text, visit: impl FnMut(usize, u64)) {
         for (at, unit) in units.iter().enumerate() {
             let mixed = ((*unit).into() + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
             hash = (hash << 1).wrapping_add(mixed ^ mixed >> 32);
-            if hash >> (u64::BITS - SAMPLE_BITS) == 0 && at >= next {
+            let is_overdue = at + SAMPLE_DISTANCE_MIN >= next + SAMPLE_DISTANCE_MAX;
+            if hash >> (u64::BITS - SAMPLE_BITS) == 0 && at >= next || is_overdue {
                 visit(at, hash);
                 next = at + SAMPLE_DISTANCE_MIN;
             }
@@ -162,6 +165,16 @@ mod tests {
         let words = std::iter::successors(next(&(seed << 40)), next);
         let letters = words.map(|word| char::from(b'a' + ((word >> 40) % 26) as u8));
         letters.take(length).collect()
+    }
+
+    #[test]
+    fn most_of_a_repetitive_string_is_found_too() {
+        for period in ["AQEB", "a", &noise(1, 340)] {
+            let photo = period.repeat(1_000_000 / period.len());
+            let texts = [photo.clone(), format!("data:image/png;base64,{photo}")].map(Text::from);
+            let found = find((0..).zip(&texts));
+            assert!(found[0].1.units() > 900_000, "{period}");
+        }
     }
 
     #[test]

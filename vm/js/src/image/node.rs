@@ -144,8 +144,6 @@ impl Flags {
     pub const RAW_JSON: Flags = Flags(1 << 13);
     /// The node is the root of a run that has received a stream.
     pub const HAS_STREAMED: Flags = Flags(1 << 12);
-    /// The node is the root of a run that has received a large reply.
-    pub const HAS_DOWNLOADED: Flags = Flags(1 << 14);
 }
 
 /// The contents of a node that are not values.

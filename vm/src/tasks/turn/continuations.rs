@@ -1,4 +1,4 @@
-//! Divides the work that a stream or a large reply causes over several turns, so that the size of a batch never decides
+//! Divides the work that a stream or large data causes over several turns, so that the size of a batch never decides
 //! whether a run succeeds.
 //!
 //! Once a turn has used its share of a limit, it ends after the current job. The remaining jobs are stored as the run's
@@ -20,8 +20,9 @@ use js::limits::Limits;
 /// The number of turns after which jobs that keep causing others count as an endless loop.
 const TURNS_MAX: u32 = 1000;
 
-/// The size from which a reply lets its run divide its turns.
+/// The sizes of a reply and of a state from which a turn may be divided, although the run has received no stream.
 const LARGE_REPLY_BYTES: u32 = 256 << 10;
+const LARGE_STATE_BYTES: u64 = 2 << 20;
 
 /// The `word` of a held input that a message may overtake.
 const IS_PROGRESS: u32 = 1;
@@ -31,7 +32,7 @@ const IS_PROGRESS: u32 = 1;
 pub(super) struct Backlog {
     /// Whether the turn may end before its jobs do.
     is_divisible: bool,
-    /// Whether the run has received a stream, and not only a large reply.
+    /// Whether the run has received a stream.
     has_streamed: bool,
     /// Whether the turn has taken over a continuation, during which messages may have been deferred.
     pub(super) is_resumed: bool,
@@ -57,10 +58,14 @@ impl Backlog {
         let root = tasks.node(tasks.root)?;
         let divides = js::semantics::divides_turns(setting.context.semantics);
         let has_streamed = root.has(Flags::HAS_STREAMED) || divides && has_chunks(input);
-        let has_downloaded = root.has(Flags::HAS_DOWNLOADED) || divides && is_large_reply(input);
-        (has_streamed || has_downloaded).then(|| {
+        let is_message = matches!(input, Input::Message { .. });
+        let has_large_data = divides
+            && !is_message
+            && (tasks.image.stored_bytes() >= LARGE_STATE_BYTES || is_large_reply(input));
+        let is_resumed = tasks.table().continuation().is_some();
+        (has_streamed || has_large_data || is_resumed).then(|| {
             Box::new(Backlog {
-                is_divisible: !matches!(input, Input::Message { .. }),
+                is_divisible: !is_message,
                 has_streamed,
                 ..Backlog::default()
             })
@@ -89,13 +94,10 @@ impl<'p> Scheduler<'_, 'p> {
     /// Like `deliver`, for a run that can divide its turns. Its continuation comes before the input.
     pub(super) fn deliver_in_order(&mut self, input: Input) -> Result<Step<'p>, Abort> {
         let root = self.changes.root;
-        let flag = if self.backlog().has_streamed {
-            Flags::HAS_STREAMED
-        } else {
-            Flags::HAS_DOWNLOADED
-        };
-        if !self.machine.node(root).has(flag) {
-            self.machine.node_mut(root).set_flag(flag, true);
+        if self.backlog().has_streamed && !self.machine.node(root).has(Flags::HAS_STREAMED) {
+            self.machine
+                .node_mut(root)
+                .set_flag(Flags::HAS_STREAMED, true);
         }
         let Some(Timer { timer, terms, .. }) = self.changes.table.continuation().cloned() else {
             return self.deliver(input);
