@@ -17,8 +17,8 @@ pub(super) const EXCERPTED_UNITS_MAX: usize = 128 << 20;
 const SAMPLE_BITS: u32 = 10;
 /// The distance to the next sample that is tried, which bounds the comparisons in repetitive text.
 const SAMPLE_DISTANCE_MIN: usize = 256;
-/// Repetitive text may have no sample of its own. This distance is prime, so that it visits every phase of a period.
-const SAMPLE_DISTANCE_MAX: usize = 8191;
+/// Repetitive text may have no such position. After this distance, the one with the least hash is the sample.
+const SAMPLE_DISTANCE_MAX: usize = 8192;
 /// An excerpt has its own memory in a decoded image, so a part of it counts towards the state size limit.
 const BYTES_PER_COUNTED_BYTE: usize = 8;
 
@@ -55,14 +55,17 @@ impl Excerpts {
 /// Calls `visit` with the position and the hash of each sample. A hash depends on the 64 units before its position.
 fn visit_samples(text: &Text, visit: impl FnMut(usize, u64)) {
     fn scan<T: Copy + Into<u64>>(units: &[T], mut visit: impl FnMut(usize, u64)) {
-        let (mut hash, mut next) = (0u64, 0);
+        let (mut hash, mut next, mut least) = (0u64, 0, (u64::MAX, 0));
         for (at, unit) in units.iter().enumerate() {
             let mixed = ((*unit).into() + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
             hash = (hash << 1).wrapping_add(mixed ^ mixed >> 32);
-            let is_overdue = at + SAMPLE_DISTANCE_MIN >= next + SAMPLE_DISTANCE_MAX;
-            if hash >> (u64::BITS - SAMPLE_BITS) == 0 && at >= next || is_overdue {
-                visit(at, hash);
-                next = at + SAMPLE_DISTANCE_MIN;
+            if at < next {
+                continue;
+            }
+            least = least.min((hash, at));
+            if hash >> (u64::BITS - SAMPLE_BITS) == 0 || at >= next + SAMPLE_DISTANCE_MAX {
+                visit(least.1, least.0);
+                (next, least) = (at + SAMPLE_DISTANCE_MIN, (u64::MAX, at));
             }
         }
     }
@@ -169,7 +172,7 @@ mod tests {
 
     #[test]
     fn most_of_a_repetitive_string_is_found_too() {
-        for period in ["AQEB", "a", &noise(1, 340)] {
+        for period in ["AQEB", "a", &noise(1, 340), &noise(1, 1004)] {
             let photo = period.repeat(1_000_000 / period.len());
             let texts = [photo.clone(), format!("data:image/png;base64,{photo}")].map(Text::from);
             let found = find((0..).zip(&texts));
