@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed, xxh3_128};
 
-use super::waits::is_wait_for;
 use crate::protocol::spans::{
     EndedSpan, Ending, OpenSpan, OpenSpans, Operation, Origin, Outermost, Span, SpanContext,
     SpanError, SpanKey, Trace, WaitKind,
@@ -396,6 +395,10 @@ impl Recorder {
             self.open.spans.remove(at);
         }
     }
+}
+
+pub(super) fn is_wait_for(span: &Span, kind: WaitKind) -> bool {
+    matches!(&span.operation, Operation::Wait(wait) if wait.kind == kind)
 }
 
 impl EndedSpan {

@@ -1,6 +1,7 @@
 //! The spans of waits, and of the time for which an input has waited for its turn.
 
 use super::Recorder;
+use super::recorder::is_wait_for;
 use crate::protocol::spans::{
     EndedSpan, Ending, OpenSpan, Operation, Span, SpanContext, SpanError, SpanId, SpanKey, Trace,
     Wait, WaitKind,
@@ -12,10 +13,6 @@ const LONG_WAIT_US: u64 = 10_000_000;
 const DELAY_US_MIN: u64 = 1_000_000;
 /// The number of spans from which a run that receives messages quickly no longer announces its waits.
 const BUSY_SPANS_MIN: u32 = 16;
-
-pub(super) fn is_wait_for(span: &Span, kind: WaitKind) -> bool {
-    matches!(&span.operation, Operation::Wait(wait) if wait.kind == kind)
-}
 
 impl Recorder {
     /// Moves the end of the last span back to the arrival of the input, if the turn runs much later. Otherwise a pause,
