@@ -175,3 +175,43 @@ fn a_repeated_lookup_sees_every_change_to_the_objects_of_a_module() {
         }
     }
 }
+
+#[test]
+fn a_loop_over_a_typed_array_sees_every_change_to_its_length_and_bytes() {
+    let changes = [
+        ("bytes[1] = 9", "2 1,9"),
+        ("new DataView(buffer).setUint8(2, 9)", "2 1,9"),
+        ("buffer.resize(5)", "4 1,2,0,0"),
+        ("buffer.resize(2)", "1 1"),
+        ("buffer.resize(0)", "0 "),
+        ("buffer.transfer()", "0 "),
+        (
+            "Object.defineProperty(bytes, 'length', { value: 1 })",
+            "1 1",
+        ),
+        (
+            "Object.defineProperty(Uint8Array.prototype, 'length', { get: () => 1 })",
+            "1 1",
+        ),
+        ("bytes = new Int8Array([-1])", "1 -1"),
+    ];
+    for (change, expected) in changes {
+        let program = program(&format!(
+            "export const Test = act(async () => {{
+              const buffer = new ArrayBuffer(3, {{ maxByteLength: 8 }});
+              new Uint8Array(buffer).set([0, 1, 2]);
+              let bytes = new Uint8Array(buffer, 1), before = '', after = '';
+              for (let at = 0; at < bytes.length; at++) before += bytes[at];
+              {change};
+              const length = bytes.length;
+              for (let at = 0; at < bytes.length; at++) after += (at ? ',' : '') + bytes[at];
+              return `${{before}} ${{length}} ${{after}}`;
+            }});"
+        ));
+        let (fast, _) = first_turn(&program, &Limits::default());
+        let result = Data::text(format!("12 {expected}"));
+        assert_eq!(fast.outcome, Outcome::Completed { result }, "{change}");
+        let (general, _) = first_turn(&program.without_shortcuts(), &Limits::default());
+        assert_eq!(fast, general, "{change}");
+    }
+}

@@ -1,6 +1,7 @@
 //! [`Nodes`]: the heap as one turn sees it. It reads the base and the image in place, and copies the nodes that it
 //! writes, so dropping it undoes the turn.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -8,7 +9,7 @@ use smallvec::SmallVec;
 
 use super::collector::Marker;
 use super::copies::{Copies, Location};
-use super::lookups::LookupCache;
+use super::lookups::{LookupCache, RecentView};
 use super::strings::Interner;
 use super::{Base, Class, Flags, INTRINSICS_MAX, Image, Node, Origin, Slot};
 use crate::data::value::NodeId;
@@ -40,6 +41,8 @@ pub struct Nodes<'p> {
     /// The locations of the nodes in `written` and in the image's overlay.
     copies: Copies<'p>,
     pub(crate) lookups: LookupCache<'p>,
+    /// Cleared by every modification, so it needs no record of the nodes that it depends on.
+    pub(crate) recent_view: Cell<Option<RecentView>>,
     checkpoint: Option<Box<Checkpoint>>,
     /// Identifies this turn to the strings that it has made by appending or slicing.
     pub(crate) owner: Option<Owner>,
@@ -86,6 +89,7 @@ impl<'p> Nodes<'p> {
             written: Vec::new(),
             copies,
             lookups: LookupCache::default(),
+            recent_view: Cell::new(None),
             checkpoint: None,
             owner: None,
             shares_strings: false,
@@ -220,6 +224,7 @@ impl<'p> Nodes<'p> {
     /// Returns a node for modification.
     #[inline]
     pub fn get_mut(&mut self, id: NodeId) -> &mut Node {
+        self.recent_view.set(None);
         if self.checkpoint.is_some() {
             self.save(id);
         }
@@ -250,6 +255,7 @@ impl<'p> Nodes<'p> {
         let Some(Location::Written(at)) = self.copies.get(index) else {
             return;
         };
+        self.recent_view.set(None);
         self.written.swap_remove(at);
         if let Some((moved, _)) = self.written.get(at) {
             self.copies.insert(*moved, Location::Written(at));
@@ -308,6 +314,7 @@ impl<'p> Nodes<'p> {
         let Some(checkpoint) = self.checkpoint.take() else {
             return 0;
         };
+        self.recent_view.set(None);
         self.created.truncate(checkpoint.created);
         let mut steps = 0;
         for (index, saved) in checkpoint.saved {

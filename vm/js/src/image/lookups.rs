@@ -5,11 +5,24 @@
 
 use std::cell::{Cell, OnceCell};
 
-use super::{Entry, KeyRef};
+use super::{Element, Entry, KeyRef};
 use crate::data::value::NodeId;
 
 /// A property, and the number of steps to the prototype that has it.
 pub(crate) type Lookup<'a> = (&'a Entry, u32);
+
+/// The typed array whose `length` was read last. A loop over its elements then finds the getter and checks the bounds of
+/// the buffer only once. The limit on memory keeps buffers below 4 GiB.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RecentView {
+    pub(crate) array: NodeId,
+    pub(crate) buffer: NodeId,
+    pub(crate) element: Element,
+    pub(crate) offset: u32,
+    pub(crate) length: u32,
+    /// The instructions that reading `length` costs.
+    pub(crate) cost: u32,
+}
 
 const LINES: usize = 512;
 const VISITED_WORDS: usize = 16;

@@ -32,7 +32,7 @@ pub use changes::Nodes;
 pub use codec::{Context, NativeNames};
 pub use intrinsics::{INTRINSICS_MAX, Intrinsic, IntrinsicKind};
 pub use list::{Item, List};
-pub(crate) use lookups::Lookup;
+pub(crate) use lookups::{Lookup, RecentView};
 pub use node::{Class, Flags, Node, Payload};
 pub use slot::{Key, Slot};
 pub(crate) use slot::{KeyRef, NAMES};

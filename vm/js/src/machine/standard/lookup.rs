@@ -13,7 +13,7 @@ use crate::data::value::{NodeId, Value};
 use crate::error::Trap;
 use crate::image::layout::symbol;
 use crate::image::{
-    Attributes, Bounds, Class, Element, Entry, Key, KeyRef, List, Node, Nodes, Slot,
+    Attributes, Bounds, Class, Element, Entry, Key, KeyRef, Node, Nodes, RecentView, Slot,
 };
 use crate::machine::calls::NATIVE_INSTRUCTIONS;
 use crate::machine::memory::Memory;
@@ -22,9 +22,6 @@ use crate::text::Text;
 
 /// The length from which using a string as a key, or comparing it, costs instructions.
 pub(super) const FREE_UNITS: usize = 64;
-
-/// The `word` of a `Uint8Array`.
-const UINT8: u32 = Element::Uint8 as u32;
 
 /// Read access to the heap of a turn.
 #[derive(Clone, Copy)]
@@ -92,6 +89,9 @@ impl<'m, 'p> Reader<'m, 'p> {
             KeyRef::Short(LENGTH) if let Some(array) = array() => {
                 Some((Value::number(array.word.into()), 0))
             }
+            KeyRef::Short(LENGTH) if let Some(view) = self.recent_view(object) => {
+                Some((Value::number(view.length.into()), view.cost))
+            }
             KeyRef::Index(at)
                 if let Some(slot) = array().and_then(|array| array.slots.get(at as usize)) =>
             {
@@ -101,7 +101,10 @@ impl<'m, 'p> Reader<'m, 'p> {
                 let (entry, steps) = find(self.nodes, object, key)?;
                 match self.data(entry) {
                     Some(value) => Some((value, steps)),
-                    None => self.typed_length(object, entry, steps),
+                    None if matches!(key, KeyRef::Short(LENGTH)) => {
+                        self.typed_length(object, entry, steps)
+                    }
+                    None => None,
                 }
             }
         }
@@ -115,59 +118,54 @@ impl<'m, 'p> Reader<'m, 'p> {
         let getter = self.nodes.get_inline(accessor.slot(0).as_node()?);
         let is_built_in =
             getter.class == Class::Native && self.nodes.typed_length == Some(getter.word);
-        let length = match self.byte_view(array) {
-            _ if !is_built_in => return None,
-            Some((_, _, length)) => length,
-            None => self.bounds(array)?.length,
+        let bounds = self.bounds(array).filter(|_| is_built_in)?;
+        let view = RecentView {
+            array: object,
+            buffer: bounds.buffer,
+            element: bounds.element,
+            offset: bounds.offset.try_into().ok()?,
+            length: bounds.length.try_into().ok()?,
+            cost: steps + NATIVE_INSTRUCTIONS as u32,
         };
-        Some((
-            Value::number(length as f64),
-            steps + NATIVE_INSTRUCTIONS as u32,
-        ))
+        self.nodes.recent_view.set(Some(view));
+        Some((Value::number(view.length.into()), view.cost))
     }
 
-    /// Returns the buffer, the offset and the length of a `Uint8Array` that has a fixed length and is within bounds.
     #[inline(always)]
-    fn byte_view(self, array: &Node) -> Option<(&'m List<u8>, usize, usize)> {
-        let (
-            Some(
-                [
-                    Slot::Node(buffer),
-                    Slot::Number(offset),
-                    Slot::Number(length),
-                ],
-            ),
-            UINT8,
-        ) = (array.slots.as_flat(), array.word)
-        else {
-            return None;
-        };
-        // The limit on memory keeps buffers below 4 GiB, and converting to 32 bits is cheaper.
-        let (offset, length) = (*offset as u32 as usize, *length as u32 as usize);
-        let bytes = self.nodes.get_inline(*buffer).bytes()?;
-        (offset + length <= bytes.len()).then_some((bytes, offset, length))
+    fn recent_view(self, array: NodeId) -> Option<RecentView> {
+        (self.nodes.recent_view.get()).filter(|view| view.array == array)
     }
 
-    #[inline(never)]
+    #[inline(always)]
     fn bounds(self, array: &Node) -> Option<Bounds> {
-        Bounds::of(|id| Some(self.nodes.get(id)), array)
+        Bounds::of(|id| Some(self.nodes.get_inline(id)), array)
     }
 
     /// Reads a number from a typed array.
     #[inline(never)]
-    fn typed_element(self, array: &Node, at: usize) -> Option<Value<'p>> {
-        match self.byte_view(array) {
-            Some((bytes, offset, length)) if at < length => {
-                Some(Value::number(f64::from(*bytes.get_inline(offset + at)?)))
+    fn typed_element(self, array: NodeId, at: usize) -> Option<Value<'p>> {
+        match self.recent_view(array) {
+            Some(view) if view.element == Element::Uint8 && at < view.length as usize => {
+                self.byte(view.buffer, view.offset as usize + at)
             }
             _ => self.other_element(array, at),
         }
     }
 
+    #[inline(always)]
+    fn byte(self, buffer: NodeId, offset: usize) -> Option<Value<'p>> {
+        let bytes = self.nodes.get_inline(buffer).bytes()?;
+        Some(Value::number(f64::from(*bytes.get_inline(offset)?)))
+    }
+
     #[inline(never)]
-    fn other_element(self, array: &Node, at: usize) -> Option<Value<'p>> {
-        let bounds = self.bounds(array)?;
-        let bits = (bounds.element).read(self.nodes.get(bounds.buffer), bounds.offset_of(at)?)?;
+    fn other_element(self, array: NodeId, at: usize) -> Option<Value<'p>> {
+        let bounds = self.bounds(self.nodes.get(array))?;
+        let offset = bounds.offset_of(at)?;
+        if bounds.element == Element::Uint8 {
+            return self.byte(bounds.buffer, offset);
+        }
+        let bits = (bounds.element).read(self.nodes.get(bounds.buffer), offset)?;
         Some(Value::number(bounds.element.decode(bits).as_number()?))
     }
 
@@ -239,7 +237,7 @@ impl<'m, 'p> Reader<'m, 'p> {
                 return self.value(slot);
             }
             if node.class == Class::TypedArray {
-                return self.typed_element(node, at);
+                return self.typed_element(object, at);
             }
         }
         self.member(meter, object, key)
