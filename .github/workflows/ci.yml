@@ -24,6 +24,7 @@ jobs:
           fetch-depth: 0
       - name: Install Rust
         run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
+      - uses: Swatinem/rust-cache@v2
       # ./test uses it to install the pinned shellcheck and mdbook.
       - uses: mamba-org/setup-micromamba@v2
       - run: .ci/run

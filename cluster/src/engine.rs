@@ -3,9 +3,12 @@
 //! An engine must be deterministic and terminate on every input. A turn that traps or panics must leave its run
 //! unchanged. The shard handles ids, stamps, queues, timers and restarts.
 //!
+//! The traits have no default methods, so a wrapper that forgets to forward one does not compile.
+//!
 //! Production uses the [`script`] engine; simulations may use the faster model engine.
 
 pub(crate) mod exit;
+pub(crate) mod legacy;
 #[cfg(any(test, feature = "model"))]
 pub mod model;
 pub mod script;
@@ -14,14 +17,17 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use transport::{Address, MessageId};
-use vm::activity::Activity;
+use vm::Semantics;
+use vm::limits::Limits;
 use vm::reactive::Part;
 use vm::spans::{EndedSpan, Ending, Origin, SpanError, TurnSpans};
 use vm::{CallId, Intent};
 
 use crate::limits::FAILURE_TEXT_BYTES_MAX;
 use crate::message::Body;
-use crate::record::{Failure, HandlerError, KeptState, LabelsRecord, TurnInput};
+use crate::record::{Failure, HandlerError, KeptState, LabelsRecord, TurnInput, TurnOutcome};
+
+pub use script::RunView;
 
 /// A loader of programs.
 pub trait Engine: Send + Sync {
@@ -29,9 +35,7 @@ pub trait Engine: Send + Sync {
     fn load(&self, bytes: &[u8]) -> Result<Arc<dyn Program>, String>;
 
     /// Returns a program that the engine still has from an earlier load.
-    fn loaded(&self, _id: crate::message::ProgramId) -> Option<Arc<dyn Program>> {
-        None
-    }
+    fn loaded(&self, id: crate::message::ProgramId) -> Option<Arc<dyn Program>>;
 }
 
 /// A loaded program.
@@ -40,19 +44,16 @@ pub trait Program: Send + Sync {
     fn worker(&self, name: &str) -> Option<WorkerFacts>;
 
     /// Returns whether the program uses standard JavaScript, which needs semantics version 4.
-    fn is_standard(&self) -> bool {
-        false
-    }
+    fn is_standard(&self) -> bool;
 
     /// Returns the program's edition.
-    fn edition(&self) -> vm::Edition {
-        vm::Edition::First
-    }
+    fn edition(&self) -> vm::Edition;
 
     /// Returns the names of the exported workers.
     fn exported(&self) -> Vec<String>;
 
-    /// Returns the key of the instance that receives a message sent to the bare name of a keyed worker.
+    /// Returns the key of the instance that receives a message sent to the bare name of a keyed worker, and adds the
+    /// instructions that it executes to `spent`.
     ///
     /// # Errors
     ///
@@ -61,20 +62,10 @@ pub trait Program: Send + Sync {
         &self,
         worker: &str,
         body: &Body,
-        limits: &vm::limits::Limits,
-        semantics: u32,
+        limits: &Limits,
+        semantics: Semantics,
+        spent: &mut u64,
     ) -> Result<String, Failure>;
-
-    /// Like [`Program::key_of`], and also returns the instructions executed.
-    fn metered_key_of(
-        &self,
-        worker: &str,
-        body: &Body,
-        limits: &vm::limits::Limits,
-        semantics: u32,
-    ) -> (Result<String, Failure>, u64) {
-        (self.key_of(worker, body, limits, semantics), 0)
-    }
 
     /// Returns the backoff in milliseconds before restart number `failures`, or `None` if the worker stays failed.
     fn backoff_after_ms(&self, worker: &str, failures: u32) -> Option<u64>;
@@ -82,21 +73,17 @@ pub trait Program: Send + Sync {
     /// Returns whether this error prevents a restart, regardless of the worker's backoff.
     fn is_fatal(
         &self,
-        _worker: &str,
-        _thrown: &Thrown,
-        _limits: &vm::limits::Limits,
-        _semantics: u32,
-    ) -> bool {
-        false
-    }
+        worker: &str,
+        thrown: &Thrown,
+        limits: &Limits,
+        semantics: Semantics,
+    ) -> bool;
 
     /// Returns the worker's schedule.
     fn schedule(&self, worker: &str) -> Option<&vm::schedule::Schedule>;
 
     /// Returns whether the worker has the `limit` option.
-    fn is_limited(&self, _worker: &str) -> bool {
-        false
-    }
+    fn is_limited(&self, worker: &str) -> bool;
 
     /// Creates a run that has not started yet, or returns `None` if the program has no such worker.
     fn start(&self, worker: &str, address: &Address, run: [u8; 16]) -> Option<Box<dyn Run>>;
@@ -105,9 +92,7 @@ pub trait Program: Send + Sync {
     fn resume(&self, snapshot: &[u8]) -> Result<Box<dyn Run>, String>;
 
     /// Prepares a migration of runs from another program to this one.
-    fn migration(&self, _plan: &[u8]) -> Result<Box<dyn Migration>, String> {
-        Err("this engine does not support migration".to_owned())
-    }
+    fn migration(&self, plan: &[u8]) -> Result<Box<dyn Migration>, String>;
 }
 
 /// A migration from one program to another.
@@ -179,92 +164,26 @@ impl WorkerFacts {
 
 /// One run of a worker between two turns.
 pub trait Run: Send {
-    /// Processes one input until the worker waits again. A trap or panic leaves the run unchanged.
-    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> TurnResult;
+    /// Processes an input that [runs a script](TurnInput::runs_script), until the worker waits again. A trap or panic
+    /// leaves the run unchanged.
+    fn turn(&mut self, input: &TurnInput, context: &Context<'_>) -> TurnResult;
 
     /// Returns whether the run can accept a message now.
     fn accepts_messages(&self) -> bool;
 
-    /// Returns whether the run waits for the reply to this call.
-    fn awaits(&self, call: CallId) -> bool;
-
     /// Returns the work that the run has in progress.
-    fn activity(&self) -> Activity {
-        Activity::default()
-    }
-
-    /// Returns whether the run has accepted this call and may still reply.
-    fn holds(&self, _call: CallId) -> bool {
-        false
-    }
-
-    /// Returns the calls from other workers that the run has accepted but not answered, with their callers.
-    fn unanswered(&self) -> Vec<(CallId, Target)> {
-        Vec::new()
-    }
-
-    /// Returns the service calls that the run waits for, or waited for when it ended, with their services.
-    fn requests(&self) -> Vec<(CallId, Target)> {
-        Vec::new()
-    }
-
-    /// Returns false if [`Run::requests`] lists no service. It must be cheap however many calls are open.
-    fn may_call_services(&self) -> bool {
-        true
-    }
-
-    /// Returns the side effects that would be left unresolved if the run ended now without a turn.
-    fn abandoned(&self) -> Vec<vm::Unresolved> {
-        Vec::new()
-    }
-
-    /// Returns the side effects that the run's turns have left unresolved, merged by kind and line.
-    fn unresolved(&self) -> Vec<vm::Unresolved> {
-        Vec::new()
-    }
-
-    /// Returns whether cancelling the run would start undos.
-    fn has_work_to_undo(&self) -> bool {
-        false
-    }
-
-    /// Returns whether the run is a class that is in the middle of handling a message.
-    fn has_running_handler(&self) -> bool {
-        false
-    }
-
-    /// Returns the explicit keys that the instance has undone, which its next run must not use again.
-    fn renewals(&self) -> &[vm::Renewal] {
-        &[]
-    }
-
-    /// Returns whether the run has open spans.
-    fn has_spans(&self) -> bool {
-        false
-    }
+    fn view(&self) -> RunView<'_>;
 
     /// Ends all open spans. The outermost ones get `error`.
     fn end_spans(
         &mut self,
-        _now_ms: u64,
-        _ending: Ending,
-        _error: Option<&SpanError>,
-    ) -> Vec<EndedSpan> {
-        Vec::new()
-    }
-
-    /// Returns the spans that show that the run is paused or resumed.
-    fn mark_pause(&self, _now_ms: u64, _is_paused: bool) -> Vec<EndedSpan> {
-        Vec::new()
-    }
+        now_ms: u64,
+        ending: Ending,
+        error: Option<&SpanError>,
+    ) -> Vec<EndedSpan>;
 
     /// Encodes the run.
     fn snapshot(&self) -> Bytes;
-
-    /// Returns the bytes of [`Run::snapshot`] in segments, reusing those that `cache` holds for unchanged parts.
-    fn segments(&self, _cache: &mut vm::SegmentCache) -> Vec<Bytes> {
-        vec![self.snapshot()]
-    }
 
     /// Returns a copy of the run. It is needed to roll back after `fail`, which does not undo the turn itself.
     fn copy(&self) -> Box<dyn Run>;
@@ -275,160 +194,35 @@ pub trait Run: Send {
     /// Returns the values of the open `withState` blocks, which the next run inherits after a failure.
     fn kept_states(&self) -> Vec<KeptState>;
 
-    /// Like `kept_states`, for a next run that is an async function or a class; see [`vm::Worker::carried_states`].
-    fn carried_states(&self) -> Vec<KeptState> {
-        self.kept_states()
-    }
-
     /// Returns the value to send to subscribers of `part` (a state or the result), or `None` if there is none.
-    fn read_part(
-        &self,
-        _part: &Part,
-        _limits: &vm::limits::Limits,
-        _semantics: u32,
-    ) -> Option<Body> {
-        None
-    }
+    fn read_part(&self, part: &Part, limits: &Limits, semantics: Semantics) -> Option<Body>;
 
-    /// Returns the labels after the last turn, or `None` if the worker has no labels or they cannot have changed.
+    /// Returns the labels after the last turn, or `None` if the worker has no labels or they cannot have changed. Adds
+    /// the instructions that it executes to `spent`.
     ///
     /// Call it once after each turn: it uses data that exists only in memory, which a run restored from the store
     /// lacks.
-    fn labels(&mut self, limits: &vm::limits::Limits, semantics: u32) -> Option<LabelsRecord>;
-
-    /// Returns the instructions that the last call of [`Run::labels`] executed.
-    fn label_instructions(&self) -> u64 {
-        0
-    }
-
-    /// Checks the run's invariants. The error states the one that does not hold.
-    fn validate(&self) -> Result<(), String> {
-        Ok(())
-    }
+    fn labels(
+        &mut self,
+        limits: &Limits,
+        semantics: Semantics,
+        spent: &mut u64,
+    ) -> Option<LabelsRecord>;
 
     /// Lets an engine downcast its own runs.
     fn as_any(&self) -> &dyn std::any::Any;
 }
 
-/// The input of a turn.
-#[derive(Clone, Copy, Debug)]
-pub enum Input<'a> {
-    /// The first input of a run.
-    Start {
-        /// The run's configuration.
-        config: &'a Body,
-        /// The recipient of messages that the run sends to `outbox`; `None` for the instance's own output.
-        outbox: Option<&'a Address>,
-    },
-    /// The first input of a run that inherits the states of the previous run.
-    Restart {
-        /// The run's configuration.
-        config: &'a Body,
-        /// The recipient of messages that the run sends to `outbox`; `None` for the instance's own output.
-        outbox: Option<&'a Address>,
-        /// The result of [`Run::kept_states`] or [`Run::carried_states`].
-        states: &'a [KeptState],
-    },
-    /// A message.
-    Message {
-        /// The message body.
-        body: &'a Body,
-        /// The sender, if it has an address.
-        from: Option<&'a Address>,
-        /// The call that waits for a reply to this message.
-        call: Option<CallId>,
-    },
-    /// The reply to a call.
-    Reply {
-        /// The call.
-        call: CallId,
-        /// The reply body.
-        body: &'a Body,
-        /// The sender of the reply.
-        from: Option<&'a Address>,
-    },
-    /// A timer has fired.
-    Timer {
-        /// The timer's number.
-        timer: u64,
-    },
-    /// A new value from a subscribed source.
-    SourceUpdate {
-        /// The subscription.
-        watch: CallId,
-        /// The value.
-        body: &'a Body,
-        /// The step of the source that produced the value.
-        version: u64,
-        /// The source.
-        from: Option<&'a Address>,
-    },
-    /// A request to undo the run's sagas and end it.
-    Cancel,
-    /// A progress report from a service.
-    Progress {
-        /// The call.
-        call: CallId,
-        /// The reported progress.
-        body: &'a Body,
-        /// The service.
-        from: Option<&'a Address>,
-    },
-}
+impl dyn Run + '_ {
+    /// Returns the bytes of [`Run::snapshot`] in segments, reusing those that `cache` holds for unchanged parts.
+    pub fn segments(&self, cache: &mut vm::SegmentCache) -> Vec<Bytes> {
+        (self.view().segments(cache)).unwrap_or_else(|| vec![self.snapshot()])
+    }
 
-impl Input<'_> {
-    /// Converts a recorded input. Returns `None` for a step that ran no script, and for a restart whose states were not
-    /// recorded.
+    /// Like `kept_states`, for a next run that is an async function or a class; see [`vm::Worker::carried_states`].
     #[must_use]
-    pub fn of(input: &TurnInput) -> Option<Input<'_>> {
-        Some(match input {
-            TurnInput::Start { config, outbox, .. } => Input::Start {
-                config,
-                outbox: outbox.as_ref(),
-            },
-            TurnInput::Restart {
-                config,
-                outbox,
-                states,
-                ..
-            } => Input::Restart {
-                config,
-                outbox: outbox.as_ref(),
-                states: states.as_ref()?,
-            },
-            TurnInput::Message { from, body, call } => Input::Message {
-                body,
-                from: from.as_ref(),
-                call: *call,
-            },
-            TurnInput::Reply { from, body, call } => Input::Reply {
-                call: *call,
-                body,
-                from: from.as_ref(),
-            },
-            TurnInput::Timer { timer } => Input::Timer { timer: *timer },
-            TurnInput::SourceUpdate {
-                from,
-                body,
-                watch,
-                version,
-            } => Input::SourceUpdate {
-                watch: *watch,
-                body,
-                version: *version,
-                from: from.as_ref(),
-            },
-            TurnInput::Progress { from, body, call } => Input::Progress {
-                call: *call,
-                body,
-                from: from.as_ref(),
-            },
-            TurnInput::Cancel { .. } => Input::Cancel,
-            TurnInput::Idle
-            | TurnInput::Kill { .. }
-            | TurnInput::Attempt { .. }
-            | TurnInput::Migrated { .. } => return None,
-        })
+    pub fn carried_states(&self) -> Vec<KeptState> {
+        (self.view().carried_states()).unwrap_or_else(|| self.kept_states())
     }
 }
 
@@ -440,11 +234,11 @@ pub struct Context<'a> {
     /// The seed for the script's random numbers.
     pub seed: [u8; 16],
     /// The resource limits of the turn.
-    pub limits: &'a vm::limits::Limits,
+    pub limits: &'a Limits,
     /// The input's id, from which idempotency keys of steps derive; `None` under semantics version 1.
     pub input: Option<[u8; 16]>,
     /// The shard's semantics version (`vm::semantics`).
-    pub semantics: u32,
+    pub semantics: Semantics,
     /// Where the input comes from; `None` if the turn records no spans.
     pub origin: Option<Origin>,
 }
@@ -481,8 +275,6 @@ pub struct Remarks {
     pub unhandled_rejections: u32,
     /// Whether semantics before version 4 would have produced a different state.
     pub needs_version_4: bool,
-    /// Whether the trap of this turn suspends the run.
-    pub suspends: bool,
     /// The error message, if the input is the reply of a failed call.
     pub call_error: Option<String>,
     /// The contexts of calls by the position of their effect, except for default ones.
@@ -491,15 +283,6 @@ pub struct Remarks {
     pub failed_handlers: Vec<(HandlerError, Option<vm::FailedMessage>)>,
     /// The spans of the program, which history does not store.
     pub spans: TurnSpans,
-}
-
-impl Remarks {
-    /// Returns the effects hash to store in history. The hash is altered if only the newer semantics produce the turn's
-    /// state, so that a replay, which tries each version, picks the right one.
-    pub(crate) const fn mark(&self, mut effects_hash: [u8; 16]) -> [u8; 16] {
-        effects_hash[0] ^= self.needs_version_4 as u8;
-        effects_hash
-    }
 }
 
 impl TurnResult {
@@ -524,6 +307,21 @@ impl TurnResult {
             end: End::Trapped(failure.into()),
             ..TurnResult::waiting()
         }
+    }
+
+    /// Returns the outcome that history records, or `None` if the turn has no record because its input stays queued.
+    pub(crate) fn outcome(&self) -> Option<TurnOutcome> {
+        Some(match &self.end {
+            End::Deferred => return None,
+            End::Waiting if self.dropped => TurnOutcome::Dropped,
+            End::Waiting if self.late => TurnOutcome::Late,
+            End::Waiting => TurnOutcome::Waiting,
+            End::Completed(_) => TurnOutcome::Completed,
+            End::Failed(thrown) => TurnOutcome::Failed(thrown.failure.clone()),
+            End::Trapped(thrown) => TurnOutcome::Trapped(thrown.failure.clone()),
+            End::Suspended(thrown) => TurnOutcome::Suspended(thrown.failure.clone()),
+            End::KilledSelf => TurnOutcome::Killed,
+        })
     }
 }
 
@@ -554,6 +352,8 @@ pub enum End {
     Failed(Thrown),
     /// The script threw an error. The turn is rolled back.
     Trapped(Thrown),
+    /// The script hit a bug. The turn is rolled back, and its input waits for a fix.
+    Suspended(Thrown),
     /// The run killed itself.
     KilledSelf,
     /// The run deferred the message. Nothing changed, and the message stays in the mailbox until a later turn asks for
@@ -562,16 +362,23 @@ pub enum End {
 }
 
 impl End {
-    /// Truncates the failure message to the stored maximum.
-    pub(crate) fn truncate_message(&mut self) {
-        if let End::Failed(thrown) | End::Trapped(thrown) = self {
-            truncate_message(&mut thrown.failure.message);
+    /// Returns the error of a turn that has one.
+    pub(crate) fn thrown_mut(&mut self) -> Option<&mut Thrown> {
+        match self {
+            End::Failed(thrown) | End::Trapped(thrown) | End::Suspended(thrown) => Some(thrown),
+            _ => None,
         }
+    }
+
+    /// Returns whether the turn has left its run unchanged.
+    #[must_use]
+    pub const fn is_rolled_back(&self) -> bool {
+        matches!(self, End::Trapped(_) | End::Suspended(_) | End::Deferred)
     }
 }
 
 /// Truncates a failure message, because the store limits the size of values.
-fn truncate_message(text: &mut String) {
+pub(crate) fn truncate_message(text: &mut String) {
     text.truncate(text.floor_char_boundary(FAILURE_TEXT_BYTES_MAX));
 }
 

@@ -13,6 +13,7 @@ use transport::codec;
 use transport::{
     Address, DecodeError, HybridTime, Incarnation, MessageId, Namespace, NodeId, ShardId,
 };
+use vm::Semantics;
 use vm::reactive::Part;
 
 use crate::message::ProgramId;
@@ -131,7 +132,7 @@ pub(crate) fn encode_step(step: &HistoryRecord, executed: Option<HybridTime>) ->
                 executed.packed().saturating_sub(sent),
                 *step.details.semantics.end(),
             );
-            if vm::semantics::records_semantics(semantics) {
+            if semantics.records_semantics() {
                 encode_record(&(step, later, semantics, &step.details.facts))
             } else {
                 encode_record(&(step, later))
@@ -142,7 +143,7 @@ pub(crate) fn encode_step(step: &HistoryRecord, executed: Option<HybridTime>) ->
 }
 
 /// The first semantics version whose steps have an execution time.
-const FIRST_TIMED_SEMANTICS: u32 = 3;
+const FIRST_TIMED_SEMANTICS: Semantics = Semantics::new(3);
 
 /// Decodes the output of [`encode_step`].
 pub(crate) fn decode_step(
@@ -151,7 +152,7 @@ pub(crate) fn decode_step(
     let max = 2 * VALUE_BYTES_MAX;
     let (mut step, rest) = codec::decode_first::<HistoryRecord>(bytes, max)?;
     if rest.is_empty() {
-        step.details.semantics = vm::semantics::OLDEST..=FIRST_TIMED_SEMANTICS - 1;
+        step.details.semantics = vm::semantics::OLDEST..=Semantics::new(2);
         return Ok((step, None));
     }
     let malformed = |error: postcard::Error| DecodeError::Malformed {
@@ -161,7 +162,7 @@ pub(crate) fn decode_step(
     if rest.is_empty() {
         step.details.semantics = FIRST_TIMED_SEMANTICS..=LAST_UNRECORDED_SEMANTICS;
     } else {
-        let (version, facts) = postcard::from_bytes::<(u32, _)>(rest).map_err(malformed)?;
+        let (version, facts) = postcard::from_bytes::<(Semantics, _)>(rest).map_err(malformed)?;
         step.details = StepDetails {
             semantics: version..=version,
             facts,
@@ -211,9 +212,10 @@ impl Key {
 
     /// Appends a namespace. The default namespace is encoded as the empty string.
     fn namespace(self, namespace: &Namespace) -> Key {
-        match *namespace == Namespace::default() {
-            true => self.text(""),
-            false => self.text(namespace.as_str()),
+        if *namespace == Namespace::default() {
+            self.text("")
+        } else {
+            self.text(namespace.as_str())
         }
     }
 

@@ -46,9 +46,10 @@ pub(crate) fn put(
     pieces_before: u32,
     piece_bytes: usize,
 ) -> u32 {
-    let pieces = match record.len() <= piece_bytes {
-        true => 0,
-        false => record.len().div_ceil(piece_bytes) as u32,
+    let pieces = if record.len() <= piece_bytes {
+        0
+    } else {
+        record.len().div_ceil(piece_bytes) as u32
     };
     for piece in pieces..pieces_before {
         store.delete(&keys::piece(key, piece));

@@ -75,9 +75,10 @@ impl Body {
 
     /// Encodes a script's message. Only a request that the VM has measured as UTF-8 can need the compact form.
     pub(crate) fn of_script(data: vm::Data) -> Body {
-        match data.shape().byte_count as usize > crate::limits::MESSAGE_BYTES {
-            true => Body::compact(data),
-            false => Body::from_data(data),
+        if data.shape().byte_count as usize > crate::limits::MESSAGE_BYTES {
+            Body::compact(data)
+        } else {
+            Body::from_data(data)
         }
     }
 

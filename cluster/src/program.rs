@@ -6,6 +6,7 @@ use crate::codes;
 use crate::engine::script;
 use crate::entries::outcome::Rejection;
 use crate::message::ProgramId;
+use vm::Semantics;
 use vm::options::Subscription;
 
 /// The metadata that the system group stores for a program.
@@ -23,9 +24,9 @@ pub(crate) struct Inspected {
 pub(crate) fn check_semantics(
     is_standard: bool,
     edition: vm::Edition,
-    semantics: u32,
+    semantics: Semantics,
 ) -> Result<(), Rejection> {
-    if edition != vm::Edition::First && !vm::semantics::runs_editions(semantics) {
+    if edition != vm::Edition::First && !semantics.runs_editions() {
         let message = format!(
             "the script has edition {}, which needs semantics version 5, but version {semantics} is active; finish \
              the upgrade of all nodes and deploy again",
@@ -33,7 +34,7 @@ pub(crate) fn check_semantics(
         );
         return Err(Rejection::new(codes::SEMANTICS, message));
     }
-    if !is_standard || vm::semantics::runs_standard_programs(semantics) {
+    if !is_standard || semantics.runs_standard_programs() {
         return Ok(());
     }
     Err(Rejection::new(
@@ -46,8 +47,8 @@ pub(crate) fn check_semantics(
 }
 
 /// Rejects the options that nodes of an earlier release cannot decode.
-fn check_timeout_options(program: &vm::Program, semantics: u32) -> Result<(), Rejection> {
-    if vm::semantics::has_timeout_options(semantics)
+fn check_timeout_options(program: &vm::Program, semantics: Semantics) -> Result<(), Rejection> {
+    if semantics.has_timeout_options()
         || program
             .workers()
             .all(|worker| worker.timeout_options().is_none() && worker.budget().is_none())
@@ -64,10 +65,9 @@ fn check_timeout_options(program: &vm::Program, semantics: u32) -> Result<(), Re
 }
 
 /// Verifies an encoded program and extracts its metadata.
-pub(crate) fn inspect(bytes: &[u8], semantics: u32) -> Result<Inspected, Rejection> {
+pub(crate) fn inspect(bytes: &[u8], semantics: Semantics) -> Result<Inspected, Rejection> {
     let id = ProgramId(*blake3::hash(bytes).as_bytes());
-    if bytes.first() == Some(&vm::program::COMPRESSED_PROGRAM_VERSION)
-        && !vm::semantics::runs_editions(semantics)
+    if bytes.first() == Some(&vm::program::COMPRESSED_PROGRAM_VERSION) && !semantics.runs_editions()
     {
         let message = format!(
             "a program of more than 16 MiB needs semantics version 5, but version {semantics} is active; finish the \
@@ -76,7 +76,7 @@ pub(crate) fn inspect(bytes: &[u8], semantics: u32) -> Result<Inspected, Rejecti
         return Err(Rejection::new(codes::SEMANTICS, message));
     }
     if bytes.first() == Some(&vm::program::DEFLATED_PROGRAM_VERSION)
-        && !vm::semantics::deflates_programs(semantics)
+        && !semantics.deflates_programs()
     {
         // A node of the previous release gives this reason.
         return Err(invalid(

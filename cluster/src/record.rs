@@ -69,9 +69,10 @@ impl InstanceStatus {
 #[must_use]
 pub fn shown_status<'a>(status: &'a str, error: Option<&Failure>) -> &'a str {
     let is_cancelled = error.is_some_and(|error| error.code == vm::CANCELLED);
-    match is_cancelled && status == InstanceStatus::Killed.as_str() {
-        true => "cancelled",
-        false => status,
+    if is_cancelled && status == InstanceStatus::Killed.as_str() {
+        "cancelled"
+    } else {
+        status
     }
 }
 
@@ -171,6 +172,21 @@ pub enum TurnInput {
         /// The requester; `None` for a client.
         from: Option<Address>,
     },
+}
+
+impl TurnInput {
+    /// Returns whether an engine can process it. That excludes a restart whose states were too large to record.
+    #[must_use]
+    pub const fn runs_script(&self) -> bool {
+        !matches!(
+            self,
+            TurnInput::Restart { states: None, .. }
+                | TurnInput::Idle
+                | TurnInput::Kill { .. }
+                | TurnInput::Attempt { .. }
+                | TurnInput::Migrated { .. }
+        )
+    }
 }
 
 impl TurnInput {

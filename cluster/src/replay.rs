@@ -7,9 +7,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use transport::{Address, RunId};
+use vm::Semantics;
 use vm::limits::Limits;
 
-use crate::engine::{Context, Effect, End, Engine, Input, Program, Run, Target, TurnResult};
+use crate::engine::legacy;
+use crate::engine::{Context, Effect, End, Engine, Program, Run, Target, TurnResult};
 use crate::message::{Body, ProgramId};
 use crate::record::{FrameRecord, HistoryRecord, KeptState, TurnInput, TurnOutcome};
 use crate::shard::effects_hash;
@@ -46,7 +48,7 @@ pub struct Replay<'a> {
     run: Option<(RunId, Box<dyn Run>)>,
     restarts: bool,
     /// The oldest semantics version that can run the run's program.
-    semantics_min: u32,
+    semantics_min: Semantics,
     /// Whether a recorded program was replaced by a different one.
     is_changed: bool,
     /// The timers set since the replay started, with their due times.
@@ -188,10 +190,10 @@ impl<'a> Replay<'a> {
         if *id != record.run {
             return Ok(());
         }
-        let Some(input) = Input::of(&record.input) else {
+        if !record.input.runs_script() {
             self.run = None;
             return Ok(());
-        };
+        }
         if let TurnOutcome::Trapped(error) | TurnOutcome::Suspended(error) = &record.outcome
             && error.code == crate::codes::QUARANTINED
         {
@@ -204,7 +206,6 @@ impl<'a> Replay<'a> {
         let limits = held.map(|(_, limits)| limits).next();
         let (ran, same) = replay_turn(
             run,
-            input,
             record,
             limits.unwrap_or(&self.limits),
             self.semantics_min,
@@ -309,69 +310,57 @@ fn note_subscriptions(open: &mut Subscriptions, input: &TurnInput, effects: &[Ef
 /// Returns the oldest semantics version that can run a program. A program that replaces a recorded one may need a newer
 /// version than the recorded turns had.
 #[must_use]
-pub fn oldest_semantics(is_standard: bool, edition: vm::Edition) -> u32 {
-    use vm::semantics::{LATEST, OLDEST, runs_editions, runs_standard_programs};
-    let runs = |version: &u32| {
-        (!is_standard || runs_standard_programs(*version))
-            && (edition == vm::Edition::First || runs_editions(*version))
+pub fn oldest_semantics(is_standard: bool, edition: vm::Edition) -> Semantics {
+    use vm::semantics::{LATEST, OLDEST};
+    let runs = |version: &Semantics| {
+        (!is_standard || version.runs_standard_programs())
+            && (edition == vm::Edition::First || version.runs_editions())
     };
-    (OLDEST..LATEST).find(runs).unwrap_or(LATEST)
+    let mut versions = (OLDEST.number()..LATEST.number()).map(Semantics::new);
+    versions.find(runs).unwrap_or(LATEST)
 }
 
-/// Replays a turn and returns whether it matches the record. If an old step may have run under several semantics
-/// versions, the newest one that reproduces its effects is used.
+/// Replays a turn and returns whether it matches the record.
 fn replay_turn(
     run: &mut Box<dyn Run>,
-    input: Input<'_>,
     record: &HistoryRecord,
     limits: &Limits,
-    semantics_min: u32,
+    semantics_min: Semantics,
 ) -> (TurnResult, bool) {
-    let context = |semantics| Context {
+    let context = |semantics: Semantics| Context {
         now_ms: record.time_ms,
         seed: record.seed,
         limits,
-        input: vm::semantics::has_step_keys(semantics).then_some(record.stamp.id.0),
+        input: semantics.has_step_keys().then_some(record.stamp.id.0),
         semantics,
         origin: None,
     };
     let versions = &record.details.semantics;
     let [oldest, newest] =
         [versions.start(), versions.end()].map(|version| semantics_min.max(*version));
-    let before = (oldest < newest).then(|| run.copy());
-    let ran = run.turn(input, &context(newest));
-    let is_same = is_recorded(&ran, record);
-    let Some(before) = before.filter(|_| !is_same) else {
-        return (ran, is_same);
+    let replay = |run: &mut dyn Run, semantics| {
+        let ran = run.turn(&record.input, &context(semantics));
+        let is_same = is_recorded(&ran, record);
+        (ran, is_same)
     };
-    for semantics in (oldest..newest).rev() {
-        let mut earlier = before.copy();
-        let ran = earlier.turn(input, &context(semantics));
-        if is_recorded(&ran, record) {
-            *run = earlier;
-            return (ran, true);
-        }
+    if oldest < newest {
+        return legacy::search_version(run, oldest..=newest, replay);
     }
-    (ran, false)
+    replay(&mut **run, newest)
 }
 
 fn is_recorded(ran: &TurnResult, record: &HistoryRecord) -> bool {
-    ran.remarks.mark(effects_hash(&ran.effects)) == record.effects_hash
+    legacy::marked_hash(effects_hash(&ran.effects), &ran.remarks) == record.effects_hash
         && is_same_end(ran, &record.outcome)
 }
 
 fn is_same_end(ran: &TurnResult, recorded: &TurnOutcome) -> bool {
-    match (&ran.end, recorded) {
-        (End::Waiting, TurnOutcome::Waiting) => !ran.dropped && !ran.late,
-        (End::Waiting, TurnOutcome::Late) => ran.late,
-        (End::Waiting, TurnOutcome::Dropped) => ran.dropped,
-        (End::Completed(_), TurnOutcome::Completed) | (End::KilledSelf, TurnOutcome::Killed) => {
-            true
-        }
-        (End::Failed(now), TurnOutcome::Failed(then))
-        | (End::Trapped(now), TurnOutcome::Trapped(then) | TurnOutcome::Suspended(then)) => {
-            now.failure == *then
-        }
-        _ => false,
+    match (ran.outcome(), recorded) {
+        // The shard, and not the engine, decides that an input cannot wait for a fix.
+        (
+            Some(TurnOutcome::Trapped(now) | TurnOutcome::Suspended(now)),
+            TurnOutcome::Trapped(then) | TurnOutcome::Suspended(then),
+        ) => now == *then,
+        (outcome, _) => outcome.as_ref() == Some(recorded),
     }
 }

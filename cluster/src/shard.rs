@@ -8,6 +8,7 @@ mod commands;
 mod cuts;
 pub mod group;
 mod history;
+mod legacy;
 mod reactive;
 mod requests;
 mod runs;
@@ -46,6 +47,7 @@ use crate::record::{ControlRecord, LaneRecord, Meta, QuotaRecord};
 use crate::store::{Pair, StateRead, StateStore, StoreError, successor};
 use crate::wording::{self, Wording};
 use state::table::Table;
+use vm::Semantics;
 
 /// An error that prevents a shard from opening or continuing. It stops the group on this node.
 #[derive(Debug, thiserror::Error)]
@@ -88,34 +90,37 @@ pub struct Shard {
 
 /// The instances with their timers, subscribers and service requests.
 pub(crate) struct Workers {
-    pub(crate) outbox: Outbox,
+    pub(crate) routing: Routing,
     pub(crate) cache: state::cache::InstanceCache,
     pub(crate) cache_bytes_max: usize,
     pub(crate) counts: state::instance_counts::Counts,
     pub(crate) timers: state::timers::Timers,
-    pub(crate) services: services::legacy_queues::Services,
+    pub(crate) services: legacy::service_queues::Services,
     pub(crate) dispatchers: services::dispatch::Dispatchers,
     pub(crate) sources: reactive::sources::Sources,
 }
 
 impl Workers {
-    fn open(outbox: Outbox) -> Result<Workers, ShardError> {
-        let (store, window) = (&*outbox.records.store, outbox.records.limits.service_window);
+    fn open(routing: Routing) -> Result<Workers, ShardError> {
+        let (store, window) = (
+            &*routing.records.store,
+            routing.records.limits.service_window,
+        );
         Ok(Workers {
             cache: state::cache::InstanceCache::default(),
             cache_bytes_max: crate::limits::CACHE_BYTES,
             counts: state::instance_counts::Counts::load(store)?,
             timers: state::timers::Timers::load(store)?,
-            services: services::legacy_queues::Services::load(store, window)?,
+            services: legacy::service_queues::Services::load(store, window)?,
             dispatchers: services::dispatch::Dispatchers::load(store)?,
             sources: reactive::sources::Sources::load(store)?,
-            outbox,
+            routing,
         })
     }
 }
 
 /// Pending deliveries, and the state needed to route them.
-pub(crate) struct Outbox {
+pub(crate) struct Routing {
     pub(crate) records: Records,
     pub(crate) queue: state::queue::RunQueue,
     pub(crate) lanes: Table<state::lanes::Lane, LaneRecord>,
@@ -127,10 +132,10 @@ pub(crate) struct Outbox {
     pub(crate) programs: runs::programs::Programs,
 }
 
-impl Outbox {
-    fn open(records: Records, engine: Arc<dyn Engine>) -> Result<Outbox, ShardError> {
+impl Routing {
+    fn open(records: Records, engine: Arc<dyn Engine>) -> Result<Routing, ShardError> {
         let store = &*records.store;
-        Ok(Outbox {
+        Ok(Routing {
             queue: state::queue::RunQueue::load(store)?,
             lanes: Table::load(store, keys::LANES)?,
             controls: Table::load(store, keys::CONTROLS)?,
@@ -167,7 +172,7 @@ pub(crate) struct Records {
     pub(crate) limits: ShardLimits,
     /// The active semantics version (`vm::semantics`). Old behaviour remains under old versions, because replicas must
     /// compute the same state from old logs.
-    pub(crate) semantics: u32,
+    pub(crate) semantics: Semantics,
     /// A lower bound for the creation time of the oldest message record, which lets most commands skip pruning.
     pub(crate) oldest_message_ms: u64,
     pub(crate) expiry: requests::NextExpiry,
@@ -187,16 +192,7 @@ pub(crate) struct Records {
     pub(crate) webhook_secrets: query::WebhookSecrets,
     /// Whether no turn of the current entry, in any shard of the group, has a seed that reveals the entry's entropy.
     pub(crate) is_entropy_hidden: bool,
-    /// Instructions charged to the current command.
-    pub(crate) spent: u64,
-    /// The instruction budget of a command under fair scheduling; `None` if the run queue is strictly FIFO.
-    pub(crate) share: Option<u64>,
-    /// The instruction budget of the current command, if it is a `Command::Slice` of background work.
-    pub(crate) slice: Option<u64>,
-    /// The last millisecond of shard time with deliveries or timers, and the part of `share` that they have spent.
-    pub(crate) pool: (u64, u64),
-    /// Instructions that each job of the command is charged beyond `delivery_instructions`.
-    pub(crate) surcharge: u64,
+    pub(crate) budget: turns::budget::InstructionBudget,
     pub(crate) quotas: Table<Namespace, QuotaRecord>,
     pub(crate) index: state::index::Index,
     pub(crate) activity: state::activity::ActivityCounters,
@@ -305,14 +301,13 @@ impl Records {
             is_mocked_worker: |_| false,
             webhook_secrets: query::webhook_secrets(&*store)?,
             is_entropy_hidden: false,
-            spent: 0,
-            share: query::share(&*store)?,
-            slice: None,
-            pool: match store.get(&keys::POOL)? {
-                Some(bytes) => decode(&keys::POOL, &bytes)?,
-                None => (0, 0),
-            },
-            surcharge: 0,
+            budget: turns::budget::InstructionBudget::new(
+                query::share(&*store)?,
+                match store.get(&keys::POOL)? {
+                    Some(bytes) => decode(&keys::POOL, &bytes)?,
+                    None => (0, 0),
+                },
+            ),
             quotas: Table::load(&*store, keys::QUOTAS)?,
             index: state::index::Index::load(&*store)?,
             activity: state::activity::ActivityCounters::load(&*store)?,
@@ -418,7 +413,7 @@ impl Shard {
         let agreement = Agreement::read(&*store)?;
         let records = Records::open(meta, store)?;
         Ok(Shard {
-            workers: Workers::open(Outbox::open(records, engine)?)?,
+            workers: Workers::open(Routing::open(records, engine)?)?,
             gateways,
             agreement,
             last_cut,
@@ -429,24 +424,24 @@ impl Shard {
     /// Enables or disables the actions that report turns and ends of runs. They are costly and only a leader needs
     /// them. Other actions are always produced.
     pub fn observe(&mut self, observed: bool) {
-        self.workers.outbox.records.observed = observed;
+        self.workers.routing.records.observed = observed;
     }
 
     /// Sets the observer of all script code that the shard runs.
     pub fn set_monitor(&mut self, monitor: Arc<dyn TurnMonitor>) {
-        self.workers.outbox.records.monitor = Some(monitor);
+        self.workers.routing.records.monitor = Some(monitor);
     }
 
     /// Derives turn seeds alike under all semantics versions, so that a seeded test always draws the same numbers. Such
     /// seeds reveal the entropy, so a replica must never call this.
     pub fn use_test_seeds(&mut self) {
-        self.workers.outbox.records.has_test_seeds = true;
+        self.workers.routing.records.has_test_seeds = true;
     }
 
     /// Selects the addresses at which a sandbox's service stands in for a worker, and so accepts values beyond JSON.
     /// A replica must never call this.
     pub fn mock_workers(&mut self, is_mocked: fn(&transport::Address) -> bool) {
-        self.workers.outbox.records.is_mocked_worker = is_mocked;
+        self.workers.routing.records.is_mocked_worker = is_mocked;
     }
 
     /// Sets the memory budget for decoded instances, from the next entry on. It affects only speed.
@@ -475,7 +470,7 @@ impl Shard {
     /// Seeds a bug.
     #[cfg(feature = "mutants")]
     pub fn mutate(&mut self, mutant: Option<Mutant>) {
-        self.workers.outbox.records.mutant = mutant;
+        self.workers.routing.records.mutant = mutant;
     }
 
     /// Derives the actions that a new leader must perform from the state, so that none of an earlier leader's are
@@ -485,26 +480,26 @@ impl Shard {
         if self.agreement.is_stopped() || self.awaits_incarnation() {
             return Ok(actions);
         }
-        let (outbox, store) = (&self.workers.outbox, self.store());
+        let (routing, store) = (&self.workers.routing, self.store());
         actions.extend(
-            outbox
+            routing
                 .incarnations
                 .pending
                 .keys()
                 .map(|shard| Action::Handshake(*shard)),
         );
-        for ((target, incarnation), first) in outbox.channels.outstanding(&outbox.incarnations) {
+        for ((target, incarnation), first) in routing.channels.outstanding(&routing.incarnations) {
             let batch: Option<ChannelBatch> =
                 query::channel(store, target, incarnation, first, CHANNEL_BATCH_BYTES)?;
             actions.extend(batch.map(Action::Send));
         }
         actions.extend(self.workers.services.outstanding());
-        actions.extend(self.workers.dispatchers.outstanding(&outbox.records)?);
+        actions.extend(self.workers.dispatchers.outstanding(&routing.records)?);
         // Use the cached lower bound, not the stored timers: only timers due before that bound notify the leader.
         if let Some(at_ms) = self.workers.timers.earliest_ms() {
             actions.push(Action::Timer { at_ms });
         }
-        if outbox.has_runnable_jobs() {
+        if routing.has_runnable_jobs() {
             actions.push(Action::Continue);
         }
         Ok(actions)
@@ -513,32 +508,32 @@ impl Shard {
     /// Returns the state hash, which is equal on all replicas that applied the same entries.
     #[must_use]
     pub fn state_hash(&self) -> StateHash {
-        let (outbox, records) = (&self.workers.outbox, &self.workers.outbox.records);
+        let (routing, records) = (&self.workers.routing, &self.workers.routing.records);
         let mut hasher = blake3::Hasher::new();
         hasher.update(&keys::encode_record(&records.meta));
         hasher.update(&keys::encode_record(&records.limits));
         hasher.update(&keys::encode_record(&self.agreement));
-        hasher.update(&keys::encode_record(&outbox.incarnations));
+        hasher.update(&keys::encode_record(&routing.incarnations));
         if self.last_cut > 0 {
             hasher.update(&keys::encode_record(&self.last_cut));
         }
         if records.semantics > vm::semantics::OLDEST {
             hasher.update(&keys::encode_record(&records.semantics));
         }
-        if let Some(share) = records.share {
-            hasher.update(&keys::encode_record(&(share, records.pool)));
+        if let Some(share) = records.budget.share {
+            hasher.update(&keys::encode_record(&(share, records.budget.pool())));
         }
         if records.is_tracing {
             hasher.update(&keys::TRACING);
         }
-        outbox.lanes.hash(&mut hasher);
-        outbox.controls.hash(&mut hasher);
+        routing.lanes.hash(&mut hasher);
+        routing.controls.hash(&mut hasher);
         records.quotas.hash(&mut hasher);
-        outbox.channels.hash(&mut hasher);
-        outbox.programs.hash(&mut hasher);
+        routing.channels.hash(&mut hasher);
+        routing.programs.hash(&mut hasher);
         self.workers.services.hash(&mut hasher);
         self.workers.dispatchers.hash(&mut hasher);
-        for job in outbox.queue.jobs() {
+        for job in routing.queue.jobs() {
             hasher.update(&keys::encode_record(job));
         }
         StateHash(*hasher.finalize().as_bytes())
@@ -552,10 +547,10 @@ impl Shard {
     pub fn validate(&self) -> Result<(), Violation> {
         let workers = &self.workers;
         require!(
-            workers.outbox.neighbours.parcels.is_empty(),
+            workers.routing.neighbours.parcels.is_empty(),
             "parcels within a group must be delivered by the command that sends them"
         );
-        workers.outbox.channels.validate(self.store())?;
+        workers.routing.channels.validate(self.store())?;
         workers.dispatchers.validate(self.store())?;
         workers.cache.validate()
     }
@@ -563,19 +558,19 @@ impl Shard {
     /// Returns the instructions charged to the last command.
     #[must_use]
     pub fn spent(&self) -> u64 {
-        self.workers.outbox.records.spent
+        self.workers.routing.records.budget.spent()
     }
 
     /// Returns the shard's identity.
     #[must_use]
     pub fn identity(&self) -> &ShardIdentity {
-        &self.workers.outbox.records.identity
+        &self.workers.routing.records.identity
     }
 
     /// Returns the active limits.
     #[must_use]
     pub fn limits(&self) -> &ShardLimits {
-        &self.workers.outbox.records.limits
+        &self.workers.routing.records.limits
     }
 
     /// Returns the result of the last comparison of the replicas' state hashes.
@@ -587,24 +582,24 @@ impl Shard {
     /// Returns the shard time of the last entry, in milliseconds.
     #[must_use]
     pub fn time_ms(&self) -> u64 {
-        self.workers.outbox.records.meta.time_ms
+        self.workers.routing.records.meta.time_ms
     }
 
     /// Returns the store, so that the raft adapter can write its own keys and commit changes.
     pub fn store_mut(&mut self) -> &mut dyn StateStore {
-        &mut *self.workers.outbox.records.store
+        &mut *self.workers.routing.records.store
     }
 
     /// Returns the store for reading.
     #[must_use]
     pub fn store(&self) -> &dyn StateStore {
-        &*self.workers.outbox.records.store
+        &*self.workers.routing.records.store
     }
 
     /// Releases the store, so that a snapshot can be installed before the shard is reopened.
     #[must_use]
     pub fn into_store(self) -> Box<dyn StateStore> {
-        self.workers.outbox.records.store
+        self.workers.routing.records.store
     }
 }
 

@@ -25,7 +25,7 @@ pub use job::{Job, JobRedaction, JobStatus, JobUpdate, NewJob};
 pub use pause::Pause;
 pub use restored::Restored;
 pub use state::{
-    ActiveName, Member, MemberState, ProgramInfo, Semantics, ShardAssignment, SystemError,
+    ActiveName, Member, MemberState, ProgramInfo, SemanticsRange, ShardAssignment, SystemError,
     SystemSettings, SystemState, WorkerOrigin,
 };
 

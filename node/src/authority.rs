@@ -34,9 +34,10 @@ impl Authority {
             _ => None,
         });
         let certificates: Vec<_> = certificates.collect();
-        match certificates.is_empty() && !pem.trim_ascii().is_empty() {
-            true => Err("the file contains no certificate".to_owned()),
-            false => Ok(Authority(Arc::new(certificates))),
+        if certificates.is_empty() && !pem.trim_ascii().is_empty() {
+            Err("the file contains no certificate".to_owned())
+        } else {
+            Ok(Authority(Arc::new(certificates)))
         }
     }
 

@@ -131,9 +131,10 @@ impl Client {
     pub fn metrics(&self) -> anyhow::Result<String> {
         let sent = self.agent.get(format!("{}/metrics", self.url)).call();
         let mut response = sent.map_err(|error| self.unreachable(&error))?;
-        match response.status().is_success() {
-            true => Ok(response.body_mut().read_to_string()?),
-            false => Err(problem(&mut response)),
+        if response.status().is_success() {
+            Ok(response.body_mut().read_to_string()?)
+        } else {
+            Err(problem(&mut response))
         }
     }
 
@@ -204,12 +205,7 @@ impl Client {
             return events::kept_alive(&mut response);
         }
         if response.status().is_success() {
-            let body = response
-                .body_mut()
-                .with_config()
-                .limit(64 << 20)
-                .read_json();
-            return body.context(UNPARSABLE);
+            return json(&mut response).context(UNPARSABLE);
         }
         Err(problem(&mut response))
     }
@@ -259,9 +255,15 @@ fn check_segments(path: &str) -> anyhow::Result<()> {
     }
 }
 
+/// Decodes from a string, as events do, because each kind of input compiles another decoder for every type.
+fn json<T: DeserializeOwned>(response: &mut ureq::http::Response<ureq::Body>) -> anyhow::Result<T> {
+    let body = response.body_mut().with_config().limit(64 << 20);
+    Ok(serde_json::from_str(&body.read_to_string()?)?)
+}
+
 fn problem(response: &mut ureq::http::Response<ureq::Body>) -> anyhow::Error {
     let status = response.status();
-    match response.body_mut().read_json::<Problem>() {
+    match json::<Problem>(response) {
         Ok(problem) => anyhow::Error::new(problem),
         Err(_) if status.is_server_error() => waits::ProxyError(status).into(),
         Err(_) => anyhow!("the node returned {status}"),

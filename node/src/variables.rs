@@ -61,12 +61,15 @@ impl Variables {
 
     /// Returns the values for a program, with a placeholder for each secret.
     pub(crate) fn public(&self) -> BTreeMap<String, String> {
-        let public = |(name, value): (&String, &String)| match is_secret(name, value) {
-            true => (
-                name.clone(),
-                vm::placeholder::new(name, public_prefix(name, value)),
-            ),
-            false => (name.clone(), value.clone()),
+        let public = |(name, value): (&String, &String)| {
+            if is_secret(name, value) {
+                (
+                    name.clone(),
+                    vm::placeholder::new(name, public_prefix(name, value)),
+                )
+            } else {
+                (name.clone(), value.clone())
+            }
         };
         self.values.iter().map(public).collect()
     }

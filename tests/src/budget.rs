@@ -1,6 +1,6 @@
 //! Time budgets for randomized tests, which run for a duration instead of a fixed number of cases.
 //!
-//! `TROUPE_TEST_SECONDS` overrides the duration; `./test --long` sets it.
+//! `TROUPE_TEST_SECONDS` overrides the duration; `./test --long` sets it, and a random `TROUPE_TEST_FIRST_SEED`.
 
 use std::time::{Duration, Instant};
 
@@ -31,6 +31,21 @@ impl Budget {
         (first..)
             .take_while(move |number| *number == first || self.started.elapsed() < self.duration)
     }
+}
+
+/// Returns the seed from which a randomized test counts: `TROUPE_TEST_SEED`, or else `TROUPE_TEST_FIRST_SEED`, or 0.
+#[must_use]
+pub fn first_seed() -> u64 {
+    let mut names = ["TROUPE_TEST_SEED", "TROUPE_TEST_FIRST_SEED"].into_iter();
+    let given = names.find_map(|name| std::env::var(name).ok());
+    given.map_or(0, |text| text.parse().expect("a seed is a number"))
+}
+
+/// Returns the seeds of a test that usually tries `count`: that many, or with `TROUPE_TEST_SECONDS` as many as fit.
+pub fn seeds(count: u64) -> impl Iterator<Item = u64> {
+    let (first, budget) = (first_seed(), Budget::seconds(0));
+    (first..)
+        .take_while(move |seed| seed - first < count || budget.started.elapsed() < budget.duration)
 }
 
 #[cfg(test)]

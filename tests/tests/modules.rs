@@ -1,6 +1,5 @@
 //! Compares Troupe with QuickJS on random modules that import, re-export and mutate each other's variables. Evaluation
 //! order and values must match.
-#![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

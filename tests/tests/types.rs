@@ -1,5 +1,4 @@
 //! Checks the type declarations with `tsc`: valid scripts and the examples compile in strict mode, and mistakes do not.
-#![allow(clippy::unwrap_used)]
 
 use std::path::Path;
 use std::process::Command;

@@ -313,9 +313,10 @@ impl<'de> Deserialize<'de> for Namespace {
             }
 
             fn visit_str<E: de::Error>(self, name: &str) -> Result<Namespace, E> {
-                match name.is_empty() && self.is_short {
-                    true => Ok(Namespace::default()),
-                    false => Namespace::new(name).map_err(E::custom),
+                if name.is_empty() && self.is_short {
+                    Ok(Namespace::default())
+                } else {
+                    Namespace::new(name).map_err(E::custom)
                 }
             }
         }

@@ -50,11 +50,12 @@ impl Subject {
     /// Parses a subject, which must not contain wildcards.
     pub fn new(text: &str) -> Result<Self, SubjectError> {
         check(text)?;
-        match text.contains(['*', '>']) {
-            true => Err(SubjectError::Wildcard {
+        if text.contains(['*', '>']) {
+            Err(SubjectError::Wildcard {
                 text: text.to_owned(),
-            }),
-            false => Ok(Self(text.into())),
+            })
+        } else {
+            Ok(Self(text.into()))
         }
     }
 

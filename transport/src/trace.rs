@@ -122,9 +122,10 @@ impl TraceContext {
 
     /// Returns the trace id for a message that entered the cluster without a trace context.
     pub(crate) fn trace_of(root: MessageId) -> [u8; 16] {
-        match root.0 == [0; 16] {
-            true => NON_ZERO_TRACE,
-            false => root.0,
+        if root.0 == [0; 16] {
+            NON_ZERO_TRACE
+        } else {
+            root.0
         }
     }
 

@@ -42,6 +42,7 @@ pub use js::edition::Edition;
 pub use js::error::ScriptError;
 pub use js::limits::{BuildLimits, Limits};
 pub use js::segments::SegmentCache;
+pub use js::semantics::Semantics;
 pub use js::source::diagnostic::{Diagnostic, Fix, Severity};
 pub use js::source::{Source, Sources};
 pub use js::text::closest;

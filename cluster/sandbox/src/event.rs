@@ -183,7 +183,7 @@ fn converted(started_ms: u64, at_ms: u64, event: ShardEvent) -> Option<Event> {
             from,
             to: CLIENT.to_owned(),
             message: data(&body),
-            intent: Intent::Answer(CallId::WAITING_CLIENT),
+            intent: Intent::Reply(CallId::WAITING_CLIENT),
         },
         ShardEvent::Spawned {
             parent,

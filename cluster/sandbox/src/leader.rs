@@ -7,6 +7,7 @@ use cluster::command::{Command, Deliver};
 use cluster::dispatch::{RequestEvent, ServiceReport};
 use cluster::{Action, Entry, EntryStamp, Outcome, Parcel, ShardError};
 use transport::{GatewayOrigin, HybridTime, Incarnation, MessageId, NodeId, ShardId, Stamp};
+use vm::Semantics;
 
 use crate::driver::SHARD;
 use crate::{ExternalServices, Sandbox, SandboxError};
@@ -23,7 +24,7 @@ impl<O: ExternalServices> Sandbox<O> {
     }
 
     /// Activates a later semantics version, as the end of a rolling upgrade does.
-    pub fn upgrade(&mut self, semantics: u32) -> Result<(), SandboxError> {
+    pub fn upgrade(&mut self, semantics: Semantics) -> Result<(), SandboxError> {
         self.settings.semantics = semantics.max(self.settings.semantics);
         self.apply_entry(vec![Command::SetSemantics(semantics)])
             .map(drop)
@@ -103,9 +104,10 @@ impl<O: ExternalServices> Sandbox<O> {
             if self.turns > turns_max {
                 return Err(SandboxError::Endless { turns_max });
             }
-            let commands = match std::mem::take(&mut self.has_queued_work) {
-                true => vec![Command::Continue],
-                false => self.send_requests(),
+            let commands = if std::mem::take(&mut self.has_queued_work) {
+                vec![Command::Continue]
+            } else {
+                self.send_requests()
             };
             if commands.is_empty() {
                 return Ok(());

@@ -20,7 +20,7 @@
 //!     to: Address::bare(Namespace::default(), "Echo")?,
 //!     from: None,
 //!     body: Data::from("hello"),
-//!     intent: Intent::Tell,
+//!     intent: Intent::Send,
 //! })?;
 //! assert_eq!(sandbox.next_due_ms(), Some(100));
 //! sandbox.advance(100)?;

@@ -21,9 +21,10 @@ impl<O: ExternalServices> Sandbox<O> {
             gateway: self.header(),
             target: target.clone(),
         };
-        self.apply_entry(vec![match undoes {
-            true => Command::Cancel(request),
-            false => Command::Kill(request),
+        self.apply_entry(vec![if undoes {
+            Command::Cancel(request)
+        } else {
+            Command::Kill(request)
         }])?;
         self.settle()
     }

@@ -150,8 +150,8 @@ impl<'p> Run<'p> {
         // The user reads the output, and so counts as a client that waits for the replies of a class.
         let worker = self.program.worker(self.root.name());
         let intent = match worker.and_then(|worker| worker.class()) {
-            Some(_) => Intent::ASK_OF_CLIENT,
-            None => Intent::Tell,
+            Some(_) => Intent::CLIENT_CALL,
+            None => Intent::Send,
         };
         let mut last_ms = 0;
         for message in messages {

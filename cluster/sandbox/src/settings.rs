@@ -4,6 +4,7 @@
 
 use cluster::{Rejection, ShardError};
 use transport::{Address, EncodeError};
+use vm::Semantics;
 use vm::{Data, Intent, Limits};
 
 /// Settings of a sandbox.
@@ -20,7 +21,7 @@ pub struct Settings {
     /// Maximum number of turns per input or point in virtual time.
     pub turns_max: u64,
     /// The [`vm::semantics`] version of the shard.
-    pub semantics: u32,
+    pub semantics: Semantics,
 }
 
 impl Default for Settings {

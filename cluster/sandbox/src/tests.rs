@@ -26,7 +26,7 @@ fn send<O: ExternalServices>(
         to: Address::parse(Namespace::default(), to).unwrap(),
         from: None,
         body: Data::Number(body),
-        intent: Intent::Tell,
+        intent: Intent::Send,
     })
 }
 

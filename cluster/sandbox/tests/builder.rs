@@ -1,5 +1,4 @@
 //! Tests that workers built in Rust with `compiler::builder` behave like the equivalent scripts.
-#![allow(clippy::unwrap_used)]
 
 use compiler::builder::{Expr, Module, Object, act, list, reactive, service, value_of};
 use sandbox::testing::{Script, TestSource};

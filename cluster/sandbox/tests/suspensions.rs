@@ -1,5 +1,4 @@
 //! Tests suspended runs, problem groups and recorded semantics versions with real scripts.
-#![allow(clippy::unwrap_used)]
 
 use cluster::dispatch::{Dispatch, RequestEvent};
 use cluster::engine::script::ScriptEngine;
@@ -10,6 +9,7 @@ use sandbox::testing::Script;
 use sandbox::{
     Address, ExternalServices, InjectedMessage, Namespace, Sandbox, SandboxError, Settings, Status,
 };
+use vm::Semantics;
 use vm::migration::{AcceptedRisks, Plan};
 use vm::{Data, Intent, Limits, Program};
 
@@ -52,7 +52,7 @@ impl Case {
         )
     }
 
-    fn under(semantics: u32, source: String) -> Case {
+    fn under(semantics: Semantics, source: String) -> Case {
         let mut sandbox = Sandbox::empty(
             Settings {
                 semantics,
@@ -85,7 +85,7 @@ impl Case {
                 to: self.at.clone(),
                 from: None,
                 body,
-                intent: Intent::Tell,
+                intent: Intent::Send,
             })
             .unwrap();
     }
@@ -389,9 +389,12 @@ fn a_turn_without_effects_is_replayed_under_its_own_semantics() {
     let source = "export const W = act(() => withState(() => 0, state => whileLoop(() => waitFor(m => true, m =>
         modifyState(state, () => { try { return 'a'.includes(/a/); } catch (error) { return error.message; } })))));";
     let states = [2, 3, 4, 5].map(|semantics| {
-        let mut case = Case::under(semantics, source.to_owned());
+        let mut case = Case::under(Semantics::new(semantics), source.to_owned());
         case.send(1, "1");
-        assert_eq!(*case.history()[1].1.details.semantics.end(), semantics);
+        assert_eq!(
+            *case.history()[1].1.details.semantics.end(),
+            Semantics::new(semantics)
+        );
         case.verify();
         query::open_states(&compile(source, BUG), &case.view()).unwrap()
     });
@@ -405,7 +408,7 @@ fn a_turn_without_effects_is_replayed_under_its_own_semantics() {
 fn an_edition_needs_semantics_5() {
     let mut sandbox = Sandbox::empty(
         Settings {
-            semantics: 4,
+            semantics: Semantics::new(4),
             ..Settings::default()
         },
         Bank::default(),

@@ -5,10 +5,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use transport::Address;
+use vm::Limits;
+use vm::Semantics;
+use vm::spans::{EndedSpan, Ending, SpanError};
 
-use super::{Context, Effect, End, Engine, Input, Program, Run, Target, TurnResult, WorkerFacts};
+use super::{
+    Context, Effect, End, Engine, Migration, Program, Run, RunView, Target, Thrown, TurnResult,
+    WorkerFacts,
+};
 use crate::message::Body;
-use crate::record::{Failure, KeptState, LabelsRecord};
+use crate::record::{Failure, KeptState, LabelsRecord, TurnInput};
 
 /// An instruction for a model worker, the scriptless stand-in for a worker in tests.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,6 +109,10 @@ impl Engine for ModelEngine {
             crate::keys::decode_record(bytes).map_err(|error| error.to_string())?;
         Ok(Arc::new(program))
     }
+
+    fn loaded(&self, _: crate::ProgramId) -> Option<Arc<dyn Program>> {
+        None
+    }
 }
 
 impl Program for ModelProgram {
@@ -125,6 +135,26 @@ impl Program for ModelProgram {
         })
     }
 
+    fn is_standard(&self) -> bool {
+        false
+    }
+
+    fn edition(&self) -> vm::Edition {
+        vm::Edition::First
+    }
+
+    fn is_fatal(&self, _: &str, _: &Thrown, _: &Limits, _: Semantics) -> bool {
+        false
+    }
+
+    fn is_limited(&self, _: &str) -> bool {
+        false
+    }
+
+    fn migration(&self, _: &[u8]) -> Result<Box<dyn Migration>, String> {
+        Err("this engine does not support migration".to_owned())
+    }
+
     fn exported(&self) -> Vec<String> {
         let names = self.workers.iter().map(|worker| worker.name.clone());
         names.collect()
@@ -134,8 +164,9 @@ impl Program for ModelProgram {
         &self,
         _worker: &str,
         body: &Body,
-        _limits: &vm::limits::Limits,
-        _semantics: u32,
+        _limits: &Limits,
+        _semantics: Semantics,
+        _spent: &mut u64,
     ) -> Result<String, Failure> {
         match read(body)?.first() {
             Some(Do::Key(key)) => Ok(key.clone()),
@@ -257,7 +288,7 @@ impl ModelRun {
         let send = |to: Option<Target>, list: &[Do]| Effect::Send {
             to,
             body: Do::body(list),
-            intent: vm::Intent::Tell,
+            intent: vm::Intent::Send,
         };
         match step {
             Do::Send(name, key, list) => {
@@ -311,34 +342,32 @@ impl ModelRun {
 
     fn process(
         &mut self,
-        input: Input<'_>,
+        input: &TurnInput,
         context: &Context<'_>,
         ran: &mut TurnResult,
     ) -> Result<(), Failure> {
         match input {
-            // Model workers have no subscriptions or calls.
-            Input::SourceUpdate { .. } | Input::Progress { .. } => Ok(()),
-            Input::Cancel => {
+            TurnInput::Cancel { .. } => {
                 ran.end = End::Failed(Failure::new(vm::CANCELLED, "cancelled").into());
                 Ok(())
             }
-            Input::Start { config, .. } => {
+            TurnInput::Start { config, .. } => {
                 let list = read(config)?;
                 self.perform(&list, None, context.now_ms, ran)
             }
-            Input::Restart { config, states, .. } => {
-                for state in states {
+            TurnInput::Restart { config, states, .. } => {
+                for state in states.iter().flatten() {
                     self.perform(&read(&state.value)?, None, context.now_ms, ran)?;
                 }
                 self.perform(&read(config)?, None, context.now_ms, ran)
             }
-            Input::Message { body, from, .. } | Input::Reply { body, from, .. } => {
+            TurnInput::Message { body, from, .. } | TurnInput::Reply { body, from, .. } => {
                 // An exit notice is a script value, not a list of steps.
                 let list = read(body).unwrap_or_default();
-                self.perform(&list, from, context.now_ms, ran)
+                self.perform(&list, from.as_ref(), context.now_ms, ran)
             }
-            Input::Timer { timer } => match self.delay.take() {
-                Some((waiting, list)) if waiting == timer => {
+            TurnInput::Timer { timer } => match self.delay.take() {
+                Some((waiting, list)) if waiting == *timer => {
                     self.perform(&list, None, context.now_ms, ran)
                 }
                 other => {
@@ -346,12 +375,14 @@ impl ModelRun {
                     Ok(())
                 }
             },
+            // Model workers have no subscriptions or calls.
+            _ => Ok(()),
         }
     }
 }
 
 impl Run for ModelRun {
-    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> TurnResult {
+    fn turn(&mut self, input: &TurnInput, context: &Context<'_>) -> TurnResult {
         let mut ran = TurnResult {
             instructions: 1,
             ..TurnResult::waiting()
@@ -371,8 +402,16 @@ impl Run for ModelRun {
         self.delay.is_none()
     }
 
-    fn awaits(&self, _: vm::CallId) -> bool {
-        false
+    fn view(&self) -> RunView<'_> {
+        RunView::default()
+    }
+
+    fn end_spans(&mut self, _: u64, _: Ending, _: Option<&SpanError>) -> Vec<EndedSpan> {
+        Vec::new()
+    }
+
+    fn read_part(&self, _: &vm::reactive::Part, _: &Limits, _: Semantics) -> Option<Body> {
+        None
     }
 
     fn snapshot(&self) -> Bytes {
@@ -396,7 +435,7 @@ impl Run for ModelRun {
         vec![KeptState { name: None, value }]
     }
 
-    fn labels(&mut self, _: &vm::limits::Limits, _semantics: u32) -> Option<LabelsRecord> {
+    fn labels(&mut self, _: &Limits, _: Semantics, _: &mut u64) -> Option<LabelsRecord> {
         None
     }
 

@@ -1,11 +1,13 @@
 //! Implements the engine traits with `vm`. Programs are verified before they run.
 
 mod migration;
+mod view;
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use transport::{Address, MessageId};
+use vm::Semantics;
 use vm::commands::instruction::Operand;
 use vm::data::Address as ScriptAddress;
 use vm::limits::Limits;
@@ -14,14 +16,15 @@ use vm::reactive::Part;
 use vm::spans::{EndedSpan, Ending, Origin, SpanError, TurnSpans};
 
 use super::{
-    Context, Effect, End, Engine, Input, Migration, Program, Remarks, Run, Target, Thrown,
-    TurnResult, WorkerFacts, truncate_message,
+    Context, Effect, End, Engine, Migration, Program, Remarks, Run, Target, Thrown, TurnResult,
+    WorkerFacts, truncate_message,
 };
 use crate::codes;
 use crate::message::Body;
-use crate::record::{Failure, HandlerError, KeptState, LabelsRecord, StackLine};
+use crate::record::{Failure, HandlerError, KeptState, LabelsRecord, StackLine, TurnInput};
 
 pub(crate) use migration::past_turn;
+pub use view::RunView;
 
 /// The engine for compiled scripts.
 #[derive(Clone, Copy, Debug, Default)]
@@ -35,7 +38,6 @@ struct ScriptRun {
     worker: vm::Worker,
     /// The last value of the outermost `withState` block if the last turn left it, kept to compute labels.
     exited_state: Option<vm::Data>,
-    label_instructions: u64,
 }
 
 impl ScriptRun {
@@ -44,7 +46,6 @@ impl ScriptRun {
             program: Arc::clone(program),
             worker,
             exited_state: None,
-            label_instructions: 0,
         }
     }
 
@@ -114,6 +115,10 @@ impl Engine for ScriptEngine {
     fn load(&self, bytes: &[u8]) -> Result<Arc<dyn Program>, String> {
         Ok(Arc::new(Script(Arc::new(decode(bytes)?))))
     }
+
+    fn loaded(&self, _: crate::ProgramId) -> Option<Arc<dyn Program>> {
+        None
+    }
 }
 
 impl Program for Script {
@@ -155,25 +160,13 @@ impl Program for Script {
         worker: &str,
         body: &Body,
         limits: &Limits,
-        semantics: u32,
+        semantics: Semantics,
+        spent: &mut u64,
     ) -> Result<String, Failure> {
-        self.metered_key_of(worker, body, limits, semantics).0
-    }
-
-    fn metered_key_of(
-        &self,
-        worker: &str,
-        body: &Body,
-        limits: &Limits,
-        semantics: u32,
-    ) -> (Result<String, Failure>, u64) {
-        let mut instructions = 0;
-        let key = script_data(body).and_then(|message| {
-            self.0
-                .key_for(worker, &message, limits, semantics, &mut instructions)
-                .map_err(|error| failure(&error))
-        });
-        (key, instructions)
+        let key = self
+            .0
+            .key_for(worker, &script_data(body)?, limits, semantics, spent);
+        key.map_err(|error| failure(&error))
     }
 
     fn backoff_after_ms(&self, worker: &str, failures: u32) -> Option<u64> {
@@ -184,7 +177,13 @@ impl Program for Script {
             .backoff_after_ms(failures)
     }
 
-    fn is_fatal(&self, worker: &str, thrown: &Thrown, limits: &Limits, semantics: u32) -> bool {
+    fn is_fatal(
+        &self,
+        worker: &str,
+        thrown: &Thrown,
+        limits: &Limits,
+        semantics: Semantics,
+    ) -> bool {
         let error = vm::ScriptError {
             code: thrown.failure.code.clone(),
             message: thrown.failure.message.clone(),
@@ -224,8 +223,8 @@ impl Program for Script {
 }
 
 impl Run for ScriptRun {
-    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> TurnResult {
-        if let Input::Start { config, .. } | Input::Restart { config, .. } = input {
+    fn turn(&mut self, input: &TurnInput, context: &Context<'_>) -> TurnResult {
+        if let TurnInput::Start { config, .. } | TurnInput::Restart { config, .. } = input {
             self.worker.inherit_renewals(config.renewals());
         }
         let (cause, origin) = (cause_of(input), context.origin);
@@ -245,7 +244,7 @@ impl Run for ScriptRun {
         let (turn, spans) = self.run_turn(input, &context, origin);
         self.exited_state = turn.last_state;
         let mut ran = TurnResult {
-            end: end(turn.outcome),
+            end: end(turn.outcome, turn.notes.contains(&vm::Note::Suspended)),
             effects: turn.effects.into_iter().map(effect).collect(),
             dropped: false,
             late: false,
@@ -259,8 +258,8 @@ impl Run for ScriptRun {
                 ..Remarks::default()
             },
         };
-        if let End::Failed(thrown) | End::Trapped(thrown) = &mut ran.end
-            && vm::semantics::stores_failure_values(context.semantics)
+        if let Some(thrown) = ran.end.thrown_mut()
+            && context.semantics.stores_failure_values()
         {
             super::exit::store_value(thrown);
         }
@@ -280,58 +279,8 @@ impl Run for ScriptRun {
         self.worker.accepts_messages()
     }
 
-    fn awaits(&self, call: vm::CallId) -> bool {
-        self.worker.calls().any(|known| known == call)
-    }
-
-    fn activity(&self) -> vm::activity::Activity {
-        self.worker.activity(&self.program)
-    }
-
-    fn holds(&self, call: vm::CallId) -> bool {
-        self.worker.holds(call)
-    }
-
-    fn unanswered(&self) -> Vec<(vm::CallId, Target)> {
-        let calls = self.worker.unanswered();
-        calls
-            .map(|(call, from)| (call, target(from.clone())))
-            .collect()
-    }
-
-    fn requests(&self) -> Vec<(vm::CallId, Target)> {
-        let requests = self.worker.requests().into_iter();
-        requests
-            .map(|(call, service)| (call, target(service)))
-            .collect()
-    }
-
-    fn may_call_services(&self) -> bool {
-        self.worker.may_call_services()
-    }
-
-    fn abandoned(&self) -> Vec<vm::Unresolved> {
-        self.worker.abandoned(&self.program)
-    }
-
-    fn unresolved(&self) -> Vec<vm::Unresolved> {
-        self.worker.unresolved()
-    }
-
-    fn has_work_to_undo(&self) -> bool {
-        self.worker.has_work_to_undo(&self.program)
-    }
-
-    fn has_running_handler(&self) -> bool {
-        self.worker.has_running_handler()
-    }
-
-    fn renewals(&self) -> &[vm::Renewal] {
-        self.worker.renewals()
-    }
-
-    fn has_spans(&self) -> bool {
-        self.worker.has_spans()
+    fn view(&self) -> RunView<'_> {
+        RunView::of(&self.program, &self.worker)
     }
 
     fn end_spans(
@@ -343,16 +292,8 @@ impl Run for ScriptRun {
         self.worker.end_spans(now_ms, ending, error)
     }
 
-    fn mark_pause(&self, now_ms: u64, is_paused: bool) -> Vec<EndedSpan> {
-        self.worker.mark_pause(now_ms, is_paused)
-    }
-
     fn snapshot(&self) -> Bytes {
         Bytes::from(self.worker.encode(&self.program))
-    }
-
-    fn segments(&self, cache: &mut vm::SegmentCache) -> Vec<Bytes> {
-        self.worker.encode_segments(&self.program, cache)
     }
 
     fn copy(&self) -> Box<dyn Run> {
@@ -371,12 +312,7 @@ impl Run for ScriptRun {
         states.map(stored_state).collect()
     }
 
-    fn carried_states(&self) -> Vec<KeptState> {
-        let states = self.worker.carried_states(&self.program).into_iter();
-        states.map(stored_state).collect()
-    }
-
-    fn read_part(&self, part: &Part, limits: &Limits, semantics: u32) -> Option<Body> {
+    fn read_part(&self, part: &Part, limits: &Limits, semantics: Semantics) -> Option<Body> {
         Some(Body::from_data(self.worker.update_for(
             &self.program,
             part,
@@ -385,13 +321,15 @@ impl Run for ScriptRun {
         )))
     }
 
-    fn labels(&mut self, limits: &Limits, semantics: u32) -> Option<LabelsRecord> {
-        let exited_state = self.exited_state.take();
-        self.label_instructions = 0;
-        let (left, spent) = (exited_state.as_ref(), &mut self.label_instructions);
-        let result = self
-            .worker
-            .labels(&self.program, left, limits, semantics, spent)?;
+    fn labels(
+        &mut self,
+        limits: &Limits,
+        semantics: Semantics,
+        spent: &mut u64,
+    ) -> Option<LabelsRecord> {
+        let exited = self.exited_state.take();
+        let result =
+            (self.worker).labels(&self.program, exited.as_ref(), limits, semantics, spent)?;
         Some(match result {
             Ok(labels) => LabelsRecord {
                 labels,
@@ -408,14 +346,6 @@ impl Run for ScriptRun {
         })
     }
 
-    fn label_instructions(&self) -> u64 {
-        self.label_instructions
-    }
-
-    fn validate(&self) -> Result<(), String> {
-        self.worker.validate()
-    }
-
     fn as_any(&self) -> &dyn std::any::Any {
         self
     }
@@ -429,11 +359,11 @@ fn update_body(effects: &mut [Effect], at: u32, update: impl FnOnce(Body) -> Bod
     }
 }
 
-fn cause_of(input: Input<'_>) -> Option<vm::Cause> {
+fn cause_of(input: &TurnInput) -> Option<vm::Cause> {
     match input {
-        Input::Start { config: body, .. }
-        | Input::Restart { config: body, .. }
-        | Input::Message { body, .. } => body.cause(),
+        TurnInput::Start { config: body, .. }
+        | TurnInput::Restart { config: body, .. }
+        | TurnInput::Message { body, .. } => body.cause(),
         _ => None,
     }
 }
@@ -461,8 +391,7 @@ fn add_note(ran: &mut TurnResult, note: vm::Note) {
             };
             remarks.failed_handlers.push((error, failed.message));
         }
-        vm::Note::Suspended => remarks.suspends = true,
-        vm::Note::Ignored => {}
+        vm::Note::Suspended | vm::Note::Ignored => {}
     }
 }
 
@@ -511,58 +440,68 @@ fn script_data(body: &Body) -> Result<vm::Data, Failure> {
         .map_err(|error| Failure::new(codes::BAD_BODY, error.to_string()))
 }
 
-fn script_input(input: Input<'_>) -> Result<vm::Input, Failure> {
+fn script_input(input: &TurnInput) -> Result<vm::Input, Failure> {
     let data = script_data;
+    let address = |address: &Option<Address>| address.as_ref().map(script_address);
     Ok(match input {
-        Input::Start { config, outbox } => vm::Input::Start {
+        TurnInput::Start { config, outbox, .. } => vm::Input::Start {
             config: data(config)?,
-            outbox: outbox.map(script_address),
+            outbox: address(outbox),
         },
-        Input::Restart {
+        TurnInput::Restart {
             config,
             outbox,
-            states,
+            states: Some(states),
+            ..
         } => vm::Input::Restart {
             config: data(config)?,
-            outbox: outbox.map(script_address),
+            outbox: address(outbox),
             states: states.iter().map(script_state).collect::<Result<_, _>>()?,
         },
-        Input::Message { body, from, call } => vm::Input::Message {
+        TurnInput::Message { body, from, call } => vm::Input::Message {
             body: data(body)?,
-            sender: from.map(script_address),
-            call,
+            sender: address(from),
+            call: *call,
         },
-        Input::Reply { call, body, from } => vm::Input::Reply {
-            call,
+        TurnInput::Reply { call, body, from } => vm::Input::Reply {
+            call: *call,
             body: data(body)?,
-            sender: from.map(script_address),
+            sender: address(from),
         },
-        Input::Timer { timer } => vm::Input::Timer { timer },
-        Input::Cancel => vm::Input::Cancel,
-        Input::SourceUpdate {
+        TurnInput::Timer { timer } => vm::Input::Timer { timer: *timer },
+        TurnInput::Cancel { .. } => vm::Input::Cancel,
+        TurnInput::SourceUpdate {
             watch,
             body,
             version,
             from,
         } => vm::Input::SourceUpdate {
-            watch,
+            watch: *watch,
             body: data(body)?,
-            version,
-            source: from.map(script_address),
+            version: *version,
+            source: address(from),
         },
-        Input::Progress { call, body, from } => vm::Input::Progress {
-            call,
+        TurnInput::Progress { call, body, from } => vm::Input::Progress {
+            call: *call,
             body: data(body)?,
-            sender: from.map(script_address),
+            sender: address(from),
         },
+        TurnInput::Restart { states: None, .. }
+        | TurnInput::Idle
+        | TurnInput::Kill { .. }
+        | TurnInput::Attempt { .. }
+        | TurnInput::Migrated { .. } => {
+            return Err(Failure::new(codes::INTERNAL, "the input runs no script"));
+        }
     })
 }
 
-fn end(outcome: vm::Outcome) -> End {
+fn end(outcome: vm::Outcome, is_bug: bool) -> End {
     match outcome {
         vm::Outcome::Waiting => End::Waiting,
         vm::Outcome::Completed { result } => End::Completed(Body::from_data(result)),
         vm::Outcome::Failed { error } => End::Failed(thrown(error)),
+        vm::Outcome::Trapped { error } if is_bug => End::Suspended(thrown(error)),
         vm::Outcome::Trapped { error } => End::Trapped(thrown(error)),
         vm::Outcome::KilledSelf => End::KilledSelf,
         vm::Outcome::Deferred => End::Deferred,

@@ -117,10 +117,11 @@ pub fn decide(
     }
     let is_awaited = |node: &&NodeId| !reported.contains_key(*node) && !lost.contains(*node);
     let awaited = voters.iter().filter(is_awaited).count();
-    match count + awaited < majority && votes.len() > 1 {
-        true => Decision::Impossible,
+    if count + awaited < majority && votes.len() > 1 {
+        Decision::Impossible
+    } else {
         // Stay undecided while a majority is possible, or while all replicas that reported agree.
-        false => Decision::Open,
+        Decision::Open
     }
 }
 

@@ -9,6 +9,7 @@ mod messages;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use transport::{Address, Incarnation, MessageId, Namespace, NodeId, ShardId, Stamp};
+use vm::Semantics;
 
 use crate::entries::agreement::Verdict;
 use crate::entries::dispatch::{CallAction, ServiceReport};
@@ -71,7 +72,7 @@ pub enum Command {
     /// Pause or resume an instance.
     Pause(PauseRequest),
     /// Switch to this semantics version (`vm::semantics`). The version never decreases.
-    SetSemantics(u32),
+    SetSemantics(Semantics),
     /// Start a new run of an instance with the state of its last run.
     Restart(RestartRequest),
     /// Report the result or progress of a service request.

@@ -53,9 +53,10 @@ pub fn compress(entry: Bytes) -> Bytes {
         return entry;
     }
     let block = lz4_flex::compress_prepend_size(&entry);
-    match block.len() < entry.len() - entry.len() / 8 {
-        true => [&[COMPRESSED], &block[..]].concat().into(),
-        false => entry,
+    if block.len() < entry.len() - entry.len() / 8 {
+        [&[COMPRESSED], &block[..]].concat().into()
+    } else {
+        entry
     }
 }
 

@@ -37,9 +37,10 @@ impl Layout {
         let count = self.groups.unwrap_or(self.shard_count);
         let group = (first.0 * count).div_ceil(self.shard_count.max(1));
         let start = |group: u32| group * self.shard_count / count.max(1);
-        match group < count && start(group) == first.0 {
-            true => first.0..start(group + 1),
-            false => first.0..first.0,
+        if group < count && start(group) == first.0 {
+            first.0..start(group + 1)
+        } else {
+            first.0..first.0
         }
     }
 
@@ -57,9 +58,10 @@ impl Layout {
 /// that halving gives groups of equal size.
 #[must_use]
 pub fn groups_for(nodes: usize, shard_count: u32) -> u32 {
-    match nodes <= ONE_GROUP_NODES_MAX {
-        true => 1,
-        false => (1 << nodes.ilog2()).min(shard_count),
+    if nodes <= ONE_GROUP_NODES_MAX {
+        1
+    } else {
+        (1 << nodes.ilog2()).min(shard_count)
     }
 }
 

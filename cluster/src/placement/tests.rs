@@ -336,9 +336,12 @@ fn a_requested_leader_stays_despite_imbalance_unless_its_node_drains() {
 
 /// Returns each node's load from its leaderships or its replicas.
 fn load_of(view: &View, loads: &BTreeMap<ShardId, u64>, leaderships: bool) -> Vec<u64> {
-    let has = |shard: &ShardView, node: NodeId| match leaderships {
-        true => shard.leader == Some(node),
-        false => shard.replicas.contains(&node),
+    let has = |shard: &ShardView, node: NodeId| {
+        if leaderships {
+            shard.leader == Some(node)
+        } else {
+            shard.replicas.contains(&node)
+        }
     };
     let of = |node: NodeId| {
         let held = view.shards.iter().filter(|shard| has(shard, node));

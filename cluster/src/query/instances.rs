@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use transport::{Address, Namespace, RunId};
+use vm::Semantics;
 
 use crate::keys::{self, QueryError, decode, number_of};
 use crate::large;
@@ -186,7 +187,7 @@ pub fn history(
 }
 
 /// Returns the newest version under which this shard has written steps that do not record theirs.
-fn unrecorded_semantics(reader: &dyn StateRead) -> Result<u32, QueryError> {
+fn unrecorded_semantics(reader: &dyn StateRead) -> Result<Semantics, QueryError> {
     match reader.get(&keys::UNRECORDED_SEMANTICS)? {
         Some(bytes) => decode(&keys::UNRECORDED_SEMANTICS, &bytes),
         None => super::settings::semantics(reader),

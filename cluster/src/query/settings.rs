@@ -3,9 +3,10 @@
 use crate::keys::{self, QueryError, decode};
 use crate::limits::ShardLimits;
 use crate::store::StateRead;
+use vm::Semantics;
 
 /// Returns the active semantics version (`vm::semantics`); the oldest one if none was set.
-pub fn semantics(reader: &dyn StateRead) -> Result<u32, QueryError> {
+pub fn semantics(reader: &dyn StateRead) -> Result<Semantics, QueryError> {
     match reader.get(&[keys::SEMANTICS])? {
         Some(bytes) => decode(&[keys::SEMANTICS], &bytes),
         None => Ok(vm::semantics::OLDEST),

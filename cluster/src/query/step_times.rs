@@ -44,9 +44,10 @@ pub fn last_step_at(
     }
     while low < high {
         let middle = low + (high - low) / 2;
-        match is_later(middle)? {
-            true => high = middle,
-            false => low = middle + 1,
+        if is_later(middle)? {
+            high = middle;
+        } else {
+            low = middle + 1;
         }
     }
     Ok((low > record.history_first).then(|| low - 1))

@@ -6,13 +6,14 @@ use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 use transport::MessageId;
+use vm::Semantics;
 use vm::{CallContext, Data, KeyOrigin, StepKey};
 
 use super::Failure;
 use crate::message::Body;
 
 /// The newest semantics version whose steps do not record their version.
-pub const LAST_UNRECORDED_SEMANTICS: u32 = 4;
+pub const LAST_UNRECORDED_SEMANTICS: Semantics = Semantics::new(4);
 
 /// The maximum length of a method's name in bytes.
 const METHOD_BYTES_MAX: usize = 200;
@@ -21,7 +22,7 @@ const METHOD_BYTES_MAX: usize = 200;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepDetails {
     /// The versions under which the step may have run. It is exactly one if the step recorded it.
-    pub semantics: RangeInclusive<u32>,
+    pub semantics: RangeInclusive<Semantics>,
     /// The facts, in the order in which they occurred.
     pub facts: Vec<Fact>,
 }

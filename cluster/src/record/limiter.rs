@@ -68,20 +68,20 @@ impl LimitRule {
 
     /// Returns the key group in which a run is counted.
     pub(crate) fn group(self, run: &Address) -> u64 {
-        match self.by_group {
-            true => crate::hash::key(run.namespace(), group_of(run.key().unwrap_or_default())),
-            false => 0,
+        if self.by_group {
+            crate::hash::key(run.namespace(), group_of(run.key().unwrap_or_default()))
+        } else {
+            0
         }
     }
 
     /// Returns the body of the message that releases a slot.
     pub(crate) fn release_body(self) -> Body {
-        match self.by_group {
-            true => {
-                let per = Data::object_from([("per", Data::from("group"))]);
-                Body::from_data(per.unwrap_or_default())
-            }
-            false => Body::default(),
+        if self.by_group {
+            let per = Data::object_from([("per", Data::from("group"))]);
+            Body::from_data(per.unwrap_or_default())
+        } else {
+            Body::default()
         }
     }
 }
@@ -112,9 +112,10 @@ impl RecentStarts {
 
     /// Records a start. Starts that share an entry all get the latest time, so the rate is never exceeded.
     pub(crate) fn add(&mut self, now_ms: u64, every_ms: u64) {
-        let width_ms = match self.0.len() < EXACT_STARTS {
-            true => 1,
-            false => every_ms.div_ceil(EXACT_STARTS as u64).max(1),
+        let width_ms = if self.0.len() < EXACT_STARTS {
+            1
+        } else {
+            every_ms.div_ceil(EXACT_STARTS as u64).max(1)
         };
         match self.0.last_mut() {
             Some(last) if last.0 / width_ms == now_ms / width_ms => *last = (now_ms, last.1 + 1),

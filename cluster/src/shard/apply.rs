@@ -3,6 +3,7 @@
 //! A command's result depends on earlier commands and the entry's time and randomness, never on how they were batched.
 
 use vm::Intent;
+use vm::Semantics;
 
 use crate::codes;
 use crate::entries::action::{Action, Applied};
@@ -13,7 +14,7 @@ use crate::entries::outcome::{Outcome, Rejection};
 use crate::keys;
 use crate::shard::commands::start::IfEnded;
 use crate::shard::commands::{self, send};
-use crate::shard::{Outbox, Records, Shard, ShardError, Workers};
+use crate::shard::{Records, Routing, Shard, ShardError, Workers};
 
 impl Shard {
     /// Applies one log entry. The caller then writes its own keys (under [`crate::keys::ADAPTER_PREFIX`]) and commits
@@ -28,8 +29,8 @@ impl Shard {
             index > self.store().committed(),
             "entries are applied in order"
         );
-        let records = &mut self.workers.outbox.records;
-        records.is_entropy_hidden = vm::semantics::hides_entropy(records.semantics);
+        let records = &mut self.workers.routing.records;
+        records.is_entropy_hidden = records.semantics.hides_entropy();
         self.begin_entry(entry.stamp)?;
         let outcomes = entry.commands.iter().map(|it| self.apply_command(it));
         Ok(Applied {
@@ -40,7 +41,7 @@ impl Shard {
 
     /// Sets the time and randomness for the commands that follow.
     pub(super) fn begin_entry(&mut self, stamp: EntryStamp) -> Result<(), ShardError> {
-        let records = &mut self.workers.outbox.records;
+        let records = &mut self.workers.routing.records;
         records.now_ms = stamp.time_ms.max(records.meta.time_ms);
         records.close_minute()?;
         records.meta.time_ms = records.now_ms;
@@ -53,8 +54,8 @@ impl Shard {
     }
 
     pub(super) fn apply_command(&mut self, command: &Command) -> Result<Outcome, ShardError> {
-        let records = &mut self.workers.outbox.records;
-        (records.spent, records.slice) = (0, None);
+        let records = &mut self.workers.routing.records;
+        records.budget.begin(0, None);
         let is_about_agreement = matches!(
             command,
             Command::Agreed(_) | Command::Checkpoint | Command::BeginIncarnation(_)
@@ -74,8 +75,8 @@ impl Shard {
         spent: u64,
         slice: Option<u64>,
     ) -> Result<u64, ShardError> {
-        let records = &mut self.workers.outbox.records;
-        (records.spent, records.slice) = (spent, slice);
+        let records = &mut self.workers.routing.records;
+        records.budget.begin(spent, slice);
         self.workers.run_queue()?;
         self.end_command()?;
         Ok(self.spent())
@@ -84,16 +85,16 @@ impl Shard {
     fn end_command(&mut self) -> Result<(), ShardError> {
         self.workers.send_error_replies()?;
         self.workers.arm_lane_timer();
-        self.workers.outbox.records.trim_messages()
+        self.workers.routing.records.trim_messages()
     }
 
     fn execute_command(&mut self, command: &Command) -> Result<Outcome, ShardError> {
         match command {
             Command::Deliver(deliver) => commands::deliver::apply(self, deliver),
-            Command::Send(request) => send::apply(self, request, Intent::Tell),
+            Command::Send(request) => send::apply(self, request, Intent::Send),
             Command::SendExisting(request) => send::apply(self, request, Intent::Existing),
-            Command::Ask(request) => send::apply(self, request, Intent::ASK_OF_CLIENT),
-            Command::AskExisting(request) => send::apply(self, request, Intent::AskExisting),
+            Command::Ask(request) => send::apply(self, request, Intent::CLIENT_CALL),
+            Command::AskExisting(request) => send::apply(self, request, Intent::CallExisting),
             Command::Start(request) => commands::start::apply(self, request, IfEnded::Start),
             Command::StartOnce(request) => commands::start::apply(self, request, IfEnded::Reject),
             Command::StartOrSend(request) => commands::start::or_send(self, request),
@@ -105,10 +106,10 @@ impl Shard {
             Command::Kill(request) => commands::kill::apply(self, request),
             Command::Cancel(request) => commands::kill::cancel(self, request),
             Command::TimerFired => commands::timer::apply(&mut self.workers),
-            Command::EffectDone(done) if self.workers.outbox.records.uses_dispatchers() => {
+            Command::EffectDone(done) if self.workers.routing.records.uses_dispatchers() => {
                 commands::service_report::apply_legacy(&mut self.workers, done)
             }
-            Command::EffectDone(done) => commands::effect::apply(&mut self.workers, done),
+            Command::EffectDone(done) => super::legacy::effect_done::apply(&mut self.workers, done),
             Command::ServiceReport(report) => {
                 commands::service_report::apply(&mut self.workers, report)
             }
@@ -149,7 +150,7 @@ impl Shard {
             Command::Slice(slice) => commands::slice::apply(&mut self.workers, slice),
             Command::Control(control) => commands::control::apply(&mut self.workers, control),
             Command::Quota(change) => commands::quota::apply(&mut self.workers, change),
-            Command::SetTracing(is_on) => Ok(self.workers.outbox.records.set_tracing(*is_on)),
+            Command::SetTracing(is_on) => Ok(self.workers.routing.records.set_tracing(*is_on)),
             Command::SpansExported(_) => Ok(Outcome::Done),
             Command::Select(_) | Command::Split(_) | Command::Parallel(_) => Ok(for_group()),
             Command::InstallShared(_) | Command::RemovePrograms(_) => Ok(for_group()),
@@ -159,7 +160,7 @@ impl Shard {
     /// Writes the entry's changes to the store, without committing them, and returns its actions.
     pub(super) fn end_entry(&mut self) -> Result<Vec<Action>, ShardError> {
         self.workers.write(self.last_cut)?;
-        let mut actions = std::mem::take(&mut self.workers.outbox.records.actions);
+        let mut actions = std::mem::take(&mut self.workers.routing.records.actions);
         if self.agreement.is_stopped() || self.awaits_incarnation() {
             actions.clear();
         }
@@ -172,7 +173,7 @@ impl Shard {
             self.agreement.record(verdict);
             let record = keys::encode_record(&self.agreement);
             self.workers
-                .outbox
+                .routing
                 .records
                 .store
                 .put(&[keys::AGREEMENT], record);
@@ -185,7 +186,7 @@ impl Shard {
         let reason = format!(
             "shard {} has stopped: its replicas diverged at unit {unit}, and no state has a majority; see \
              `cluster status`",
-            self.workers.outbox.records.identity.shard
+            self.workers.routing.records.identity.shard
         );
         Rejection::new(codes::DISAGREEMENT, reason)
     }
@@ -202,16 +203,15 @@ impl Workers {
     /// Writes changed instances and updates the sum of their hashes, so that scans and the state hash are current in
     /// the middle of an entry.
     pub(crate) fn write_instances(&mut self) {
-        self.cache.write(&mut self.outbox.records, &mut self.counts);
+        self.cache
+            .write(&mut self.routing.records, &mut self.counts);
     }
 }
 
 impl Records {
-    pub(crate) fn set_semantics(&mut self, version: u32) {
+    pub(crate) fn set_semantics(&mut self, version: Semantics) {
         if version > self.semantics {
-            if vm::semantics::records_semantics(version)
-                && !vm::semantics::records_semantics(self.semantics)
-            {
+            if version.records_semantics() && !self.semantics.records_semantics() {
                 self.store.put(
                     &keys::UNRECORDED_SEMANTICS,
                     keys::encode_record(&self.semantics),
@@ -232,7 +232,7 @@ impl Records {
 
 impl Workers {
     fn write(&mut self, last_cut: u64) -> Result<(), ShardError> {
-        let Outbox {
+        let Routing {
             records,
             queue,
             lanes,
@@ -240,7 +240,7 @@ impl Workers {
             channels,
             incarnations,
             ..
-        } = &mut self.outbox;
+        } = &mut self.routing;
         #[cfg(feature = "mutants")]
         if records.is_mutant(crate::shard::Mutant::DropQueue) {
             while queue.pop(&mut *records.store).is_some() {}
@@ -262,8 +262,8 @@ impl Workers {
         if let Some(at_ms) = self.timers.announced() {
             records.actions.push(Action::Timer { at_ms });
         }
-        if self.outbox.has_runnable_jobs() {
-            self.outbox.records.actions.push(Action::Continue);
+        if self.routing.has_runnable_jobs() {
+            self.routing.records.actions.push(Action::Continue);
         }
         Ok(())
     }

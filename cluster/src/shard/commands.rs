@@ -15,7 +15,6 @@ pub(crate) mod cut;
 pub(crate) mod dead_letter;
 pub(crate) mod deliver;
 pub(crate) mod dismiss;
-pub(crate) mod effect;
 pub(crate) mod erase;
 pub(crate) mod handshake;
 pub(crate) mod install;

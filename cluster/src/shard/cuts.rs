@@ -27,7 +27,7 @@ impl Shard {
         if number > self.last_cut {
             self.last_cut = number;
             self.workers
-                .outbox
+                .routing
                 .records
                 .store
                 .put(&[keys::CUT], keys::encode_record(&number));
@@ -59,7 +59,7 @@ impl Shard {
         let at = entry.commands.iter().position(makes);
         let end = at.unwrap_or(entry.commands.len());
         #[cfg(feature = "mutants")]
-        let end = match self.workers.outbox.records.mutant {
+        let end = match self.workers.routing.records.mutant {
             Some(crate::shard::Mutant::DropTail) => 0,
             _ => end,
         };
@@ -72,7 +72,7 @@ impl Shard {
 
     /// Changes the state's cluster id to that of a restored cluster. The shard must still start a new incarnation.
     pub fn adopt(&mut self, cluster: ClusterId) {
-        let records = &mut self.workers.outbox.records;
+        let records = &mut self.workers.routing.records;
         records.identity.cluster = cluster;
         records.meta.identity = records.identity;
         let meta = keys::encode_record(&records.meta);
@@ -106,7 +106,7 @@ impl Shard {
                 }));
             }
         }
-        for (namespace, name) in self.workers.outbox.programs.active_names() {
+        for (namespace, name) in self.workers.routing.programs.active_names() {
             if state.names.contains_key(&(namespace.clone(), name.clone())) {
                 continue;
             }

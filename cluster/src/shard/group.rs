@@ -128,7 +128,7 @@ impl ShardGroup {
             );
             let identity = ShardIdentity { shard, ..identity };
             let mut shard = Shard::open_with(identity, own, Arc::clone(engine))?;
-            shard.workers.outbox.neighbours.shards = shards.clone();
+            shard.workers.routing.neighbours.shards = shards.clone();
             Ok(Member { shard, work: None })
         };
         let members = shards.clone().map(ShardId).map(open);
@@ -165,9 +165,9 @@ impl ShardGroup {
         // The shards share the entry's entropy, but each switches its semantics version separately.
         let is_hidden = self
             .each()
-            .all(|shard| vm::semantics::hides_entropy(shard.workers.outbox.records.semantics));
+            .all(|shard| shard.workers.routing.records.semantics.hides_entropy());
         for shard in self.each_mut() {
-            shard.workers.outbox.records.is_entropy_hidden = is_hidden;
+            shard.workers.routing.records.is_entropy_hidden = is_hidden;
         }
         self.applied.outcomes.reserve(entry.commands.len());
         if let [Command::Parallel(count), commands @ ..] = &entry.commands[..] {
@@ -183,6 +183,7 @@ impl ShardGroup {
             let outcome = self.apply_command(selected, command, Threads::ONE)?;
             self.applied.outcomes.push(outcome);
         }
+        // A later command can still send a parcel to any shard, so all are written at the end.
         for at in 0..self.members.len() {
             let applied = self.members[at].write()?;
             self.applied.shards.extend(applied);
@@ -220,6 +221,7 @@ impl ShardGroup {
             (Command::Checkpoint, _) if has_neighbours => {
                 self.execute_in_all(command)?;
                 let members = self.members.iter_mut();
+                // The hash covers only written instances, and the entry has not ended yet.
                 members.for_each(|member| member.shard.workers.write_instances());
                 Ok(Outcome::Checkpoint(self.state_hash()))
             }
@@ -269,9 +271,10 @@ impl ShardGroup {
         // Every acknowledgement between groups repeats the last cut, and must not cost a write in every shard.
         let last = self.each().map(Shard::last_cut);
         let (oldest, newest) = last.fold((u64::MAX, 0), |(a, z), it| (a.min(it), z.max(it)));
-        match oldest < number || self.agreement().is_stopped() {
-            true => self.execute_in_all(&Command::Cut(number)),
-            false => Ok(Outcome::Cut(newest)),
+        if oldest < number || self.agreement().is_stopped() {
+            self.execute_in_all(&Command::Cut(number))
+        } else {
+            Ok(Outcome::Cut(newest))
         }
     }
 
@@ -280,6 +283,10 @@ impl ShardGroup {
         let Some(at) = self.position(split.at).filter(|at| *at > 0) else {
             return Ok(Outcome::Done);
         };
+        debug_assert!(
+            (self.each()).all(|shard| shard.workers.routing.neighbours.parcels.is_empty()),
+            "the previous command has delivered its parcels, which would now be lost"
+        );
         let end = self.shards().end;
         for mut member in self.members.split_off(at) {
             // The new group's leader derives the actions from the state, which has no ended spans.
@@ -290,13 +297,15 @@ impl ShardGroup {
                     .extend((!applied.actions.is_empty()).then_some(applied));
             }
         }
+        // Shared programs are under the first shard's prefix, which the new group does not get.
         self.share_programs_with(split.at)?;
         for (first, end) in [(self.first, split.at.0), (split.at, end)] {
             let key = self.layout.prefix(first).key(&keys::GROUP_END);
             self.store.put(&key, keys::encode_record(&end));
         }
         for member in &mut self.members {
-            member.shard.workers.outbox.neighbours.shards.end = split.at.0;
+            // From the next command on, parcels for the upper shards wait in their channels for the leader.
+            member.shard.workers.routing.neighbours.shards.end = split.at.0;
         }
         self.applied.splits.push(split);
         Ok(Outcome::Done)
@@ -337,7 +346,7 @@ impl ShardGroup {
         for shard in self.each() {
             let id = shard.identity().shard;
             require!(
-                shard.workers.outbox.neighbours.shards == self.shards(),
+                shard.workers.routing.neighbours.shards == self.shards(),
                 "shard {id} must know the range of its group"
             );
             let in_shard = |Violation(reason)| Violation(format!("shard {id}: {reason}"));

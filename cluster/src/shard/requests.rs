@@ -13,7 +13,7 @@ use crate::entries::command::GatewayHeader;
 use crate::entries::outcome::{Outcome, Progress, Receipt, Rejection};
 use crate::keys;
 use crate::record::{Failure, InstanceStatus, MessageFate};
-use crate::shard::{Outbox, Records, Shard, ShardError, TrackedRequest, Workers};
+use crate::shard::{Records, Routing, Shard, ShardError, TrackedRequest, Workers};
 use gateways::Lookup;
 
 pub(crate) use gateways::RequestWindows;
@@ -27,7 +27,7 @@ impl Shard {
         target: &Address,
         act: impl FnOnce(&mut Workers) -> Result<Option<Rejection>, ShardError>,
     ) -> Result<Outcome, ShardError> {
-        let records = &self.workers.outbox.records;
+        let records = &self.workers.routing.records;
         let (home, here) = (records.shard_of(target), records.identity.shard);
         if home != here {
             let message =
@@ -47,15 +47,16 @@ impl Shard {
         target: Option<&Address>,
         act: impl FnOnce(&mut Workers) -> Result<Option<Rejection>, ShardError>,
     ) -> Result<Outcome, ShardError> {
-        let records = &mut self.workers.outbox.records;
+        let records = &mut self.workers.routing.records;
         let width = records.limits.gateway_window;
         let known = self
             .gateways
             .lookup(&*records.store, gateway.origin, width)?;
         #[cfg(feature = "mutants")]
-        let known = match records.is_mutant(crate::shard::Mutant::SkipGatewayDedup) {
-            true => Lookup::New,
-            false => known,
+        let known = if records.is_mutant(crate::shard::Mutant::SkipGatewayDedup) {
+            Lookup::New
+        } else {
+            known
         };
         if let Lookup::Answered(outcome) = known {
             return Ok(repeated(outcome));
@@ -77,12 +78,12 @@ impl Shard {
         self.remember(gateway, &outcome);
         let accepted = matches!(outcome, Outcome::Accepted(_));
         if let (Some(scope), Some(idempotency), true) = (scope, &gateway.idempotency, accepted) {
-            let records = &mut self.workers.outbox.records;
-            let is_webhook = idempotency.is_of_webhook()
-                && vm::semantics::retains_webhook_ids(records.semantics);
-            let retention_ms = match is_webhook {
-                true => crate::limits::WEBHOOK_ID_MS,
-                false => records.limits.idempotency_ms,
+            let records = &mut self.workers.routing.records;
+            let is_webhook = idempotency.is_of_webhook() && records.semantics.retains_webhook_ids();
+            let retention_ms = if is_webhook {
+                crate::limits::WEBHOOK_ID_MS
+            } else {
+                records.limits.idempotency_ms
             };
             let expires_ms = records.now_ms.saturating_add(retention_ms);
             idempotency::remember(
@@ -104,7 +105,7 @@ impl Shard {
         target: Option<&Address>,
         act: impl FnOnce(&mut Workers) -> Result<Option<Rejection>, ShardError>,
     ) -> Result<Outcome, ShardError> {
-        let records = &mut self.workers.outbox.records;
+        let records = &mut self.workers.routing.records;
         records.meta.hybrid = records
             .meta
             .hybrid
@@ -117,7 +118,7 @@ impl Shard {
             rejection: None,
         });
         let rejection = act(&mut self.workers)?;
-        let mut tracked = self.workers.outbox.records.tracked.take();
+        let mut tracked = self.workers.routing.records.tracked.take();
         let later = tracked
             .as_mut()
             .and_then(|tracked| tracked.rejection.take());
@@ -134,7 +135,7 @@ impl Shard {
     }
 
     fn remember(&mut self, gateway: &GatewayHeader, outcome: &Outcome) {
-        let records = &mut self.workers.outbox.records;
+        let records = &mut self.workers.routing.records;
         let width = records.limits.gateway_window;
         let (store, meta) = (&mut *records.store, &mut records.meta);
         self.gateways
@@ -142,7 +143,7 @@ impl Shard {
     }
 }
 
-impl Outbox {
+impl Routing {
     /// Rejects a gateway request while the run queue is too long.
     pub(crate) fn busy(&self) -> Option<Rejection> {
         let (jobs, records) = (self.queue.len(), &self.records);
@@ -169,9 +170,13 @@ impl Workers {
         let waiting = instance.record.mailbox.waiting;
         self.cache.put(handle, instance);
         Ok(
-            (waiting >= self.outbox.records.limits.mailbox_soft).then(|| Rejection {
+            (waiting >= self.routing.records.limits.mailbox_soft).then(|| Rejection {
                 code: codes::BUSY.to_owned(),
-                message: self.outbox.records.wording().mailbox_busy(waiting, address),
+                message: self
+                    .routing
+                    .records
+                    .wording()
+                    .mailbox_busy(waiting, address),
                 retry_after_ms: Some(1000),
             }),
         )
@@ -232,7 +237,7 @@ impl Records {
         };
         let is_delivered = tracked.message == stamp.id && tracked.progress != Progress::Queued;
         if !is_delivered
-            && vm::semantics::records_queued_messages(self.semantics)
+            && self.semantics.records_queued_messages()
             && self.store.get(&keys::message(stamp.id))?.is_none()
         {
             let to = tracked.instance.as_ref().unwrap_or(to).clone();

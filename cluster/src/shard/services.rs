@@ -1,4 +1,3 @@
 //! Stores requests to services until they are answered. The shard's leader sends them.
 
 pub(super) mod dispatch;
-pub(super) mod legacy_queues;

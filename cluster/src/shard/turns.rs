@@ -1,6 +1,7 @@
 //! Delivers messages, timers and jobs to instances, and performs the effects of their turns.
 
 pub(super) mod admission;
+pub(super) mod budget;
 mod causes;
 mod delayed;
 pub(super) mod deliver;
@@ -21,4 +22,5 @@ pub(super) mod scheduled_runs;
 pub(super) mod schedules;
 mod spans;
 pub(super) mod suspension;
+pub(super) mod trigger;
 pub(super) mod turn;

@@ -206,9 +206,10 @@ impl Layer {
         let from = Bound::Included(Key::new(range.from));
         let changes = self.changes.range((from, until));
         let entries = changes.map(|(key, change)| (key, &change.value));
-        match range.back {
-            true => Box::new(entries.rev()),
-            false => Box::new(entries),
+        if range.back {
+            Box::new(entries.rev())
+        } else {
+            Box::new(entries)
         }
     }
 }

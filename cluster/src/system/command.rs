@@ -7,6 +7,7 @@ use transport::codec;
 use transport::{
     ClusterId, DecodeError, EncodeError, Incarnation, MessageId, Namespace, NodeId, ShardId,
 };
+use vm::Semantics;
 
 use super::job::{JobRedaction, JobUpdate, NewJob};
 use super::state::{Member, MemberState, SystemSettings, WorkerOrigin};
@@ -55,7 +56,7 @@ pub struct Initialise {
     /// The initial settings.
     pub settings: SystemSettings,
     /// The initial semantics version (`vm::semantics`).
-    pub semantics: u32,
+    pub semantics: Semantics,
 }
 
 /// The workers to deploy and undeploy in one namespace.
@@ -148,7 +149,7 @@ pub enum SystemCommand {
     /// Raise the semantics version. Rejected if a member does not support it.
     RaiseSemantics {
         /// The version.
-        to: u32,
+        to: Semantics,
     },
     /// Raise the recorded number of a node's replica to the one that the node holds. The record can be too low after
     /// the system group was recovered from a stale node.

@@ -21,7 +21,7 @@ impl SystemState {
             return Ok(());
         }
         require!(
-            self.pause.is_none() || vm::semantics::pauses_restores(self.semantics),
+            self.pause.is_none() || self.semantics.pauses_restores(),
             "a cluster with a pause must exclude the releases that would ignore it"
         );
         // Groups only split, and a group ends where the next begins, so this also shows that every shard has a group.

@@ -3,6 +3,7 @@
 //! A cluster is created once. A member that holds replicas is never removed.
 
 use transport::{Incarnation, NodeId};
+use vm::Semantics;
 
 use super::command::Initialise;
 use super::replicas;
@@ -45,7 +46,7 @@ pub(super) fn initialise(
     state.shard_count = first.shard_count;
     state.settings = first.settings.clone();
     state.semantics = first.semantics;
-    if vm::semantics::records_spans(first.semantics) {
+    if first.semantics.records_spans() {
         state.founding_semantics = Some(first.semantics);
         let record = crate::keys::encode_record(&first.semantics);
         store.put(&[crate::keys::SYSTEM_FOUNDING], record);
@@ -98,7 +99,7 @@ pub(super) fn join(
 }
 
 /// Raises the semantics version. It never decreases, because results computed under a newer version persist.
-pub(super) fn raise_semantics(state: &mut SystemState, to: u32) -> Result<(), Rejection> {
+pub(super) fn raise_semantics(state: &mut SystemState, to: Semantics) -> Result<(), Rejection> {
     require_cluster(state)?;
     if to == state.semantics {
         return Ok(());

@@ -46,7 +46,7 @@ pub(super) fn write(
     bytes: &Bytes,
 ) -> Result<(), SystemError> {
     let id = ProgramId(*blake3::hash(bytes).as_bytes());
-    if vm::semantics::shares_programs(state.semantics) {
+    if state.semantics.shares_programs() {
         storage::write(store, id, bytes, 0)?;
         store.delete(&keys::program(id));
     } else {
@@ -146,7 +146,7 @@ pub(super) fn set_origins(
     namespace: &Namespace,
     origins: &[(String, Option<WorkerOrigin>)],
 ) -> Result<(), Rejection> {
-    if !vm::semantics::tracks_projects(state.semantics) {
+    if !state.semantics.tracks_projects() {
         return Err(Rejection::new(
             codes::SEMANTICS,
             "projects need semantics version 5",

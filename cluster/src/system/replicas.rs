@@ -17,7 +17,7 @@ pub(super) fn count(
     shard: ShardId,
     node: NodeId,
 ) {
-    if !vm::semantics::numbers_replicas(state.semantics) {
+    if !state.semantics.numbers_replicas() {
         return;
     }
     let numbers = state.replicas.entry(shard).or_default();

@@ -36,10 +36,10 @@ pub(super) fn apply(state: &mut SystemState, store: &mut dyn StateStore, restore
     let mut own = restored.member.clone();
     // A hold outlasts the restore, unless the new cluster needs a later version for its groups or its pause.
     if state.is_upgrade_held()
-        && vm::semantics::groups_shards(state.semantics)
-        && (!restored.is_paused || vm::semantics::pauses_restores(state.semantics))
+        && state.semantics.groups_shards()
+        && (!restored.is_paused || state.semantics.pauses_restores())
     {
-        own.semantics = super::state::Semantics::held_at(state.semantics);
+        own.semantics = super::state::SemanticsRange::held_at(state.semantics);
     }
     let latest = own.semantics.latest;
     let old: Vec<NodeId> = state.members.keys().copied().collect();

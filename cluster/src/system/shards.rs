@@ -243,9 +243,10 @@ fn check_placement(
             format!("node {unknown} is not a member"),
         ));
     }
-    let held = match placement.replicas.is_empty() {
-        true => &assignment.replicas,
-        false => &placement.replicas,
+    let held = if placement.replicas.is_empty() {
+        &assignment.replicas
+    } else {
+        &placement.replicas
     };
     match placement.leader {
         Some(leader) if !held.contains(&leader) => Err(Rejection::new(

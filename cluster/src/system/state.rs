@@ -8,6 +8,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use transport::{ClusterId, Incarnation, MessageId, Namespace, NodeId, ShardId};
+use vm::Semantics;
 
 use super::job::Job;
 use super::pause::Pause;
@@ -79,35 +80,35 @@ pub struct Member {
     pub http: String,
     /// Whether it accepts replicas and leadership.
     pub state: MemberState,
-    /// The semantics versions that its binary supports, or [`Semantics::held_at`] while it holds an upgrade.
-    pub semantics: Semantics,
+    /// The semantics versions that its binary supports, or [`SemanticsRange::held_at`] while it holds an upgrade.
+    pub semantics: SemanticsRange,
 }
 
 /// A range of semantics versions (`vm::semantics`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Semantics {
+pub struct SemanticsRange {
     /// The oldest supported version.
-    pub oldest: u32,
+    pub oldest: Semantics,
     /// The newest supported version.
-    pub latest: u32,
+    pub latest: Semantics,
 }
 
-impl Default for Semantics {
+impl Default for SemanticsRange {
     /// Returns the range that this binary supports.
-    fn default() -> Semantics {
-        Semantics {
+    fn default() -> SemanticsRange {
+        SemanticsRange {
             oldest: vm::semantics::OLDEST,
             latest: vm::semantics::LATEST,
         }
     }
 }
 
-impl Semantics {
+impl SemanticsRange {
     /// Returns the range that a member records to hold an upgrade: only the active version, although its binary supports
     /// a later one. Earlier releases can read this, and do not raise the version above it.
     #[must_use]
-    pub const fn held_at(version: u32) -> Semantics {
-        Semantics {
+    pub const fn held_at(version: Semantics) -> SemanticsRange {
+        SemanticsRange {
             oldest: version,
             latest: version,
         }
@@ -115,16 +116,17 @@ impl Semantics {
 
     /// Returns whether the range contains the version.
     #[must_use]
-    pub fn contains(self, version: u32) -> bool {
+    pub fn contains(self, version: Semantics) -> bool {
         (self.oldest..=self.latest).contains(&version)
     }
 }
 
-impl std::fmt::Display for Semantics {
+impl std::fmt::Display for SemanticsRange {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self.oldest == self.latest {
-            true => write!(out, "{}", self.latest),
-            false => write!(out, "{} to {}", self.oldest, self.latest),
+        if self.oldest == self.latest {
+            write!(out, "{}", self.latest)
+        } else {
+            write!(out, "{} to {}", self.oldest, self.latest)
         }
     }
 }
@@ -195,9 +197,9 @@ pub struct SystemState {
     /// Settings.
     pub settings: SystemSettings,
     /// The active semantics version; 0 before the cluster is created.
-    pub semantics: u32,
+    pub semantics: Semantics,
     /// The semantics version with which the cluster was created, which is recorded since version 6.
-    pub founding_semantics: Option<u32>,
+    pub founding_semantics: Option<Semantics>,
     /// The number of applied changes.
     pub version: u64,
     /// Time of the last entry, in milliseconds.
@@ -235,7 +237,7 @@ struct Meta {
     settings: SystemSettings,
     version: u64,
     time_ms: u64,
-    semantics: u32,
+    semantics: Semantics,
 }
 
 impl SystemState {
@@ -253,15 +255,15 @@ impl SystemState {
     pub fn is_holding(&self, member: &Member) -> bool {
         // The first release has this range because it supports nothing else.
         self.semantics > vm::semantics::OLDEST
-            && member.semantics == Semantics::held_at(self.semantics)
+            && member.semantics == SemanticsRange::held_at(self.semantics)
     }
 
     /// Returns the versions that a member's binary supports. Upgrades skip no release, so a member that holds one runs
     /// this release.
     #[must_use]
-    pub fn supported_by(&self, member: &Member) -> Semantics {
+    pub fn supported_by(&self, member: &Member) -> SemanticsRange {
         if self.is_holding(member) {
-            Semantics::default()
+            SemanticsRange::default()
         } else {
             member.semantics
         }

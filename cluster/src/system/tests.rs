@@ -6,6 +6,7 @@ use crate::placement::{Move, MoveReason, Placement, PlacementReason};
 use crate::store::memory::{FlushMode, MemoryStores};
 use crate::store::{GroupId, StoreProvider};
 use transport::{ClusterId, Namespace, NodeId, ShardId};
+use vm::Semantics;
 
 struct Bench {
     stores: MemoryStores,
@@ -13,8 +14,11 @@ struct Bench {
     index: u64,
 }
 
-fn range(oldest: u32, latest: u32) -> Semantics {
-    Semantics { oldest, latest }
+fn range(oldest: u32, latest: u32) -> SemanticsRange {
+    SemanticsRange {
+        oldest: Semantics::new(oldest),
+        latest: Semantics::new(latest),
+    }
 }
 
 fn member(id: u64) -> Member {
@@ -46,7 +50,7 @@ impl Bench {
             shard_count: 4,
             members: vec![member(1), member(2), member(3)],
             settings: SystemSettings::default(),
-            semantics: 1,
+            semantics: Semantics::new(1),
         }));
         bench
     }
@@ -117,7 +121,7 @@ fn a_cluster_is_made_once_with_all_its_shards() {
         shard_count: 4,
         members: vec![member(1)],
         settings: SystemSettings::default(),
-        semantics: 1,
+        semantics: Semantics::new(1),
     });
     assert_eq!(bench.rejected(again), "E-cluster-exists");
     bench.reopen();
@@ -258,7 +262,9 @@ fn a_node_that_is_given_a_shard_again_has_another_replica() {
         };
         bench.done(SystemCommand::Join(member));
     }
-    bench.done(SystemCommand::RaiseSemantics { to: 2 });
+    bench.done(SystemCommand::RaiseSemantics {
+        to: Semantics::new(2),
+    });
     assert_eq!(number(&bench), 0, "a replica keeps its number");
     move_of(&mut bench, away, true);
     move_of(&mut bench, back, false);
@@ -416,17 +422,20 @@ fn the_semantics_version_rises_once_all_members_support_it() {
     };
     bench.done(upgraded(1));
     bench.done(upgraded(2));
-    let (code, message) = rejected(bench.apply(raise(2)));
+    let (code, message) = rejected(bench.apply(raise(Semantics::new(2))));
     assert_eq!(code, "E-semantics");
     assert!(
         message.contains("n3 supports 1") && !message.contains("n1"),
         "{message}"
     );
     bench.done(upgraded(3));
-    bench.done(raise(2));
-    bench.done(raise(2));
-    assert_eq!(bench.system.state().semantics, 2);
-    assert_eq!(rejected(bench.apply(raise(1))).0, "E-semantics");
+    bench.done(raise(Semantics::new(2)));
+    bench.done(raise(Semantics::new(2)));
+    assert_eq!(bench.system.state().semantics, Semantics::new(2));
+    assert_eq!(
+        rejected(bench.apply(raise(Semantics::new(1)))).0,
+        "E-semantics"
+    );
     let (code, message) = rejected(bench.apply(SystemCommand::Join(member(4))));
     assert_eq!(code, "E-semantics");
     assert!(message.contains("n4"), "{message}");
@@ -452,7 +461,7 @@ fn validation_detects_a_damaged_shard_map() {
 fn the_pause_of_a_restored_cluster_is_stored_and_ends_once() {
     let restore = |bench: &mut Bench, is_paused| {
         let member = Member {
-            semantics: Semantics::default(),
+            semantics: SemanticsRange::default(),
             ..member(9)
         };
         let restored = Restored {

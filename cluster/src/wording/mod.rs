@@ -9,15 +9,17 @@ pub(crate) mod legacy;
 mod tests;
 
 use transport::{Address, ShardId};
+use vm::Semantics;
 
 use crate::limits::BODY_BYTES_MAX;
 use crate::record::InstanceStatus;
 
 /// Returns the wording of a semantics version.
-pub(crate) fn of(semantics: u32) -> &'static dyn Wording {
-    match vm::semantics::uses_revised_messages(semantics) {
-        true => &Current,
-        false => &legacy::Legacy,
+pub(crate) fn of(semantics: Semantics) -> &'static dyn Wording {
+    if semantics.uses_revised_messages() {
+        &Current
+    } else {
+        &legacy::Legacy
     }
 }
 

@@ -1,6 +1,7 @@
 //! Pins the released message texts, and checks that version 4 rewords each of them.
 
 use transport::Namespace;
+use vm::Semantics;
 
 use super::*;
 
@@ -38,7 +39,11 @@ no answer in time, asked again
 
 fn render(version: u32) -> Vec<String> {
     let parse = |address: &str| Address::parse(Namespace::default(), address).unwrap();
-    let (wording, name, instance) = (of(version), &parse("Cart"), &parse("Cart/a"));
+    let (wording, name, instance) = (
+        of(Semantics::new(version)),
+        &parse("Cart"),
+        &parse("Cart/a"),
+    );
     vec![
         wording.key_required(name),
         wording.no_instance(instance),
@@ -96,9 +101,9 @@ fn version_4_rewords_every_message() {
 
 #[test]
 fn attempt_notes_of_every_version_can_be_parsed() {
-    for version in 1..=vm::semantics::LATEST {
+    for version in 1..=vm::semantics::LATEST.number() {
         for (delay, ms) in [(None, 0), (Some("2 s"), 2000), (Some("250 ms"), 250)] {
-            let note = super::of(version).attempt_note("503, again in 1 s", delay);
+            let note = super::of(Semantics::new(version)).attempt_note("503, again in 1 s", delay);
             assert_eq!(
                 super::parse_attempt_note(&note),
                 ("503, again in 1 s", Some(ms))

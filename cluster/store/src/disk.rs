@@ -144,9 +144,10 @@ impl DiskStores {
             code = "E-store-corrupt", %reason, moved_to = %moved_to.display(),
             "state directory is damaged; moving it aside and rebuilding the replicas"
         );
-        let removed = match moved_to.exists() {
-            true => std::fs::remove_dir_all(&moved_to),
-            false => Ok(()),
+        let removed = if moved_to.exists() {
+            std::fs::remove_dir_all(&moved_to)
+        } else {
+            Ok(())
         };
         let renamed = removed.and_then(|()| std::fs::rename(directory, &moved_to));
         renamed.map_err(|error| StoreError::Io {

@@ -164,9 +164,10 @@ pub(super) fn stored_bytes(directory: &Path) -> anyhow::Result<u64> {
             // Nodes delete files concurrently.
             continue;
         };
-        sum += match entry.1.is_dir() {
-            true => stored_bytes(&entry.0).unwrap_or(0),
-            false => entry.1.blocks() * 512,
+        sum += if entry.1.is_dir() {
+            stored_bytes(&entry.0).unwrap_or(0)
+        } else {
+            entry.1.blocks() * 512
         };
     }
     Ok(sum)

@@ -109,9 +109,10 @@ impl Servers {
                 .with_context(|| format!("cannot create a directory in `{}`", data.display()))?,
             None => tempfile::tempdir().context("cannot create a temporary directory")?,
         };
-        let network = match settings.uses_namespaces {
-            true => Some(make_network(settings.nodes)?),
-            false => None,
+        let network = if settings.uses_namespaces {
+            Some(make_network(settings.nodes)?)
+        } else {
+            None
         };
         let nats = match settings.nodes {
             1 => None,

@@ -217,9 +217,10 @@ fn output(arguments: &str) -> Result<String, Error> {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
     let detail = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-    Err(failed(match detail.is_empty() {
-        true => output.status.to_string(),
-        false => detail,
+    Err(failed(if detail.is_empty() {
+        output.status.to_string()
+    } else {
+        detail
     }))
 }
 

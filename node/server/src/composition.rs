@@ -279,9 +279,10 @@ fn ports(
         ..DiskSettings::default()
     };
     // Only a clustered node can restore damaged state from its peers.
-    let stores = match config.bus == EMBEDDED {
-        true => DiskStores::open(&folder("state")?, stores)?,
-        false => DiskStores::open_or_replace(&folder("state")?, stores)?,
+    let stores = if config.bus == EMBEDDED {
+        DiskStores::open(&folder("state")?, stores)?
+    } else {
+        DiskStores::open_or_replace(&folder("state")?, stores)?
     };
     Ok(Ports {
         buses,
@@ -379,9 +380,10 @@ fn advertised(config: &Config, http: SocketAddr) -> String {
 }
 
 fn scheme(config: &Config) -> &'static str {
-    match config.secrets.as_deref().is_some_and(Encryption::is_in) {
-        true => "https",
-        false => "http",
+    if config.secrets.as_deref().is_some_and(Encryption::is_in) {
+        "https"
+    } else {
+        "http"
     }
 }
 

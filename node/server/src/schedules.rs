@@ -32,12 +32,11 @@ fn next_run(name: &str, schedule: &Schedule, now_ms: u64) -> String {
         Some(time_ms) => format!("{name} runs next at {}", tick_name(time_ms)),
         None => format!("{name} has no future runs"),
     };
-    let days = match schedule.matches_either_day() {
-        true => {
-            ": its cron expression restricts both the day of the month and the day of the week, so it runs on \
+    let days = if schedule.matches_either_day() {
+        ": its cron expression restricts both the day of the month and the day of the week, so it runs on \
              days that match either"
-        }
-        false => "",
+    } else {
+        ""
     };
     format!("{next}{days}")
 }

@@ -33,9 +33,10 @@ pub(super) fn message(first: &str, arguments: &[String]) -> anyhow::Result<JsonT
         // Text that starts like an object, an array or a string is mistyped JSON rather than plain text.
         let is_json =
             text == "-" || text.starts_with(['{', '[', '"']) || JsonText::parse(text).is_ok();
-        match is_json {
-            true => argument(&format!("argument {} of `{first}`", at + 1), text),
-            false => Ok(JsonText::of(quoted(text))),
+        if is_json {
+            argument(&format!("argument {} of `{first}`", at + 1), text)
+        } else {
+            Ok(JsonText::of(quoted(text)))
         }
     });
     let values = JsonText::list(&values.collect::<anyhow::Result<Vec<_>>>()?);

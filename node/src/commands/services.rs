@@ -65,9 +65,10 @@ fn requests(client: &Client, name: &str, arguments: &ServicesArguments) -> anyho
             output::shortened(error, SHOWN),
         ]
     });
-    match all.requests.is_empty() {
-        true => eprintln!("{name} has no open requests"),
-        false => output::table(
+    if all.requests.is_empty() {
+        eprintln!("{name} has no open requests");
+    } else {
+        output::table(
             &[
                 "from",
                 "call",
@@ -78,7 +79,7 @@ fn requests(client: &Client, name: &str, arguments: &ServicesArguments) -> anyho
                 "last error",
             ],
             rows,
-        ),
+        );
     }
     if all.next.is_some() {
         eprintln!("more results are available; raise --limit");

@@ -40,9 +40,10 @@ pub fn event(event: &serde_json::Value) {
 
 /// Prints a line to standard output. Exits silently if the pipe is closed.
 pub fn line(text: &str) {
-    match IS_RESERVED.load(Ordering::Relaxed) {
-        true => write_line(std::io::stderr().lock(), text),
-        false => write_line(std::io::stdout().lock(), text),
+    if IS_RESERVED.load(Ordering::Relaxed) {
+        write_line(std::io::stderr().lock(), text);
+    } else {
+        write_line(std::io::stdout().lock(), text);
     }
 }
 
@@ -55,9 +56,10 @@ fn write_line(mut out: impl std::io::Write, text: &str) {
 /// Truncates `text` on a terminal, but not if the output is piped.
 #[must_use]
 pub fn fitting(text: &str, chars_max: usize) -> String {
-    match std::io::stdout().is_terminal() {
-        true => shortened(text, chars_max),
-        false => text.to_owned(),
+    if std::io::stdout().is_terminal() {
+        shortened(text, chars_max)
+    } else {
+        text.to_owned()
     }
 }
 
@@ -146,12 +148,13 @@ pub fn count(number: usize, noun: &str) -> String {
 
 /// Quotes a word for a POSIX shell, if it needs that.
 pub(crate) fn shell_word(word: &str) -> String {
-    match word
+    if word
         .chars()
         .all(|character| character.is_alphanumeric() || "-_./+,@%:=".contains(character))
     {
-        true => word.to_owned(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
     }
 }
 

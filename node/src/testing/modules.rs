@@ -147,9 +147,10 @@ impl Modules {
 /// Returns the JavaScript expression that a test imports for a worker.
 fn as_tested(worker: &WorkerDefinition, script: usize) -> String {
     let name = quoted(&worker.name);
-    match worker.options.reactive {
-        true => format!("reactiveFunction({name})"),
-        false => format!("workerClass({script}, {name})"),
+    if worker.options.reactive {
+        format!("reactiveFunction({name})")
+    } else {
+        format!("workerClass({script}, {name})")
     }
 }
 

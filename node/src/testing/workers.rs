@@ -486,8 +486,8 @@ fn failure_list<'js>(ctx: &Ctx<'js>, failures: &[Failure]) -> Result<Array<'js>>
 fn emitted(all: &[Emitted]) -> String {
     let each = all.iter().map(|emitted| {
         let kind = match emitted.intent {
-            Intent::Ask(_) | Intent::Request(..) => "call",
-            Intent::Answer(_) => "reply",
+            Intent::Call(_) | Intent::Request(..) => "call",
+            Intent::Reply(_) => "reply",
             _ => "send",
         };
         // Include the idempotency key of each message that may be addressed to a service.

@@ -86,9 +86,10 @@ impl Cluster {
         if options.jetstream {
             arguments.push("--jetstream");
         }
-        let network = match options.isolated {
-            true => Some(Host::network(count as u8 + 1)?),
-            false => None,
+        let network = if options.isolated {
+            Some(Host::network(count as u8 + 1)?)
+        } else {
+            None
         };
         let nats = NatsServer::start_at(host(network.as_ref(), 0), &arguments)?;
         let mut cluster = Self::new(count, Some(nats), network, options);

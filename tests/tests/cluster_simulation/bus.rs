@@ -47,10 +47,12 @@ impl Drop for Ticket<'_> {
 impl SimulatedBus {
     fn check(&self, payload: &Bytes) -> Result<(), BusError> {
         let (bytes, max) = (payload.len(), PAYLOAD_BYTES_MAX);
-        match self.network.is_live(self.incarnation) {
-            false => Err(BusError::Closed),
-            true if bytes > max => Err(BusError::TooLarge { bytes, max }),
-            true => Ok(()),
+        if !self.network.is_live(self.incarnation) {
+            Err(BusError::Closed)
+        } else if bytes > max {
+            Err(BusError::TooLarge { bytes, max })
+        } else {
+            Ok(())
         }
     }
 
@@ -170,9 +172,10 @@ impl Bus for SimulatedBus {
     }
 
     fn state(&self) -> BusState {
-        match self.network.is_live(self.incarnation) {
-            true => BusState::Connected,
-            false => BusState::Closed,
+        if self.network.is_live(self.incarnation) {
+            BusState::Connected
+        } else {
+            BusState::Closed
         }
     }
 

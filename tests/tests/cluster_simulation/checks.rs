@@ -12,6 +12,7 @@ use cluster::{SystemState, query};
 use cluster_raft::status::ShardStatus;
 use cluster_raft::types::{SYSTEM, group_of};
 use transport::{Address, NodeId, ShardId};
+use vm::Semantics;
 
 use crate::SHARDS;
 use crate::client::{Add, COUNTERS, LEDGERS, Verdict};
@@ -126,7 +127,7 @@ fn settled(world: &mut World) -> ClusterState {
 fn read_all(world: &mut World) -> ClusterState {
     let mut all = ClusterState::default();
     for shard in (0..SHARDS).map(ShardId) {
-        let has_hybrid_times = world.shape.semantics >= 3;
+        let has_hybrid_times = world.shape.semantics >= Semantics::new(3);
         let part = read_shard(world, shard, move |reader, _| {
             workers_of(reader, shard, has_hybrid_times)
         });
@@ -156,6 +157,9 @@ fn workers_of(reader: &dyn StateRead, shard: ShardId, has_hybrid_times: bool) ->
         part.ledgers.extend(found.map(|(_, kept)| (number, kept)));
     }
     for (_, letter) in query::dead_letters(reader, 0, 1_000).unwrap() {
+        if crate::orders::is_disposable(&letter.message.to) {
+            continue;
+        }
         let body = letter.message.body.data().unwrap().to_json();
         let body: serde_json::Value = serde_json::from_str(&body).unwrap();
         assert_eq!(body["bad"], true, "a dead letter: {letter:?}");
@@ -165,7 +169,7 @@ fn workers_of(reader: &dyn StateRead, shard: ShardId, has_hybrid_times: bool) ->
 }
 
 /// Calls `read` with the current state of a shard and of the system group, on any machine that has the shard.
-fn read_shard<T: Send + 'static>(
+pub(crate) fn read_shard<T: Send + 'static>(
     world: &mut World,
     shard: ShardId,
     read: impl Fn(&dyn StateRead, &SystemState) -> T + Copy + Send + 'static,
@@ -193,9 +197,10 @@ fn exactly_once(adds: &[Add], all: &ClusterState) {
         let taken = count(&all.tallies, add.id);
         let noted = count(&all.ledgers, add.id);
         let dead = all.dead.iter().filter(|id| **id == add.id).count();
-        let (effect, other) = match add.bad {
-            true => (dead, taken),
-            false => (taken, dead),
+        let (effect, other) = if add.bad {
+            (dead, taken)
+        } else {
+            (taken, dead)
         };
         let is_right = match add.verdict {
             Verdict::Acknowledged => effect == 1,

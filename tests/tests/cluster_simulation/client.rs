@@ -215,9 +215,10 @@ impl Client {
             .filter(up)
             .map(|machine| machine.number)
             .collect();
-        match up.is_empty() {
-            true => None,
-            false => Some(up[self.random.below(up.len())]),
+        if up.is_empty() {
+            None
+        } else {
+            Some(up[self.random.below(up.len())])
         }
     }
 
@@ -304,9 +305,10 @@ fn send(add: &Add, machine: &mut Machine, now_ms: u64) -> oneshot::Receiver<Resp
 }
 
 fn target(add: &Add) -> transport::Address {
-    match add.bare {
-        true => program::address("Tally"),
-        false => program::address(&format!("Tally/c{}", add.counter)),
+    if add.bare {
+        program::address("Tally")
+    } else {
+        program::address(&format!("Tally/c{}", add.counter))
     }
 }
 

@@ -55,9 +55,10 @@ impl CrashTrigger {
         if self.operations_left.fetch_sub(1, Ordering::Relaxed) == 0 {
             self.doomed.store(true, Ordering::Relaxed);
         }
-        match self.is_doomed() {
-            true => Err(io::Error::other("the simulated machine has stopped")),
-            false => Ok(()),
+        if self.is_doomed() {
+            Err(io::Error::other("the simulated machine has stopped"))
+        } else {
+            Ok(())
         }
     }
 }
@@ -175,9 +176,10 @@ impl DiskFile for SimulatedFile {
         if let Some(votes) = &self.disk.votes {
             votes.flushed(&changes);
         }
-        match skips_flush {
-            true => Ok(()),
-            false => self.inner.sync_data(),
+        if skips_flush {
+            Ok(())
+        } else {
+            self.inner.sync_data()
         }
     }
 

@@ -24,8 +24,11 @@ mod mail;
 mod network;
 mod openings;
 mod operator;
+#[path = "../orders/mod.rs"]
+mod orders;
 mod program;
 mod shape;
+mod shop;
 mod splits;
 mod stores;
 mod trace;
@@ -40,7 +43,7 @@ use std::time::{Duration, Instant};
 
 use bug::Bug;
 use tempfile::NamedTempFile;
-use tests::budget::Budget;
+use tests::budget::{Budget, first_seed};
 use tracing::level_filters::LevelFilter;
 use world::World;
 
@@ -108,10 +111,10 @@ fn run(seed: u64, bug: Bug) {
     let (founded, groups) = (world.shape.groups, world.state(0).groups.len());
     let (opening, ending) = (world.shape.opening, world.shape.ending);
     let migrated = world.deploys.as_ref().map_or(0, |it| it.migrated);
-    let (lines, hash) = world.trace.sum();
+    let ((lines, hash), undone) = (world.trace.sum(), world.undone);
     println!(
         "{REPORT}seed {seed}: {} acknowledged, {reads} reads, {incarnations} incarnations, {backups} backups, \
-         {migrated} migrated, {founded} to {groups} groups, opening {opening:?}, ending {ending:?}, \
+         {migrated} migrated, {undone} undone, {founded} to {groups} groups, opening {opening:?}, ending {ending:?}, \
          {lines} events, trace {hash}",
         known.count()
     );
@@ -232,7 +235,7 @@ fn seeds() {
     let given = one.or_else(|| number("TROUPE_SIMULATION_SEEDS").map(|count| 0..count));
     let failures = match given {
         Some(seeds) => failures(seeds),
-        None => failures(Budget::seconds(SECONDS).numbers(0)),
+        None => failures(Budget::seconds(SECONDS).numbers(first_seed())),
     };
     let failed = failures.len();
     assert!(

@@ -4,11 +4,12 @@
 use std::time::Duration;
 
 use cluster::shard::Mutant;
-use cluster::system::Semantics;
+use cluster::system::SemanticsRange;
 use cluster_raft::Config;
 use cluster_raft::group::timing::Timing;
 use cluster_raft::replication::leases::LeaseMutant;
 use tests::random::Random;
+use vm::Semantics;
 
 use crate::bug::Bug;
 use crate::endings::Ending;
@@ -23,7 +24,7 @@ const DISTANCE_MS: u64 = 40;
 const DISTANT_MS: u64 = 2 * DISTANCE_MS + NEAR_MS;
 
 /// The last semantics version that releases without the short lease can run.
-const OLD_SEMANTICS: u32 = 3;
+const OLD_SEMANTICS: Semantics = Semantics::new(3);
 /// The number of nodes from which groups split automatically.
 const SPLITTING_NODES: usize = 5;
 /// Budgets of a command in instructions: less than one turn, and enough for the turns that it causes.
@@ -41,7 +42,7 @@ pub(crate) struct Shape {
     /// The number of founding groups.
     pub(crate) groups: u32,
     /// The newest semantics version of the nodes. With [`OLD_SEMANTICS`], the first machine runs an older release.
-    pub(crate) semantics: u32,
+    pub(crate) semantics: Semantics,
     /// The size of the log that leaders keep for absent members. Without any, snapshots are frequent.
     keep_bytes: u64,
     /// The budget of a command. With a small one, most commands leave runnable instances for a later entry.
@@ -96,7 +97,7 @@ impl Shape {
         match bug {
             Bug::ShortTimes => self.distance_ms = DISTANCE_MS,
             // In this version, a replica's Raft id is its node's id.
-            Bug::ReusedIds => self.semantics = 1,
+            Bug::ReusedIds => self.semantics = Semantics::new(1),
             Bug::NoLeaseGuard | Bug::ProbeEndsLease | Bug::IgnoresOldLeaders => {
                 (self.replicas, self.distance_ms, self.groups) = (NODES, 0, SHARDS);
                 if bug == Bug::IgnoresOldLeaders {
@@ -190,9 +191,9 @@ impl Shape {
     pub(crate) fn apply(self, machine: usize, config: &mut Config) {
         config.founding.settings.replicas = self.replicas as u32;
         config.founding.groups = Some(self.groups);
-        config.founding.semantics = Semantics {
+        config.founding.semantics = SemanticsRange {
             latest: self.semantics,
-            ..Semantics::default()
+            ..SemanticsRange::default()
         };
         config.cluster_limits.split_after_ms = Some(300);
         if self.is_parallel {

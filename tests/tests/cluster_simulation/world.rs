@@ -14,6 +14,7 @@ use std::sync::Arc;
 use tests::random::Random;
 use tokio::sync::oneshot;
 use transport::{NodeId, ShardId};
+use vm::Semantics;
 
 use crate::backup::Backups;
 use crate::bug::Bug;
@@ -28,6 +29,7 @@ use crate::network::Network;
 use crate::operator::{self, Operator};
 use crate::program;
 use crate::shape::Shape;
+use crate::shop::Shop;
 use crate::splits::Splitter;
 use crate::trace::Trace;
 use crate::writers::Writers;
@@ -54,6 +56,9 @@ pub(crate) struct World {
     leases: Leases,
     heirs: Heirs,
     mail: Option<Mail>,
+    shop: Option<Shop>,
+    /// The number of orders that were undone.
+    pub(crate) undone: usize,
     pub(crate) deploys: Option<Deploys>,
     /// The source of `Tally` and `Ledger`.
     script: &'static str,
@@ -91,8 +96,10 @@ impl World {
         let shape = Shape::new(seed, &mut random, bug);
         let mut world = Self::of_shape(shape, random, Trace::new());
         let is_current = shape.semantics == vm::semantics::LATEST;
-        // The mailers would finish during an opening, before any fault.
-        if bug.has_mail() && is_current && shape.opening.is_none() {
+        // The mailers and orders would finish during an opening, before any fault.
+        if bug == Bug::None && is_current && shape.opening.is_none() && seed % 4 < 2 {
+            world.shop = Some(Shop::new(seed, &mut world.machines));
+        } else if bug.has_mail() && is_current && shape.opening.is_none() {
             let mail = Mail::new(world.trace.clone());
             for machine in &mut world.machines {
                 machine.http = mail.client(machine.number);
@@ -131,6 +138,8 @@ impl World {
             leases: Leases::default(),
             heirs,
             mail: None,
+            shop: None,
+            undone: 0,
             deploys: None,
             script: program::TREES,
             faults: Faults::new(random(), network.clone(), trace.clone(), shape),
@@ -173,6 +182,9 @@ impl World {
                 .all(|machine| machine.groups().is_some_and(|groups| groups.is_ready()))
         });
         self.deploy();
+        let shop = self.shop.take();
+        shop.iter().for_each(|shop| shop.open(self));
+        self.shop = shop;
         if let Some(opening) = self.shape.opening {
             self.mode = Mode::Opening;
             opening.run(self);
@@ -208,6 +220,7 @@ impl World {
                 world.state(0).groups.len() == SHARDS as usize
             });
         }
+        self.undone = self.shop.take().map_or(0, |shop| shop.close(self));
         self.shape.ending.run(self);
     }
 
@@ -298,6 +311,9 @@ impl World {
             Mode::Faulty => {
                 self.faults.step(self.now_ms, &mut self.machines);
                 self.operator.step(&self.machines);
+                self.shop
+                    .iter_mut()
+                    .for_each(|shop| shop.step(&self.machines));
                 self.splitter.step(
                     self.now_ms,
                     &self.machines,
@@ -350,9 +366,10 @@ impl World {
     }
 
     fn step_machine(&mut self, at: usize) {
-        match self.diverging == Some(at) {
-            true => Bug::Core(Mutant::ForeignEntropy(0)).apply(at + 1, self.now_ms),
-            false => self.shape.bug.apply(at, self.now_ms),
+        if self.diverging == Some(at) {
+            Bug::Core(Mutant::ForeignEntropy(0)).apply(at + 1, self.now_ms);
+        } else {
+            self.shape.bug.apply(at, self.now_ms);
         }
         let machine = &mut self.machines[at];
         machine.step(self.now_ms);
@@ -401,7 +418,7 @@ impl World {
         for shard in (0..SHARDS).map(ShardId) {
             let mut commands = program::deploy(&program, self.shape.command_instructions);
             let done = self.run_on(0, move |groups| async move {
-                if semantics > 1 {
+                if semantics > Semantics::new(1) {
                     commands.insert(0, Command::SetSemantics(semantics));
                 }
                 if has_mail {

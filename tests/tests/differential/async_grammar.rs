@@ -8,7 +8,7 @@
 //! The rules avoid two bugs of QuickJS: after `continue`, closures share the variable of a `for` loop; and if the body
 //! of `for await` throws, the result of the iterator's `return` method is not awaited.
 
-use crate::grammar::Rule;
+use crate::differential::grammar::Rule;
 
 /// The simplest program of each kind, for shrinking.
 pub(crate) const SIMPLEST: &[Rule] = &[

@@ -23,9 +23,9 @@ use vm::turn::{self, Effect, Input, TurnContext, turn};
 use vm::worker::{Identity, Worker};
 use vm::{BuildLimits, Data, Limits, Source};
 
-use crate::engines::{Engine, Outcome, limits};
-use crate::generate::{Node, async_program};
-use crate::{BATCH, DIFFERENCES_MAX, batches, setting, shrink};
+use crate::differential::engines::{Engine, Outcome, limits};
+use crate::differential::generate::{Node, async_program};
+use crate::differential::{BATCH, DIFFERENCES_MAX, batches, shrink};
 
 /// The default time budget of each test.
 const SECONDS: u64 = 3;
@@ -100,9 +100,10 @@ fn node(program: &str) -> Outcome {
     ]);
     let output = command.output().expect("Node decides between the engines");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim_end().to_owned();
-    match output.status.success() {
-        true => Outcome::Shown(text(&output.stdout)),
-        false => Outcome::Rejected(text(&output.stderr)),
+    if output.status.success() {
+        Outcome::Shown(text(&output.stdout))
+    } else {
+        Outcome::Rejected(text(&output.stderr))
     }
 }
 
@@ -114,9 +115,10 @@ fn rejected(diagnostics: &[Diagnostic]) -> Outcome {
 }
 
 fn failed(error: &ScriptError) -> Outcome {
-    match error.code.starts_with("E04") {
-        true => Outcome::OverLimit,
-        false => Outcome::Shown(format!("{} {}", error.code, error.message)),
+    if error.code.starts_with("E04") {
+        Outcome::OverLimit
+    } else {
+        Outcome::Shown(format!("{} {}", error.code, error.message))
     }
 }
 
@@ -257,7 +259,7 @@ fn differs(ours: &Outcome, program: &str) -> bool {
 }
 
 fn compare(engine: Engine) {
-    let first = setting("TROUPE_TEST_SEED").unwrap_or(1);
+    let first = tests::budget::first_seed().max(1);
     let (mut tried, mut ran, mut differences) = (0, 0, Vec::new());
     for seed in batches(first, SECONDS) {
         if differences.len() >= DIFFERENCES_MAX {

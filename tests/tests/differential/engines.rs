@@ -123,9 +123,10 @@ pub(crate) fn module(programs: &[String], is_standard: bool) -> Result<Module, S
         nesting_depth: 1_000,
         ..BuildLimits::default()
     };
-    let compiled = match is_standard {
-        true => compile_standard(&source, FileOrigin::Script, &limits),
-        false => compile_module(&source, &NoNames, &limits),
+    let compiled = if is_standard {
+        compile_standard(&source, FileOrigin::Script, &limits)
+    } else {
+        compile_module(&source, &NoNames, &limits)
     };
     compiled.map_err(|diagnostics| {
         let first = &diagnostics[0];

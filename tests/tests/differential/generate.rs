@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::sync::LazyLock;
 
-use crate::{async_grammar, grammar, patterns};
+use crate::differential::{async_grammar, grammar, patterns};
 
 /// A seeded generator of small integers.
 pub(crate) struct Random(u64);
@@ -349,9 +349,12 @@ impl Node {
         let mut all = Vec::new();
         if let Node::Rule { children, .. } = self {
             let kind = self.kind();
-            let fits = |child: &&Node| match kind.is_ascii_lowercase() {
-                true => child.kind() == kind,
-                false => child.kind() != '=' && (child.kind() != 'P') == (kind != 'P'),
+            let fits = |child: &&Node| {
+                if kind.is_ascii_lowercase() {
+                    child.kind() == kind
+                } else {
+                    child.kind() != '=' && (child.kind() != 'P') == (kind != 'P')
+                }
             };
             all.extend(children.iter().filter(fits).cloned());
         }

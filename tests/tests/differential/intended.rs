@@ -1,6 +1,6 @@
 //! The deliberate differences between Troupe's VM and QuickJS. A test checks that each example still differs.
 
-use crate::engines::{Outcome, QuickJs, restricted};
+use crate::differential::engines::{Outcome, QuickJs, restricted};
 
 /// A difference, with its reason, an example, and the result in each engine.
 struct Difference {

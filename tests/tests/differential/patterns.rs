@@ -1,6 +1,6 @@
 //! Generates valid random regular expressions over the alphabet of the random strings.
 
-use crate::generate::Random;
+use crate::differential::generate::Random;
 
 const ATOMS: &[&str] = &[
     "a",

@@ -4,17 +4,17 @@
 
 use vm::{BuildLimits, Limits, Program, Source};
 
-use crate::async_programs::{DIVERGED, run_worker, workers};
-use crate::engines::{self, Outcome, PRELUDE, limits};
-use crate::generate::{self, Node, Random};
-use crate::{BATCH, batches, setting};
+use crate::differential::async_programs::{DIVERGED, run_worker, workers};
+use crate::differential::engines::{self, Outcome, PRELUDE, limits};
+use crate::differential::generate::{self, Node, Random};
+use crate::differential::{BATCH, batches};
 
 /// The default time budget of each test.
 const SECONDS: u64 = 2;
 
 /// Calls `compare` with batches of programs and their first seed. It returns how many of them have run to their end.
 fn for_batches(generate: fn(u64) -> Node, compare: impl Fn(&[String], u64) -> usize) {
-    let first = setting("TROUPE_TEST_SEED").unwrap_or(1);
+    let first = tests::budget::first_seed().max(1);
     let (mut tried, mut ran) = (0, 0);
     for seed in batches(first, SECONDS) {
         let programs = (seed..seed + BATCH).map(|seed| generate(seed).render());

@@ -1,6 +1,7 @@
 //! Runs random operations on long strings in three replicas: one that keeps its heap and its messages in memory, one that
 //! decodes both for every turn, and one at semantics version 5, whose stored strings share nothing.
 
+use vm::Semantics;
 use vm::{
     Address, BuildLimits, Data, Effect, Identity, Input, Limits, Program, SegmentCache, Source,
     Turn, TurnContext, Worker, turn,
@@ -82,14 +83,14 @@ fn run(
         limits: &Limits::default(),
         input: None,
         cause: None,
-        semantics,
+        semantics: Semantics::new(semantics),
     };
     let done = turn(program, worker, input, &context);
     assert_eq!(done.outcome, vm::Outcome::Waiting, "seed {seed}");
     done
 }
 
-fn start(program: &Program, name: &str, semantics: u32) -> Worker {
+fn start(program: &Program, name: &str, semantics: Semantics) -> Worker {
     let identity = Identity {
         address: Address::keyed(name, "1"),
         run: [7; 16],
@@ -99,7 +100,7 @@ fn start(program: &Program, name: &str, semantics: u32) -> Worker {
         config: Data::Null,
         outbox: None,
     };
-    run(program, &mut worker, input, (0, semantics));
+    run(program, &mut worker, input, (0, semantics.number()));
     worker
 }
 
@@ -115,19 +116,22 @@ fn message(body: Data) -> Input {
 fn shared_strings_change_no_result_and_are_equal_on_all_replicas() {
     let (program, latest) = (compile(), vm::semantics::LATEST);
     for (round, name) in (0..).zip(["Run", "Run", "Run", "Run", "Album"]) {
-        let (mut hot, mut plain) = (start(&program, name, latest), start(&program, name, 5));
+        let (mut hot, mut plain) = (
+            start(&program, name, latest),
+            start(&program, name, Semantics::new(5)),
+        );
         let (mut body, mut cache) = (Data::text("first"), SegmentCache::default());
         for seed in round * 1000..round * 1000 + 100 {
             let mut cold =
                 Worker::decode(&hot.encode(&program), &program, &Limits::default()).unwrap();
             let decoded = Data::decode(&body.encode()).unwrap();
-            let done = run(&program, &mut hot, message(body), (seed, latest));
+            let done = run(&program, &mut hot, message(body), (seed, latest.number()));
             assert!(
                 done == run(
                     &program,
                     &mut cold,
                     message(decoded.clone()),
-                    (seed, latest)
+                    (seed, latest.number())
                 ),
                 "seed {seed}"
             );
@@ -154,7 +158,12 @@ fn the_prefixes_of_a_growing_string_take_linear_space() {
     let [small, large] = [20, 200].map(|turns| {
         let mut worker = start(&program, "Growing", latest);
         for seed in 0..turns {
-            run(&program, &mut worker, message(Data::Null), (seed, latest));
+            run(
+                &program,
+                &mut worker,
+                message(Data::Null),
+                (seed, latest.number()),
+            );
         }
         worker.encode(&program).len()
     });
@@ -164,12 +173,12 @@ fn the_prefixes_of_a_growing_string_take_linear_space() {
 #[test]
 fn photos_are_stored_once_although_urls_and_a_request_contain_them() {
     let (program, latest) = (compile(), vm::semantics::LATEST);
-    let mut random = crate::generate::Random::new(1);
+    let mut random = crate::differential::generate::Random::new(1);
     let mut photo =
         || String::from_iter((0..1_400_000).map(|_| char::from(b'a' + random.below(26) as u8)));
     let photos = Data::array((0..5).map(|_| Data::text(photo())).collect()).unwrap();
     let mut worker = start(&program, "Prompt", latest);
-    let done = run(&program, &mut worker, message(photos), (1, latest));
+    let done = run(&program, &mut worker, message(photos), (1, latest.number()));
     assert!(
         done.effects
             .iter()

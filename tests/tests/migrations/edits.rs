@@ -1,7 +1,7 @@
 //! The edits that turn one script into the next.
 
-use crate::random::Random;
-use crate::script::{PLACES, Part, Script};
+use crate::migrations::random::Random;
+use crate::migrations::script::{PLACES, Part, Script};
 
 impl Script {
     /// Makes an edit that changes neither the requests nor the result.

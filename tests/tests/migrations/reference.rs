@@ -2,7 +2,7 @@
 
 use rquickjs::{Context, Promise, Runtime};
 
-use crate::script::{PACKAGE, Script};
+use crate::migrations::script::{PACKAGE, Script};
 
 /// The operations that a run has caused, as `charge 3:500`, and its result. It is sorted.
 pub(crate) type Ledger = Vec<String>;

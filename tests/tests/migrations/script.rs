@@ -1,6 +1,6 @@
 //! The model of an order's script, and its text. Every operation has the id of its part, so a ledger shows what ran.
 
-use crate::random::Random;
+use crate::migrations::random::Random;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Kind {

@@ -11,9 +11,9 @@ use transport::MessageId;
 use vm::migration::{AcceptedRisks, Plan};
 use vm::{BuildLimits, Data, Intent, Limits, Program, StepKey};
 
-use crate::random::Random;
-use crate::reference::Ledger;
-use crate::script::{PACKAGE, Script};
+use crate::migrations::random::Random;
+use crate::migrations::reference::Ledger;
+use crate::migrations::script::{PACKAGE, Script};
 
 const TICK_MS: u64 = 10;
 const TICKS_MAX: usize = 200;
@@ -269,7 +269,7 @@ impl World {
                     to: view.address,
                     from: None,
                     body: json(r#"{"tip":7}"#),
-                    intent: Intent::Tell,
+                    intent: Intent::Send,
                 };
                 self.sandbox.inject(message).unwrap();
             }

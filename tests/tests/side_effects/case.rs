@@ -187,7 +187,7 @@ impl Case {
             to: self.root.clone(),
             from: None,
             body: json(body),
-            intent: Intent::Tell,
+            intent: Intent::Send,
         };
         self.sandbox.inject(message).unwrap();
         self

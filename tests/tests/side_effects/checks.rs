@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use vm::StepKey;
 
-use crate::script::{Block, Form, Id, Location};
-use crate::trace::{Action, Entry, Trace, Violation, Violations};
+use crate::side_effects::script::{Block, Form, Id, Location};
+use crate::side_effects::trace::{Action, Entry, Trace, Violation, Violations};
 
 pub(crate) fn check(trace: &Trace, form: Form, found: &mut Violations) {
     let mut seen = BTreeSet::new();

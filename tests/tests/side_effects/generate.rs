@@ -2,7 +2,7 @@
 
 use tests::random::Random;
 
-use crate::script::{Block, Form, Id, Node, Route, Script, Step};
+use crate::side_effects::script::{Block, Form, Id, Node, Route, Script, Step};
 
 const CALLS: [Option<&str>; 6] = [
     None,

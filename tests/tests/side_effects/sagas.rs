@@ -8,6 +8,7 @@ use cluster::query::{self, InstanceView};
 use cluster::record::InstanceStatus;
 use cluster::replay::Replay;
 use sandbox::{Address, ExternalServices, InjectedMessage, Namespace, Sandbox, Settings};
+use vm::Semantics;
 use vm::migration::{AcceptedRisks, Plan};
 use vm::semantics::LATEST;
 use vm::{BuildLimits, Data, Intent, Program, Source};
@@ -22,14 +23,15 @@ impl ExternalServices for Service {
     fn request(&mut self, request: &Dispatch) -> Option<RequestEvent> {
         let json = request.body.data().unwrap().to_json();
         self.requests.push(json.clone());
-        match json.contains("refuse") {
-            true => Some(RequestEvent::Error(ServiceError::new(
+        if json.contains("refuse") {
+            Some(RequestEvent::Error(ServiceError::new(
                 "E-service-error",
                 "declined",
                 false,
-            ))),
-            false => (!json.contains("hang"))
-                .then(|| RequestEvent::Answer(request.call.map(|_| Body::from_data(Data::Null)))),
+            )))
+        } else {
+            (!json.contains("hang"))
+                .then(|| RequestEvent::Answer(request.call.map(|_| Body::from_data(Data::Null))))
         }
     }
 }
@@ -71,7 +73,7 @@ impl Case {
     }
 
     fn send(&mut self, body: Data) {
-        let (to, intent) = (self.root.clone(), Intent::Tell);
+        let (to, intent) = (self.root.clone(), Intent::Send);
         self.sandbox
             .inject(InjectedMessage {
                 to,
@@ -106,7 +108,7 @@ impl Case {
     }
 }
 
-fn small_states(semantics: u32) -> Settings {
+fn small_states(semantics: Semantics) -> Settings {
     let mut settings = Settings {
         semantics,
         ..Settings::default()
@@ -152,10 +154,13 @@ fn an_undo_sees_a_large_state_as_it_was() {
 
 #[test]
 fn history_of_either_semantics_replays_to_the_same_state() {
-    for semantics in [3, LATEST] {
+    for semantics in [vm::Semantics::new(3), LATEST] {
         let mut case = Case::start_with(OVER_A_LIST, small_states(semantics));
         case.send(rows());
-        assert_eq!(case.view().status == InstanceStatus::Failed, semantics == 3);
+        assert_eq!(
+            case.view().status == InstanceStatus::Failed,
+            semantics == Semantics::new(3)
+        );
         let mut replay = Replay::new(
             &script::ScriptEngine,
             case.root.clone(),

@@ -222,9 +222,10 @@ impl Printer {
         };
         let action = command(format!("{{ step: \"s{id}\", {items}{fields} }}"));
         let undo = command(format!("{{ undo: \"u{id}\", {items} }}"));
-        self.line(&match has_undo {
-            true => format!("compensate({action}, {undo}),"),
-            false => format!("{action},"),
+        self.line(&if has_undo {
+            format!("compensate({action}, {undo}),")
+        } else {
+            format!("{action},")
         });
     }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use sandbox::Address;
 use vm::{Data, StepKey};
 
-use crate::script::{Id, Location, Text};
+use crate::side_effects::script::{Id, Location, Text};
 
 /// Identifies a run by its instance and the number of times that an operator had restarted the instance.
 pub(crate) type Run = (Address, u32);

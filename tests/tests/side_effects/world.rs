@@ -8,13 +8,14 @@ use cluster::query::{self, InstanceView};
 use cluster::record::{InstanceStatus, TurnInput};
 use sandbox::{Address, Event, InjectedMessage, Namespace, Sandbox, SandboxError, Settings};
 use tests::random::Random;
+use vm::Semantics;
 use vm::migration::{AcceptedRisks, Plan};
 use vm::{BuildLimits, CallId, Data, Intent, Program, Source, Worker};
 
-use crate::bank::Bank;
-use crate::generate::Generator;
-use crate::script::{Form, Id, Script};
-use crate::trace::{Action, Entry, Trace, Violation, Violations};
+use crate::side_effects::bank::Bank;
+use crate::side_effects::generate::Generator;
+use crate::side_effects::script::{Form, Id, Script};
+use crate::side_effects::trace::{Action, Entry, Trace, Violation, Violations};
 
 const FAULT_STEPS_MAX: usize = 50;
 const DRAIN_STEPS_MAX: usize = 3_000;
@@ -23,7 +24,7 @@ const VERSIONS_MAX: usize = 3;
 /// The semantics version of a test case, the migration risks that it accepts, and the form of its script.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rules {
-    pub semantics: u32,
+    pub semantics: Semantics,
     pub accepted: AcceptedRisks,
     pub form: Form,
 }

@@ -12,14 +12,15 @@ use cluster::store::{Pair, StoreProvider};
 use cluster::{Command, Entry, EntryStamp, Outcome, Shard, ShardIdentity};
 use transport::{ClusterId, Incarnation, ShardId};
 
-use crate::bus::{Packet, ReplyTo};
-use crate::client::Verdict;
-use crate::driver::{self, Driver};
-use crate::group::group_id;
-use crate::random::Random;
-use crate::scripts::engine;
-use crate::world::World;
-use crate::{NODES, checks};
+use crate::orders::Bank;
+use crate::simulation::bus::{Packet, ReplyTo};
+use crate::simulation::client::Verdict;
+use crate::simulation::driver::{self, Driver};
+use crate::simulation::group::group_id;
+use crate::simulation::random::Random;
+use crate::simulation::scripts::engine;
+use crate::simulation::world::World;
+use crate::simulation::{NODES, checks};
 
 const BACKUPS_MAX: usize = 3;
 const RESTORED: ClusterId = ClusterId([8; 16]);
@@ -179,6 +180,7 @@ impl Restored {
             for at in 0..self.shards.len() {
                 for action in self.shards[at].0.rebuild_actions().unwrap() {
                     match action {
+                        action if driver::is_distant(&action, self.now_ms) => {}
                         Action::Timer { at_ms } if at_ms > self.now_ms => wake_ups.push(at_ms),
                         action => {
                             is_quiet = false;
@@ -213,7 +215,7 @@ impl Restored {
                 let mut pending_actions = Driver::default();
                 pending_actions.take(vec![other]);
                 let mut commands = pending_actions.due(self.now_ms);
-                commands.extend(pending_actions.answers(&mut self.random, 0));
+                commands.extend(pending_actions.answers(&mut self.random, 0, &Bank::default()));
                 self.apply(at, commands);
             }
         }

@@ -3,7 +3,7 @@
 use cluster::Command;
 use cluster::outcome::Outcome;
 
-use crate::random::Random;
+use crate::simulation::random::Random;
 
 /// The recipient of a response.
 #[derive(Clone, Debug)]

@@ -9,9 +9,10 @@ use cluster::query::{self, InstanceView};
 use cluster::record::{HistoryRecord, TurnInput, TurnOutcome};
 use transport::{Address, Namespace};
 
-use crate::client::{BARE, Verdict};
-use crate::world::World;
-use crate::{past, scripts};
+use crate::orders;
+use crate::simulation::client::{BARE, Verdict};
+use crate::simulation::world::World;
+use crate::simulation::{past, scripts};
 
 /// A record that an instance processed one message of a transfer.
 pub(crate) struct Arrival {
@@ -59,6 +60,7 @@ fn no_dead_letters(shards: &[&Shard]) {
     for shard in shards {
         for (number, letter) in query::dead_letters(shard.store(), 0, 1000).unwrap() {
             let expected = letter.cause.code == "model-trap"
+                || orders::is_disposable(&letter.message.to)
                 || scripts::requests_failure(&letter.message.body);
             assert!(expected, "dead letter {number}: {letter:?}");
         }
@@ -174,14 +176,15 @@ fn conservation(shards: &[&Shard]) {
         let instances =
             query::instances(shard.store(), &Namespace::default(), None, None, 1000).unwrap();
         for view in instances {
-            if scripts::is_reader(&view) {
-                continue;
-            }
             if is_till(&view) {
                 sum += scripts::count(shard.store(), &view);
                 continue;
             }
-            let run = view.snapshot.as_deref().and_then(ModelRun::read);
+            let run = view
+                .snapshot
+                .as_deref()
+                .filter(|_| view.worker == "Counter")
+                .and_then(ModelRun::read);
             sum += run.map_or(0, |run| run.count);
         }
     }

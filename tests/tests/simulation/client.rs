@@ -10,8 +10,8 @@ use cluster::message::Body;
 use cluster::outcome::Outcome;
 use transport::{Address, GatewayOrigin, HybridTime, MessageId, Namespace, Stamp};
 
-use crate::random::Random;
-use crate::{CLUSTER, SHARDS, scripts};
+use crate::simulation::random::Random;
+use crate::simulation::{CLUSTER, SHARDS, scripts};
 
 pub(crate) const ACCOUNTS: u64 = 6;
 
@@ -70,7 +70,7 @@ impl Client {
     pub(crate) fn new(number: usize, transfers: u64) -> Client {
         Client {
             number,
-            gateway: number % crate::NODES,
+            gateway: number % crate::simulation::NODES,
             left: transfers,
             current: None,
             finished: Vec::new(),
@@ -87,7 +87,7 @@ impl Client {
         self.left -= 1;
         self.made += 1;
         let transfer = transfer(random, format!("c{}-{}", self.number, self.made));
-        self.gateway = random.below(crate::NODES as u64) as usize;
+        self.gateway = random.below(crate::simulation::NODES as u64) as usize;
         self.send(transfer, 2, random, gateways, now_ms);
     }
 
@@ -144,7 +144,7 @@ impl Client {
             return;
         };
         if current.transfer.with_key && current.gateways_left > 0 {
-            self.gateway = (self.gateway + 1) % crate::NODES;
+            self.gateway = (self.gateway + 1) % crate::simulation::NODES;
             self.send(
                 current.transfer,
                 current.gateways_left - 1,
@@ -178,7 +178,7 @@ pub(crate) fn header(
 ) -> GatewayHeader {
     gateway.sequence += 1;
     let origin = GatewaySequence {
-        node: crate::node_id(node),
+        node: crate::simulation::node_id(node),
         incarnation: transport::Incarnation(gateway.incarnation),
         sequence: gateway.sequence,
     };

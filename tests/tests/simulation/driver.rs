@@ -4,14 +4,19 @@
 use cluster::Command;
 use cluster::action::{Action, ChannelBatch};
 use cluster::codes;
-use cluster::command::{ChannelAcked, Deliver};
+use cluster::command::{ChannelAcked, Deliver, EffectDone, EffectResult};
 use cluster::cut::marked;
-use cluster::dispatch::{Dispatch, RequestEvent, ServiceError, ServiceReport};
+use cluster::dispatch::{
+    Dispatch, HostEvent, HostReport, RequestEvent, ServiceError, ServiceReport,
+};
 use cluster::engine::model::Do;
+use serde_json::json;
 use transport::Incarnation;
 
-use crate::bus::{Packet, ReplyTo};
-use crate::random::Random;
+use crate::orders::Bank;
+use crate::simulation::bus::{Packet, ReplyTo};
+use crate::simulation::random::Random;
+use crate::simulation::scripts;
 
 /// A leader's pending actions.
 #[derive(Default)]
@@ -91,7 +96,12 @@ impl Driver {
     }
 
     /// Returns a random report for each service request: a reply, an acknowledgement, progress, an error or a timeout.
-    pub(crate) fn answers(&mut self, random: &mut Random, silent_percent: u64) -> Vec<Command> {
+    pub(crate) fn answers(
+        &mut self,
+        random: &mut Random,
+        silent_percent: u64,
+        bank: &Bank,
+    ) -> Vec<Command> {
         let calls = std::mem::take(&mut self.calls).into_iter();
         let event = |call: &Dispatch, random: &mut Random| match random.below(100) {
             silence if silence < silent_percent => RequestEvent::NoResponse {
@@ -102,14 +112,22 @@ impl Driver {
             failed if failed % 7 == 1 => {
                 RequestEvent::Error(ServiceError::new(codes::SERVICE_ERROR, "not now", true))
             }
+            _ if is_for_bank(call) => {
+                RequestEvent::Answer(Some(scripts::message(&json!({ "status": 200 }))))
+            }
             even if even % 2 == 0 => RequestEvent::Answer(None),
             _ => RequestEvent::Answer(Some(Do::body(&[Do::Key("answer".to_owned())]))),
         };
         calls
             .map(|call| {
                 let event = event(&call, random);
-                let request = call.stamp.id;
-                Command::ServiceReport(ServiceReport { request, event })
+                // The bank may perform a request although its response is lost.
+                if is_for_bank(&call) && !matches!(event, RequestEvent::Error(_)) {
+                    let request = call.body.data().unwrap();
+                    let body = request.property("body").unwrap().to_json();
+                    bank.perform(format!("{:?}", call.key), body.as_bytes());
+                }
+                report(call, event, random)
             })
             .collect()
     }
@@ -137,4 +155,35 @@ pub(crate) fn acked(target: u32, target_incarnation: Incarnation, expects: u64) 
         target_incarnation,
         through: expects.saturating_sub(1),
     })
+}
+
+fn is_for_bank(call: &Dispatch) -> bool {
+    call.service.name() == "Http"
+}
+
+/// Wraps a report as a leader, a connected service or a node of semantics version 1 would.
+fn report(call: Dispatch, event: RequestEvent, random: &mut Random) -> Command {
+    let (request, form) = (call.stamp.id, random.below(3));
+    match event {
+        RequestEvent::Answer(None) if form == 0 => Command::EffectDone(EffectDone {
+            service: call.service,
+            message: request,
+            attempt: call.attempt,
+            result: EffectResult::Acknowledged,
+        }),
+        RequestEvent::Answer(_) if form == 1 && !is_for_bank(&call) => {
+            Command::HostReport(HostReport {
+                service: call.service,
+                request,
+                stream: None,
+                event: HostEvent::Request(event),
+            })
+        }
+        _ => Command::ServiceReport(ServiceReport { request, event }),
+    }
+}
+
+/// Returns whether an action is the timer of a schedule or a retention period, for which no run waits.
+pub(crate) fn is_distant(action: &Action, now_ms: u64) -> bool {
+    matches!(action, Action::Timer { at_ms } if *at_ms > now_ms + 3_600_000)
 }

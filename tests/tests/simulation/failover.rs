@@ -7,13 +7,13 @@ use cluster::{Command, EntryStamp};
 use serde_json::json;
 use transport::{Address, Namespace};
 
-use crate::NODES;
-use crate::bus::ReplyTo;
-use crate::client::{Transfer, header, home};
-use crate::group::Group;
-use crate::random::Random;
-use crate::scripts;
-use crate::world::{Bug, World};
+use crate::simulation::NODES;
+use crate::simulation::bus::ReplyTo;
+use crate::simulation::client::{Transfer, header, home};
+use crate::simulation::group::Group;
+use crate::simulation::random::Random;
+use crate::simulation::scripts;
+use crate::simulation::world::{Bug, World};
 
 struct Case {
     world: World,

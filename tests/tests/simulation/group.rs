@@ -11,10 +11,10 @@ use cluster::store::memory::MemoryStores;
 use cluster::store::{GroupId, StoreProvider};
 use cluster::{Command, Entry, EntryStamp, Shard, ShardIdentity};
 
-use crate::bus::ReplyTo;
-use crate::driver::Driver;
-use crate::random::Random;
-use crate::scripts::engine;
+use crate::simulation::bus::ReplyTo;
+use crate::simulation::driver::Driver;
+use crate::simulation::random::Random;
+use crate::simulation::scripts::engine;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Logged {

@@ -7,9 +7,9 @@ use cluster::Shard;
 use cluster::query::{self, PointInTime};
 use cluster::record::TurnInput;
 use cluster::replay::Replay;
-use transport::{Address, Namespace};
+use transport::{Address, Namespace, RunId};
 
-use crate::scripts::{COURIER, engine};
+use crate::simulation::scripts::{TILLS, engine};
 
 /// The number of log entries between two samples.
 const EVERY: u64 = 5;
@@ -18,7 +18,7 @@ const INSTANCES: usize = 100;
 
 /// The sampled snapshots, by shard, instance and step.
 #[derive(Default)]
-pub(crate) struct Past(BTreeMap<(usize, Address, u64), Bytes>);
+pub(crate) struct Past(BTreeMap<(usize, Address, u64), (Bytes, RunId)>);
 
 /// Checks that every turn is ordered after the turn that caused it, so that point-in-time views are consistent.
 pub(crate) fn causes_come_first(shards: &[&Shard]) {
@@ -69,22 +69,24 @@ impl Past {
         let view = &all[at as usize];
         if let Some(run) = &view.snapshot {
             let key = (number, view.address.clone(), view.step);
-            self.0.insert(key, run.clone());
+            self.0.insert(key, (run.clone(), view.run));
         }
     }
 
     /// Replays each instance's history up to its sampled steps. Returns the number of states compared.
     pub(crate) fn check(&self, shards: &[&Shard]) -> u64 {
         let engine = engine();
-        let mut replays = BTreeMap::new();
-        for ((number, address, step), seen) in &self.0 {
+        let (mut replays, mut compared) = (BTreeMap::new(), 0);
+        for ((number, address, step), (seen, run)) in &self.0 {
             let store = shards[*number].store();
-            // A completed `Courier` instance is deleted after one second, along with its history.
-            if address.name().ends_with(COURIER)
-                && query::instance(store, address).unwrap().is_none()
-            {
+            let record_at = |step| query::history(store, address, step, 1).unwrap().pop();
+            let is_retained = record_at(1).is_some_and(|(first, _)| first == 1)
+                && record_at(*step).is_some_and(|(_, record)| record.run == *run);
+            // Retention, pruning and erasure remove the history of other instances, some of which then start again.
+            if !is_retained && !TILLS.contains(&address.name()) {
                 continue;
             }
+            compared += 1;
             let limits = shards[*number].limits().turn.clone();
             let new = || (Replay::new(&*engine, address.clone(), limits), 0);
             let (replay, done) = replays.entry(address).or_insert_with(new);
@@ -108,6 +110,6 @@ impl Past {
                 "{address} after step {step}"
             );
         }
-        self.0.len() as u64
+        compared
     }
 }

@@ -18,8 +18,8 @@ use serde_json::{Value, json};
 use transport::{Address, Namespace};
 use vm::migration::{AcceptedRisks, Plan};
 
-use crate::client::{ACCOUNTS, account};
-use crate::random::Random;
+use crate::simulation::client::{ACCOUNTS, account};
+use crate::simulation::random::Random;
 
 pub(crate) const TILL: &str = "Till";
 
@@ -58,9 +58,6 @@ export const ClassTill = act(class {
 }, { key, labels, restart });
 "#;
 
-/// The async workers that pass a payment on.
-const ASYNC_HELPERS: [&str; 2] = ["AsyncCourier", "Stamps"];
-
 static ASYNC_PROGRAM: LazyLock<vm::Program> = LazyLock::new(|| compile(ASYNC_SCRIPT.to_owned()));
 
 /// The script. Payments that trigger `fail` have the amount 0, because `fail` does not roll back state changes.
@@ -90,9 +87,6 @@ export const Auditor = act(() => waitForValue(Total(), total => false),
 /// The reactive functions derived from the `Till` balances, and the daemon that keeps them active by reading them.
 const READERS: [&str; 3] = ["Mirror", "Total", "Auditor"];
 
-/// A child worker that holds a payment for a while. Its parent `Till` sends the payment when the child completes.
-pub(crate) const COURIER: &str = "Courier";
-
 /// Runs model programs and scripts.
 struct BothEngines;
 
@@ -105,6 +99,10 @@ impl Engine for BothEngines {
         ScriptEngine
             .load(bytes)
             .or_else(|_| ModelEngine.load(bytes))
+    }
+
+    fn loaded(&self, _: cluster::ProgramId) -> Option<Arc<dyn Program>> {
+        None
     }
 }
 
@@ -135,9 +133,10 @@ fn id(program: &vm::Program) -> ProgramId {
 /// Returns the program that is active in deployment version `number`, followed by the inactive one.
 fn versions(number: u64) -> (&'static vm::Program, &'static vm::Program) {
     let [even, odd] = &*PROGRAMS;
-    match number.is_multiple_of(2) {
-        true => (even, odd),
-        false => (odd, even),
+    if number.is_multiple_of(2) {
+        (even, odd)
+    } else {
+        (odd, even)
     }
 }
 
@@ -229,12 +228,6 @@ pub(crate) fn tag(body: &Body) -> Option<String> {
 /// Returns whether a message instructs `Till` to call `fail` or to throw.
 pub(crate) fn requests_failure(body: &Body) -> bool {
     json_of(body).is_some_and(|json| matches!(json["end"].as_str(), Some("fail" | "trap")))
-}
-
-/// Returns whether an instance holds no balance, because it passes payments on or is one of `READERS`.
-pub(crate) fn is_reader(view: &InstanceView) -> bool {
-    let name = view.worker.as_str();
-    name == COURIER || READERS.contains(&name) || ASYNC_HELPERS.contains(&name)
 }
 
 /// Returns the value of a reactive function, if it has one.

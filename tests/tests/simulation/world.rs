@@ -1,6 +1,6 @@
 //! One simulated run: nodes, groups, bus and clients, with one thread, one clock and one source of randomness.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cluster::cut::{expected, marked};
 use cluster::engine::model::{ModelProgram, ModelWorker};
@@ -11,14 +11,15 @@ use cluster::store::memory::{FlushMode, MemoryStores};
 use cluster::{Command, EntryStamp, Shard, ShardIdentity};
 use transport::{Incarnation, Namespace, ShardId};
 
-use crate::backup::Backup;
-use crate::bus::{Bus, Conditions, Packet, ReplyTo};
-use crate::client::{Client, Gateway};
-use crate::driver::{self, Driver};
-use crate::group::{Group, group_id};
-use crate::past::Past;
-use crate::random::Random;
-use crate::{CLIENTS, CLUSTER, NODES, SHARDS, TRANSFERS, scripts};
+use crate::orders::{self, Bank, Operator};
+use crate::simulation::backup::Backup;
+use crate::simulation::bus::{Bus, Conditions, Packet, ReplyTo};
+use crate::simulation::client::{Client, Gateway};
+use crate::simulation::driver::{self, Driver};
+use crate::simulation::group::{Group, group_id};
+use crate::simulation::past::Past;
+use crate::simulation::random::Random;
+use crate::simulation::{CLIENTS, CLUSTER, NODES, SHARDS, TRANSFERS, scripts};
 
 /// A deliberately injected bug, which the checks must detect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,6 +54,12 @@ pub(crate) struct World {
     pub(crate) past: Past,
     /// The number of instances migrated to another script version.
     pub(crate) moved: u64,
+    pub(crate) operator: Operator,
+    pub(crate) bank: Bank,
+    /// The kinds of commands that a shard has applied and not rejected.
+    pub(crate) commands: BTreeSet<String>,
+    /// Whether shards record spans. A replay records none, so it cannot reproduce their snapshots.
+    pub(crate) is_traced: bool,
     /// The active version of the scripts.
     version: u64,
     skew_ms: Vec<u64>,
@@ -100,6 +107,10 @@ impl World {
             backups: Vec::new(),
             past: Past::default(),
             moved: 0,
+            operator: Operator::new(SHARDS),
+            bank: Bank::default(),
+            commands: BTreeSet::new(),
+            is_traced: seed % 4 == 3,
             version: scripts::FIRST,
             skew_ms: (0..NODES).map(|_| random.below(200)).collect(),
             healed: false,
@@ -132,6 +143,9 @@ impl World {
             93..=95 => self.flush_store(),
             _ => self.inject_fault(),
         }
+        if self.bug == Bug::None && self.random.percent(2) {
+            self.operate();
+        }
     }
 
     fn inject_fault(&mut self) {
@@ -148,6 +162,35 @@ impl World {
             7..=9 => self.request_cuts(),
             10 => self.migrate(),
             _ => self.elect_missing_leaders(),
+        }
+    }
+
+    /// Lets the operator act on the state of a random replica, which may be outdated.
+    fn operate(&mut self) {
+        let (shard, node) = (
+            self.random.below(SHARDS.into()) as u32,
+            self.random.below(NODES as u64),
+        );
+        let group = &self.groups[shard as usize];
+        let Some(state) = &group.replicas[node as usize].shard else {
+            return;
+        };
+        let commands = if self.healed {
+            self.operator.settle(state.store())
+        } else if self.random.percent(3) {
+            vec![Command::Checkpoint, Command::SetTracing(self.is_traced)]
+        } else {
+            (self.operator).act(self.random.next(), ShardId(shard), state.store())
+        };
+        if let Some(node) = group.leader().filter(|_| !commands.is_empty()) {
+            let reply_to = ReplyTo::None;
+            let packet = Packet::Request {
+                shard,
+                node,
+                commands,
+                reply_to,
+            };
+            self.bus.send(&mut self.random, self.now_ms, &packet);
         }
     }
 
@@ -262,7 +305,7 @@ impl World {
             Some(current) if current.retry_ms <= self.now_ms => {
                 current.retry_ms = self.now_ms + 20 + random.below(60);
                 let packet = Packet::Request {
-                    shard: crate::client::home(&current.transfer.to),
+                    shard: crate::simulation::client::home(&current.transfer.to),
                     node: random.below(NODES as u64) as usize,
                     commands: vec![current.command.clone()],
                     reply_to: ReplyTo::Gateway {
@@ -365,7 +408,7 @@ impl World {
         let silent_percent = if self.healed { 10 } else { 60 };
         if let Some(driver) = &mut leader.driver {
             let due = driver.due(stamp.time_ms);
-            let answers = driver.answers(&mut self.random, silent_percent);
+            let answers = driver.answers(&mut self.random, silent_percent, &self.bank);
             for command in due.into_iter().chain(answers) {
                 commands.push(command);
                 replies.push(ReplyTo::None);
@@ -413,13 +456,15 @@ impl World {
         let node = self.random.below(NODES as u64) as usize;
         for _ in 0..1 + self.random.below(6) {
             let replica = &mut self.groups[shard].replicas[node];
-            let Some((index, _, applied)) = replica.apply_next() else {
+            let Some((index, entry, applied)) = replica.apply_next() else {
                 return;
             };
             self.applied += 1;
             let applier = replica.shard.as_ref().unwrap();
             let hash = applier.state_hash();
-            self.past.sample(shard, applier, index);
+            if !self.is_traced {
+                self.past.sample(shard, applier, index);
+            }
             let mut replies = Vec::new();
             if let Some(leader) = &mut replica.leader {
                 replies = leader.waiting.remove(&index).unwrap_or_default();
@@ -433,9 +478,10 @@ impl World {
             }
             self.record(&format!("apply {shard} {node} {index} {hash}"));
             let key = (shard as u32, index);
-            let moved = &mut self.moved;
+            let (moved, commands) = (&mut self.moved, &mut self.commands);
             let agreed = self.agreed.entry(key).or_insert_with(|| {
                 *moved += outcomes.iter().map(scripts::moved).sum::<u64>();
+                commands.extend(entry.commands.iter().zip(&outcomes).filter_map(kind_of));
                 (hash, outcomes.clone())
             });
             assert_eq!(
@@ -462,6 +508,7 @@ impl World {
             command_instructions: 3000,
             gateway_window: 64,
             service_backoff_max_ms: 500,
+            unread_ms: 500,
             ..ShardLimits::default()
         };
         let activate = cluster::command::Activate {
@@ -482,6 +529,14 @@ impl World {
                 Command::Activate(activate.clone()),
             ];
             commands.extend(scripts::deploy());
+            if self.bug == Bug::None {
+                let install = |program| Command::Install(cluster::command::Install { program });
+                commands.extend(orders::deploy(
+                    &self.operator,
+                    ShardId(shard as u32),
+                    install,
+                ));
+            }
             let replies = vec![ReplyTo::None; commands.len()];
             group.append(0, stamp, commands, replies);
             (0..NODES).for_each(|node| group.replicate(0, node, 10));
@@ -497,7 +552,7 @@ impl World {
                 return false;
             };
             let leader = &group.replicas[leader];
-            let empty = |leader: &crate::group::Leader| {
+            let empty = |leader: &crate::simulation::group::Leader| {
                 leader.pending.is_empty() && leader.driver.is_some()
             };
             leader.leader.as_ref().is_some_and(empty)
@@ -505,9 +560,11 @@ impl World {
                     replica.applied == leader.log.len() && replica.log.len() == leader.log.len()
                 })
                 && leader.shard.as_ref().is_some_and(|shard| {
-                    shard
-                        .rebuild_actions()
-                        .is_ok_and(|pending_actions| pending_actions.is_empty())
+                    let pending = shard.rebuild_actions().unwrap();
+                    pending
+                        .iter()
+                        .all(|action| driver::is_distant(action, self.now_ms))
+                        && self.operator.settle(shard.store()).is_empty()
                 })
         };
         self.bus.is_empty()
@@ -524,4 +581,19 @@ fn seed_bug(shard: &mut Shard, bug: Bug, node: usize) {
         _ => None,
     };
     shard.mutate(mutant);
+}
+
+/// Returns the name of a command's variant, unless it was rejected. A resume or slice that migrates has its own.
+fn kind_of((command, outcome): (&Command, &Outcome)) -> Option<String> {
+    let name = match (command, outcome) {
+        (_, Outcome::Rejected(_)) => return None,
+        (Command::Install(_), _) => "Install",
+        (_, Outcome::MigratedRuns(moved)) if moved.contains(&true) => "MigrateChecked",
+        (Command::Resume(resume), _) if resume.migration.is_some() => "ResumeWithFix",
+        _ => {
+            let text = format!("{command:?}");
+            return Some(text.chars().take_while(char::is_ascii_alphabetic).collect());
+        }
+    };
+    Some(name.to_owned())
 }

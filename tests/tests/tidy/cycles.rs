@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::imports::{Import, imports};
-use crate::sources::{report, rust};
+use crate::sources::{all, report, rust};
 
 /// For each (importer, imported) pair of sibling modules, the imported names grouped by file.
 type Edges = BTreeMap<(String, String), BTreeMap<String, Vec<String>>>;
@@ -128,4 +128,36 @@ fn a_cycle_has_exactly_the_mutually_reachable_modules() {
         .collect();
     let expected = [BTreeSet::from(["a", "b", "c"]), BTreeSet::from(["d", "e"])];
     assert_eq!(cycles(&edges), expected);
+}
+
+/// A cycle would make the order in which a program runs these files depend on the one that it imports first. An `import
+/// type` is erased, and may point back.
+#[test]
+fn the_files_of_the_runtime_have_no_import_cycles() {
+    let mut edges = Edges::new();
+    for source in all() {
+        let file = source.path.strip_prefix("vm/compiler/runtime/");
+        let Some(file) = file.filter(|file| file.ends_with(".ts")) else {
+            continue;
+        };
+        for statement in source.text.split("\nimport ").skip(1) {
+            let statement = statement.split(';').next().unwrap();
+            let target = statement.split('"').nth(1).filter(|it| it.starts_with('.'));
+            let Some(target) = target.filter(|_| !statement.starts_with("type ")) else {
+                continue;
+            };
+            let mut path: Vec<&str> = file.split('/').collect();
+            path.pop();
+            for part in target.split('/') {
+                match part {
+                    "." => {}
+                    ".." => drop(path.pop()),
+                    name => path.push(name),
+                }
+            }
+            edges.insert((file.to_owned(), path.join("/")), BTreeMap::new());
+        }
+    }
+    assert!(edges.len() > 100, "only {} imports were found", edges.len());
+    assert_eq!(cycles(&edges), []);
 }

@@ -8,6 +8,7 @@ mod forbidden_strings;
 mod headers;
 mod imports;
 mod layers;
+mod legacy;
 mod licences;
 mod links;
 mod scan;

@@ -49,9 +49,10 @@ fn no_directory_has_too_many_files() {
     }
     let mut found = Vec::new();
     for (directory, count) in &files {
-        let most = match directory.ends_with("/src") {
-            true => ROOT_FILES_MAX,
-            false => DIRECTORY_FILES_MAX,
+        let most = if directory.ends_with("/src") {
+            ROOT_FILES_MAX
+        } else {
+            DIRECTORY_FILES_MAX
         };
         if *count > most {
             found.push(format!("{directory}: {count} files, the limit is {most}"));

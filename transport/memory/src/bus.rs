@@ -205,9 +205,10 @@ impl Bus for MemoryBus {
         let watched = (self.link.clone(), self.closed.subscribe(), None);
         stream::unfold(watched, |(mut link, mut closed, mut last)| async move {
             loop {
-                let now = match *closed.borrow_and_update() {
-                    true => BusState::Closed,
-                    false => *link.borrow_and_update(),
+                let now = if *closed.borrow_and_update() {
+                    BusState::Closed
+                } else {
+                    *link.borrow_and_update()
                 };
                 if last == Some(BusState::Closed) {
                     return None;

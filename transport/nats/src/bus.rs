@@ -216,12 +216,13 @@ impl NatsBus {
         let (mut ticket, reply) = self.inbox.register(&self.shared.pending);
         let response = timeout(deadline, async {
             self.send(&subject, Some(reply), &headers, payload).await?;
-            (&mut ticket.response)
-                .await
-                .map_err(|_| match self.shared.is_closed() {
-                    true => BusError::Closed,
-                    false => BusError::Disconnected,
-                })
+            (&mut ticket.response).await.map_err(|_| {
+                if self.shared.is_closed() {
+                    BusError::Closed
+                } else {
+                    BusError::Disconnected
+                }
+            })
         });
         match response.await {
             Ok(Ok(Response::Message(message))) => Ok(message),
@@ -241,11 +242,14 @@ impl NatsBus {
         let subject = pattern.as_str().to_owned();
         let wanted = (subject, options.queue_group);
         let resubscriber = Resubscriber::new(&self.client, wanted, &self.shared.rejections).await;
-        let resubscriber = resubscriber.map_err(|error| match self.shared.is_closed() {
-            true => BusError::Closed,
-            false => BusError::Refused {
-                reason: error.to_string(),
-            },
+        let resubscriber = resubscriber.map_err(|error| {
+            if self.shared.is_closed() {
+                BusError::Closed
+            } else {
+                BusError::Refused {
+                    reason: error.to_string(),
+                }
+            }
         })?;
         let subscription =
             subscriber::subscription(resubscriber, options.capacity, self.shared.watch());

@@ -84,12 +84,13 @@ impl Shared {
         if self.is_closed() {
             return ABANDONED_DELAY;
         }
-        match self
+        if self
             .last_error()
             .is_some_and(|error| is_auth_failure(&error))
         {
-            true => AUTH_FAILURE_DELAY.max(reconnect_delay(attempt)),
-            false => reconnect_delay(attempt),
+            AUTH_FAILURE_DELAY.max(reconnect_delay(attempt))
+        } else {
+            reconnect_delay(attempt)
         }
     }
 

@@ -6,6 +6,7 @@ use crate::codes::{self, CANCELLED, ErrorCode};
 use crate::data::{Data, FunctionIndex};
 use crate::legacy_messages::{Corruption, revised};
 use crate::limits::{Limit, Limits};
+use crate::semantics::Semantics;
 use crate::source::diagnostic::Diagnostic;
 use crate::source::{Sources, Span};
 
@@ -109,7 +110,7 @@ impl ScriptError {
     }
 
     /// Returns the error for a limit that the command interpreter enforces.
-    pub fn limit(limit: Limit, limits: &Limits, semantics: u32) -> ScriptError {
+    pub fn limit(limit: Limit, limits: &Limits, semantics: Semantics) -> ScriptError {
         let code = match limit {
             Limit::StateBytes => codes::LIMIT_STATE,
             Limit::MessageBytes => codes::LIMIT_MESSAGE,
@@ -122,7 +123,7 @@ impl ScriptError {
     }
 
     /// Returns the error for a value that is not a valid instance key.
-    pub fn bad_key(found: &str, semantics: u32) -> ScriptError {
+    pub fn bad_key(found: &str, semantics: Semantics) -> ScriptError {
         let message = revised!(
             semantics,
             bad_key(found),
@@ -132,7 +133,7 @@ impl ScriptError {
     }
 
     /// Returns the error for a run that is inconsistent with its program, due to a bug or a corrupt store.
-    pub fn corrupt(corruption: Corruption, semantics: u32) -> ScriptError {
+    pub fn corrupt(corruption: Corruption, semantics: Semantics) -> ScriptError {
         let message = revised!(
             semantics,
             corrupt(corruption.legacy_text()),
@@ -142,7 +143,7 @@ impl ScriptError {
     }
 
     /// Returns the error for an input to a run that has ended.
-    pub fn ended(semantics: u32) -> ScriptError {
+    pub fn ended(semantics: Semantics) -> ScriptError {
         let message = revised!(
             semantics,
             ended(),
@@ -162,7 +163,7 @@ impl ScriptError {
     }
 
     /// Returns the error for an input before `Start`.
-    pub fn not_started(semantics: u32) -> ScriptError {
+    pub fn not_started(semantics: Semantics) -> ScriptError {
         let message = revised!(
             semantics,
             not_started(),
@@ -172,7 +173,7 @@ impl ScriptError {
     }
 
     /// Returns the error for a message to a run that is not waiting for one.
-    pub fn not_listening(semantics: u32) -> ScriptError {
+    pub fn not_listening(semantics: Semantics) -> ScriptError {
         let message = revised!(
             semantics,
             not_listening(),

@@ -10,10 +10,11 @@ use std::fmt::Display;
 #[macro_export]
 macro_rules! revised {
     ($semantics:expr, $legacy:ident($($argument:expr),* $(,)?), $current:literal $(,)?) => {
-        match $crate::semantics::uses_revised_messages($semantics) {
-            true => std::fmt::format(format_args!($current)),
-            false => $crate::legacy_messages::$legacy($($argument),*),
-        }
+        if $semantics.uses_revised_messages() {
+std::fmt::format(format_args!($current))
+} else {
+$crate::legacy_messages::$legacy($($argument),*)
+}
     };
 }
 pub use revised;

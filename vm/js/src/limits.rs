@@ -5,7 +5,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{legacy_messages, semantics};
+use crate::legacy_messages;
+use crate::semantics::Semantics;
 
 macro_rules! limits {
     (
@@ -95,10 +96,11 @@ pub enum SettingError {
 
 impl Limit {
     /// Returns the error message for exceeding this limit, worded as in the given semantics version.
-    pub fn message_for(self, limits: &Limits, semantics: u32) -> String {
-        match semantics::uses_revised_messages(semantics) {
-            true => self.message(limits),
-            false => legacy_messages::limit(self.of(limits), self.unit(), self.name()),
+    pub fn message_for(self, limits: &Limits, semantics: Semantics) -> String {
+        if semantics.uses_revised_messages() {
+            self.message(limits)
+        } else {
+            legacy_messages::limit(self.of(limits), self.unit(), self.name())
         }
     }
 

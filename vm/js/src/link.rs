@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::builtins::{REMOVE_PROTOTYPE, math, standard};
 use crate::bytecode::Code;
-use crate::bytecode::steps;
+use crate::bytecode::ops;
 use crate::bytecode::verify;
 use crate::data::{DecodeError, FunctionIndex, PositionCache};
 use crate::image::{Base, Key};
@@ -70,12 +70,12 @@ impl Code {
         self.links.names = names.map(|name| (name, PositionCache::default())).collect();
         let length = self.keys.iter().position(|key| *key == *"length");
         self.links.length = length.map(|at| at as u32);
-        let steps = (0..self.functions.len() as u32).map(|index| {
+        let ops = (0..self.functions.len() as u32).map(|index| {
             let heights = verify::heights(self, index);
             let heights = heights.expect("linked code is verified");
-            steps::translate(self, FunctionIndex(index), &heights, &[])
+            ops::translate(self, FunctionIndex(index), &heights, &[])
         });
-        self.links.steps = steps.collect();
+        self.links.ops = ops.collect();
         self.links.lines.take();
         Ok(())
     }
@@ -88,12 +88,12 @@ impl Code {
                 .details(index)
                 .map_or(&[][..], |details| &details.statements);
             if let (false, Ok(heights)) = (marked.is_empty(), verify::heights(self, index.0)) {
-                self.links.steps[at] = steps::translate(self, index, &heights, marked);
+                self.links.ops[at] = ops::translate(self, index, &heights, marked);
             }
         }
     }
 
-    /// Makes the interpreter run every step with its general method, so that a test can compare the shortcuts with it.
+    /// Makes the interpreter run every op with its general method, so that a test can compare the shortcuts with it.
     #[cfg(debug_assertions)]
     pub fn disable_shortcuts(&mut self) {
         self.links.has_no_shortcuts = true;
@@ -104,9 +104,10 @@ impl Code {
         let Some(standard) = &self.standard else {
             return Ok(());
         };
-        let base = match standard.base.is_empty() {
-            true => Base::initial(&standard::REALM, standard.variables.len()),
-            false => Base::decode(&standard.base, self.image_context())?,
+        let base = if standard.base.is_empty() {
+            Base::initial(&standard::REALM, standard.variables.len())
+        } else {
+            Base::decode(&standard.base, self.image_context())?
         };
         self.links.base = Some(Arc::new(base));
         self.links.property_keys = self.keys.iter().cloned().map(Key::from).collect();

@@ -5,21 +5,52 @@
 //! log entries written under earlier versions. The system group agrees on the active version, and each shard switches
 //! to it at a `SetSemantics` entry in its own log.
 
+use serde::{Deserialize, Serialize};
+
+/// A semantics version. It is encoded as its number. The default, 0, is that of a cluster that is not yet founded.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+#[serde(transparent)]
+pub struct Semantics(u32);
+
 /// The newest version that this binary supports.
-pub const LATEST: u32 = 6;
+pub const LATEST: Semantics = Semantics(6);
 
 /// The oldest version that this binary supports.
-pub const OLDEST: u32 = 1;
+pub const OLDEST: Semantics = Semantics(1);
+
+impl Semantics {
+    /// Returns the version with this number, which this binary may not support.
+    #[must_use]
+    pub const fn new(number: u32) -> Semantics {
+        Semantics(number)
+    }
+
+    /// Returns the number that users see.
+    #[must_use]
+    pub const fn number(self) -> u32 {
+        self.0
+    }
+}
+
+impl std::fmt::Display for Semantics {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.0.fmt(out)
+    }
+}
 
 macro_rules! predicates {
     ($($since:literal => { $($(#[$doc:meta])* $name:ident,)* })*) => {
-        $($(
-            $(#[$doc])*
-            #[must_use]
-            pub const fn $name(version: u32) -> bool {
-                version >= $since
-            }
-        )*)*
+        impl Semantics {
+            $($(
+                $(#[$doc])*
+                #[must_use]
+                pub const fn $name(self) -> bool {
+                    self.0 >= $since
+                }
+            )*)*
+        }
     };
 }
 
@@ -250,5 +281,7 @@ predicates! {
         copies_bytes_in_blocks,
         /// A deploy compiles the templates of Handlebars, instead of leaving that to each run.
         compiles_templates,
+        /// What a child writes to the output of its parent goes directly to the parent's shard, before the child's result.
+        orders_shared_output,
     }
 }

@@ -5,6 +5,7 @@
 
 use crate::commands::schedule::Schedule;
 use js::data::Data;
+use js::semantics::Semantics;
 use js::text::distance;
 use serde::{Deserialize, Serialize};
 
@@ -251,9 +252,8 @@ pub fn duration_ms(text: &str) -> Option<u64> {
 }
 
 /// Parses a duration in a turn that runs under a semantics version.
-pub(crate) fn duration_ms_under(text: &str, semantics: u32) -> Option<u64> {
-    duration_ms(text)
-        .filter(|_| js::semantics::accepts_fractional_durations(semantics) || !text.contains('.'))
+pub(crate) fn duration_ms_under(text: &str, semantics: Semantics) -> Option<u64> {
+    duration_ms(text).filter(|_| semantics.accepts_fractional_durations() || !text.contains('.'))
 }
 
 #[cfg(test)]
@@ -267,8 +267,8 @@ mod tests {
         assert_eq!(duration_ms("0s"), Some(0));
         assert_eq!(duration_ms("1.1h"), Some(3_960_000));
         assert_eq!(duration_ms(".5ms"), Some(1));
-        assert_eq!(duration_ms_under("1.5s", 5), Some(1500));
-        assert_eq!(duration_ms_under("1.5s", 4), None);
+        assert_eq!(duration_ms_under("1.5s", Semantics::new(5)), Some(1500));
+        assert_eq!(duration_ms_under("1.5s", Semantics::new(4)), None);
         for wrong in [
             "30",
             "d",

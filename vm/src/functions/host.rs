@@ -20,6 +20,7 @@ use js::legacy_messages::revised;
 use js::limits::{Limit, Limits};
 use js::machine::Machine;
 use js::machine::host::{Host, Misuse};
+use js::semantics::Semantics;
 use js::text::Text;
 
 /// The script API functions that are available during a turn, in `HostRef::index` order.
@@ -41,7 +42,7 @@ pub(crate) struct RunHost<'a> {
     lines: RefCell<Vec<String>>,
     line_bytes: Cell<u64>,
     limits: &'a Limits,
-    semantics: u32,
+    semantics: Semantics,
     /// The reads of the reactive function that is running, if any.
     pub(super) reading: RefCell<Option<Reading>>,
 }

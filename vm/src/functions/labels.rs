@@ -10,6 +10,7 @@ use js::codes;
 use js::data::{Data, describe};
 use js::error::ScriptError;
 use js::legacy_messages::revised;
+use js::semantics::Semantics;
 
 /// The labels of an instance, by name.
 pub type Labels = BTreeMap<String, String>;
@@ -21,7 +22,7 @@ const LABELS_MAX: usize = 16;
 const LABEL_BYTES_MAX: usize = 256;
 
 /// Validates the result of a `labels` function.
-pub(crate) fn labels_of(result: &Data, semantics: u32) -> Result<Labels, ScriptError> {
+pub(crate) fn labels_of(result: &Data, semantics: Semantics) -> Result<Labels, ScriptError> {
     let bad = |message: String| Err(ScriptError::new(codes::BAD_LABELS, message));
     let Data::Object(object) = result else {
         let got = describe(result);
@@ -55,13 +56,14 @@ pub(crate) fn labels_of(result: &Data, semantics: u32) -> Result<Labels, ScriptE
         }
         labels.insert(name.to_string(), value);
     }
-    match labels.len() <= LABELS_MAX {
-        true => Ok(labels),
-        false => bad(revised!(
+    if labels.len() <= LABELS_MAX {
+        Ok(labels)
+    } else {
+        bad(revised!(
             semantics,
             label_count(LABELS_MAX),
             "an instance can have at most {LABELS_MAX} labels"
-        )),
+        ))
     }
 }
 

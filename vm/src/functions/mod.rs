@@ -21,6 +21,7 @@ use js::machine::freeze::Purpose;
 use js::machine::host::PureHost;
 use js::machine::memory::Memory;
 use js::semantics;
+use js::semantics::Semantics;
 
 pub use host::RUN_STAGE_NAMES;
 pub(crate) use host::RunHost;
@@ -163,7 +164,7 @@ pub(crate) fn compute(
     arguments: &[Data],
     purpose: Purpose,
     limits: &Limits,
-    semantics: u32,
+    semantics: Semantics,
 ) -> Result<Data, ScriptError> {
     compute_metered(
         program,
@@ -181,7 +182,7 @@ pub(crate) fn compute_metered(
     function: &Data,
     arguments: &[Data],
     purpose: Purpose,
-    (limits, semantics): (&Limits, u32),
+    (limits, semantics): (&Limits, Semantics),
     instructions: &mut u64,
 ) -> Result<Data, ScriptError> {
     let memory = program.pool.take();

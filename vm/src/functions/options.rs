@@ -11,6 +11,7 @@ use js::error::ScriptError;
 use js::limits::Limits;
 use js::machine::freeze::Purpose;
 use js::machine::is_truthy;
+use js::semantics::Semantics;
 use js::text::Text;
 use js::{codes, semantics};
 
@@ -32,7 +33,7 @@ impl Program {
         worker: &str,
         message: &Data,
         limits: &Limits,
-        semantics: u32,
+        semantics: Semantics,
         instructions: &mut u64,
     ) -> Result<String, ScriptError> {
         let function = self
@@ -63,7 +64,7 @@ impl Program {
         worker: &str,
         error: &ScriptError,
         limits: &Limits,
-        semantics: u32,
+        semantics: Semantics,
     ) -> bool {
         let Some(definition) = self.worker(worker) else {
             return false;

@@ -7,6 +7,7 @@ use crate::protocol::{Cause, Input, Outcome, TurnContext};
 use crate::tasks::migration::{INSTRUCTIONS_MAX, Past, RunState, TaskPlan};
 use crate::worker::Worker;
 use js::limits::Limits;
+use js::semantics::Semantics;
 
 /// One step in the history of a run.
 #[derive(Clone, Debug)]
@@ -26,7 +27,7 @@ pub enum PastStep {
         /// The cause of the input.
         cause: Option<Cause>,
         /// The semantics version.
-        semantics: u32,
+        semantics: Semantics,
     },
 }
 

@@ -14,6 +14,7 @@ mod history;
 mod remedies;
 mod verdict;
 
+use js::semantics::Semantics;
 use serde::{Deserialize, Serialize};
 
 use crate::program::{Program, ProgramHash};
@@ -183,17 +184,17 @@ impl Plan {
 
     /// Returns the plan in a form that every node can decode under the given semantics version.
     #[must_use]
-    pub fn for_semantics(mut self, semantics: u32) -> Plan {
+    pub fn for_semantics(mut self, semantics: Semantics) -> Plan {
         if let Some(tasks) = self
             .tasks
             .as_mut()
-            .filter(|_| !js::semantics::checks_migrations(semantics))
+            .filter(|_| !semantics.checks_migrations())
         {
             let reason = "async workers cannot migrate until all nodes are upgraded; if the upgrade is held, run \
                           `troupe cluster finalize`";
             **tasks = tasks::TaskPlan::refusing(Blocker::Failed(reason.to_owned()));
         }
-        if js::semantics::guards_migrations(semantics) {
+        if semantics.guards_migrations() {
             return self;
         }
         self.commands.downgrade();
@@ -205,12 +206,13 @@ impl Plan {
     pub fn encode(&self) -> Vec<u8> {
         let bytes = postcard::to_allocvec(self);
         let bytes = bytes.and_then(|bytes| {
-            match self.commands.steps.is_empty()
+            if self.commands.steps.is_empty()
                 && self.commands.guards.is_empty()
                 && self.tasks.is_none()
             {
-                true => Ok(bytes),
-                false => postcard::to_extend(&(&self.commands.steps, &self.commands.guards), bytes),
+                Ok(bytes)
+            } else {
+                postcard::to_extend(&(&self.commands.steps, &self.commands.guards), bytes)
             }
         });
         let bytes = match &self.tasks {

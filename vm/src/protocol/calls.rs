@@ -107,12 +107,13 @@ impl CallId {
 
     /// Returns the id as the caller knows it, without the `ANSWERED` flag.
     pub(crate) const fn original(self) -> CallId {
-        match self.is_answered() {
-            true => CallId {
+        if self.is_answered() {
+            CallId {
                 run: self.run,
                 number: self.number & !CallId::ANSWERED,
-            },
-            false => self,
+            }
+        } else {
+            self
         }
     }
 
@@ -171,11 +172,11 @@ pub const fn is_retryable(status: u16, is_repeat: bool) -> bool {
 pub enum Intent {
     /// A one-way message.
     #[default]
-    Tell,
+    Send,
     /// A call that waits for a reply.
-    Ask(CallId),
+    Call(CallId),
     /// The reply to a call.
-    Answer(CallId),
+    Reply(CallId),
     /// A subscription to the result or named state that the message body specifies.
     Subscribe(CallId),
     /// Cancels a subscription.
@@ -196,32 +197,42 @@ pub enum Intent {
     Report,
     /// A one-way message for an existing run. It never starts one.
     Existing,
-    /// A `Tell` (without a call id) or an `Ask` that has already started one run and must not start another.
-    Began(Option<CallId>),
+    /// A `Send` (without a call id) or a `Call` that has already started one run and must not start another.
+    StartedRun(Option<CallId>),
     /// Like `Existing`, from a client that waits for the reply.
-    AskExisting,
+    CallExisting,
     /// A message whose answer is discarded: its key if the target may be a service, and whether that may have been used.
     OneWay(Option<StepKey>, bool),
     /// Notifies a worker that its caller has received an error and will retry, so the retry is not a duplicate.
     Reopen(CallId),
 }
 
+/// The names of earlier releases.
+#[doc(hidden)]
+#[allow(non_upper_case_globals, reason = "they stand for variants")]
+impl Intent {
+    pub const Tell: Intent = Intent::Send;
+    pub const Ask: fn(CallId) -> Intent = Intent::Call;
+    pub const Answer: fn(CallId) -> Intent = Intent::Reply;
+    pub const ASK_OF_CLIENT: Intent = Intent::CLIENT_CALL;
+}
+
 impl Intent {
     /// A message from a client that waits for the reply of a class worker.
-    pub const ASK_OF_CLIENT: Intent = Intent::Ask(CallId::WAITING_CLIENT);
+    pub const CLIENT_CALL: Intent = Intent::Call(CallId::WAITING_CLIENT);
 
     /// Returns whether the message must not start a run.
     pub fn needs_existing_run(self) -> bool {
-        matches!(self, Intent::Existing | Intent::AskExisting)
+        matches!(self, Intent::Existing | Intent::CallExisting)
     }
 
     /// Returns the call that waits for a reply to this message.
     pub fn call_id(self) -> Option<CallId> {
         match self {
-            Intent::Ask(CallId::ONE_WAY) | Intent::Began(Some(CallId::ONE_WAY)) => None,
-            Intent::Ask(call) | Intent::Request(call, _) => Some(call),
-            Intent::Began(call) => call,
-            Intent::AskExisting => Some(CallId::WAITING_CLIENT),
+            Intent::Call(CallId::ONE_WAY) | Intent::StartedRun(Some(CallId::ONE_WAY)) => None,
+            Intent::Call(call) | Intent::Request(call, _) => Some(call),
+            Intent::StartedRun(call) => call,
+            Intent::CallExisting => Some(CallId::WAITING_CLIENT),
             _ => None,
         }
     }
@@ -243,15 +254,15 @@ impl Intent {
 
     /// Returns whether the sender discards the answer.
     pub fn is_one_way(self) -> bool {
-        matches!(self, Intent::OneWay(..) | Intent::Ask(CallId::ONE_WAY))
+        matches!(self, Intent::OneWay(..) | Intent::Call(CallId::ONE_WAY))
     }
 
     /// Marks the message as having started a run.
     #[must_use]
     pub fn having_started_run(self) -> Intent {
         match self {
-            Intent::Tell => Intent::Began(None),
-            Intent::Ask(call) => Intent::Began(Some(call)),
+            Intent::Send => Intent::StartedRun(None),
+            Intent::Call(call) => Intent::StartedRun(Some(call)),
             other => other,
         }
     }
@@ -260,7 +271,7 @@ impl Intent {
     #[must_use]
     pub fn without_started_run(self) -> Intent {
         match self {
-            Intent::Began(call) => call.map_or(Intent::Tell, Intent::Ask),
+            Intent::StartedRun(call) => call.map_or(Intent::Send, Intent::Call),
             other => other,
         }
     }
@@ -269,9 +280,9 @@ impl Intent {
     #[must_use]
     pub fn to_worker(self) -> Intent {
         match self {
-            Intent::Step(_) | Intent::Repeat(_) => Intent::Tell,
-            Intent::Request(call, _) => Intent::Ask(call),
-            Intent::OneWay(..) => Intent::Ask(CallId::ONE_WAY),
+            Intent::Step(_) | Intent::Repeat(_) => Intent::Send,
+            Intent::Request(call, _) => Intent::Call(call),
+            Intent::OneWay(..) => Intent::Call(CallId::ONE_WAY),
             other => other,
         }
     }

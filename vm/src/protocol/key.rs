@@ -3,6 +3,7 @@
 use js::data::{Data, describe};
 use js::error::ScriptError;
 use js::semantics;
+use js::semantics::Semantics;
 
 /// Converts a non-empty string or a safe integer to an instance key.
 pub fn key_text(value: &Data) -> Result<String, ScriptError> {
@@ -10,7 +11,7 @@ pub fn key_text(value: &Data) -> Result<String, ScriptError> {
 }
 
 /// Like [`key_text`], under a given semantics version.
-pub(crate) fn key_text_for(value: &Data, semantics: u32) -> Result<String, ScriptError> {
+pub(crate) fn key_text_for(value: &Data, semantics: Semantics) -> Result<String, ScriptError> {
     match value {
         Data::Text(text) if !text.is_empty() => return Ok(text.to_string()),
         Data::Number(number)
@@ -43,12 +44,12 @@ mod tests {
         let message = |version| key_text_for(&Data::Null, version).unwrap_err().message;
         for version in 1..=3 {
             assert_eq!(
-                message(version),
+                message(Semantics::new(version)),
                 "a key has to be a string that is not empty or an integer, got null"
             );
         }
         assert_eq!(
-            message(4),
+            message(Semantics::new(4)),
             "a key must be a non-empty string or an integer, got null"
         );
     }

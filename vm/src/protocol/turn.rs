@@ -7,6 +7,7 @@ use super::{CallContext, CallId, Cause, HandlerFailure, Intent, KeptState, Pendi
 use js::data::{Address, Data};
 use js::error::ScriptError;
 use js::limits::Limits;
+use js::semantics::Semantics;
 
 /// The input of a turn. A run stores the inputs that wait for its continuation, so variants are only ever appended.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -105,7 +106,7 @@ pub struct TurnContext<'a> {
     /// The cause of a message or start, if its sender has given it one.
     pub cause: Option<Cause>,
     /// The [semantics version](js::semantics) in effect.
-    pub semantics: u32,
+    pub semantics: Semantics,
 }
 
 impl<'a> TurnContext<'a> {

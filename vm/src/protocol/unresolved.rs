@@ -88,10 +88,10 @@ impl Unresolved {
 
     /// Adds this entry to a list. If the list is full or the entry has no key, it is merged by kind and line.
     pub(crate) fn add_to(self, entries: &mut Vec<Unresolved>) {
-        match entries.len() < ENTRIES_MAX && self.key.is_some() {
-            true if entries.iter().any(|known| known.key == self.key) => {}
-            true => entries.push(self),
-            false => self.count_in(entries),
+        if entries.len() >= ENTRIES_MAX || self.key.is_none() {
+            self.count_in(entries);
+        } else if entries.iter().all(|known| known.key != self.key) {
+            entries.push(self);
         }
     }
 

@@ -183,9 +183,10 @@ impl ReactiveState {
 fn shown_error(error: &Data) -> Data {
     let Data::Error(thrown) = error else {
         // A script can throw a value that is not a valid message.
-        return match error.shape().needs_normalising {
-            true => Data::from(error.to_json().as_str()),
-            false => error.clone(),
+        return if error.shape().needs_normalising {
+            Data::from(error.to_json().as_str())
+        } else {
+            error.clone()
         };
     };
     let mut properties: Vec<(&str, Data)> = vec![("name", Data::from(thrown.kind.name()))];

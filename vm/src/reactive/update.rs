@@ -10,6 +10,7 @@ use js::data::{Data, ErrorKind, PropertyTable};
 use js::error::ScriptError;
 use js::legacy_messages::revised;
 use js::semantics;
+use js::semantics::Semantics;
 
 /// The current value of a source.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -44,7 +45,7 @@ impl SourceUpdate {
     }
 
     /// Encodes the update under a given semantics version.
-    pub(crate) fn to_data_for(&self, semantics: u32) -> Data {
+    pub(crate) fn to_data_for(&self, semantics: Semantics) -> Data {
         let mut properties = Vec::with_capacity(2);
         match &self.current {
             Some(SourceValue::Value(value)) => properties.push(("value", value.clone())),

@@ -146,9 +146,10 @@ impl Worker {
             (false, true) => SNAPSHOT_VERSION,
         };
         out.push(version);
-        match out.is_segmented() {
-            true => segmented::write_stored(&stored, out),
-            false => out.serialize(&stored),
+        if out.is_segmented() {
+            segmented::write_stored(&stored, out);
+        } else {
+            out.serialize(&stored);
         }
         match version {
             WITH_EXTENSION.. => {

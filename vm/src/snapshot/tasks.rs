@@ -8,7 +8,7 @@ use crate::protocol::{CallId, Phase};
 use crate::tasks::table::{Anchors, Ledger};
 use crate::tasks::{Table, Tasks};
 use crate::worker::Worker;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::image::Image;
 use js::segments::Output;
 
@@ -36,7 +36,7 @@ pub(super) fn decode(
     let definition = definition.ok_or(SnapshotError::Mismatch(
         "the worker is not a running async function or class",
     ))?;
-    let ((mut root, mut table), rest): ((NodeId, Option<Table>), _) =
+    let ((mut root, mut table), rest): ((HeapId, Option<Table>), _) =
         postcard::take_from_bytes(bytes)
             .map_err(|error| SnapshotError::Malformed(error.to_string()))?;
     if let Some(ledger) = ledger {

@@ -81,9 +81,10 @@ impl Recorder {
             None => self.parent(None).map(|parent| parent.context),
         };
         let name = failed.as_ref().and_then(|it| self.name_around(&it.span));
-        let finished = match is_input_final {
-            true => self.take_finished(core, until_us),
-            false => Vec::new(),
+        let finished = if is_input_final {
+            self.take_finished(core, until_us)
+        } else {
+            Vec::new()
         };
         self.ended.retain(|it| is_new(&it.span));
         let is_first = ending == Ending::Suspended && core.spans.is_none();
@@ -191,9 +192,12 @@ pub(crate) fn end_all(
     error: Option<&SpanError>,
 ) -> Vec<EndedSpan> {
     let spans = open.spans.into_iter().rev().zip(open.time_us + 1..);
-    let all = spans.map(|(open, end_us)| match open.outermost.key == open.key {
-        true => EndedSpan::new(open.span, end_us, ending, error.cloned()),
-        false => EndedSpan::new(open.span, end_us, Ending::Abandoned, None),
+    let all = spans.map(|(open, end_us)| {
+        if open.outermost.key == open.key {
+            EndedSpan::new(open.span, end_us, ending, error.cloned())
+        } else {
+            EndedSpan::new(open.span, end_us, Ending::Abandoned, None)
+        }
     });
     all.collect()
 }

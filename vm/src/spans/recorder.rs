@@ -154,17 +154,16 @@ impl Recorder {
         if self.open.spans.len() >= OPEN_MAX {
             return None;
         }
-        let (trace, parent, link) = match std::mem::take(&mut self.continues_origin) {
-            true => {
-                let parent = self.origin.sender.map(|it| it.id);
-                self.record_delay(source.trace, parent, self.origin.sent_ms, 0);
-                (source.trace, parent, None)
-            }
-            false => (
+        let (trace, parent, link) = if std::mem::take(&mut self.continues_origin) {
+            let parent = self.origin.sender.map(|it| it.id);
+            self.record_delay(source.trace, parent, self.origin.sent_ms, 0);
+            (source.trace, parent, None)
+        } else {
+            (
                 self.new_trace(),
                 None,
                 self.open.last_segment.or(Some(source)),
-            ),
+            )
         };
         let context = self.new_context(trace);
         let key = SpanKey(u64::from_le_bytes(context.id) | DERIVED_KEY);
@@ -200,9 +199,10 @@ impl Recorder {
 
     /// Begins the span of a run that ends, at its start or at its first input that is sampled.
     pub(crate) fn begin_run(&mut self, is_start: bool) {
-        let operation = match is_start {
-            true => Operation::Run,
-            false => Operation::Rest,
+        let operation = if is_start {
+            Operation::Run
+        } else {
+            Operation::Rest
         };
         self.begin_current(operation, false);
     }

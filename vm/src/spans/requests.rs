@@ -62,9 +62,9 @@ impl Request {
         };
         let is_limiter = (to.key.as_ref()).is_some_and(|key| key.starts_with(LIMITER_PREFIX));
         let is_request = match intent {
-            Intent::Ask(_) | Intent::Request(..) => true,
+            Intent::Call(_) | Intent::Request(..) => true,
             // A plain message to `Http` acknowledges a part of a stream.
-            Intent::Tell => !is_limiter && to.name != HTTP,
+            Intent::Send => !is_limiter && to.name != HTTP,
             Intent::Step(_) | Intent::Repeat(_) | Intent::OneWay(..) | Intent::Existing => {
                 !is_limiter
             }
@@ -77,12 +77,11 @@ impl Request {
         if let Intent::Request(_, options) = intent {
             request.attempt = options.attempt;
         }
-        match to.name == HTTP {
-            true => {
-                request.method = text_of(message, "method", NAME_LENGTH_MAX);
-                request.url = url_of(message);
-            }
-            false => request.method = type_of(message),
+        if to.name == HTTP {
+            request.method = text_of(message, "method", NAME_LENGTH_MAX);
+            request.url = url_of(message);
+        } else {
+            request.method = type_of(message);
         }
         Some(request)
     }
@@ -169,9 +168,10 @@ impl Recorder {
             self.end(self.open.spans[at].key, Ending::TimedOut, timeout_error());
         }
         let is_one_way = request.call.is_none();
-        let key = match request.target.name == LOG {
-            true => None,
-            false => self.begin(around, Operation::Request(Box::new(request))),
+        let key = if request.target.name == LOG {
+            None
+        } else {
+            self.begin(around, Operation::Request(Box::new(request)))
         };
         let Some((key, open)) = key.zip(self.open.spans.last()) else {
             return self.context_in(around);
@@ -253,9 +253,10 @@ impl Recorder {
             .map(|(at, _)| self.open.spans[at].key)
             .collect::<Vec<_>>()
         {
-            match is_timer {
-                true => self.end(key, Ending::TimedOut, timeout_error()),
-                false => self.end(key, Ending::Abandoned, None),
+            if is_timer {
+                self.end(key, Ending::TimedOut, timeout_error())
+            } else {
+                self.end(key, Ending::Abandoned, None)
             };
         }
     }

@@ -14,9 +14,9 @@ use super::Tasks;
 use super::names::{Name, Names};
 use crate::program::{Program, ProgramHash, WorkerDefinition};
 use js::data::Data;
-use js::data::value::{HostRef, NodeId};
+use js::data::value::{HeapId, HostRef};
 use js::image::layout::{promise, symbol};
-use js::image::{Attributes, Base, Class, INTRINSICS_MAX, Image, Intrinsic, Key, Node, Slot};
+use js::image::{Attributes, Base, Class, HeapNode, INTRINSICS_MAX, Image, Intrinsic, Key, Slot};
 
 /// Stands for a value that cannot be carried.
 const DROPPED: Slot = Slot::Host(HostRef::EXPIRED);
@@ -30,12 +30,12 @@ pub(crate) struct Carried {
     /// The version of each state.
     pub(crate) versions: Vec<u32>,
     /// The object of each state. A command tree has none.
-    pub(crate) roots: Vec<Option<NodeId>>,
+    pub(crate) roots: Vec<Option<HeapId>>,
     /// The origin of the nodes that are not the run's own data, by their position in `nodes`.
     pub(crate) links: BTreeMap<u32, Link>,
     /// The objects, which refer to each other by position. Encoded after the rest.
     #[serde(skip)]
-    pub(crate) nodes: Vec<Node>,
+    pub(crate) nodes: Vec<HeapNode>,
     /// The image from which they were copied.
     #[serde(skip)]
     source: Image,
@@ -45,7 +45,7 @@ pub(crate) struct Carried {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Link {
     /// The node, if it is in the base. It is valid only in the same program.
-    pub(crate) shared: Option<NodeId>,
+    pub(crate) shared: Option<HeapId>,
     pub(crate) name: Option<Name>,
     /// Whether the node is constant data that has been copied too, in case the next program has another value.
     pub(crate) is_copied: bool,
@@ -117,7 +117,7 @@ impl Tasks {
                 carried.links.insert(carried.nodes.len() as u32, link);
             }
             let node = self.node(id).filter(|_| is_copied);
-            let placeholder = || Node::new(Class::Record, None);
+            let placeholder = || HeapNode::new(Class::Record, None);
             carried
                 .nodes
                 .push(node.map_or_else(placeholder, |node| copier.copy(node)));
@@ -131,24 +131,24 @@ struct Copier<'a> {
     names: Names,
     positions: BTreeMap<u32, u32>,
     /// The nodes by position, each with whether it is copied.
-    found: Vec<(NodeId, bool)>,
+    found: Vec<(HeapId, bool)>,
 }
 
 impl Copier<'_> {
-    fn is_shared(&self, id: NodeId) -> bool {
+    fn is_shared(&self, id: HeapId) -> bool {
         (id.index() as usize) < self.tasks.base.nodes.len()
     }
 
-    fn position(&mut self, id: NodeId, is_copied: bool) -> NodeId {
+    fn position(&mut self, id: HeapId, is_copied: bool) -> HeapId {
         let position = self.positions.entry(id.index()).or_insert_with(|| {
             self.found.push((id, is_copied));
             self.found.len() as u32 - 1
         });
-        NodeId::new(*position, id.is_marked())
+        HeapId::new(*position, id.is_marked())
     }
 
     /// Returns whether a node has a meaning without the run's code and waits.
-    fn is_data(&self, id: NodeId, node: &Node) -> bool {
+    fn is_data(&self, id: HeapId, node: &HeapNode) -> bool {
         use Class::*;
         match node.class {
             _ if id.is_marked() || (id.index() as usize) < INTRINSICS_MAX => false,
@@ -165,7 +165,7 @@ impl Copier<'_> {
         }
     }
 
-    fn copy(&mut self, original: &Node) -> Node {
+    fn copy(&mut self, original: &HeapNode) -> HeapNode {
         let mut node = original.clone();
         // The sender of a message has been told that the previous run ended.
         node.properties.remove(Key::from(Intrinsic::Sender).slot());
@@ -192,16 +192,16 @@ impl Copier<'_> {
     }
 
     /// Returns the position of a node, or `None` if it is dropped.
-    fn reference(&mut self, id: NodeId, is_prototype: bool) -> Option<NodeId> {
+    fn reference(&mut self, id: HeapId, is_prototype: bool) -> Option<HeapId> {
         let node = self.tasks.node(id)?;
         if let Some(position) = self.positions.get(&id.index()) {
-            return Some(NodeId::new(*position, id.is_marked()));
+            return Some(HeapId::new(*position, id.is_marked()));
         }
         let is_known = self.is_shared(id) || self.names.contains(id);
         let has_code = || {
             node.properties.iter().any(|entry| {
                 entry.attributes().has(Attributes::ACCESSOR)
-                    || entry.value.as_node().is_some_and(NodeId::is_marked)
+                    || entry.value.as_node().is_some_and(HeapId::is_marked)
             })
         };
         let is_copied = self.is_data(id, node) && !((is_known || is_prototype) && has_code());

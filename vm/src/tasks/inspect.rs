@@ -9,10 +9,10 @@ use crate::tasks::Tasks;
 use crate::tasks::table::{Call, Caller, Handler, Location, OpenWait};
 use js::bytecode::Code;
 use js::bytecode::standard::FileOrigin;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::data::{Data, FunctionIndex};
 use js::image::layout::{coroutine, promise, reaction, scope, wait};
-use js::image::{Class, Node, Slot, view};
+use js::image::{Class, HeapNode, Slot, view};
 use js::source::{PACKAGE_PREFIX, Position};
 
 pub(crate) const STACKS_MAX: usize = 100;
@@ -74,20 +74,20 @@ pub(crate) fn module_of(file: &str) -> &str {
 pub(crate) struct Chain {
     waits_for: String,
     /// The terms of the wait.
-    terms: Option<NodeId>,
+    terms: Option<HeapId>,
     /// The source offset at which the wait began, for a wait that no call awaits.
     offset: Option<u32>,
-    pub(crate) calls: Vec<NodeId>,
+    pub(crate) calls: Vec<HeapId>,
 }
 
 impl Tasks {
-    fn field(&self, id: NodeId, at: usize) -> Option<NodeId> {
+    fn field(&self, id: HeapId, at: usize) -> Option<HeapId> {
         self.node(id)?.slot(at).as_node()
     }
 
     pub(crate) fn chains(&self, program: &Program) -> Vec<Chain> {
         let (table, code) = (self.table(), program.code());
-        let of_promise = |waits_for: String, id: NodeId, offset: Option<u32>| Chain {
+        let of_promise = |waits_for: String, id: HeapId, offset: Option<u32>| Chain {
             waits_for,
             terms: self.field(id, promise::WAIT),
             offset,
@@ -152,11 +152,11 @@ impl Tasks {
     }
 
     /// Returns the calls that depend on a promise through its first listener, then that one's result, and so on.
-    fn awaiters(&self, first: NodeId) -> Vec<NodeId> {
-        let listener_of = |id: NodeId| self.field(id, promise::LISTENERS);
+    fn awaiters(&self, first: HeapId) -> Vec<HeapId> {
+        let listener_of = |id: HeapId| self.field(id, promise::LISTENERS);
         let listeners =
             std::iter::successors(listener_of(first), |id| listener_of(self.result_of(*id)?));
-        let is_call = |id: &NodeId| {
+        let is_call = |id: &HeapId| {
             self.node(*id)
                 .is_some_and(|node| node.class != Class::Reaction)
         };
@@ -164,7 +164,7 @@ impl Tasks {
     }
 
     /// Returns the promise that a listener settles.
-    fn result_of(&self, listener: NodeId) -> Option<NodeId> {
+    fn result_of(&self, listener: HeapId) -> Option<HeapId> {
         const PROMISE_OF_REQUEST: usize = 2;
         match self.node(listener)?.class {
             Class::Reaction => self
@@ -179,8 +179,8 @@ impl Tasks {
     }
 
     /// Returns the promise of a `resolve` function, through which an async function adopts the promise that it returns.
-    fn resolved_by(&self, function: NodeId) -> Option<NodeId> {
-        let class = |id: NodeId| self.node(id).map(|node| node.class);
+    fn resolved_by(&self, function: HeapId) -> Option<HeapId> {
+        let class = |id: HeapId| self.node(id).map(|node| node.class);
         let record = self
             .field(function, 0)
             .filter(|_| class(function) == Some(Class::Native))?;
@@ -189,7 +189,7 @@ impl Tasks {
     }
 
     /// Returns the function and source offset at which a call is suspended, unless it belongs to the runtime.
-    fn site(&self, code: &Code, call: NodeId) -> Option<(FunctionIndex, u32)> {
+    fn site(&self, code: &Code, call: HeapId) -> Option<(FunctionIndex, u32)> {
         let function = FunctionIndex(self.node(self.field(call, coroutine::FUNCTION)?)?.word);
         let is_visible = code.details(function)?.origin != FileOrigin::Runtime;
         let offset = code.offset_of(function, self.node(call)?.word)?;
@@ -289,14 +289,14 @@ pub(crate) fn waiting_call(
 /// Collects copies of variables. The first variable with a name hides later ones.
 pub(crate) struct Variables<'v, 'n> {
     code: &'v Code,
-    nodes: &'v dyn Fn(NodeId) -> Option<&'n Node>,
+    nodes: &'v dyn Fn(HeapId) -> Option<&'n HeapNode>,
     values: Vec<(String, Data)>,
     names: BTreeSet<String>,
     bytes: u64,
 }
 
 impl<'v, 'n> Variables<'v, 'n> {
-    pub(crate) fn new(code: &'v Code, nodes: &'v dyn Fn(NodeId) -> Option<&'n Node>) -> Self {
+    pub(crate) fn new(code: &'v Code, nodes: &'v dyn Fn(HeapId) -> Option<&'n HeapNode>) -> Self {
         Variables {
             code,
             nodes,

@@ -1,8 +1,8 @@
 //! The invariants of the task [`Table`] between turns, on which the scheduler's searches and replies rely.
 
-use super::table::{Call, Link, Table};
+use super::table::{Call, Link, RequestOutcome, SentRequest, StepRecord, Table};
 use super::{Kind, Tasks};
-use crate::protocol::{CallId, Phase, are_distinct, require};
+use crate::protocol::{CallId, KeyOrigin, Phase, are_distinct, require};
 use js::image::layout::wait;
 use js::limits::WAITS_MAX;
 
@@ -23,6 +23,13 @@ impl Tasks {
         check_ledger(table)?;
         check_sagas(table)?;
         check_cancellations(table)
+    }
+
+    /// Returns the first illegal combination of flags in the ledger. Unlike `validate`, this decides no migration.
+    pub(crate) fn validate_flags(&self) -> Result<(), String> {
+        let ledger = &self.table().ledger;
+        ledger.requests.iter().try_for_each(check_request)?;
+        ledger.steps.iter().try_for_each(check_step)
     }
 }
 
@@ -145,6 +152,41 @@ fn check_ledger(table: &Table) -> Result<(), String> {
     require(
         (table.ledger.steps.iter()).is_sorted_by(|a, b| a.scope.index() < b.scope.index()),
         "steps must be sorted by scope, without duplicates",
+    )
+}
+
+fn check_request(sent: &SentRequest) -> Result<(), String> {
+    let has_succeeded = sent.outcome == RequestOutcome::Succeeded;
+    require(
+        !sent.is_missed || (has_succeeded && sent.link == Link::Closed),
+        "only a closed request that has succeeded can have a missed reply",
+    )?;
+    require(
+        sent.reply.is_none() || has_succeeded,
+        "only a request that has succeeded may keep its reply",
+    )?;
+    require(
+        !sent.is_read || !(sent.is_reported || sent.may_be_undone || sent.is_bypassed),
+        "a read has no effect to report, undo or leave out",
+    )?;
+    require(
+        sent.explicit.is_none() || matches!(sent.origin, KeyOrigin::Explicit | KeyOrigin::Renewed),
+        "a request with `key` must have that key or a renewal of it",
+    )
+}
+
+fn check_step(step: &StepRecord) -> Result<(), String> {
+    require(
+        step.undo_scope.is_none() || step.undo.is_some(),
+        "only a step that has an undo can be running it",
+    )?;
+    require(
+        !step.has_outputs || step.inputs.is_some(),
+        "only a step that has recorded its inputs can know that it changes them",
+    )?;
+    require(
+        !step.has_effect || step.first_key.is_some(),
+        "a step that has had an effect must know the key from which its undo's keys derive",
     )
 }
 

@@ -7,9 +7,9 @@ use crate::program::Program;
 use js::bytecode::Code;
 use js::bytecode::standard::FileOrigin;
 use js::data::FunctionIndex;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::image::layout::coroutine;
-use js::image::{Class, Image, Node, Slot};
+use js::image::{Class, HeapNode, Image, Slot};
 
 /// The number of names in a path.
 const NAMES_MAX: usize = 4;
@@ -20,7 +20,7 @@ const KEY_UNITS_MAX: usize = 40;
 struct Item {
     parent: Option<usize>,
     name: Option<String>,
-    node: Option<NodeId>,
+    node: Option<HeapId>,
     /// Its size, and at last that of its descendants too.
     bytes: u64,
 }
@@ -42,7 +42,7 @@ fn is_hidden(name: &str) -> bool {
 }
 
 impl<'a> Survey<'a> {
-    fn node(&self, id: NodeId) -> Option<&'a Node> {
+    fn node(&self, id: HeapId) -> Option<&'a HeapNode> {
         self.image.node(self.code.shared_base(), id)
     }
 
@@ -75,21 +75,21 @@ impl<'a> Survey<'a> {
     }
 
     /// Returns the function of a suspended call, if it is in the script's own files.
-    fn function_of(&self, call: &Node) -> Option<FunctionIndex> {
+    fn function_of(&self, call: &HeapNode) -> Option<FunctionIndex> {
         let closure = self.node(call.slot(coroutine::FUNCTION).as_node()?)?;
         let function = FunctionIndex(closure.word);
         (self.code.details(function)?.origin == FileOrigin::Script).then_some(function)
     }
 
     /// Returns the file and line at which a call of the script waits.
-    fn place_of(&self, program: &Program, call: NodeId) -> Option<String> {
+    fn place_of(&self, program: &Program, call: HeapId) -> Option<String> {
         let call = self.node(call)?;
         let offset = self.code.offset_of(self.function_of(call)?, call.word)?;
         let (source, position) = program.sources().locate(offset)?;
         Some(format!("{}:{}", source.name, position.line))
     }
 
-    fn add_variables(&mut self, call: &'a Node) -> Option<()> {
+    fn add_variables(&mut self, call: &'a HeapNode) -> Option<()> {
         let details = self.code.details(self.function_of(call)?)?;
         for variable in details
             .variables
@@ -130,9 +130,9 @@ impl<'a> Survey<'a> {
 /// Describes the largest value. `instance` is that of a class, `calls` are suspended, and `roots` reach all the rest.
 pub(super) fn describe(
     (program, image): (&Program, &Image),
-    instance: Option<NodeId>,
-    calls: &[NodeId],
-    roots: impl Iterator<Item = NodeId>,
+    instance: Option<HeapId>,
+    calls: &[HeapId],
+    roots: impl Iterator<Item = HeapId>,
 ) -> Option<String> {
     let code = program.code();
     let mut survey = Survey {

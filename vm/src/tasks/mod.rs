@@ -17,9 +17,9 @@ use std::sync::Arc;
 
 use crate::commands::instruction::Instruction;
 use crate::program::WorkerDefinition;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::data::{Capture, Data};
-use js::image::{Base, Image, Node, Slot, view};
+use js::image::{Base, HeapNode, Image, Slot, view};
 
 pub(crate) use status::describe_reason;
 pub(crate) use table::Table;
@@ -39,7 +39,7 @@ pub(crate) struct Tasks {
     pub(crate) kind: Kind,
     pub(crate) image: Image,
     /// The promise of the worker's function, or the instance of its class.
-    pub(crate) root: NodeId,
+    pub(crate) root: HeapId,
     /// `None` if it is empty, as in an idle class.
     pub(crate) table: Option<Arc<Table>>,
 }
@@ -67,7 +67,7 @@ impl Tasks {
         self.table.as_deref().unwrap_or_else(|| &EMPTY_TABLE)
     }
 
-    pub(crate) fn node(&self, id: NodeId) -> Option<&Node> {
+    pub(crate) fn node(&self, id: HeapId) -> Option<&HeapNode> {
         self.image.node(&self.base, id)
     }
 
@@ -98,7 +98,7 @@ impl Tasks {
     }
 
     /// Iterates over the names and objects of the states. The instance of a class is the first.
-    pub(crate) fn states(&self) -> impl Iterator<Item = (Option<&String>, NodeId)> {
+    pub(crate) fn states(&self) -> impl Iterator<Item = (Option<&String>, HeapId)> {
         let instance = (self.kind != Kind::Function).then_some((None, self.root));
         let states = self.table().states.iter();
         instance
@@ -115,7 +115,7 @@ impl WorkerDefinition {
     }
 
     /// Returns the class or the async function of the worker.
-    pub(crate) fn body_in(&self, base: &Base) -> Option<NodeId> {
+    pub(crate) fn body_in(&self, base: &Base) -> Option<HeapId> {
         let body = self
             .code
             .instructions

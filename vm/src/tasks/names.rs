@@ -9,9 +9,9 @@ use crate::program::WorkerDefinition;
 use js::bytecode::Code;
 use js::bytecode::standard::FunctionKind;
 use js::data::FunctionIndex;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::image::layout::symbol;
-use js::image::{Class, Flags, Intrinsic, Key, Node, Slot};
+use js::image::{Class, Flags, HeapNode, Intrinsic, Key, Slot};
 use js::source::Lookup;
 
 /// The maximum number of steps in a name.
@@ -80,7 +80,7 @@ impl std::fmt::Display for Name {
 }
 
 /// Returns the file and the name of a class or `function`, or `None` for any other node.
-pub(crate) fn constructor_name<'c>(code: &'c Code, node: &Node) -> Option<(&'c str, String)> {
+pub(crate) fn constructor_name<'c>(code: &'c Code, node: &HeapNode) -> Option<(&'c str, String)> {
     let index = (node.class == Class::Closure).then_some(FunctionIndex(node.word))?;
     let kind = code.details(index)?.kind;
     let function = code.functions.get(index.0 as usize);
@@ -110,7 +110,7 @@ pub(crate) fn variables(code: &Code) -> impl Iterator<Item = (&str, String, &Slo
 /// Iterates over the names and slots of a closure's captures.
 pub(crate) fn captures<'a>(
     code: &'a Code,
-    node: &'a Node,
+    node: &'a HeapNode,
 ) -> impl Iterator<Item = (String, &'a Slot)> {
     let details = code.details(FunctionIndex(node.word));
     let details = details.filter(|_| node.class == Class::Closure);
@@ -121,9 +121,9 @@ pub(crate) fn captures<'a>(
 
 /// Returns the private fields and the brand that a class gives to its instances.
 pub(crate) fn private_names<'a>(
-    nodes: impl Fn(NodeId) -> Option<&'a Node>,
-    class: NodeId,
-) -> Vec<(String, NodeId)> {
+    nodes: impl Fn(HeapId) -> Option<&'a HeapNode>,
+    class: HeapId,
+) -> Vec<(String, HeapId)> {
     let fields = nodes(class).and_then(|class| {
         let entry = class.properties.get(Key::from(Intrinsic::Fields).slot())?;
         nodes(entry.value.as_node()?)
@@ -141,9 +141,9 @@ pub(crate) fn private_names<'a>(
 
 /// Returns the node in a slot, or in the variable that the slot refers to.
 pub(crate) fn target<'a>(
-    nodes: impl Fn(NodeId) -> Option<&'a Node>,
+    nodes: impl Fn(HeapId) -> Option<&'a HeapNode>,
     slot: &Slot,
-) -> Option<NodeId> {
+) -> Option<HeapId> {
     match slot {
         Slot::Variable(id) => nodes(*id)?.slot(0).reference(),
         other => other.reference(),
@@ -152,7 +152,7 @@ pub(crate) fn target<'a>(
 
 enum Link {
     Anchor(Anchor),
-    Step(NodeId, Step),
+    Step(HeapId, Step),
 }
 
 /// The shortest name of each module object of a run, and of the classes that the run has declared.
@@ -164,7 +164,7 @@ impl Names {
     pub(super) fn new(tasks: &Tasks, code: &Code, definition: &WorkerDefinition) -> Names {
         let mut links = BTreeMap::new();
         let mut open = VecDeque::new();
-        let mut add = |open: &mut VecDeque<_>, id: NodeId, link, depth: usize| {
+        let mut add = |open: &mut VecDeque<_>, id: HeapId, link, depth: usize| {
             links.entry(id.index()).or_insert_with(|| {
                 open.push_back((id, depth));
                 link
@@ -181,11 +181,11 @@ impl Names {
         Names { links }
     }
 
-    pub(super) fn contains(&self, id: NodeId) -> bool {
+    pub(super) fn contains(&self, id: HeapId) -> bool {
         self.links.contains_key(&id.index())
     }
 
-    pub(super) fn of(&self, mut id: NodeId) -> Option<Name> {
+    pub(super) fn of(&self, mut id: HeapId) -> Option<Name> {
         let mut steps = Vec::new();
         loop {
             match self.links.get(&id.index())? {
@@ -203,15 +203,15 @@ impl Names {
     }
 }
 
-fn anchors(tasks: &Tasks, code: &Code, definition: &WorkerDefinition) -> Vec<(NodeId, Anchor)> {
+fn anchors(tasks: &Tasks, code: &Code, definition: &WorkerDefinition) -> Vec<(HeapId, Anchor)> {
     let intrinsics = (0..).zip(Intrinsic::ALL);
-    let mut anchors: Vec<(NodeId, Anchor)> = intrinsics
+    let mut anchors: Vec<(HeapId, Anchor)> = intrinsics
         .map(|(at, known)| (known.id(), Anchor::Intrinsic(at)))
         .collect();
     let worker = definition.body_in(&tasks.base);
-    let mut constructors: BTreeMap<(&str, String), Vec<NodeId>> = BTreeMap::new();
+    let mut constructors: BTreeMap<(&str, String), Vec<HeapId>> = BTreeMap::new();
     for index in 0..tasks.base.nodes.len() + tasks.image.node_count() {
-        let id = NodeId::new(index as u32, true);
+        let id = HeapId::new(index as u32, true);
         // A function of the run itself matters only if it has a prototype.
         let node = tasks.node(id);
         let node = node.filter(|node| index < tasks.base.nodes.len() || !node.has(Flags::LAZY));
@@ -242,8 +242,8 @@ fn anchors(tasks: &Tasks, code: &Code, definition: &WorkerDefinition) -> Vec<(No
 }
 
 /// Returns the steps from a node. A new run starts with unmodified modules, so they follow the base, not the overlay.
-fn steps_from(tasks: &Tasks, code: &Code, id: NodeId) -> Vec<(NodeId, Step)> {
-    let shared = |id: NodeId| tasks.base.nodes.get(id.index() as usize);
+fn steps_from(tasks: &Tasks, code: &Code, id: HeapId) -> Vec<(HeapId, Step)> {
+    let shared = |id: HeapId| tasks.base.nodes.get(id.index() as usize);
     let mut steps = Vec::new();
     if let Some(class) = tasks.node(id).filter(|node| node.class == Class::Closure) {
         let prototype = class.properties.get(Key::from("prototype").slot());

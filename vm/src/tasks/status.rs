@@ -5,7 +5,7 @@ use super::{Kind, Tasks};
 use crate::program::Program;
 use crate::protocol::{CallId, Unresolved, UnresolvedKind};
 use js::bytecode::standard::FileOrigin;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::data::{Address, Data, FunctionIndex};
 use js::image::layout::{coroutine, promise, wait};
 use js::image::{Class, Slot};
@@ -112,7 +112,7 @@ impl Tasks {
         })
     }
 
-    pub(crate) fn describe_rejection(&self, id: NodeId) -> String {
+    pub(crate) fn describe_rejection(&self, id: HeapId) -> String {
         let reason = self.node(id).map(|node| node.slot(promise::RESULT));
         describe_reason(&self.view(reason.unwrap_or(&Slot::Undefined)))
     }

@@ -94,9 +94,10 @@ fn receive(recorder: &mut Recorder, worker: &Worker, input: &Input, is_class: bo
                 name: type_of(body),
                 is_call: call.is_some_and(CallId::awaits_reply),
             };
-            match recorder.has_segments() {
-                true => drop(recorder.begin_current(handler, true)),
-                false => recorder.begin_delivery(handler),
+            if recorder.has_segments() {
+                recorder.begin_current(handler, true);
+            } else {
+                recorder.begin_delivery(handler);
             }
         }
         Input::Reply { call, body, .. } if is_own(call) => {
@@ -118,7 +119,7 @@ fn send(recorder: &mut Recorder, turn: &mut Turn, is_undo: bool) {
     {
         let sender = match effect {
             Effect::Send {
-                intent: Intent::Answer(_),
+                intent: Intent::Reply(_),
                 ..
             } => recorder.reply_context(),
             effect => recorder.send(None, effect, is_undo),
@@ -129,9 +130,10 @@ fn send(recorder: &mut Recorder, turn: &mut Turn, is_undo: bool) {
 
 /// Returns how the spans of a turn end if it was rolled back, and why it was.
 fn rollback_of(turn: &Turn, is_undone: bool) -> Option<(Ending, SpanError)> {
-    let ending = match turn.notes.contains(&Note::Suspended) {
-        true => Ending::Suspended,
-        false => Ending::RolledBack,
+    let ending = if turn.notes.contains(&Note::Suspended) {
+        Ending::Suspended
+    } else {
+        Ending::RolledBack
     };
     if let Outcome::Trapped { error } = &turn.outcome {
         return Some((ending, error.into()));

@@ -6,7 +6,7 @@ use super::Worker;
 use crate::program::Program;
 use crate::tasks::inspect::{HeapSize, Variables, WaitingStack, module_of};
 use js::data::Data;
-use js::image::Node;
+use js::image::HeapNode;
 use js::image::layout::coroutine;
 
 impl Worker {
@@ -69,7 +69,7 @@ impl Worker {
         for (index, node) in tasks.image.overlay() {
             let source = file_of(*index).filter(|source| !source.is_runtime());
             let module = source.map_or("the built-ins", |source| module_of(&source.name));
-            *modules.entry(module.to_owned()).or_default() += Node::stored_bytes(node);
+            *modules.entry(module.to_owned()).or_default() += HeapNode::stored_bytes(node);
         }
         let bytes = tasks.image.stored_bytes() + tasks.table().stored_bytes();
         Some(HeapSize { bytes, modules })

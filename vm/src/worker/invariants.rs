@@ -15,7 +15,7 @@ impl Worker {
         self.check_branches()?;
         self.check_numbers()?;
         match &self.tasks {
-            Some(tasks) => tasks.validate(self.core.phase),
+            Some(tasks) => (tasks.validate(self.core.phase)).and_then(|()| tasks.validate_flags()),
             None => Ok(()),
         }
     }

@@ -25,6 +25,7 @@ use crate::trees::{Branch, RequestTracker, Shared, Slot, Tree, Wait, awaited, op
 use js::codes;
 use js::data::{Address, Data};
 use js::limits::{Limit, Limits};
+use js::semantics::Semantics;
 use js::source::{Position, Source};
 
 pub use crate::protocol::{
@@ -276,7 +277,7 @@ impl Worker {
         program: &Program,
         part: &Part,
         limits: &Limits,
-        semantics: u32,
+        semantics: Semantics,
     ) -> Data {
         let wait = self.tree.branches.first().map(|branch| &branch.wait);
         match (part, wait) {

@@ -8,6 +8,7 @@ use js::data::Data;
 use js::error::ScriptError;
 use js::limits::Limits;
 use js::machine::freeze::Purpose;
+use js::semantics::Semantics;
 
 impl Worker {
     /// Runs a getter of the worker's class, or a function of its `query` option on the outermost state. Returns `None`
@@ -36,14 +37,14 @@ impl Worker {
         program: &Program,
         left: Option<&Data>,
         limits: &Limits,
-        semantics: u32,
+        semantics: Semantics,
         instructions: &mut u64,
     ) -> Option<Result<Labels, ScriptError>> {
         let function = program.definition(self.core.definition)?.labels()?;
         let rules = (limits, semantics);
         // A function that fails here gets a copy, in which for example a BigInt is a string and so a valid label.
         if let Some(tasks) = self.tasks.as_deref()
-            && js::semantics::reads_labels_in_place(semantics)
+            && semantics.reads_labels_in_place()
             && let Some(result) = apply_to_state(program, tasks, function, rules, instructions)
             && let Ok(labels) = labels_of(&result, semantics)
         {

@@ -246,18 +246,20 @@ impl Backups {
     async fn hold(&self, backup: u64, shards: Range<u32>) -> Result<(ShardId, NodeId), HoldError> {
         let shard = ShardId(shards.start);
         let local = self.router.local(shard);
-        let node = match local.is_some_and(|local| local.id == shard) {
-            true => Some(self.router.endpoint.local),
-            false => self.router.leader_of(shard),
+        let node = if local.is_some_and(|local| local.id == shard) {
+            Some(self.router.endpoint.local)
+        } else {
+            self.router.leader_of(shard)
         };
         let node = node.ok_or_else(|| HoldError::new(format!("shard {shard} has no leader")))?;
         let step = HoldStep::View(shard);
         let end = self.call_holder(node, HoldRequest { backup, step }).await?;
         // Older releases do not report the end, and have one shard in each group.
         let end = (*end).try_into().map_or(shard.0 + 1, u32::from_be_bytes);
-        match end == shards.end {
-            true => Ok((shard, node)),
-            false => Err(split_meanwhile()),
+        if end == shards.end {
+            Ok((shard, node))
+        } else {
+            Err(split_meanwhile())
         }
     }
 
@@ -323,9 +325,10 @@ impl Backup {
             if let Ok(Some(bytes)) = &read {
                 operation.add_bytes(bytes.len() as u64);
             }
-            match read.is_err() || self.stage == Stage::Done {
-                true => operation.finish(&read),
-                false => self.operation = Some(operation),
+            if read.is_err() || self.stage == Stage::Done {
+                operation.finish(&read);
+            } else {
+                self.operation = Some(operation);
             }
             read
         })

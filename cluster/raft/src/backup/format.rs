@@ -172,11 +172,12 @@ impl<R: Read> Reader<R> {
         let filled = fill(&mut from, &mut magic).map_err(FormatError::Io)?;
         if filled < magic.len() || magic[..MAGIC.len()] != MAGIC[..] {
             return Err(
-                match MAGIC.starts_with(&magic[..filled.min(MAGIC.len())]) && filled > 0 {
-                    true => FormatError::Incomplete {
+                if MAGIC.starts_with(&magic[..filled.min(MAGIC.len())]) && filled > 0 {
+                    FormatError::Incomplete {
                         offset: filled as u64,
-                    },
-                    false => FormatError::Foreign,
+                    }
+                } else {
+                    FormatError::Foreign
                 },
             );
         }
@@ -250,11 +251,12 @@ impl<R: Read> Reader<R> {
         let filled = fill(&mut self.from, bytes).map_err(FormatError::Io)?;
         self.hasher.update(&bytes[..filled]);
         self.offset += filled as u64;
-        match filled == bytes.len() {
-            true => Ok(()),
-            false => Err(FormatError::Incomplete {
+        if filled == bytes.len() {
+            Ok(())
+        } else {
+            Err(FormatError::Incomplete {
                 offset: self.offset,
-            }),
+            })
         }
     }
 

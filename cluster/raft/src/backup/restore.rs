@@ -230,7 +230,7 @@ impl Restorer<'_> {
                 name: self.info.name.clone(),
                 http: self.info.http.clone(),
                 state: MemberState::Active,
-                semantics: cluster::system::Semantics::default(),
+                semantics: cluster::system::SemanticsRange::default(),
             },
             groups,
             is_paused: self.is_paused,
@@ -312,9 +312,10 @@ impl Restorer<'_> {
             let store = group.store_mut();
             store.commit(store.committed() + 1)?;
         }
-        match is_cut {
-            true => Ok(unit),
-            false => Err(inconsistent("a shard's entries do not reach the cut")),
+        if is_cut {
+            Ok(unit)
+        } else {
+            Err(inconsistent("a shard's entries do not reach the cut"))
         }
     }
 

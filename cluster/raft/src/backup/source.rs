@@ -42,9 +42,10 @@ impl<R: Read, P: FnMut(u64)> Source<R, P> {
     /// Fills `store` with the pairs of all remaining sections, as of index 1, each under the prefix of its shard.
     /// `has_prefixes` says whether they have that prefix already.
     pub(super) fn load_shards(&mut self, store: &mut dyn StateStore, has_prefixes: bool) -> Loaded {
-        let keys = match has_prefixes {
-            true => Keys::Groups,
-            false => Keys::Shards,
+        let keys = if has_prefixes {
+            Keys::Groups
+        } else {
+            Keys::Shards
         };
         self.load(store, keys)
     }

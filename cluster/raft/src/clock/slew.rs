@@ -24,12 +24,13 @@ impl Base {
     /// Moves the base forward to an applied entry's timestamp, which may come from another node. Ignores older ones.
     #[must_use]
     pub fn after_stamp(self, stamp: Nanos, monotonic: Nanos) -> Self {
-        match stamp > self.time {
-            true => Self {
+        if stamp > self.time {
+            Self {
                 time: stamp,
                 monotonic,
-            },
-            false => self,
+            }
+        } else {
+            self
         }
     }
 

@@ -197,9 +197,10 @@ impl Opener {
         let leader = last.committed_leader_id();
         let vote = Vote::new(leader.term, leader.node_id);
         #[cfg(feature = "mutants")]
-        let vote = match cluster::shard::Mutant::ChildStartsAtTermZero.is_seeded() {
-            true => Vote::new(0, leader.node_id),
-            false => vote,
+        let vote = if cluster::shard::Mutant::ChildStartsAtTermZero.is_seeded() {
+            Vote::new(0, leader.node_id)
+        } else {
+            vote
         };
         log.save_vote(&vote).await.map_err(failed)
     }

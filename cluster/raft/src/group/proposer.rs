@@ -31,6 +31,7 @@ use crate::state_machine::memory::Memory;
 use crate::types::EntryData;
 use pacing::Meter;
 pub use pacing::Pacer;
+use vm::Semantics;
 
 /// How often paused background work checks whether the state store's flushes have caught up.
 const DISK_POLL: Duration = Duration::from_millis(10);
@@ -105,7 +106,7 @@ pub struct ProposerParts<C> {
 }
 
 impl<C> ProposerParts<C> {
-    fn supports(&self, feature: fn(u32) -> bool) -> bool {
+    fn supports(&self, feature: fn(Semantics) -> bool) -> bool {
         let states = self.states.as_ref();
         states.is_some_and(|states| feature(states.borrow().semantics))
     }
@@ -114,7 +115,7 @@ impl<C> ProposerParts<C> {
     fn prefers_parallel(&self, turn_nanos: u64) -> bool {
         self.threads > 1
             && turn_nanos >= self.limits.parallel_turn_nanos_min
-            && self.supports(vm::semantics::applies_in_parallel)
+            && self.supports(Semantics::applies_in_parallel)
     }
 }
 
@@ -189,9 +190,10 @@ impl<P: Protocol> Proposer<P> {
                 retry_after_ms: self.limits.retry_after_ms,
             });
         }
-        let external = match bytes >= self.limits.payload_bytes_min {
-            true => Some(self.replicate_payload(&commands).await?),
-            false => None,
+        let external = if bytes >= self.limits.payload_bytes_min {
+            Some(self.replicate_payload(&commands).await?)
+        } else {
+            None
         };
         let (reply, receiver) = oneshot::channel();
         let proposal = Proposal {
@@ -392,7 +394,7 @@ async fn write<P: Protocol>(
         None => P::encode(stamp, commands),
     };
     let mut data = data.map_err(|reason| ProposeError::Unavailable { reason })?;
-    if parts.supports(vm::semantics::compresses_entries) {
+    if parts.supports(Semantics::compresses_entries) {
         data = cluster::entry::compress(data);
     }
     let deadline = Duration::from_millis(parts.limits.append_deadline_ms);

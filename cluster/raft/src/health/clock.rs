@@ -69,14 +69,15 @@ pub(crate) async fn watch(router: Arc<Router>, time: Arc<NodeTime>, report: Repo
 
 fn log_transition(is_wrong: bool, ahead: Offset) {
     let ahead_ms = (ahead / 1_000_000) as i64;
-    match is_wrong {
-        true => tracing::error!(
+    if is_wrong {
+        tracing::error!(
             code = CLOCK_WRONG,
             ahead_ms,
             "this node's clock differs too much from the other nodes'; it transfers its leaderships until the \
              clock is corrected"
-        ),
-        false => tracing::info!(ahead_ms, "this node's clock is back in sync"),
+        );
+    } else {
+        tracing::info!(ahead_ms, "this node's clock is back in sync");
     }
 }
 

@@ -189,9 +189,10 @@ impl Pump {
         let spans = &self.parts.spans;
         let traced = spans.is_enabled().then(|| parcels.clone());
         // Send this shard's backup marker only if the target has not logged it yet.
-        let cut = match self.own_cut > self.target_cut {
-            true => self.own_cut,
-            false => 0,
+        let cut = if self.own_cut > self.target_cut {
+            self.own_cut
+        } else {
+            0
         };
         let deliver = Command::Deliver(Deliver {
             source: self.parts.shard,

@@ -96,9 +96,10 @@ async fn settle(parts: &DriverParts, checkpoint: (u64, StateHash), open: &mut Pe
     let (voters, _) = parts.group.members();
     let voters: BTreeSet<NodeId> = voters.into_iter().map(NodeId).collect();
     let is_late = open.since(unit).elapsed() >= Duration::from_millis(parts.limits.agreement_ms);
-    let lost = match is_late {
-        true => voters.clone(),
-        false => BTreeSet::new(),
+    let lost = if is_late {
+        voters.clone()
+    } else {
+        BTreeSet::new()
     };
     let hash = match decide(&voters, &reports, &lost) {
         Decision::Majority(hash) => Some(hash),

@@ -5,10 +5,10 @@
 
 mod channels;
 pub(crate) mod checkpoints;
-mod effects;
 pub(crate) mod election;
 pub(crate) mod history;
 mod incarnations;
+mod legacy;
 mod outbox;
 mod pause;
 mod program_spans;
@@ -250,7 +250,7 @@ impl Leadership {
         let (outputs, emitted) = mpsc::unbounded_channel();
         tasks.spawn(outbox::run(Arc::clone(parts), emitted));
         let (ordered, in_order) = mpsc::unbounded_channel();
-        tasks.spawn(effects::run_ordered(Arc::clone(parts), in_order));
+        tasks.spawn(legacy::run_ordered(Arc::clone(parts), in_order));
         Self {
             parts: Arc::clone(parts),
             tasks,
@@ -287,13 +287,13 @@ impl Leadership {
                 Action::Timer { at_ms } => {
                     self.timer.send_replace(Some(at_ms));
                 }
-                Action::Perform(call) if effects::is_ordered(&call) => {
+                Action::Perform(call) if legacy::is_ordered(&call) => {
                     let _ = self.ordered.send(call);
                 }
                 Action::Perform(call) => {
                     let parts = Arc::clone(&self.parts);
                     let calls = Arc::clone(&self.calls);
-                    self.tasks.spawn(effects::perform(parts, calls, call));
+                    self.tasks.spawn(legacy::perform(parts, calls, call));
                 }
                 Action::Dispatch(mut request) => {
                     // The service receives the sampling decision in the `traceparent` header.

@@ -26,27 +26,28 @@ pub(super) async fn run(parts: Arc<DriverParts>) {
 
 /// Gives a background command an instruction budget, if the cluster's semantics version supports budgets.
 pub(super) fn background(parts: &DriverParts, command: Command) -> Command {
-    match vm::semantics::schedules_fairly(parts.router.states.borrow().semantics) {
-        true => command.sliced(),
-        false => command,
+    if parts.router.states.borrow().semantics.schedules_fairly() {
+        command.sliced()
+    } else {
+        command
     }
 }
 
 fn pending_commands(parts: &DriverParts, state: &SystemState) -> Result<Vec<Command>, QueryError> {
     let mut commands = Vec::new();
     // `SetSemantics` also starts the indexes of a store that reached this version without them.
-    let lacks_indexes = vm::semantics::indexes_instances(state.semantics)
-        && !query::listing::has_indexes(&*parts.reader)?;
+    let lacks_indexes =
+        state.semantics.indexes_instances() && !query::listing::has_indexes(&*parts.reader)?;
     if state.cluster.is_some()
         && (lacks_indexes || state.semantics > query::semantics(&*parts.reader)?)
     {
         commands.push(Command::SetSemantics(state.semantics));
     }
-    let is_fair = state.cluster.is_some() && vm::semantics::schedules_fairly(state.semantics);
+    let is_fair = state.cluster.is_some() && state.semantics.schedules_fairly();
     if is_fair && query::share(&*parts.reader)? != Some(SHARE_INSTRUCTIONS) {
         commands.push(Command::Share(SHARE_INSTRUCTIONS));
     }
-    let is_tracing = vm::semantics::records_spans(state.semantics)
+    let is_tracing = state.semantics.records_spans()
         && (parts.program_spans.as_ref()).is_some_and(|sink| sink.wants_programs(state));
     if state.cluster.is_some() && is_tracing != query::is_tracing(&*parts.reader)? {
         commands.push(Command::SetTracing(is_tracing));

@@ -31,9 +31,10 @@ pub(super) async fn run(parts: Arc<DriverParts>) {
         let load = |shard| parts.load.per_second(ShardId(shard), now_ms);
         let halves = [shards.start..middle, middle..shards.end].map(|it| it.map(load).sum());
         let has_cores = cores >= CORES_PER_GROUP * (parts.router.locals().len() + 1);
-        samples = match has_cores && is_worthwhile(parts.load.take_usage(), halves, &parts.limits) {
-            true => samples + 1,
-            false => 0,
+        samples = if has_cores && is_worthwhile(parts.load.take_usage(), halves, &parts.limits) {
+            samples + 1
+        } else {
+            0
         };
         if samples == SAMPLES {
             samples = 0;

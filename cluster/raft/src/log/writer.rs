@@ -190,9 +190,10 @@ impl LogWriter {
             return None;
         }
         // A commit marker must not reach the disk before its entries, which may still be queued.
-        let marked = match state.queue.is_empty() {
-            true => std::mem::take(&mut state.committed_changed),
-            false => Default::default(),
+        let marked = if state.queue.is_empty() {
+            std::mem::take(&mut state.committed_changed)
+        } else {
+            Default::default()
         };
         for group in marked {
             if let Some(entry) = state.groups.get(&group) {
@@ -266,9 +267,10 @@ impl LogWriter {
         let seed = header.seed();
         self.batch += 1;
         self.buffer.clear();
-        let (previous_sequence, previous_end) = match self.active.fresh {
-            true => self.active.previous,
-            false => (0, 0),
+        let (previous_sequence, previous_end) = if self.active.fresh {
+            self.active.previous
+        } else {
+            (0, 0)
         };
         let head = BatchHead {
             mark: header.mark(),

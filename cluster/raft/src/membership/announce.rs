@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::system::{Member, Semantics};
+use cluster::system::{Member, SemanticsRange};
 use cluster::{SystemCommand, SystemOutcome, SystemState};
 
 use crate::routing::Router;
@@ -18,17 +18,17 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct Announcement {
     pub(crate) info: NodeInfo,
     /// The semantics versions that this build supports.
-    pub(crate) semantics: Semantics,
+    pub(crate) semantics: SemanticsRange,
     /// Whether the node holds an upgrade even if no other member does.
     pub(crate) holds_upgrade: bool,
 }
 
 impl Announcement {
-    fn semantics_in(&self, state: &SystemState) -> Semantics {
+    fn semantics_in(&self, state: &SystemState) -> SemanticsRange {
         let is_upgrade =
-            (vm::semantics::OLDEST + 1..self.semantics.latest).contains(&state.semantics);
+            state.semantics > vm::semantics::OLDEST && state.semantics < self.semantics.latest;
         if is_upgrade && (self.holds_upgrade || state.is_upgrade_held()) {
-            Semantics::held_at(state.semantics)
+            SemanticsRange::held_at(state.semantics)
         } else {
             self.semantics
         }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster::system::Semantics;
+use cluster::system::SemanticsRange;
 use futures::future::join_all;
 use tokio::time::Instant;
 use transport::ClusterId;
@@ -65,9 +65,9 @@ pub enum BootstrapError {
     )]
     Semantics {
         /// The cluster's version.
-        cluster: u32,
+        cluster: vm::Semantics,
         /// The versions that this build supports.
-        own: Semantics,
+        own: SemanticsRange,
     },
     /// The cluster rejected this node.
     #[error("{0}; start the Troupe version that the other nodes run")]

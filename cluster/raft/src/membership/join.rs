@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::system::{Member, MemberState, Semantics};
+use cluster::system::{Member, MemberState, SemanticsRange};
 use cluster::{SystemState, codes};
 use tokio::time::Instant;
 use transport::{ClusterId, ClusterName};
@@ -66,9 +66,10 @@ pub(crate) async fn enter(
     let identity = identity_store.get();
     if let Some(cluster) = identity.cluster {
         // The node may have stopped after it found its cluster but before it was admitted.
-        return Ok(match has_system {
-            true => JoinMode::Member,
-            false => JoinMode::Join(cluster),
+        return Ok(if has_system {
+            JoinMode::Member
+        } else {
+            JoinMode::Join(cluster)
         });
     }
     let own = identity
@@ -104,7 +105,7 @@ pub(crate) struct Joining<'a> {
     pub(crate) info: &'a NodeInfo,
     pub(crate) discovery: Discovery,
     /// The semantics versions that this build supports.
-    pub(crate) semantics: Semantics,
+    pub(crate) semantics: SemanticsRange,
     /// Receives descriptions of the startup progress.
     pub(crate) progress: &'a Progress,
 }
@@ -163,24 +164,26 @@ impl Joining<'_> {
     /// Fails if this build does not support the cluster's semantics version.
     fn check_semantics(&self, state: &SystemState) -> Result<(), BootstrapError> {
         let own = self.semantics;
-        match state.cluster.is_none() || own.contains(state.semantics) {
-            true => Ok(()),
-            false => Err(BootstrapError::Semantics {
+        if state.cluster.is_none() || own.contains(state.semantics) {
+            Ok(())
+        } else {
+            Err(BootstrapError::Semantics {
                 cluster: state.semantics,
                 own,
-            }),
+            })
         }
     }
 
     /// Fails if the configured cluster name differs from the recorded one.
     fn check_cluster_name(&self, recorded: &str) -> Result<(), BootstrapError> {
         let given = self.cluster.as_str();
-        match recorded.is_empty() || recorded == given {
-            true => Ok(()),
-            false => Err(BootstrapError::Name {
+        if recorded.is_empty() || recorded == given {
+            Ok(())
+        } else {
+            Err(BootstrapError::Name {
                 given: given.to_owned(),
                 recorded: recorded.to_owned(),
-            }),
+            })
         }
     }
 

@@ -66,7 +66,7 @@ impl Config {
             shard_count: 16,
             groups: None,
             settings: cluster::system::SystemSettings::default(),
-            semantics: cluster::system::Semantics::default(),
+            semantics: cluster::system::SemanticsRange::default(),
         };
         Self {
             cluster,

@@ -464,9 +464,10 @@ impl Groups {
         node: NodeId,
         draining: bool,
     ) -> Result<Vec<SystemOutcome>, ProposeError> {
-        let state = match draining {
-            true => MemberState::Draining,
-            false => MemberState::Active,
+        let state = if draining {
+            MemberState::Draining
+        } else {
+            MemberState::Active
         };
         let command = SystemCommand::SetMemberState {
             node: transport::NodeId(node),
@@ -626,11 +627,6 @@ impl Groups {
     #[must_use]
     pub fn release_backup(&self, cut: u64) -> bool {
         self.inner.parts.backups.release(cut)
-    }
-
-    /// Triggers an immediate status report to all nodes.
-    pub fn report_soon(&self) {
-        self.inner.parts.reporter.trigger.trigger();
     }
 }
 

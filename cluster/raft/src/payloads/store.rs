@@ -325,9 +325,10 @@ impl PayloadStore {
             .disk
             .free_bytes()
             .map_err(PayloadError::io("measuring the free space for"))?;
-        match free >= bytes.saturating_add(self.free_bytes_min) {
-            true => Ok(()),
-            false => Err(self.full(bytes)),
+        if free >= bytes.saturating_add(self.free_bytes_min) {
+            Ok(())
+        } else {
+            Err(self.full(bytes))
         }
     }
 

@@ -14,11 +14,10 @@ use std::time::Duration;
 use cluster::placement::{
     self, Health, HealthSignals, Move, Placement, PlacementReason, ShardView, View,
 };
-use cluster::system::{Initialise, Member, MemberState, Semantics, SystemSettings};
+use cluster::system::{Initialise, Member, MemberState, SemanticsRange, SystemSettings};
 use cluster::{SystemCommand, SystemState};
 use tokio::time::Instant;
 use transport::{NodeId, ShardId};
-use vm::semantics::groups_shards;
 
 use crate::errors::GroupError;
 use crate::group::Group;
@@ -40,7 +39,7 @@ pub struct Founding {
     /// The initial settings.
     pub settings: SystemSettings,
     /// The semantics versions that this build supports.
-    pub semantics: Semantics,
+    pub semantics: SemanticsRange,
 }
 
 /// Runs the controller until the node stops. It acts only while this node leads the system group.
@@ -136,9 +135,10 @@ pub(crate) async fn initialise_cluster(
     };
     let by_size = placement::groups_for(first.members.len(), first.shard_count);
     let groups = founding.groups.unwrap_or(by_size);
-    let command = match groups < first.shard_count && groups_shards(first.semantics) {
-        true => SystemCommand::InitialiseGroups(first, groups),
-        false => SystemCommand::Initialise(first),
+    let command = if groups < first.shard_count && first.semantics.groups_shards() {
+        SystemCommand::InitialiseGroups(first, groups)
+    } else {
+        SystemCommand::Initialise(first)
     };
     if let Err(error) = router.propose_system(vec![command]).await {
         tracing::debug!(%error, "failed to initialise the cluster; will retry");
@@ -151,12 +151,13 @@ fn health(overview: &Overview, state: &SystemState) -> BTreeMap<NodeId, Health> 
     let silent_after = Duration::from_millis(limits.silent_ms);
     let of = |member: &Member| {
         let board = &overview.router.board;
-        let (silence, is_full) = match member.id.0 == overview.router.endpoint.local {
-            true => (Duration::ZERO, overview.log.shortage().is_some()),
-            false => (
+        let (silence, is_full) = if member.id.0 == overview.router.endpoint.local {
+            (Duration::ZERO, overview.log.shortage().is_some())
+        } else {
+            (
                 board.silence(member.id.0),
                 !board.has_free_space(member.id.0),
-            ),
+            )
         };
         Health::from(HealthSignals {
             is_unreachable: silence >= silent_after,

@@ -239,9 +239,10 @@ async fn execute(
         Ok(false) => {}
         Err(error) if matches!(step, Move::TransferLeadership { .. }) => {
             // Ending the move lets the placement controller choose another target.
-            match logged.is_new(step, &error.to_string()) {
-                true => tracing::info!(move_ = %step, %error, "leadership transfer failed"),
-                false => tracing::debug!(move_ = %step, %error, "leadership transfer failed again"),
+            if logged.is_new(step, &error.to_string()) {
+                tracing::info!(move_ = %step, %error, "leadership transfer failed");
+            } else {
+                tracing::debug!(move_ = %step, %error, "leadership transfer failed again");
             }
             record(router, step, false).await;
         }

@@ -153,12 +153,13 @@ impl Incarnations {
 
 /// Encodes the file: version, checksum, record.
 fn encode(known: &IncarnationRecord) -> Vec<u8> {
-    let (version, record) = match known.numbers.is_empty() {
-        true => (UNNUMBERED, postcard::to_stdvec(&known.incarnations)),
-        false => (
+    let (version, record) = if known.numbers.is_empty() {
+        (UNNUMBERED, postcard::to_stdvec(&known.incarnations))
+    } else {
+        (
             NUMBERED,
             postcard::to_stdvec(&(&known.incarnations, &known.numbers)),
-        ),
+        )
     };
     let record = record.expect("postcard encodes maps of numbers");
     let mut bytes = vec![version];

@@ -62,9 +62,10 @@ impl Quarantine {
                 continue;
             }
             let (node, divergence) = read(&*disk, &name)?;
-            match node == local {
-                true => drop(held.insert(divergence.shard, Instant::now())),
-                false => remove(&*disk, &name)?,
+            if node == local {
+                held.insert(divergence.shard, Instant::now());
+            } else {
+                remove(&*disk, &name)?;
             }
         }
         Ok(Self {

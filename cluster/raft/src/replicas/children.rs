@@ -68,6 +68,7 @@ impl Replicas {
         if self.incarnations.number(group) < number {
             self.incarnations.record_number(group, number)?;
         }
+        // The log starts last, because a group with a vote no longer counts as new and would skip the steps above.
         self.groups.continue_after(group, last).await?;
         Ok(true)
     }

@@ -36,7 +36,7 @@ pub(crate) async fn run(replicas: Arc<Replicas>) {
 
 /// Returns the groups of shards that no node reports to lead, and the system group if one of its voters is missing.
 fn endangered(router: &Router) -> Vec<(Group, Incarnation)> {
-    if !vm::semantics::reports_log_ends(router.states.borrow().semantics) {
+    if !router.states.borrow().semantics.reports_log_ends() {
         return Vec::new();
     }
     let mut present = router.board.reporting_nodes();

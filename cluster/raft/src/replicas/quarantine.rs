@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use transport::ShardId;
 
-use super::Replicas;
+use super::{ReplicaError, Replicas};
+use crate::errors::MachineError;
 use crate::group::replica::LocalGroup;
 use crate::types::{Divergence, group_of};
 
@@ -49,33 +50,24 @@ impl Replicas {
     pub(super) async fn release(&self, is_unassigned: impl Fn(ShardId) -> bool) {
         for shard in self.quarantine.shards() {
             if is_unassigned(shard) && self.quarantine.is_backoff_over(shard) {
-                self.reset(shard).await;
+                match self.reset(shard).await {
+                    Ok(()) => self.report.trigger(),
+                    Err(error) => {
+                        tracing::error!(%shard, %error, "failed to reset a diverged replica; will retry");
+                    }
+                }
             }
         }
     }
 
     /// Moves a diverged state aside, removes the log, and ends the quarantine last, so it can be repeated after a
     /// crash.
-    async fn reset(&self, shard: ShardId) {
+    async fn reset(&self, shard: ShardId) -> Result<(), ReplicaError> {
         let group = group_of(shard);
-        match self.stores.set_aside(group) {
-            Ok(true) => {
-                tracing::warn!(%shard, aside = %group.aside(), "the diverged state was set aside for inspection");
-            }
-            Ok(false) => {}
-            Err(error) => {
-                tracing::error!(%shard, %error, "failed to reset a diverged replica; will retry");
-                return;
-            }
+        if self.stores.set_aside(group).map_err(MachineError::from)? {
+            tracing::warn!(%shard, aside = %group.aside(), "the diverged state was set aside for inspection");
         }
-        if let Err(error) = self.groups.remove(group).await {
-            tracing::error!(%shard, %error, "failed to reset a diverged replica; will retry");
-            return;
-        }
-        if let Err(error) = self.quarantine.lift(shard) {
-            tracing::error!(%shard, %error, "failed to reset a diverged replica; will retry");
-            return;
-        }
-        self.report.trigger();
+        self.groups.remove(group).await?;
+        Ok(self.quarantine.lift(shard).map_err(MachineError::broken)?)
     }
 }

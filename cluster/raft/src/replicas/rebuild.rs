@@ -37,6 +37,7 @@ impl Replicas {
         }
         let open = self.open.group(shard).map(|local| local.group.clone());
         if let Some(group) = &open {
+            // Only a leader can send the copy, so a damaged leader must first make way for another.
             step_down(&self.router, group).await;
         }
         if !is_intact_peer(&self.router, id, self.router.leader_of(shard)) {

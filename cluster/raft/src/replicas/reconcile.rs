@@ -42,10 +42,10 @@ impl Replicas {
         })
         .await;
         for (shard, assignment) in &state.groups {
-            match self.belongs_here(assignment) {
-                true => self.close_if_damaged(*shard, assignment).await,
-                false if self.open.group(*shard).is_some() => {}
-                false => self.groups.network.repairs.clear(group_of(*shard), None),
+            if self.belongs_here(assignment) {
+                self.close_if_damaged(*shard, assignment).await;
+            } else if self.open.group(*shard).is_none() {
+                self.groups.network.repairs.clear(group_of(*shard), None);
             }
         }
         for (shard, assignment) in &wanted {
@@ -175,6 +175,7 @@ impl Replicas {
                 let own = ReplicaId::new(self.router.endpoint.local, number);
                 self.groups.claim(group, own, self.info.clone()).await?;
             } else {
+                // This replica may have entries that the source lacks, so an operator must still be able to read it.
                 self.stores.set_aside(group).map_err(failed)?;
                 self.groups.remove(group).await?;
             }

@@ -107,7 +107,7 @@ impl Replicas {
         let group = group_of(shard);
         // Record this first: an outdated shard map may list the replica again, and it must not vote without its log.
         let semantics = self.router.states.borrow().semantics;
-        if vm::semantics::adopts_voters(semantics) {
+        if semantics.adopts_voters() {
             self.incarnations.record_deletion(group)?;
         }
         // A replica from before a recovery may have entries that the recovery lost.

@@ -45,9 +45,10 @@ impl SystemGroup {
         let address = ReplicaAddress::new(SYSTEM, incarnation);
         self.groups.prepare(address).await?;
         // A replica that is rebuilt replays old shard maps. The node must not act on them.
-        let version_min = match self.groups.network.repairs.is_running(address) {
-            true => states.borrow().version,
-            false => 0,
+        let version_min = if self.groups.network.repairs.is_running(address) {
+            states.borrow().version
+        } else {
+            0
         };
         let lane = Lane::new(Arc::clone(&self.apply), SYSTEM.0);
         let stores = Arc::clone(&self.stores);
@@ -81,8 +82,9 @@ impl SystemGroup {
 /// Starts an election immediately if this node is the only voter.
 async fn elect_if_sole_voter(group: &Group, local: NodeId) -> Result<(), GroupError> {
     let (voters, _) = group.members();
-    match voters.len() == 1 && voters.contains(&local) {
-        true => group.elect().await,
-        false => Ok(()),
+    if voters.len() == 1 && voters.contains(&local) {
+        group.elect().await
+    } else {
+        Ok(())
     }
 }

@@ -335,9 +335,10 @@ impl RaftNetworkV2<Config> for Client {
         let in_flight = self.network.timing.appends_in_flight;
         let preparing = appender.clone();
         // Every node waits for changes to the system state, so the system group never delays its commit index.
-        let linger = match self.group.group() == SYSTEM {
-            true => Duration::ZERO,
-            false => self.network.timing.commit_linger,
+        let linger = if self.group.group() == SYSTEM {
+            Duration::ZERO
+        } else {
+            self.network.timing.commit_linger
         };
         let coalesced = commit_notices::coalesce(input, &self.awaited, linger);
         let prepared = coalesced.then(move |request| {

@@ -140,7 +140,7 @@ impl Network {
             return true;
         }
         let states = self.leader_probes.states.get();
-        states.is_some_and(|states| vm::semantics::shortens_leases(states.borrow().semantics))
+        states.is_some_and(|states| states.borrow().semantics.shortens_leases())
     }
 
     /// Probes the node of a silent leader, unless it was probed within `interval`. Earlier probes may still be pending,

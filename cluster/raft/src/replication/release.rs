@@ -97,9 +97,10 @@ async fn step_down(raft: &Raft, vote: Vote, successor: ReplicaId) -> bool {
 /// from the earlier term. Substituting a vote for `peer` in the same term makes it a follower instead.
 pub(super) fn without_unrequested_vote(own: Vote, answer: Vote, peer: ReplicaId) -> Vote {
     let (own, named) = (own.leader_id, answer.leader_id);
-    match named.node_id == own.node_id && named.term > own.term {
-        true => Vote::new(named.term, peer),
-        false => answer,
+    if named.node_id == own.node_id && named.term > own.term {
+        Vote::new(named.term, peer)
+    } else {
+        answer
     }
 }
 

@@ -81,9 +81,10 @@ async fn dispatch(network: &Arc<Network>, channel: RaftChannel, message: BusMess
     }
     let all_done = started.iter().all(|one| matches!(one, Started::Done(_)));
     let responding = respond(Arc::clone(network), channel, message, started);
-    match all_done {
-        true => responding.await,
-        false => drop(tokio::spawn(responding)),
+    if all_done {
+        responding.await;
+    } else {
+        tokio::spawn(responding);
     }
 }
 
@@ -202,9 +203,10 @@ async fn vote(
     {
         return reject_vote(raft);
     }
-    let response = match is_pre_vote {
-        true => raft.pre_vote(request.into_request()).await,
-        false => raft.vote(request.into_request()).await,
+    let response = if is_pre_vote {
+        raft.pre_vote(request.into_request()).await
+    } else {
+        raft.vote(request.into_request()).await
     };
     match response {
         // An append may have overtaken the request and renewed the lease.

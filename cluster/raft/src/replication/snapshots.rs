@@ -342,9 +342,9 @@ fn put_back(network: &Network, group: ReplicaAddress, incoming: Incoming) {
         .incoming
         .lock()
         .unwrap_or_else(PoisonError::into_inner);
-    let abandoned = match all.contains_key(&group) {
-        true => Some(incoming),
-        false => all.insert(group, incoming),
+    let abandoned = match all.get(&group) {
+        Some(_) => Some(incoming),
+        None => all.insert(group, incoming),
     };
     drop(all);
     drop(abandoned);

@@ -133,9 +133,10 @@ impl Router {
             let metrics = metrics.borrow_watched();
             (metrics.current_leader?.node(), metrics.vote.leader_id.term)
         };
-        let can_lead = match leader == self.endpoint.local {
-            true => group.leads_quorum(self.silent_after()),
-            false => self.is_reachable(leader),
+        let can_lead = if leader == self.endpoint.local {
+            group.leads_quorum(self.silent_after())
+        } else {
+            self.is_reachable(leader)
         };
         can_lead.then_some((incarnation, term, leader))
     }
@@ -244,8 +245,7 @@ impl Router {
             && commands.last_mut().and_then(ShardProtocol::slice).is_none()
             && search.has_first_timeout(&self.limits);
         let state = self.states.borrow();
-        (is_plain && vm::semantics::groups_shards(state.semantics))
-            .then(|| (leader, state.group_of(shard)))
+        (is_plain && state.semantics.groups_shards()).then(|| (leader, state.group_of(shard)))
     }
 
     /// Waits for the response of a shard's leader, but only until another node is elected, because a partitioned leader
@@ -413,9 +413,10 @@ impl Router {
             return Ok(Arc::new(prefix.within(Arc::clone(&local.store))));
         }
         // Check this after the wait, because a split may have been among the entries.
-        match local.has_state_of(shard) {
-            true => Ok(local.reader(shard)),
-            false => Err(self.not_leader(shard)),
+        if local.has_state_of(shard) {
+            Ok(local.reader(shard))
+        } else {
+            Err(self.not_leader(shard))
         }
     }
 

@@ -35,7 +35,7 @@ impl Router {
 
     /// Returns whether the shard map may have missed changes in a recovery or restore, so that groups must correct it.
     pub(crate) fn may_have_outdated_map(&self, state: &SystemState) -> bool {
-        vm::semantics::adopts_voters(state.semantics)
+        state.semantics.adopts_voters()
             && self
                 .system()
                 .is_some_and(|system| system.group.is_recovered())
@@ -47,10 +47,11 @@ impl Router {
             return false;
         };
         let state = self.states.borrow();
-        match state.members.contains_key(&NodeId(self.endpoint.local)) {
-            true => (removal.incarnation, removal.version) > (system.incarnation, state.version),
+        if state.members.contains_key(&NodeId(self.endpoint.local)) {
+            (removal.incarnation, removal.version) > (system.incarnation, state.version)
+        } else {
             // After a recovery of the system group, the local state may still be empty.
-            false => removal.incarnation >= system.incarnation,
+            removal.incarnation >= system.incarnation
         }
     }
 }

@@ -75,9 +75,10 @@ impl From<Vote> for WireVote {
 
 impl From<WireVote> for Vote {
     fn from(vote: WireVote) -> Self {
-        match vote.committed {
-            true => Vote::new_committed(vote.term, vote.node),
-            false => Vote::new(vote.term, vote.node),
+        if vote.committed {
+            Vote::new_committed(vote.term, vote.node)
+        } else {
+            Vote::new(vote.term, vote.node)
         }
     }
 }

@@ -249,9 +249,10 @@ pub async fn call(
     deadline: Duration,
 ) -> Result<Response, ProposeError> {
     let payload = encoding::encode(request);
-    let response = match payload.len() <= PIECE_BYTES {
-        true => exchange(endpoint, node, payload, deadline).await?,
-        false => call_in_pieces(endpoint, node, &payload, deadline).await?,
+    let response = if payload.len() <= PIECE_BYTES {
+        exchange(endpoint, node, payload, deadline).await?
+    } else {
+        call_in_pieces(endpoint, node, &payload, deadline).await?
     };
     match response {
         Response::Large { transfer, length } => {

@@ -57,9 +57,10 @@ pub struct Pieces {
 /// Returns the extra time allowed for transferring `bytes`.
 #[must_use]
 pub fn extra_time(bytes: usize) -> Duration {
-    match bytes <= PIECE_BYTES {
-        true => Duration::ZERO,
-        false => Duration::from_millis(bytes as u64 / SLOWEST_BYTES_PER_MS),
+    if bytes <= PIECE_BYTES {
+        Duration::ZERO
+    } else {
+        Duration::from_millis(bytes as u64 / SLOWEST_BYTES_PER_MS)
     }
 }
 

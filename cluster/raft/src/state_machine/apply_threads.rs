@@ -109,9 +109,10 @@ impl PoolState {
         let mut loads = vec![(0_usize, false); self.queues.len()];
         for (lane, assignment) in &self.lanes {
             let (groups, has_system) = &mut loads[assignment.thread];
-            match *lane == SYSTEM.0 {
-                true => *has_system = true,
-                false => *groups += 1,
+            if *lane == SYSTEM.0 {
+                *has_system = true;
+            } else {
+                *groups += 1;
             }
         }
         if loads.len() < threads_max && !loads.contains(&(0, false)) {

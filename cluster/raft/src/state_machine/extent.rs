@@ -97,11 +97,12 @@ impl<R> ShardReader<R> {
     /// Returns the result of a read that has ended, if the shard is still in the group.
     fn checked<T>(&self, read: Result<T, StoreError>) -> Result<T, StoreError> {
         let extent = &self.extent;
-        match !extent.is_replacing.load(SeqCst) && extent.shards().contains(&self.shard.0) {
-            true => read,
-            false => Err(StoreError::Closed {
+        if !extent.is_replacing.load(SeqCst) && extent.shards().contains(&self.shard.0) {
+            read
+        } else {
+            Err(StoreError::Closed {
                 group: group_of(extent.first),
-            }),
+            })
         }
     }
 }

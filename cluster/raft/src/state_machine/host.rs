@@ -216,6 +216,8 @@ impl Host {
         }
         let unit = units(applied.last);
         let store = machine.store();
+        // The position is in the same unit as the changes, so a restart replays exactly the entries that the store
+        // lacks.
         applied.write(store, self.prefix);
         store.commit(unit)?;
         machine.committed()?;
@@ -233,6 +235,7 @@ impl Host {
     /// Returns the durable state as a snapshot, or `None` if nothing is durable yet. May block.
     fn snapshot(&self) -> Result<Option<Snapshot>, MachineError> {
         let bytes = self.bytes_since_snapshot.load(Ordering::Relaxed);
+        // Raft truncates the log up to a snapshot, so its position must come from the durable view and not from memory.
         let view = self.reader.view()?;
         let applied = Applied::read(&*view, self.prefix)?;
         if applied.last.is_none() {
@@ -254,6 +257,7 @@ impl Host {
         let unit = units(meta.last_log_id);
         machine.install(unit, &mut received.pairs())?;
         let installed = Applied::read(machine.store(), self.prefix)?;
+        // Raft continues after the position in `meta`. If the state had another, entries would be skipped or repeated.
         if installed.last != meta.last_log_id {
             return Err(MachineError::Broken(format!(
                 "a snapshot up to {:?} contains the state of {:?}",

@@ -239,15 +239,14 @@ impl ShardMachine {
             return Ok(());
         }
         self.driving = wanted;
-        match wanted {
-            true => {
-                let pending =
-                    |shard: &Shard| Ok((shard.identity().shard, shard.rebuild_actions()?));
-                let pending: Result<_, cluster::ShardError> = group.each().map(pending).collect();
-                let pending = pending.map_err(MachineError::broken)?;
-                self.notify_driver(DriverEvent::BecameLeader(pending));
-            }
-            false => self.notify_driver(DriverEvent::LostLeadership),
+        if wanted {
+            // An earlier leader may have performed some of these. Receivers deduplicate them by number or key.
+            let pending = |shard: &Shard| Ok((shard.identity().shard, shard.rebuild_actions()?));
+            let pending: Result<_, cluster::ShardError> = group.each().map(pending).collect();
+            let pending = pending.map_err(MachineError::broken)?;
+            self.notify_driver(DriverEvent::BecameLeader(pending));
+        } else {
+            self.notify_driver(DriverEvent::LostLeadership);
         }
         Ok(())
     }
@@ -347,6 +346,7 @@ impl Machine for ShardMachine {
         if std::mem::take(&mut self.must_flush) {
             self.store().flush()?;
         }
+        // Actions leave only after the commit, because whoever receives one may read the state that caused it.
         self.publish_actions();
         if self.group.shards() != self.parts.extent.shards() {
             self.publish_range()?;
@@ -370,6 +370,7 @@ impl Machine for ShardMachine {
         unit: u64,
         pairs: &mut dyn Iterator<Item = Result<Pair, StoreError>>,
     ) -> Result<(), MachineError> {
+        // They belong to the state that is being replaced, and a leader derives new ones from the snapshot.
         self.pending_actions.clear();
         // The snapshot may hide the entries that reported their export.
         self.parts.span_backlog.mark_exported(unit);

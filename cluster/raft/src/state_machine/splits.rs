@@ -99,6 +99,7 @@ impl Splits {
         (split, incarnation): (Split, Incarnation),
         position: &Applied,
     ) -> Result<(), MachineError> {
+        // A learner belongs to a move of the parent, which the child does not inherit.
         let position = position.without_learners()?;
         let child = Child {
             split,
@@ -121,6 +122,7 @@ impl Splits {
         let children = self.stored(store)?;
         for child in &children {
             let (first, at) = (child.split.at, KeyPrefix::of(child.split.at).key(&[]));
+            // This runs at every opening. The keys are the only record of whether the division has happened.
             let is_done = store.scan(&at, None, 1)?.is_empty();
             #[cfg(feature = "mutants")]
             let is_done = is_done && !cluster::shard::Mutant::RemovedChildReturns.is_seeded();

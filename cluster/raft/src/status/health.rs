@@ -80,12 +80,13 @@ impl Overview {
     /// Returns a member's health, or `None` if it is silent or runs a release that does not report it.
     pub(super) fn health_of(&self, node: NodeId) -> Option<Health> {
         let router = &self.router;
-        match node == router.endpoint.local {
-            true => Some(self.health()),
-            false => router
+        if node == router.endpoint.local {
+            Some(self.health())
+        } else {
+            router
                 .board
                 .health(node)
-                .filter(|_| router.is_reachable(node)),
+                .filter(|_| router.is_reachable(node))
         }
     }
 }

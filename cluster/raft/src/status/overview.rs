@@ -190,9 +190,10 @@ impl Overview {
     /// Returns the number of entries of `shard` that `node` has applied, if known.
     pub(super) fn applied(&self, node: NodeId, shard: ShardId) -> Option<u64> {
         let router = &self.router;
-        match node == router.endpoint.local {
-            true => router.local(shard).map(|local| local.group.applied()),
-            false => router.board.extent(node, shard).map(|(applied, _)| applied),
+        if node == router.endpoint.local {
+            router.local(shard).map(|local| local.group.applied())
+        } else {
+            router.board.extent(node, shard).map(|(applied, _)| applied)
         }
     }
 
@@ -205,22 +206,24 @@ impl Overview {
         let node = member.id.0;
         let board = &self.router.board;
         let is_local = node == self.router.endpoint.local;
-        let silence = match is_local {
-            true => Duration::ZERO,
-            false => board.silence(node),
+        let silence = if is_local {
+            Duration::ZERO
+        } else {
+            board.silence(node)
         };
         let limit = Duration::from_millis(self.router.limits.silent_ms);
         let led = || shards.iter().filter(|shard| shard.leader == Some(node));
         let replicas = shards.iter().filter(|shard| shard.replicas.contains(&node));
-        let (ahead, has_wrong_clock) = match is_local {
-            true => (
+        let (ahead, has_wrong_clock) = if is_local {
+            (
                 self.time.ahead().map(|(ahead, _)| ahead),
                 self.time.is_wrong(),
-            ),
-            false => (
+            )
+        } else {
+            (
                 self.time.ahead_of(node),
                 board.wrong_clocks().contains(&node),
-            ),
+            )
         };
         NodeStatus {
             member: member.clone(),
@@ -254,17 +257,19 @@ impl Overview {
         let local = router.endpoint.local;
         let of = |node: &transport::NodeId| {
             let node = node.0;
-            let known = match node == local {
-                true => router
+            let known = if node == local {
+                router
                     .local(shard)
-                    .map(|local| (local.group.applied(), local.group.log_length())),
-                false => router.board.extent(node, shard),
+                    .map(|local| (local.group.applied(), local.group.log_length()))
+            } else {
+                router.board.extent(node, shard)
             };
             ReplicaStatus {
                 node,
-                silence: match node == local {
-                    true => Duration::ZERO,
-                    false => router.board.silence(node),
+                silence: if node == local {
+                    Duration::ZERO
+                } else {
+                    router.board.silence(node)
                 },
                 is_silent: !router.is_reachable(node),
                 is_fenced: quarantined.contains(&node),

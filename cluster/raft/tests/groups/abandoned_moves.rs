@@ -48,9 +48,10 @@ async fn an_abandoned_move_leaves_nothing_in_the_group() {
         machine.set_request_rule(Arc::new(move |subject, _| {
             let to = cut_off.lock().unwrap();
             let to = to.map(|node| format!("node.{node}.raft.append"));
-            match to.is_some_and(|to| subject.as_str().ends_with(&to)) {
-                true => Fate::IsLost,
-                false => Fate::Passes,
+            if to.is_some_and(|to| subject.as_str().ends_with(&to)) {
+                Fate::IsLost
+            } else {
+                Fate::Passes
             }
         }));
     }

@@ -27,9 +27,10 @@ async fn a_quiet_shard_of_distant_nodes_keeps_its_leader() {
             if subject.as_str().ends_with("raft.vote") {
                 heartbeats.fetch_add(1, Ordering::Relaxed);
             }
-            match subject.as_str().contains(".raft.") {
-                true => Fate::IsLate(Duration::from_millis(ROUND_TRIP_MS)),
-                false => Fate::Passes,
+            if subject.as_str().contains(".raft.") {
+                Fate::IsLate(Duration::from_millis(ROUND_TRIP_MS))
+            } else {
+                Fate::Passes
             }
         }));
         machine

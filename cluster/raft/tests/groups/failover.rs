@@ -11,13 +11,14 @@ use cluster_raft::Groups;
 use cluster_raft::membership::discovery::Discovery;
 use transport::ShardId;
 use transport_memory::MemoryNetwork;
+use vm::Semantics;
 
 const HOUR_MS: u64 = 3_600_000;
 /// Much longer than the silence before a probe, so that an election right after the probe would overlap with the lease.
 const SHORT_LEASE_MS: u64 = 600;
 const SHARD: ShardId = ShardId(0);
 
-async fn start(machines: &[Machine], semantics: u32) -> Vec<Groups> {
+async fn start(machines: &[Machine], semantics: Semantics) -> Vec<Groups> {
     let nodes = start_with(machines, |label| {
         let mut config = config(label, Discovery::Expect(3), 1);
         config.founding.semantics.latest = semantics;
@@ -45,7 +46,7 @@ async fn outlast_the_short_lease() {
 async fn a_leader_that_left_the_bus_is_replaced_after_its_read_lease() {
     let network = MemoryNetwork::default();
     let machines = machines(&network, 3);
-    let nodes = start(&machines, 4).await;
+    let nodes = start(&machines, Semantics::new(4)).await;
     let old = await_leader(&nodes, SHARD).await;
     eventually("the leader has a lease", || async {
         nodes[old].lease(SHARD).await.is_some()
@@ -64,7 +65,7 @@ async fn a_leader_that_left_the_bus_is_replaced_after_its_read_lease() {
 async fn silence_alone_leaves_the_long_lease_in_force() {
     let network = MemoryNetwork::default();
     let machines = machines(&network, 3);
-    let nodes = start(&machines, 4).await;
+    let nodes = start(&machines, Semantics::new(4)).await;
     // Every follower of the system group has heard from its leader once it knows the new version.
     let noop = vec![SystemCommand::SetPlacements(Vec::new())];
     let outcomes = nodes[0].propose_system(noop, TIMEOUT).await.unwrap();
@@ -93,7 +94,7 @@ async fn silence_alone_leaves_the_long_lease_in_force() {
 async fn probes_do_not_count_while_an_old_binary_may_lead() {
     let network = MemoryNetwork::default();
     let machines = machines(&network, 3);
-    let nodes = start(&machines, 3).await;
+    let nodes = start(&machines, Semantics::new(3)).await;
     let before = leaders(&nodes);
     network.cut(machines[before[0]].label);
     outlast_the_short_lease().await;

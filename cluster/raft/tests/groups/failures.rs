@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use crate::common::{Machine, TIMEOUT, agree, config, eventually, machines, start_all, write};
 use bytes::Bytes;
-use cluster::system::Semantics;
+use cluster::system::SemanticsRange;
 use cluster::{SystemCommand, SystemOutcome};
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::{Config, Groups, StartError};
 use tokio::time::timeout;
 use transport::{Bus, ClusterName, Headers, NodeId, Subjects};
 use transport_memory::MemoryNetwork;
+use vm::Semantics;
 
 const SHARDS: u32 = 3;
 
@@ -138,12 +139,20 @@ async fn the_data_of_another_clusters_name_is_refused() {
 /// Returns the configuration of a node that supports the given semantics versions.
 fn with_semantics(label: u64, oldest: u32, latest: u32) -> Config {
     let mut config = config(label, Discovery::Expect(3), SHARDS);
-    config.founding.semantics = Semantics { oldest, latest };
+    config.founding.semantics = SemanticsRange {
+        oldest: Semantics::new(oldest),
+        latest: Semantics::new(latest),
+    };
     config
 }
 
 async fn raise(node: &Groups, to: u32) -> SystemOutcome {
-    let raised = node.propose_system(vec![SystemCommand::RaiseSemantics { to }], TIMEOUT);
+    let raised = node.propose_system(
+        vec![SystemCommand::RaiseSemantics {
+            to: Semantics::new(to),
+        }],
+        TIMEOUT,
+    );
     raised.await.unwrap().remove(0)
 }
 
@@ -171,7 +180,10 @@ async fn the_semantics_version_rises_once_all_nodes_are_upgraded() {
     }
     eventually("all member records are updated", || async {
         let state = nodes[0].system().borrow().clone();
-        state.members.values().all(|one| one.semantics.latest == 2)
+        state
+            .members
+            .values()
+            .all(|one| one.semantics.latest == Semantics::new(2))
     })
     .await;
     let done = raise(&nodes[1], 2).await;
@@ -221,7 +233,7 @@ async fn a_held_upgrade_outlasts_the_setting_and_admits_the_earlier_release() {
         .await;
     }
     tokio::time::sleep(Duration::from_secs(5)).await;
-    assert_eq!(nodes[0].system_state().semantics, 4);
+    assert_eq!(nodes[0].system_state().semantics, Semantics::new(4));
 }
 
 /// Broadcasts heartbeats with an unknown protocol version.

@@ -26,9 +26,10 @@ async fn a_leader_survives_reordered_appends() {
         let appends = Arc::clone(&appends);
         machine.set_request_rule(Arc::new(move |subject, _| {
             let is_append = subject.as_str().ends_with("raft.append");
-            match is_append && appends.fetch_add(1, Ordering::Relaxed).is_multiple_of(HELD) {
-                true => Fate::IsHeld(BY),
-                false => Fate::Passes,
+            if is_append && appends.fetch_add(1, Ordering::Relaxed).is_multiple_of(HELD) {
+                Fate::IsHeld(BY)
+            } else {
+                Fate::Passes
             }
         }));
         machine

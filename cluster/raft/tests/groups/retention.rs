@@ -30,9 +30,10 @@ async fn catch_up(keep_bytes: u64, disk_bytes: u64, needs_snapshot: bool) {
     }
     // A follower always purges.
     let follower = usize::from(nodes[0].leads(ShardId(0)));
-    match needs_snapshot {
-        true => write_until_purged(&nodes, 0).await,
-        false => write_until_purged(&nodes[follower..=follower], 0).await,
+    if needs_snapshot {
+        write_until_purged(&nodes, 0).await;
+    } else {
+        write_until_purged(&nodes[follower..=follower], 0).await;
     }
     let back = machines[late].start(small(machines[late].label.0)).await;
     let back = back.unwrap();

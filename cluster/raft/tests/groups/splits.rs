@@ -35,9 +35,10 @@ async fn one_group(network: &MemoryNetwork) -> (Vec<Machine>, Vec<Groups>, Work)
     let mut machines = machines(network, 3);
     for machine in &mut machines {
         machine.set_request_rule(Arc::new(|subject, _| {
-            match subject.as_str().ends_with(".snapshot") {
-                true => Fate::IsLost,
-                false => Fate::Passes,
+            if subject.as_str().ends_with(".snapshot") {
+                Fate::IsLost
+            } else {
+                Fate::Passes
             }
         }));
     }

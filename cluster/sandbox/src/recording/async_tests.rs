@@ -49,7 +49,7 @@ fn recorded(program: &Arc<Program>) -> Recording {
             to: till.clone(),
             from: None,
             body: Data::from_json(&json, &Limits::default()).unwrap(),
-            intent: Intent::ASK_OF_CLIENT,
+            intent: Intent::CLIENT_CALL,
         };
         sandbox.inject(message).unwrap();
         sandbox.advance(until_ms).unwrap();

@@ -9,15 +9,17 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use cluster::engine::{
-    Context, Effect, End, Engine, Input, Program, Run, Target, Thrown, TurnResult, WorkerFacts,
+    Context, Effect, Engine, Migration, Program, Run, RunView, Thrown, TurnResult, WorkerFacts,
     script,
 };
 use cluster::message::Body;
-use cluster::record::{Failure, KeptState, LabelsRecord};
+use cluster::record::{Failure, KeptState, LabelsRecord, TurnInput};
 use cluster::shard::GENERATED_KEY_PREFIX;
 use transport::Address;
+use vm::Semantics;
 use vm::reactive::Part;
 use vm::schedule::Schedule;
+use vm::spans::{EndedSpan, Ending, SpanError};
 use vm::{CallId, Counts, Limits, Worker};
 
 use super::{Input as RecordedInput, Step};
@@ -34,7 +36,7 @@ pub(super) struct Runs {
     /// The recorded runs of each instance that have yet to start in the simulation, in order.
     pub(super) starts: Mutex<BTreeMap<String, Vec<RunStart>>>,
     /// Seed, input id and semantics version of each turn, by run and number of preceding turns.
-    pub(super) seeds: BTreeMap<(Bytes16, u64), (Bytes16, Bytes16, u32)>,
+    pub(super) seeds: BTreeMap<(Bytes16, u64), (Bytes16, Bytes16, Semantics)>,
     /// Actual firing time of each timer, by run and timer number. Timers fire slightly after they are due.
     pub(super) fired: BTreeMap<(Bytes16, u64), u64>,
     /// The updates that recorded runs received from their subscriptions, as (run, subscription number, version).
@@ -75,8 +77,8 @@ impl Runs {
     }
 
     /// Returns `false` for a subscription update that is neither recorded nor sent by a simulated instance.
-    fn is_genuine(&self, run: Bytes16, input: &Input<'_>) -> bool {
-        let Input::SourceUpdate {
+    fn is_genuine(&self, run: Bytes16, input: &TurnInput) -> bool {
+        let TurnInput::SourceUpdate {
             watch,
             version,
             from,
@@ -85,7 +87,7 @@ impl Runs {
         else {
             return true;
         };
-        let is_simulated = from.is_some_and(|from| self.has(from));
+        let is_simulated = from.as_ref().is_some_and(|from| self.has(from));
         is_simulated || self.source_updates.contains(&(run, watch.number, *version))
     }
 
@@ -113,6 +115,10 @@ impl Engine for RecordedEngine {
             program,
             runs: Arc::clone(&self.0),
         }))
+    }
+
+    fn loaded(&self, _: cluster::ProgramId) -> Option<Arc<dyn Program>> {
+        None
     }
 }
 
@@ -149,6 +155,14 @@ impl Program for Recorded {
         self.script.edition()
     }
 
+    fn is_limited(&self, worker: &str) -> bool {
+        self.script.is_limited(worker)
+    }
+
+    fn migration(&self, _: &[u8]) -> Result<Box<dyn Migration>, String> {
+        Err("a recording cannot migrate".to_owned())
+    }
+
     fn exported(&self) -> Vec<String> {
         self.script.exported()
     }
@@ -158,16 +172,23 @@ impl Program for Recorded {
         worker: &str,
         body: &Body,
         limits: &Limits,
-        semantics: u32,
+        semantics: Semantics,
+        spent: &mut u64,
     ) -> Result<String, Failure> {
-        self.script.key_of(worker, body, limits, semantics)
+        self.script.key_of(worker, body, limits, semantics, spent)
     }
 
     fn backoff_after_ms(&self, worker: &str, failures: u32) -> Option<u64> {
         self.script.backoff_after_ms(worker, failures)
     }
 
-    fn is_fatal(&self, worker: &str, thrown: &Thrown, limits: &Limits, semantics: u32) -> bool {
+    fn is_fatal(
+        &self,
+        worker: &str,
+        thrown: &Thrown,
+        limits: &Limits,
+        semantics: Semantics,
+    ) -> bool {
         self.script.is_fatal(worker, thrown, limits, semantics)
     }
 
@@ -228,7 +249,7 @@ struct RecordedRun {
     run: [u8; 16],
     turns: u64,
     /// The oldest semantics version that can run its program.
-    semantics_min: u32,
+    semantics_min: Semantics,
     /// For a restarted run: the `withState` values carried over from the previous run.
     carried_over: Option<Vec<KeptState>>,
     /// For a run resumed midway: the effects that restore its timers and subscriptions. They replace its first turn.
@@ -237,7 +258,7 @@ struct RecordedRun {
 }
 
 impl Run for RecordedRun {
-    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> TurnResult {
+    fn turn(&mut self, input: &TurnInput, context: &Context<'_>) -> TurnResult {
         if let Some(effects) = self.pending_effects.take() {
             return TurnResult {
                 effects,
@@ -247,7 +268,7 @@ impl Run for RecordedRun {
         let Some(inner) = &mut self.inner else {
             return TurnResult::waiting();
         };
-        if !self.runs.is_genuine(self.run, &input) {
+        if !self.runs.is_genuine(self.run, input) {
             return TurnResult::waiting();
         }
         let context = match self.runs.seeds.get(&(self.run, self.turns)) {
@@ -259,34 +280,29 @@ impl Run for RecordedRun {
             },
             None => *context,
         };
-        let carried_over = self.carried_over.take();
-        let input = match (input, &carried_over) {
-            (Input::Start { config, outbox }, Some(states)) => Input::Restart {
+        let mut input = match (input.clone(), self.carried_over.take()) {
+            (
+                TurnInput::Start {
+                    program,
+                    worker,
+                    config,
+                    outbox,
+                },
+                states @ Some(_),
+            ) => TurnInput::Restart {
+                program,
+                worker,
                 config,
                 outbox,
                 states,
             },
-            // The sandbox's shard assigned its own id to this run, but the script expects the recorded run id.
-            (
-                Input::SourceUpdate {
-                    watch,
-                    body,
-                    version,
-                    from,
-                },
-                _,
-            ) => Input::SourceUpdate {
-                watch: CallId {
-                    run: self.run,
-                    ..watch
-                },
-                body,
-                version,
-                from,
-            },
             (input, _) => input,
         };
-        let mut ran = inner.turn(input, &context);
+        // The sandbox's shard assigned its own id to this run, but the script expects the recorded run id.
+        if let TurnInput::SourceUpdate { watch, .. } = &mut input {
+            watch.run = self.run;
+        }
+        let mut ran = inner.turn(&input, &context);
         for effect in &mut ran.effects {
             if let Effect::SetTimer { timer, at_ms } = effect {
                 let fired = self.runs.fired.get(&(self.run, *timer)).copied();
@@ -294,7 +310,7 @@ impl Run for RecordedRun {
                 *at_ms = fired.unwrap_or(*at_ms);
             }
         }
-        if !matches!(ran.end, End::Deferred | End::Trapped(_)) {
+        if !ran.end.is_rolled_back() {
             self.turns += 1;
         }
         ran
@@ -304,17 +320,21 @@ impl Run for RecordedRun {
         self.inner.as_ref().is_none_or(|run| run.accepts_messages())
     }
 
-    fn awaits(&self, call: CallId) -> bool {
-        self.inner.as_ref().is_some_and(|run| run.awaits(call))
+    fn view(&self) -> RunView<'_> {
+        self.inner
+            .as_ref()
+            .map(|run| run.view())
+            .unwrap_or_default()
     }
 
-    fn holds(&self, call: CallId) -> bool {
-        self.inner.as_ref().is_some_and(|run| run.holds(call))
-    }
-
-    fn requests(&self) -> Vec<(CallId, Target)> {
-        let inner = self.inner.as_ref();
-        inner.map_or_else(Vec::new, |run| run.requests())
+    fn end_spans(
+        &mut self,
+        now_ms: u64,
+        ending: Ending,
+        error: Option<&SpanError>,
+    ) -> Vec<EndedSpan> {
+        let inner = self.inner.as_mut();
+        inner.map_or_else(Vec::new, |run| run.end_spans(now_ms, ending, error))
     }
 
     fn snapshot(&self) -> Bytes {
@@ -347,17 +367,17 @@ impl Run for RecordedRun {
         inner.map_or_else(Vec::new, |run| run.kept_states())
     }
 
-    fn carried_states(&self) -> Vec<KeptState> {
-        let inner = self.inner.as_ref();
-        inner.map_or_else(Vec::new, |run| run.carried_states())
-    }
-
-    fn read_part(&self, part: &Part, limits: &Limits, semantics: u32) -> Option<Body> {
+    fn read_part(&self, part: &Part, limits: &Limits, semantics: Semantics) -> Option<Body> {
         self.inner.as_ref()?.read_part(part, limits, semantics)
     }
 
-    fn labels(&mut self, limits: &Limits, semantics: u32) -> Option<LabelsRecord> {
-        self.inner.as_mut()?.labels(limits, semantics)
+    fn labels(
+        &mut self,
+        limits: &Limits,
+        semantics: Semantics,
+        spent: &mut u64,
+    ) -> Option<LabelsRecord> {
+        self.inner.as_mut()?.labels(limits, semantics, spent)
     }
 
     fn as_any(&self) -> &dyn Any {

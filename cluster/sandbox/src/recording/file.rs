@@ -20,13 +20,14 @@ pub fn write(recording: &Recording) -> String {
         let all: Vec<String> = all.map(|each| format!("    {each}")).collect();
         format!("  \"{name}\": [\n{}\n  ]", all.join(",\n"))
     };
-    let scripts = match recording.scripts.is_empty() {
-        true => String::new(),
-        false => format!(
+    let scripts = if recording.scripts.is_empty() {
+        String::new()
+    } else {
+        format!(
             ",\n  \"{SCRIPTS_CHECKSUM}\": \"{}\",\n{}",
             checksum(&document["scripts"]),
             lines("scripts")
-        ),
+        )
     };
     format!(
         "{{\n  \"recording\": {FORMAT},\n  \"checksum\": \"{}\",\n{},\n{}{scripts}\n}}\n",

@@ -140,6 +140,8 @@ pub struct ForkResult {
     pub now: PlaybackResult,
     /// Instances that received a message but were not loaded.
     pub instances: BTreeSet<Address>,
+    /// The children that were spawned in the fork.
+    pub children: Vec<Address>,
     /// Names that received a message but have no known program.
     pub names: BTreeSet<String>,
     /// Calls made in the fork that have neither a recorded reply nor an override.
@@ -197,7 +199,10 @@ impl ForkSetup {
         known.extend(self.external.iter().cloned());
         for event in simulation.events() {
             match event {
-                Event::Spawned { child, .. } => drop(known.insert(child.to_string())),
+                Event::Spawned { child, .. } => {
+                    known.insert(child.to_string());
+                    forked.children.push(child.clone());
+                }
                 Event::Sent { to, .. } if to.contains('/') && !known.contains(to) => {
                     forked.instances.insert(address(to)?);
                 }
@@ -288,10 +293,13 @@ impl ForkSetup {
             for sent in &step.sent {
                 let mut kinds = ["send", "call", "reply"].into_iter();
                 let kind = kinds.find(|kind| *kind == sent.kind);
+                // The sandbox has one name for the output of any instance.
+                let is_output = sent.to.starts_with(vm::worker::OUTBOX_PREFIX);
+                let to = if is_output { "outbox" } else { &sent.to };
                 forked.then.emitted.extend(kind.map(|kind| Emitted {
                     at_ms: step.time.saturating_sub(self.at_ms),
                     from: step.of.clone(),
-                    to: sent.to.clone(),
+                    to: to.to_owned(),
                     kind,
                     message: sent.message.data().unwrap_or_default(),
                 }));
@@ -348,9 +356,10 @@ impl ForkSetup {
             sandbox,
             inputs,
             started_ms: self.at_ms,
-            ends_ms: match self.stops_with_history {
-                true => self.for_ms.min(recorded_ms),
-                false => self.for_ms,
+            ends_ms: if self.stops_with_history {
+                self.for_ms.min(recorded_ms)
+            } else {
+                self.for_ms
             },
             names,
             runs,

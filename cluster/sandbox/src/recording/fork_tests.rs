@@ -45,7 +45,7 @@ fn fork_after(step: usize) -> ForkSetup {
         to: job.clone(),
         from: None,
         body: Data::text(text),
-        intent: Intent::Tell,
+        intent: Intent::Send,
     };
     sandbox.inject(message("go")).unwrap();
     let request = sandbox.services().0.unwrap();

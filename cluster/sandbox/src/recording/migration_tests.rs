@@ -68,7 +68,7 @@ fn recorded(script: &str, messages: &[&str]) -> Recording {
             to,
             from: None,
             body,
-            intent: Intent::Tell,
+            intent: Intent::Send,
         };
         sandbox.inject(input).unwrap();
         sandbox.advance(second * 1000).unwrap();

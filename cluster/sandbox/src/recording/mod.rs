@@ -38,6 +38,7 @@ mod value;
 use serde::{Deserialize, Serialize};
 use transport::{MessageId, RunId};
 use vm::Counts;
+use vm::Semantics;
 
 use crate::SandboxError;
 
@@ -177,18 +178,18 @@ pub struct Step {
     pub id: MessageId,
     /// The semantics version of the turn; absent in the recordings of earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub semantics: Option<u32>,
+    pub semantics: Option<Semantics>,
 }
 
 impl Step {
     /// Returns the semantics version under which `program` replays this step.
     #[must_use]
-    pub fn semantics_for(&self, program: &vm::Program) -> u32 {
+    pub fn semantics_for(&self, program: &vm::Program) -> Semantics {
         let oldest = cluster::replay::oldest_semantics(program.is_standard(), program.edition());
         self.recorded_semantics().max(oldest)
     }
 
-    fn recorded_semantics(&self) -> u32 {
+    fn recorded_semantics(&self) -> Semantics {
         self.semantics
             .unwrap_or(cluster::record::LAST_UNRECORDED_SEMANTICS)
     }

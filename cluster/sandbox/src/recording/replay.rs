@@ -255,10 +255,12 @@ impl ReplayedInstance {
             ),
             vm::Outcome::KilledSelf => (Status::Killed, Outcome::Killed),
             vm::Outcome::Failed { error } | vm::Outcome::Trapped { error } => {
-                let status = match self.continues_after(&error, &context) {
-                    _ if shown.turn.notes.contains(&vm::Note::Suspended) => Status::Suspended,
-                    true => Status::Waiting,
-                    false => Status::Failed,
+                let status = if shown.turn.notes.contains(&vm::Note::Suspended) {
+                    Status::Suspended
+                } else if self.continues_after(&error, &context) {
+                    Status::Waiting
+                } else {
+                    Status::Failed
                 };
                 let ScriptError { code, message, .. } = error.clone();
                 thrown = Some(error);
@@ -400,14 +402,14 @@ fn line(program: &Program, offset: u32) -> String {
 /// Returns the displayed kind of a message, or `None` for the runtime's internal messages.
 pub(super) fn kind_of(intent: Intent) -> Option<&'static str> {
     match intent {
-        Intent::Tell
+        Intent::Send
         | Intent::Step(_)
         | Intent::Repeat(_)
         | Intent::OneWay(..)
         | Intent::Existing
-        | Intent::Began(_) => Some("send"),
-        Intent::Ask(_) | Intent::AskExisting | Intent::Request(..) => Some("call"),
-        Intent::Answer(_) => Some("reply"),
+        | Intent::StartedRun(_) => Some("send"),
+        Intent::Call(_) | Intent::CallExisting | Intent::Request(..) => Some("call"),
+        Intent::Reply(_) => Some("reply"),
         Intent::Subscribe(_)
         | Intent::Unsubscribe(_)
         | Intent::Emit(..)

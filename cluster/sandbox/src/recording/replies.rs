@@ -49,9 +49,10 @@ pub(super) struct Response {
 impl ExternalCall {
     /// Returns the intent for a response to this call: a reply if `is_final`, otherwise a progress report.
     pub(super) fn intent(&self, is_final: bool) -> Intent {
-        match is_final {
-            true => Intent::Answer(self.call),
-            false => Intent::Progress(self.call),
+        if is_final {
+            Intent::Reply(self.call)
+        } else {
+            Intent::Progress(self.call)
         }
     }
 }

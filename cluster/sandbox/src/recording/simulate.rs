@@ -268,13 +268,13 @@ impl Simulation {
                 let call = call
                     .map(|call| call.0)
                     .filter(|call| *call != CallId::CLIENT);
-                (from, message, call.map_or(Intent::Tell, Intent::Ask))
+                (from, message, call.map_or(Intent::Send, Intent::Call))
             }
             Input::Reply {
                 from,
                 message,
                 call,
-            } => (from, message, Intent::Answer(call.0)),
+            } => (from, message, Intent::Reply(call.0)),
             Input::Progress {
                 from,
                 message,

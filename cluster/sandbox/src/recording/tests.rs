@@ -65,7 +65,7 @@ fn recorded(program: &Arc<Program>) -> Recording {
             to: at("Transfer/t1"),
             from: None,
             body: Data::from_json(&message.to_string(), &vm::Limits::default()).unwrap(),
-            intent: Intent::Tell,
+            intent: Intent::Send,
         })
         .unwrap();
     sandbox.advance(1000).unwrap();

@@ -156,7 +156,7 @@ impl TestWorker {
             run: CALLER_RUN,
             number: self.calls_made,
         };
-        self.inject(None, address(CALLER), body, Intent::Ask(call))?;
+        self.inject(None, address(CALLER), body, Intent::Call(call))?;
         Ok(call)
     }
 

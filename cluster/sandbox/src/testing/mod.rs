@@ -240,7 +240,7 @@ impl TestWorker {
         body: Data,
     ) -> Result<(), TestError> {
         let sender = sender.map(parsed).transpose()?;
-        self.inject(child, sender, body, Intent::Tell)
+        self.inject(child, sender, body, Intent::Send)
     }
 
     /// Advances time, firing timers and restarts after failures in order.

@@ -212,7 +212,7 @@ impl Running {
                     to,
                     from: Some(service.clone()),
                     body: answer.clone(),
-                    intent: Intent::Answer(call),
+                    intent: Intent::Reply(call),
                 })?;
             }
         }

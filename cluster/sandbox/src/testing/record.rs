@@ -125,7 +125,7 @@ impl Record {
                 cause,
             } => {
                 // Ignore undeliverable replies: they go to a sender that the test made up and that has no instance.
-                let sent = from.filter(|_| !matches!(intent, Intent::Answer(_)));
+                let sent = from.filter(|_| !matches!(intent, Intent::Reply(_)));
                 let sent = sent.is_some_and(|from| self.is_under_test(root, &from));
                 if sent || self.is_under_test(root, &to) {
                     self.dead_letters.push(DeadLetter {
@@ -192,7 +192,7 @@ impl Record {
         if is_internal || !self.is_under_test(root, &sent.from) {
             return;
         }
-        if let Intent::Answer(call) = sent.intent {
+        if let Intent::Reply(call) = sent.intent {
             self.replies.push((call, sent.message.clone()));
         }
         self.emitted.push(sent);

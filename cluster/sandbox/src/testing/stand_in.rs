@@ -8,14 +8,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::engine::{
-    Context, Effect, Engine, Input, MigratedRun, Migration, Program, Run, Target, Thrown,
+    Context, Effect, Engine, MigratedRun, Migration, Program, Run, RunView, Target, Thrown,
     TurnResult, WorkerFacts, script,
 };
 use cluster::message::Body;
-use cluster::record::{Failure, KeptState, LabelsRecord};
+use cluster::record::{Failure, KeptState, LabelsRecord, TurnInput};
 use transport::{Address, Namespace};
+use vm::Semantics;
 use vm::reactive::Part;
 use vm::schedule::Schedule;
+use vm::spans::{EndedSpan, Ending, SpanError};
 use vm::{CallId, Data, Intent, Limits};
 
 use super::overrides::SourceOverrides;
@@ -46,6 +48,10 @@ impl Engine for TestEngine {
         let overrides = self.overrides.clone();
         Ok(Arc::new(Tested { script, overrides }))
     }
+
+    fn loaded(&self, _: cluster::ProgramId) -> Option<Arc<dyn Program>> {
+        None
+    }
 }
 
 /// The program under test, or that of the stand-ins if `script` is `None`.
@@ -67,6 +73,18 @@ impl Program for Tested {
             Some(script) => script.worker(name),
             None => Some(WorkerFacts::default()),
         }
+    }
+
+    fn is_standard(&self) -> bool {
+        self.script
+            .as_ref()
+            .is_some_and(|script| script.is_standard())
+    }
+
+    fn is_limited(&self, worker: &str) -> bool {
+        self.script
+            .as_ref()
+            .is_some_and(|script| script.is_limited(worker))
     }
 
     fn edition(&self) -> vm::Edition {
@@ -91,10 +109,11 @@ impl Program for Tested {
         worker: &str,
         body: &Body,
         limits: &Limits,
-        semantics: u32,
+        semantics: Semantics,
+        spent: &mut u64,
     ) -> Result<String, Failure> {
         match &self.script {
-            Some(script) => script.key_of(worker, body, limits, semantics),
+            Some(script) => script.key_of(worker, body, limits, semantics, spent),
             None => Err(Failure::new(
                 cluster::codes::KEY_FAILED,
                 "a stand-in has no keys",
@@ -106,7 +125,13 @@ impl Program for Tested {
         self.script.as_ref()?.backoff_after_ms(worker, failures)
     }
 
-    fn is_fatal(&self, worker: &str, thrown: &Thrown, limits: &Limits, semantics: u32) -> bool {
+    fn is_fatal(
+        &self,
+        worker: &str,
+        thrown: &Thrown,
+        limits: &Limits,
+        semantics: Semantics,
+    ) -> bool {
         let script = self.script.as_ref();
         script.is_some_and(|script| script.is_fatal(worker, thrown, limits, semantics))
     }
@@ -196,20 +221,22 @@ impl TestedRun {
 
     /// Handles an input of a stub instance: forwards a call to the test's mock services, and forwards the mock's reply
     /// to the original caller.
-    fn forward(&self, address: &Address, input: Input<'_>) -> TurnResult {
+    fn forward(&self, address: &Address, input: &TurnInput) -> TurnResult {
         let mut ran = TurnResult::waiting();
         let (to, body, intent) = match input {
-            Input::Message {
+            TurnInput::Message {
                 body,
                 from: Some(from),
                 call: Some(call),
             } => {
-                self.overrides.store_caller(call, from);
-                (Some(address.without_key()), body, Intent::Ask(call))
+                self.overrides.store_caller(*call, from);
+                (Some(address.without_key()), body, Intent::Call(*call))
             }
-            Input::Reply { call, body, .. } => {
-                (self.overrides.take_caller(call), body, Intent::Answer(call))
-            }
+            TurnInput::Reply { call, body, .. } => (
+                self.overrides.take_caller(*call),
+                body,
+                Intent::Reply(*call),
+            ),
             _ => return ran,
         };
         ran.effects.extend(to.map(|to| Effect::Send {
@@ -225,8 +252,8 @@ impl TestedRun {
 }
 
 impl Run for TestedRun {
-    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> TurnResult {
-        if let Input::SourceUpdate {
+    fn turn(&mut self, input: &TurnInput, context: &Context<'_>) -> TurnResult {
+        if let TurnInput::SourceUpdate {
             watch: CallId {
                 number: OVERRIDE_WATCH,
                 ..
@@ -254,23 +281,21 @@ impl Run for TestedRun {
         }
     }
 
-    fn awaits(&self, call: CallId) -> bool {
+    fn view(&self) -> RunView<'_> {
         match &self.kind {
-            Kind::Script(run) => run.awaits(call),
-            Kind::StandIn(_) => false,
+            Kind::Script(run) => run.view(),
+            Kind::StandIn(_) => RunView::default(),
         }
     }
 
-    fn holds(&self, call: CallId) -> bool {
-        match &self.kind {
-            Kind::Script(run) => run.holds(call),
-            Kind::StandIn(_) => false,
-        }
-    }
-
-    fn requests(&self) -> Vec<(CallId, Target)> {
-        match &self.kind {
-            Kind::Script(run) => run.requests(),
+    fn end_spans(
+        &mut self,
+        now_ms: u64,
+        ending: Ending,
+        error: Option<&SpanError>,
+    ) -> Vec<EndedSpan> {
+        match &mut self.kind {
+            Kind::Script(run) => run.end_spans(now_ms, ending, error),
             Kind::StandIn(_) => Vec::new(),
         }
     }
@@ -310,23 +335,21 @@ impl Run for TestedRun {
         }
     }
 
-    fn carried_states(&self) -> Vec<KeptState> {
-        match &self.kind {
-            Kind::Script(run) => run.carried_states(),
-            Kind::StandIn(_) => Vec::new(),
-        }
-    }
-
-    fn read_part(&self, part: &Part, limits: &Limits, semantics: u32) -> Option<Body> {
+    fn read_part(&self, part: &Part, limits: &Limits, semantics: Semantics) -> Option<Body> {
         match &self.kind {
             Kind::Script(run) => run.read_part(part, limits, semantics),
             Kind::StandIn(address) => Some(Body::from_data(self.overrides.value(address, part))),
         }
     }
 
-    fn labels(&mut self, limits: &Limits, semantics: u32) -> Option<LabelsRecord> {
+    fn labels(
+        &mut self,
+        limits: &Limits,
+        semantics: Semantics,
+        spent: &mut u64,
+    ) -> Option<LabelsRecord> {
         match &mut self.kind {
-            Kind::Script(run) => run.labels(limits, semantics),
+            Kind::Script(run) => run.labels(limits, semantics, spent),
             Kind::StandIn(_) => None,
         }
     }

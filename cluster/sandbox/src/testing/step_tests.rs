@@ -64,5 +64,5 @@ fn messages_to_workers_have_no_step_key() {
         export const Bank = act(() => waitFor(m => true));";
     let script = Script::compile("shop.js", text).unwrap();
     let worker = script.worker("Shop").start().unwrap();
-    assert_eq!(worker.emitted()[0].intent, Intent::Tell);
+    assert_eq!(worker.emitted()[0].intent, Intent::Send);
 }

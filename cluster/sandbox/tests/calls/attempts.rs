@@ -1,6 +1,7 @@
 //! Tests that `attempts` and `backoff` hold if a service dies, hangs or stays silent, or a handler throws.
 
 use super::*;
+use vm::Semantics;
 
 const POLICIES: [&str; 2] = [
     "retry: { attempts: 3, backoff: 500 }",
@@ -36,7 +37,9 @@ fn an_attempt_whose_process_dies_counts() {
 
 #[test]
 fn version_4_repeats_such_an_attempt_without_a_limit() {
-    let mut world = World::with(4, &[(1, &caller(POLICIES[0]))], |_| Some(working(2000)));
+    let mut world = World::with(Semantics::new(4), &[(1, &caller(POLICIES[0]))], |_| {
+        Some(working(2000))
+    });
     assert_retries(&mut world, &[2000, 4000, 6000]);
 }
 

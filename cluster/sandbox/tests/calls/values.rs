@@ -1,6 +1,7 @@
 //! Tests that values cross between workers of edition 2 intact, and reach all other receivers as JSON.
 
 use sandbox::recording::RecordedValue;
+use vm::Semantics;
 
 use super::*;
 
@@ -45,7 +46,7 @@ fn values_cross_intact() {
         return changed;
       })";
     assert_eq!(
-        World::with(5, &[(2, ECHO), (2, script)], |_| None)
+        World::with(Semantics::new(5), &[(2, ECHO), (2, script)], |_| None)
             .at(1)
             .result(),
         "[]"
@@ -60,9 +61,11 @@ fn outcome((caller, callee): (u32, u32), call: &str) -> World {
            try {{ return await {call} }} catch (e) {{ return `${{e.code}} ${{e.message}}` }}
          }})"
 );
-    World::with(5, &[(callee, ECHO), (caller, &script)], |request| {
-        Some(RequestEvent::Answer(Some(request.body.clone())))
-    })
+    World::with(
+        Semantics::new(5),
+        &[(callee, ECHO), (caller, &script)],
+        |request| Some(RequestEvent::Answer(Some(request.body.clone()))),
+    )
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Tests that webhook addresses move to a new secret with semantics version 5.
 
 use cluster::query::webhook_secrets;
+use vm::Semantics;
 
 use super::*;
 
@@ -10,9 +11,9 @@ fn only_new_steps_use_the_new_secret() {
       for (const key of ['old', 'new', 'old'])
         await call(Http, { url: 'http://localhost', webhook: 'to' }, { key, timeout: 100, otherwise: 0 });
     })";
-    let mut world = World::with(4, &[(1, script)], |_| Some(working(1000)));
+    let mut world = World::with(Semantics::new(4), &[(1, script)], |_| Some(working(1000)));
     let revealed = webhook_secrets(world.sandbox.state()).unwrap();
-    world.sandbox.upgrade(5).unwrap();
+    world.sandbox.upgrade(Semantics::new(5)).unwrap();
     world.at(100);
     let mut world = world.fail_over();
     world.at(200);

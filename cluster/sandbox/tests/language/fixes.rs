@@ -9,7 +9,7 @@ use sandbox::run::{Run, RunOptions};
 use vm::data::messages::parse_messages;
 use vm::{BuildLimits, Diagnostic, Limits, Program, Sources};
 
-use crate::cases::{Case, Document};
+use crate::language::cases::{Case, Document};
 
 /// Maximum number of rounds of applying fixes. A script that needs more is assumed never to converge.
 const PASSES_MAX: usize = 40;

@@ -19,7 +19,7 @@ use vm::data::messages::parse_messages;
 use vm::source::Lookup as _;
 use vm::{BuildLimits, Data, Limits, Sources};
 
-use crate::cases::{Case, Document};
+use crate::language::cases::{Case, Document};
 
 fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/lang")

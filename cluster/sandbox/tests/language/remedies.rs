@@ -6,8 +6,8 @@
 
 use std::path::Path;
 
-use crate::cases::{Block, Case, Document};
-use crate::pages::run_case;
+use crate::language::cases::{Block, Case, Document};
+use crate::language::pages::run_case;
 
 const REMEDY: &str = "**What to do.**";
 const TREES_ONLY: &str = "Only [command trees](../trees.md) cause this";

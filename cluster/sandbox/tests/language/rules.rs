@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use crate::cases::Document;
-use crate::pages::{name_of, pages};
+use crate::language::cases::Document;
+use crate::language::pages::{name_of, pages};
 
 /// A test that covers a rule: rule, file and function.
 type RuleTest = (String, String, String);

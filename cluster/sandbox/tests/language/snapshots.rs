@@ -6,12 +6,13 @@
 use std::path::{Path, PathBuf};
 
 use compiler::compile;
+use vm::Semantics;
 use vm::{
     BuildLimits, CallId, Data, Effect, Identity, Input, Limits, Outcome, Program, Source, Turn,
     TurnContext, Worker, turn,
 };
 
-use crate::cases::Document;
+use crate::language::cases::Document;
 
 /// A language case that compiles, with its messages.
 struct Example {
@@ -208,7 +209,7 @@ pub(crate) fn run(
 }
 
 pub(crate) fn run_under(
-    semantics: u32,
+    semantics: Semantics,
     program: &Program,
     worker: &mut Worker,
     input: Input,

@@ -7,8 +7,8 @@ use vm::data::messages::parse_messages;
 use vm::spans::Operation;
 use vm::{BuildLimits, Limits};
 
-use crate::cases::{Case, Document};
-use crate::pages::{event_text, name_of, options_of, pages};
+use crate::language::cases::{Case, Document};
+use crate::language::pages::{event_text, name_of, options_of, pages};
 
 /// Returns the runs of a case without and with tracing. Instances are stored and loaded between turns.
 fn runs_of(case: &Case) -> Option<(Observed, Observed)> {

@@ -6,13 +6,16 @@
 
 use std::path::{Path, PathBuf};
 
+use vm::Semantics;
 use vm::image::Class;
 use vm::{
     Address, BuildLimits, CallId, Data, Effect, Input, Limits, Outcome, Program, Source, Turn,
     Worker,
 };
 
-use crate::snapshots::{Random, damage, new_worker, next_input, run, run_under, small_limits};
+use crate::language::snapshots::{
+    Random, damage, new_worker, next_input, run, run_under, small_limits,
+};
 
 /// The workers of the sample.
 const WORKERS: [&str; 4] = ["Objects", "Waits", "Ending", "Account"];
@@ -28,7 +31,7 @@ const RECORDS: [&str; 24] = [
     "Retries {",
     "Request {",
     "Timer {",
-    "suspended: [N",
+    "suspended: [H",
     "State {",
     "Handler {",
     "caller: Some(Worker",
@@ -44,7 +47,7 @@ const RECORDS: [&str; 24] = [
     "StepInDoubt {",
     "Cancellation {",
     "cancelled_children: [Call {",
-    "rejected: [N",
+    "rejected: [H",
     "ending: Some",
 ];
 
@@ -93,7 +96,7 @@ fn prepare(program: &Program, name: &str) -> Worker {
 }
 
 /// Answers calls and fires timers until the run ends or is idle. Returns its messages, with their keys, and its end.
-fn finish(program: &Program, worker: &mut Worker, semantics: u32) -> Vec<String> {
+fn finish(program: &Program, worker: &mut Worker, semantics: Semantics) -> Vec<String> {
     let mut lines = Vec::new();
     for step in 1..100 {
         let reply = worker.calls().next().map(|call| Input::Reply {
@@ -135,7 +138,7 @@ fn finish(program: &Program, worker: &mut Worker, semantics: u32) -> Vec<String>
     lines
 }
 
-fn transcript(program: &Program, workers: Vec<Worker>, semantics: u32) -> String {
+fn transcript(program: &Program, workers: Vec<Worker>, semantics: Semantics) -> String {
     let mut text = String::new();
     for mut worker in workers {
         for line in finish(program, &mut worker, semantics) {
@@ -171,7 +174,10 @@ fn the_stored_sample_decodes_and_continues() {
     let missing: Vec<String> = parts.filter(|part| !shown.contains(part)).collect();
     assert_eq!(missing, [""; 0], "the sample is incomplete");
     let expected = String::from_utf8(read("expected.txt")).unwrap();
-    assert_eq!(transcript(&program, workers.to_vec(), 4), expected);
+    assert_eq!(
+        transcript(&program, workers.to_vec(), Semantics::new(4)),
+        expected
+    );
     // Later versions derive other keys for new requests, but keep those that the sample has stored.
     let stored = WORKERS
         .map(|name| format!("{:02x?}", read(&format!("{name}.bin"))))
@@ -208,7 +214,10 @@ fn the_stored_ledger_decodes_and_continues() {
         let (program, workers) = fresh_ledger_sample();
         write("program.bin", &program.encode());
         write("Order.bin", &workers[0].encode(&program));
-        write("expected.txt", transcript(&program, workers, 5).as_bytes());
+        write(
+            "expected.txt",
+            transcript(&program, workers, Semantics::new(5)).as_bytes(),
+        );
     }
     let [program, run, expected] = ["program.bin", "Order.bin", "expected.txt"]
         .map(|name| std::fs::read(ledger_file(name)).unwrap());
@@ -231,7 +240,10 @@ fn the_stored_ledger_decodes_and_continues() {
             .concat(),
         run
     );
-    assert_eq!(transcript(&program, vec![worker], 5).as_bytes(), expected);
+    assert_eq!(
+        transcript(&program, vec![worker], Semantics::new(5)).as_bytes(),
+        expected
+    );
 }
 
 /// Returns `short`, or `long` in `./test --long`.

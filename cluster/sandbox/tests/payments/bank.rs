@@ -9,7 +9,7 @@ use sandbox::ExternalServices;
 use transport::MessageId;
 use vm::Data;
 
-use crate::random::Random;
+use crate::payments::random::Random;
 
 /// The money that has moved for one payment id.
 #[derive(Clone, Debug, Default)]

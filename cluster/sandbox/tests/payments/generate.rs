@@ -1,6 +1,6 @@
 //! Generates programs from the ways in which people write payments. Each payment states what its author means by it.
 
-use crate::random::Random;
+use crate::payments::random::Random;
 
 /// The result that the author of a piece of code intends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -263,11 +263,10 @@ impl Script {
             let options = self
                 .random
                 .pick(&["", "timeout: 1000", "timeout: 1000, RETRY", "RETRY"]);
-            match uses_library {
-                true => format!("post('{name} ID')"),
-                false => {
-                    format!("call(Bank, {{ type: '{name}', body: '{name} ID' }}, {{ {options} }})")
-                }
+            if uses_library {
+                format!("post('{name} ID')")
+            } else {
+                format!("call(Bank, {{ type: '{name}', body: '{name} ID' }}, {{ {options} }})")
             }
         });
         let mut callee = None;

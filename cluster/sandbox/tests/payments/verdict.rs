@@ -3,9 +3,9 @@
 use cluster::query::InstanceView;
 use cluster::record::{DisplayStatus, InstanceStatus};
 
-use crate::bank::Account;
-use crate::generate::{Intent, Order, Payment};
-use crate::world::{Action, World};
+use crate::payments::bank::Account;
+use crate::payments::generate::{Intent, Order, Payment};
+use crate::payments::world::{Action, World};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Verdict {

@@ -6,12 +6,13 @@ use std::ops::Range;
 use cluster::query::{self, InstanceView};
 use cluster::record::{DisplayStatus, InstanceStatus};
 use sandbox::{Address, Backup, Event, Namespace, Sandbox, Settings};
+use vm::Semantics;
 use vm::migration::{AcceptedRisks, Plan};
 use vm::{BuildLimits, Data, Program};
 
-use crate::bank::Bank;
-use crate::generate::{BUG, Script};
-use crate::random::Random;
+use crate::payments::bank::Bank;
+use crate::payments::generate::{BUG, Script};
+use crate::payments::random::Random;
 
 /// The operator and the clients act within this time.
 const ACTIVE_MS: u64 = 5_000;
@@ -42,6 +43,10 @@ pub(crate) struct World {
     pub resumed: u64,
     /// The numbers of runs that have migrated to a refactored script, and that have not.
     pub migrated: [u64; 2],
+    /// The key of each request, in order.
+    pub keys: Vec<vm::StepKey>,
+    /// The snapshots of all instances after each action.
+    pub snapshots: blake3::Hasher,
 }
 
 pub(crate) fn compile(text: &str) -> Program {
@@ -92,7 +97,7 @@ fn schedule(random: &mut Random, orders: usize) -> Vec<(u64, Action)> {
 }
 
 impl World {
-    pub(crate) fn run(script: Script, seed: u64, semantics: u32, migrates: bool) -> World {
+    pub(crate) fn run(script: Script, seed: u64, semantics: Semantics, migrates: bool) -> World {
         let settings = Settings {
             seed,
             semantics,
@@ -108,6 +113,8 @@ impl World {
             completed: BTreeSet::new(),
             resumed: 0,
             migrated: [0; 2],
+            keys: Vec::new(),
+            snapshots: blake3::Hasher::new(),
         };
         if migrates {
             world
@@ -125,6 +132,9 @@ impl World {
         for (at_ms, action) in world.actions.clone() {
             world.advance(at_ms);
             world = world.act(action, at_ms);
+            for snapshot in world.instances().into_iter().flat_map(|view| view.snapshot) {
+                world.snapshots.update(&snapshot);
+            }
         }
         // The operator looks again after a minute, and after each month.
         let months = (1..8).map(|month| month * 31 * 24 * 60 * 60 * 1000);
@@ -191,9 +201,10 @@ impl World {
             .iter()
             .any(|(_, action)| matches!(action, Action::Restore));
         let lines = self.script.lines.iter().map(|line| {
-            match restores || line.contains("key") || line.contains("const For") {
-                true => line.clone(),
-                false => line.replace("step('", "step('new "),
+            if restores || line.contains("key") || line.contains("const For") {
+                line.clone()
+            } else {
+                line.replace("step('", "step('new ")
             }
         });
         Vec::from_iter(lines)
@@ -283,6 +294,9 @@ impl World {
             }
         }
         for event in self.sandbox.take_events() {
+            if let Event::Sent { intent, .. } = &event {
+                self.keys.extend(intent.step_key());
+            }
             if let Event::Sent {
                 message: Data::Number(number),
                 ..

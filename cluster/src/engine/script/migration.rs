@@ -5,7 +5,7 @@ use std::sync::Arc;
 use vm::migration::{PastStep, Verdict};
 
 use super::{ScriptRun, effect, script_input};
-use crate::engine::{Context, Input, MigratedRun, Migration, Run};
+use crate::engine::{Context, MigratedRun, Migration, Run};
 use crate::record::{HistoryRecord, TurnOutcome};
 
 struct ScriptMigration {
@@ -59,11 +59,12 @@ impl Migration for ScriptMigration {
 
 /// Converts a step of history for a replay, unless it ran no turn or was rolled back.
 pub(crate) fn past_turn(step: &HistoryRecord) -> Option<PastStep> {
-    let input = Input::of(&step.input).filter(|_| {
-        !matches!(
-            step.outcome,
-            TurnOutcome::Trapped(_) | TurnOutcome::Suspended(_)
-        )
+    let input = Some(&step.input).filter(|input| {
+        input.runs_script()
+            && !matches!(
+                step.outcome,
+                TurnOutcome::Trapped(_) | TurnOutcome::Suspended(_)
+            )
     })?;
     Some(PastStep::Turn {
         cause: super::cause_of(input),

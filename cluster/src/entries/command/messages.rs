@@ -18,10 +18,10 @@ pub struct SendMode {
 impl SendMode {
     pub(crate) fn intent(self) -> Intent {
         match (self.expects_reply, self.is_for_existing_run) {
-            (false, false) => Intent::Tell,
+            (false, false) => Intent::Send,
             (false, true) => Intent::Existing,
-            (true, false) => Intent::ASK_OF_CLIENT,
-            (true, true) => Intent::AskExisting,
+            (true, false) => Intent::CLIENT_CALL,
+            (true, true) => Intent::CallExisting,
         }
     }
 }

@@ -60,9 +60,10 @@ impl Source {
     ) -> Result<Option<Pair>, QueryError> {
         let range = &mut self.range;
         if self.buffer.is_empty() && range.from < range.until {
-            let page = match is_descending {
-                true => reader.scan_back(&range.from, Some(&range.until), self.batch)?,
-                false => reader.scan(&range.from, Some(&range.until), self.batch)?,
+            let page = if is_descending {
+                reader.scan_back(&range.from, Some(&range.until), self.batch)?
+            } else {
+                reader.scan(&range.from, Some(&range.until), self.batch)?
             };
             match page.last().filter(|_| page.len() == self.batch) {
                 Some((last, _)) if is_descending => range.until = last.to_vec(),
@@ -126,9 +127,10 @@ impl<'a> Merged<'a> {
                     .insert((pair.0.slice(source.range.prefix_bytes..), at), pair);
             }
         }
-        let head = match self.is_descending {
-            true => self.heads.pop_last(),
-            false => self.heads.pop_first(),
+        let head = if self.is_descending {
+            self.heads.pop_last()
+        } else {
+            self.heads.pop_first()
         };
         Ok(head.map(|((suffix, at), (key, value))| {
             self.unread.push(at);

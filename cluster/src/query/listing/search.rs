@@ -104,9 +104,10 @@ pub fn search(reader: &dyn StateRead, search: &Search) -> Result<SearchResult, Q
             ..SearchResult::default()
         },
     };
-    let (kind, ranges) = match is_by_address {
-        true => searcher.by_address(search.after.as_ref())?,
-        false => searcher.by_start(search.after.as_ref())?,
+    let (kind, ranges) = if is_by_address {
+        searcher.by_address(search.after.as_ref())?
+    } else {
+        searcher.by_start(search.after.as_ref())?
     };
     let mut merged = Merged::new(reader, ranges, search.order == Order::Newest);
     if is_indexed && may_sort(search) {
@@ -114,9 +115,10 @@ pub fn search(reader: &dyn StateRead, search: &Search) -> Result<SearchResult, Q
         if searcher.found.stopped_at.is_none() || searcher.found.positions.len() >= search.limit {
             return Ok(searcher.found);
         }
-        let other = match is_by_address {
-            true => searcher.by_start(None)?,
-            false => searcher.by_address(None)?,
+        let other = if is_by_address {
+            searcher.by_start(None)?
+        } else {
+            searcher.by_address(None)?
         };
         if let Some(few) = searcher.sorted(other)? {
             let mut few = few.into_iter();
@@ -235,9 +237,10 @@ impl<'a> Searcher<'a> {
                 let checks_program = has_program && !filter.program.is_empty();
                 let is_excluded = !filter.matches_address(&address)
                     || checks_program && !filter.matches_program(decode(&key, &value)?);
-                let matches = match is_excluded {
-                    true => Some(false),
-                    false => covers(term, filter).then_some(true),
+                let matches = if is_excluded {
+                    Some(false)
+                } else {
+                    covers(term, filter).then_some(true)
                 };
                 (u64::from_be_bytes(*time), address, matches)
             }

@@ -17,7 +17,7 @@ pub(crate) fn apply(workers: &mut Workers, activate: &Activate) -> Result<Outcom
     if let Some(rejection) = check(workers, activate)? {
         return Ok(Outcome::Rejected(rejection));
     }
-    workers.outbox.programs.evict_replaced();
+    workers.routing.programs.evict_replaced();
     let names = activate.names.iter();
     let assigned = names.map(|(name, program)| (name, Some(*program)));
     let removed = activate.removed.iter().map(|name| (name, None));
@@ -28,14 +28,14 @@ pub(crate) fn apply(workers: &mut Workers, activate: &Activate) -> Result<Outcom
         if program.is_some() {
             workers.settle_schedule(&address)?;
         }
-        let tick = workers.outbox.programs.tick(&address);
+        let tick = workers.routing.programs.tick(&address);
         let record = NameRecord {
             program,
             version: activate.version,
             tick: None,
         };
-        let renamed = workers.outbox.programs.rename(
-            &mut *workers.outbox.records.store,
+        let renamed = workers.routing.programs.rename(
+            &mut *workers.routing.records.store,
             &activate.namespace,
             name,
             record,
@@ -43,16 +43,19 @@ pub(crate) fn apply(workers: &mut Workers, activate: &Activate) -> Result<Outcom
         if !renamed {
             continue;
         }
-        workers.outbox.records.note_serving(&address, program);
-        workers.outbox.records.forget_migration(&address, program)?;
+        workers.routing.records.note_serving(&address, program);
+        workers
+            .routing
+            .records
+            .forget_migration(&address, program)?;
         workers.unschedule(tick);
         if let Some(program) = program {
             workers.schedule(&address)?;
             serve(workers, &address, program)?;
         } else {
-            workers.outbox.records.resume_schedule(&address)?;
+            workers.routing.records.resume_schedule(&address)?;
             workers
-                .outbox
+                .routing
                 .records
                 .remove_missed(&address, &(0..=u64::MAX))?;
         }
@@ -68,9 +71,9 @@ fn check(workers: &mut Workers, activate: &Activate) -> Result<Option<Rejection>
             return Ok(Some(Rejection::new(codes::BAD_ADDRESS, error.to_string())));
         }
         let Some(program) = workers
-            .outbox
+            .routing
             .programs
-            .get(&*workers.outbox.records.store, *id)?
+            .get(&*workers.routing.records.store, *id)?
         else {
             return Ok(Some(Rejection::new(
                 codes::UNKNOWN_PROGRAM,
@@ -90,22 +93,23 @@ fn check(workers: &mut Workers, activate: &Activate) -> Result<Option<Rejection>
 }
 
 fn serve(workers: &mut Workers, name: &Address, program: ProgramId) -> Result<(), ShardError> {
-    let waiting = match workers.outbox.records.uses_dispatchers() {
-        true => workers.drain_requests(name)?,
-        false => workers.service_drain(name)?,
+    let waiting = if workers.routing.records.uses_dispatchers() {
+        workers.drain_requests(name)?
+    } else {
+        workers.service_drain(name)?
     };
     for message in waiting {
-        workers.outbox.push(Job::Parcel(Parcel::Message(message)));
+        workers.routing.push(Job::Parcel(Parcel::Message(message)));
     }
     let facts = workers
-        .outbox
+        .routing
         .programs
-        .get(&*workers.outbox.records.store, program)?
+        .get(&*workers.routing.records.store, program)?
         .and_then(|program| program.worker(name.name()))
         .unwrap_or_default();
     if facts.reactive {
         for source in workers.sources.results_of(name) {
-            workers.outbox.push(Job::Renew(source));
+            workers.routing.push(Job::Renew(source));
         }
     }
     if !facts.daemon || facts.keyed {
@@ -114,9 +118,9 @@ fn serve(workers: &mut Workers, name: &Address, program: ProgramId) -> Result<()
     let Ok(instance) = name.with_key(DEFAULT_KEY) else {
         return Ok(());
     };
-    let here = workers.outbox.records.is_home_of(&instance);
+    let here = workers.routing.records.is_home_of(&instance);
     if here && workers.is_running(&instance)? != Some(true) {
-        workers.outbox.start_root(instance, program);
+        workers.routing.start_root(instance, program);
     }
     Ok(())
 }

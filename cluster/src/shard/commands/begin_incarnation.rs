@@ -9,9 +9,9 @@ use crate::entries::outcome::Outcome;
 use crate::shard::{Shard, ShardError};
 
 pub(crate) fn apply(shard: &mut Shard, incarnation: Incarnation) -> Result<Outcome, ShardError> {
-    let is_new = incarnation > shard.workers.outbox.records.identity.incarnation;
+    let is_new = incarnation > shard.workers.routing.records.identity.incarnation;
     shard.begin_incarnation(incarnation);
-    shard.workers.outbox.records.untrack_scheduled(None)?;
+    shard.workers.routing.records.untrack_scheduled(None)?;
     if is_new {
         shard.workers.free_lost_slots(None)?;
         shard.workers.repeat_slot_requests(None)?;

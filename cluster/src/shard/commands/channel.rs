@@ -8,18 +8,19 @@ pub(crate) fn apply(workers: &mut Workers, acked: &ChannelAcked) -> Result<Outco
     let ends = (acked.target, acked.target_incarnation);
     let through = acked.through;
     #[cfg(feature = "mutants")]
-    let through = match workers
-        .outbox
+    let through = if workers
+        .routing
         .records
         .is_mutant(crate::shard::Mutant::AckEarly)
     {
-        true => u64::MAX,
-        false => through,
+        u64::MAX
+    } else {
+        through
     };
     workers
-        .outbox
+        .routing
         .channels
-        .acked(&mut *workers.outbox.records.store, ends, through);
+        .acked(&mut *workers.routing.records.store, ends, through);
     workers.run_queue()?;
     Ok(Outcome::Done)
 }

@@ -20,7 +20,7 @@ pub(crate) fn apply(workers: &mut Workers, limits: &ShardLimits) -> Result<Outco
             format!("the limit `{name}` must be at least 1"),
         )));
     }
-    workers.outbox.records.configure(limits);
+    workers.routing.records.configure(limits);
     workers.run_queue()?;
     Ok(Outcome::Done)
 }

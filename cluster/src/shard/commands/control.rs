@@ -15,7 +15,7 @@ use crate::keys::{self, decode};
 use crate::large;
 use crate::message::{Cancel, Kill};
 use crate::record::{ControlRecord, Fence, InstanceRecord, InstanceStatus};
-use crate::shard::{Outbox, ShardError, Workers};
+use crate::shard::{Routing, ShardError, Workers};
 use crate::store::{prefix_end, successor};
 
 /// How long a worker-wide stop or redirect stays in force if the gateway that drives it fails, in milliseconds.
@@ -25,9 +25,9 @@ const FENCE_LEASE_MS: u64 = 60_000;
 const SWEEP_ROWS: usize = 1024;
 
 pub(crate) fn apply(workers: &mut Workers, control: &Control) -> Result<Outcome, ShardError> {
-    let outbox = &mut workers.outbox;
+    let routing = &mut workers.routing;
     for name in &control.names {
-        let serving = outbox.programs.serving(&*outbox.records.store, name)?;
+        let serving = routing.programs.serving(&*routing.records.store, name)?;
         let acts = matches!(
             control.change,
             ControlChange::Pause | ControlChange::Stop { .. }
@@ -40,16 +40,16 @@ pub(crate) fn apply(workers: &mut Workers, control: &Control) -> Result<Outcome,
     let mut queued = 0;
     for name in &control.names {
         change(
-            outbox,
+            routing,
             &name.without_key(),
             control.operation,
             control.change,
         );
-        queued += outbox.queued_for(name);
+        queued += routing.queued_for(name);
     }
     workers.run_queue()?;
     Ok(Outcome::Controlled(Controlled {
-        time: workers.outbox.records.tick(),
+        time: workers.routing.records.tick(),
         queued,
         ..Controlled::default()
     }))
@@ -57,15 +57,15 @@ pub(crate) fn apply(workers: &mut Workers, control: &Control) -> Result<Outcome,
 
 /// Applies a change to a worker's operator controls. Returns false if the operation has already finished.
 fn change(
-    outbox: &mut Outbox,
+    routing: &mut Routing,
     name: &Address,
     operation: MessageId,
     change: ControlChange,
 ) -> bool {
-    let records = &mut outbox.records;
+    let records = &mut routing.records;
     let now_ms = records.now_ms.max(records.meta.hybrid.millis());
     let lease = HybridTime::new(now_ms.saturating_add(FENCE_LEASE_MS), 0);
-    let control = outbox
+    let control = routing
         .controls
         .get_or_insert_with(name, ControlRecord::default);
     let mut drains = false;
@@ -90,9 +90,9 @@ fn change(
         }
     }
     if *control == ControlRecord::default() {
-        outbox.controls.remove(name);
+        routing.controls.remove(name);
     }
-    if drains && let Some(lane) = outbox.lanes.get_mut(&Some(name.clone())) {
+    if drains && let Some(lane) = routing.lanes.get_mut(&Some(name.clone())) {
         lane.drain_until = lane.next;
     }
     true
@@ -134,7 +134,7 @@ pub(super) fn sweep(workers: &mut Workers, sweep: &Sweep) -> Result<Outcome, Sha
     let name = sweep.name.without_key();
     let is_current = match sweep.action.change() {
         stop @ ControlChange::Stop { .. } => {
-            change(&mut workers.outbox, &name, sweep.stamp.id, stop)
+            change(&mut workers.routing, &name, sweep.stamp.id, stop)
         }
         _ => true,
     };
@@ -146,7 +146,7 @@ pub(super) fn sweep(workers: &mut Workers, sweep: &Sweep) -> Result<Outcome, Sha
         sweep_page(workers, sweep, &mut result)?;
     }
     workers.run_queue()?;
-    result.time = workers.outbox.records.tick();
+    result.time = workers.routing.records.tick();
     Ok(Outcome::Controlled(result))
 }
 
@@ -155,20 +155,24 @@ fn sweep_page(
     sweep: &Sweep,
     result: &mut Controlled,
 ) -> Result<(), ShardError> {
-    let records = &workers.outbox.records;
+    let records = &workers.routing.records;
     let prefix = keys::instance(&sweep.name.without_key());
     let from = match &sweep.after {
         Some(after) => successor(&keys::instance(after)),
         None => prefix.clone(),
     };
-    let rows = records.page_rows(SWEEP_ROWS);
+    let rows = records.budget.page_rows(SWEEP_ROWS);
     let page = records
         .store
         .scan(&from, prefix_end(&prefix).as_deref(), rows)?;
     let is_last = page.len() < rows;
     for (key, bytes) in page {
-        let records = &workers.outbox.records;
-        if records.slice.is_some_and(|budget| records.spent > budget) {
+        let records = &workers.routing.records;
+        if records
+            .budget
+            .slice
+            .is_some_and(|budget| records.budget.spent() > budget)
+        {
             return Ok(());
         }
         let bytes = large::assemble(&*records.store, &key, bytes)?;
@@ -196,7 +200,7 @@ fn act(workers: &mut Workers, sweep: &Sweep, stored: &InstanceRecord) -> Result<
         return Ok(false);
     }
     let mut kill = || Kill {
-        stamp: workers.outbox.records.own_stamp(Some(&sweep.stamp)),
+        stamp: workers.routing.records.own_stamp(Some(&sweep.stamp)),
         from: None,
         target: target.clone(),
     };

@@ -15,7 +15,7 @@ pub(crate) fn retry(shard: &mut Shard, request: &DeadLetterRequest) -> Result<Ou
     with_letter(shard, request, |workers, letter| {
         let message = Message {
             stamp: workers
-                .outbox
+                .routing
                 .stamp_after_stop(&letter.message.to, &letter.message.stamp),
             hops: 0,
             intent: match letter.message.intent {
@@ -25,7 +25,7 @@ pub(crate) fn retry(shard: &mut Shard, request: &DeadLetterRequest) -> Result<Ou
             },
             ..letter.message
         };
-        workers.outbox.push(Job::Parcel(Parcel::Message(message)));
+        workers.routing.push(Job::Parcel(Parcel::Message(message)));
         workers.run_queue()
     })
 }
@@ -43,7 +43,7 @@ fn with_letter(
     act: impl FnOnce(&mut Workers, DeadLetter) -> Result<(), ShardError>,
 ) -> Result<Outcome, ShardError> {
     let key = keys::dead_letter(request.number);
-    let letter: Option<DeadLetter> = match shard.workers.outbox.records.store.get(&key)? {
+    let letter: Option<DeadLetter> = match shard.workers.routing.records.store.get(&key)? {
         Some(bytes) => Some(decode(&key, &bytes)?),
         None => None,
     };
@@ -56,11 +56,11 @@ fn with_letter(
             )));
         };
         workers
-            .outbox
+            .routing
             .records
             .meta
             .link(keys::DEAD_LETTER, &request.number.to_be_bytes());
-        workers.outbox.records.store.delete(&key);
+        workers.routing.records.store.delete(&key);
         act(workers, letter)?;
         Ok(None)
     })

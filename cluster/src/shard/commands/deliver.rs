@@ -9,14 +9,14 @@ use crate::codes;
 use crate::entries::command::Deliver;
 use crate::entries::outcome::{Outcome, Rejection};
 use crate::message::Parcel;
-use crate::shard::{Outbox, Shard, ShardError};
+use crate::shard::{Routing, Shard, ShardError};
 
 pub(crate) fn apply(shard: &mut Shard, deliver: &Deliver) -> Result<Outcome, ShardError> {
-    let outbox = &mut shard.workers.outbox;
-    if let Some(rejection) = check_incarnations(outbox, deliver) {
+    let routing = &mut shard.workers.routing;
+    if let Some(rejection) = check_incarnations(routing, deliver) {
         return Ok(Outcome::Rejected(rejection));
     }
-    if let Err(error) = enqueue(outbox, deliver) {
+    if let Err(error) = enqueue(routing, deliver) {
         let message = format!(
             "cannot decode a parcel from shard {}: {error}",
             deliver.source
@@ -25,7 +25,7 @@ pub(crate) fn apply(shard: &mut Shard, deliver: &Deliver) -> Result<Outcome, Sha
     }
     shard.workers.run_queue_pooled()?;
     let source = (deliver.source, deliver.source_incarnation);
-    let next = shard.workers.outbox.channels.expects(source);
+    let next = shard.workers.routing.channels.expects(source);
     Ok(match shard.last_cut {
         0 => Outcome::ChannelExpects(next),
         cut => Outcome::ChannelExpectsInCut { next, cut },
@@ -33,8 +33,8 @@ pub(crate) fn apply(shard: &mut Shard, deliver: &Deliver) -> Result<Outcome, Sha
 }
 
 /// Rejects a batch from an outdated incarnation of its sender, or for another incarnation of this shard.
-fn check_incarnations(outbox: &Outbox, deliver: &Deliver) -> Option<Rejection> {
-    let here = &outbox.records.identity;
+fn check_incarnations(routing: &Routing, deliver: &Deliver) -> Option<Rejection> {
+    let here = &routing.records.identity;
     if deliver.target_incarnation != here.incarnation {
         let message = format!(
             "the channel is for incarnation {} of shard {}, but the shard is in incarnation {}",
@@ -42,7 +42,7 @@ fn check_incarnations(outbox: &Outbox, deliver: &Deliver) -> Option<Rejection> {
         );
         return Some(Rejection::new(codes::WRONG_INCARNATION, message));
     }
-    let known = outbox.incarnations.of(deliver.source);
+    let known = routing.incarnations.of(deliver.source);
     (deliver.source_incarnation < known).then(|| {
         let message = format!(
             "the channel is from incarnation {} of shard {}, which is now in incarnation {known}",
@@ -53,16 +53,17 @@ fn check_incarnations(outbox: &Outbox, deliver: &Deliver) -> Option<Rejection> {
 }
 
 /// Queues the parcels that were not accepted before. Queues none if earlier parcels are still missing.
-fn enqueue(outbox: &mut Outbox, deliver: &Deliver) -> Result<(), DecodeError> {
+fn enqueue(routing: &mut Routing, deliver: &Deliver) -> Result<(), DecodeError> {
     let source = (deliver.source, deliver.source_incarnation);
-    let skipped = outbox.channels.expects(source).checked_sub(deliver.first);
+    let skipped = routing.channels.expects(source).checked_sub(deliver.first);
     #[cfg(feature = "mutants")]
-    let skipped = match outbox
+    let skipped = if routing
         .records
         .is_mutant(crate::shard::Mutant::SkipChannelDedup)
     {
-        true => skipped.map(|_| 0),
-        false => skipped,
+        skipped.map(|_| 0)
+    } else {
+        skipped
     };
     let Some(skipped) = skipped else {
         return Ok(());
@@ -73,10 +74,10 @@ fn enqueue(outbox: &mut Outbox, deliver: &Deliver) -> Result<(), DecodeError> {
         .collect::<Result<_, _>>()?;
     if !parcels.is_empty() {
         let last = deliver.first + deliver.parcels.len() as u64 - 1;
-        outbox.channels.mark_received(source, last);
+        routing.channels.mark_received(source, last);
     }
     for parcel in parcels {
-        outbox.receive(parcel);
+        routing.receive(parcel);
     }
     Ok(())
 }

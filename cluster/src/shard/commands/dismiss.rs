@@ -11,11 +11,11 @@ pub(crate) fn apply(shard: &mut Shard, request: &DismissRequest) -> Result<Outco
     let target = &request.target;
     shard.request(&request.gateway, target, |workers| {
         let Some((handle, instance)) = workers.take(target)? else {
-            let message = workers.outbox.records.wording().no_instance(target);
+            let message = workers.routing.records.wording().no_instance(target);
             return Ok(Some(Rejection::new(codes::UNKNOWN_INSTANCE, message)));
         };
         workers
-            .outbox
+            .routing
             .records
             .remove_incidents(&instance.record, |group| {
                 request

@@ -19,7 +19,7 @@ const LETTERS_PER_COMMAND: usize = 256;
 pub(crate) fn apply(workers: &mut Workers, erase: &Erase) -> Result<Outcome, ShardError> {
     let target = &erase.target;
     if let EraseStep::DeadLetters(from) = erase.step {
-        return erase_dead_letters(&mut workers.outbox.records, target, from).map(Outcome::Erased);
+        return erase_dead_letters(&mut workers.routing.records, target, from).map(Outcome::Erased);
     }
     let Some((handle, instance)) = workers.take(target)? else {
         return Ok(Outcome::Erased(
@@ -51,7 +51,7 @@ pub(crate) fn apply(workers: &mut Workers, erase: &Erase) -> Result<Outcome, Sha
     };
     if erase.step == step {
         if is_running {
-            let stamp = workers.outbox.records.own_stamp(Some(&erase.stamp));
+            let stamp = workers.routing.records.own_stamp(Some(&erase.stamp));
             workers.kill(Kill {
                 stamp,
                 from: None,
@@ -83,7 +83,7 @@ fn reject_mailbox(workers: &mut Workers, target: &Address) -> Result<(), ShardEr
     let Some((handle, mut instance)) = workers.take(target)? else {
         return Ok(());
     };
-    let records = &mut workers.outbox.records;
+    let records = &mut workers.routing.records;
     instance.record.mailbox.offered = instance.record.mailbox.first;
     while let Some((_, message)) = records.mailbox_take(&mut instance)? {
         let cause = Failure::new(

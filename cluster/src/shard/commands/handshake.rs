@@ -11,14 +11,14 @@ pub(crate) fn handshake(
     workers: &mut Workers,
     handshake: &Handshake,
 ) -> Result<Outcome, ShardError> {
-    let known = workers.outbox.incarnations.of(handshake.source);
-    let outcome = workers.outbox.handshake(handshake)?;
+    let known = workers.routing.incarnations.of(handshake.source);
+    let outcome = workers.routing.handshake(handshake)?;
     workers
-        .outbox
+        .routing
         .records
         .untrack_scheduled(Some(handshake.source))?;
     // Free `limit` slots only on the first handshake; a repeat must not free those of runs that started since.
-    if workers.outbox.incarnations.of(handshake.source) > known {
+    if workers.routing.incarnations.of(handshake.source) > known {
         workers.free_lost_slots(Some(handshake.source))?;
         workers.repeat_slot_requests(Some(handshake.source))?;
     }
@@ -30,7 +30,7 @@ pub(crate) fn handshake_ack(
     workers: &mut Workers,
     handshake_ack: &HandshakeAck,
 ) -> Result<Outcome, ShardError> {
-    workers.outbox.handshake_ack(handshake_ack)?;
+    workers.routing.handshake_ack(handshake_ack)?;
     workers.run_queue()?;
     Ok(Outcome::Done)
 }

@@ -3,12 +3,12 @@
 use crate::entries::command::Install;
 use crate::entries::outcome::Outcome;
 use crate::keys;
-use crate::shard::{Outbox, ShardError, Workers};
+use crate::shard::{Routing, ShardError, Workers};
 
 pub(crate) fn apply(workers: &mut Workers, install: &Install) -> Result<Outcome, ShardError> {
-    let Outbox {
+    let Routing {
         programs, records, ..
-    } = &mut workers.outbox;
+    } = &mut workers.routing;
     let installed = programs.verify(&install.program, records.semantics);
     if let Ok(id) = installed {
         records

@@ -13,15 +13,15 @@ use crate::shard::{Shard, ShardError, Workers};
 
 pub(crate) fn apply(shard: &mut Shard, request: &KillRequest) -> Result<Outcome, ShardError> {
     shard.request(&request.gateway, &request.target, |workers| {
-        let Some(target) = workers.outbox.resolve_instance(&request.target)? else {
+        let Some(target) = workers.routing.resolve_instance(&request.target)? else {
             let message = workers
-                .outbox
+                .routing
                 .records
                 .wording()
                 .key_required(&request.target);
             return Ok(Some(Rejection::new(codes::UNKNOWN_INSTANCE, message)));
         };
-        workers.outbox.records.track_instance(&target);
+        workers.routing.records.track_instance(&target);
         // A failed instance may still have state, which the kill removes.
         if !workers.keeps_state_of(&target)?
             && let Some(refusal) = require_running(workers, &target)?
@@ -46,7 +46,7 @@ pub(crate) fn cancel(shard: &mut Shard, request: &KillRequest) -> Result<Outcome
             return Ok(Some(refusal));
         }
         if workers.is_reactive_at(target)? {
-            let message = workers.outbox.records.wording().cancel_reactive(target);
+            let message = workers.routing.records.wording().cancel_reactive(target);
             return Ok(Some(Rejection::new(codes::REACTIVE, message)));
         }
         workers.cancel(target, (request.gateway.stamp.clone(), None))?;
@@ -63,7 +63,7 @@ pub(super) fn require_running(
     let (code, message) = match workers.is_running(target)? {
         None => (
             codes::UNKNOWN_INSTANCE,
-            workers.outbox.records.wording().no_instance(target),
+            workers.routing.records.wording().no_instance(target),
         ),
         Some(false) => (codes::ENDED, format!("{target} has ended already")),
         Some(true) => return Ok(None),

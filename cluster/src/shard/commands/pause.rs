@@ -10,18 +10,18 @@ pub(crate) fn apply(shard: &mut Shard, request: &PauseRequest) -> Result<Outcome
     let target = &request.target;
     shard.request(&request.gateway, target, |workers| {
         if target.key().is_none() {
-            let message = workers.outbox.records.wording().key_required(target);
+            let message = workers.routing.records.wording().key_required(target);
             return Ok(Some(Rejection::new(codes::UNKNOWN_INSTANCE, message)));
         }
         if let Some(rejection) = kill::require_running(workers, target)? {
             return Ok(Some(rejection));
         }
         if workers.is_reactive_at(target)? {
-            let message = workers.outbox.records.wording().pause_reactive(target);
+            let message = workers.routing.records.wording().pause_reactive(target);
             return Ok(Some(Rejection::new(codes::REACTIVE, message)));
         }
         if let Some(rejection) = workers
-            .outbox
+            .routing
             .worker_paused(target)
             .filter(|_| !request.paused)
         {

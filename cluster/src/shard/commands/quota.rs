@@ -8,7 +8,7 @@ use crate::record::{Quota, QuotaRecord};
 use crate::shard::{ShardError, Workers};
 
 pub(crate) fn apply(workers: &mut Workers, change: &QuotaChange) -> Result<Outcome, ShardError> {
-    let quotas = &mut workers.outbox.records.quotas;
+    let quotas = &mut workers.routing.records.quotas;
     match change {
         QuotaChange::Set(namespace, quota) if *quota == Quota::default() => {
             quotas.remove(namespace);

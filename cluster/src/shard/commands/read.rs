@@ -12,11 +12,11 @@ use crate::shard::{Shard, ShardError};
 
 pub(crate) fn apply(shard: &mut Shard, request: &ReadRequest) -> Result<Outcome, ShardError> {
     shard.request(&request.gateway, &request.source, |workers| {
-        if let Some(rejection) = workers.outbox.busy() {
+        if let Some(rejection) = workers.routing.busy() {
             return Ok(Some(rejection));
         }
         let source = &request.source;
-        let serving = workers.outbox.programs.serving(&*workers.outbox.records.store, source)?;
+        let serving = workers.routing.programs.serving(&*workers.routing.records.store, source)?;
         let Some((_, _, facts)) = serving else {
             return Ok(Some(Rejection::new(
                 codes::UNKNOWN_WORKER,

@@ -13,8 +13,8 @@ pub(crate) fn apply(shard: &mut Shard, request: &RestartRequest) -> Result<Outco
     let target = &request.target;
     shard.request(&request.gateway, target, |workers| {
         let reject = |code: &str, message: String| Ok(Some(Rejection::new(code, message)));
-        let wording = workers.outbox.records.wording();
-        if !workers.outbox.records.carries_over() {
+        let wording = workers.routing.records.wording();
+        if !workers.routing.records.carries_over() {
             return reject(codes::SEMANTICS, legacy::restart_unsupported(target));
         }
         match workers.status_of(target)? {
@@ -28,7 +28,7 @@ pub(crate) fn apply(shard: &mut Shard, request: &RestartRequest) -> Result<Outco
             return reject(codes::REACTIVE, wording.restart_reactive(target));
         }
         let stamp = &request.gateway.stamp;
-        let span = workers.outbox.records.request_span(stamp);
+        let span = workers.routing.records.request_span(stamp);
         match workers.restart(target, stamp.clone(), span)? {
             Ok(()) => workers.run_queue().map(|()| None),
             Err(failure) => Ok(Some(Rejection::new(&failure.code, failure.message))),

@@ -11,7 +11,7 @@ pub(crate) fn apply(shard: &mut Shard, request: &ResumeRequest) -> Result<Outcom
     let target = &request.target;
     shard.request(&request.gateway, target, |workers| {
         if let Some(rejection) =
-            require_running(workers, target)?.or_else(|| workers.outbox.worker_paused(target))
+            require_running(workers, target)?.or_else(|| workers.routing.worker_paused(target))
         {
             return Ok(Some(rejection));
         }

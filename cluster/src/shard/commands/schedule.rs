@@ -8,23 +8,23 @@ use crate::shard::{Shard, ShardError};
 pub(crate) fn apply(shard: &mut Shard, request: &ScheduleRequest) -> Result<Outcome, ShardError> {
     let name = &request.name;
     shard.request(&request.gateway, name, |workers| {
-        let Some((program, _)) = workers.outbox.schedule_of(name)? else {
+        let Some((program, _)) = workers.routing.schedule_of(name)? else {
             let message = format!("no worker {name} with a `schedule` is deployed");
             return Ok(Some(Rejection::new(codes::UNKNOWN_WORKER, message)));
         };
         match &request.action {
-            ScheduleAction::Pause => workers.outbox.records.pause_schedule(name),
-            ScheduleAction::Resume => workers.outbox.records.resume_schedule(name)?,
+            ScheduleAction::Pause => workers.routing.records.pause_schedule(name),
+            ScheduleAction::Resume => workers.routing.records.resume_schedule(name)?,
             ScheduleAction::Run(times) => {
-                if let Some(rejection) = workers.outbox.busy() {
+                if let Some(rejection) = workers.routing.busy() {
                     return Ok(Some(rejection));
                 }
                 for time_ms in times {
-                    workers.outbox.start_scheduled(name, program, *time_ms)?;
+                    workers.routing.start_scheduled(name, program, *time_ms)?;
                 }
                 if let (Some(first_ms), Some(last_ms)) = (times.first(), times.last()) {
                     workers
-                        .outbox
+                        .routing
                         .records
                         .remove_missed(name, &(*first_ms..=*last_ms))?;
                 }

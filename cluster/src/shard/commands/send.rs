@@ -24,7 +24,7 @@ pub(crate) fn apply(
 
 /// Like [`apply`], for a message whose sender gets no response.
 pub(crate) fn from_bus(shard: &mut Shard, request: &SendRequest) -> Result<Outcome, ShardError> {
-    accept(shard, request, false, Intent::Tell)
+    accept(shard, request, false, Intent::Send)
 }
 
 pub(crate) fn later(shard: &mut Shard, request: &SendLaterRequest) -> Result<Outcome, ShardError> {
@@ -33,7 +33,7 @@ pub(crate) fn later(shard: &mut Shard, request: &SendLaterRequest) -> Result<Out
         if let Some(rejection) = rejection(workers, &send.to, &send.body, true)? {
             return Ok(Some(rejection));
         }
-        let now_ms = workers.outbox.records.now_ms;
+        let now_ms = workers.routing.records.now_ms;
         let due_ms = match request.due {
             Due::After(delay_ms) => now_ms.saturating_add(delay_ms),
             Due::At(at_ms) => at_ms.max(now_ms),
@@ -50,7 +50,7 @@ pub(crate) fn cancel(
     request: &CancelMessageRequest,
 ) -> Result<Outcome, ShardError> {
     shard.request(&request.gateway, &request.to, |workers| {
-        let record = query::message(&*workers.outbox.records.store, request.message)?;
+        let record = query::message(&*workers.routing.records.store, request.message)?;
         match record.map(|record| record.fate) {
             Some(MessageFate::Delayed { number, .. }) => {
                 workers.withdraw_delayed(&request.to, number)?;
@@ -74,23 +74,23 @@ fn accept(
     intent: Intent,
 ) -> Result<Outcome, ShardError> {
     shard.request(&request.gateway, &request.to, |workers| {
-        workers.outbox.records.set_can_reject(can_reject);
+        workers.routing.records.set_can_reject(can_reject);
         if let Some(rejection) = rejection(workers, &request.to, &request.body, can_reject)? {
             return Ok(Some(rejection));
         }
         let message = message(workers, request, intent);
         workers.accept(message)?;
-        let records = &mut workers.outbox.records;
+        let records = &mut workers.routing.records;
         records.note_if_queued(&request.gateway.stamp, &request.to)?;
         Ok(None)
     })
 }
 
 fn message(workers: &mut Workers, request: &SendRequest, intent: Intent) -> Message {
-    let (outbox, gateway) = (&mut workers.outbox, &request.gateway);
-    let stamp = outbox.stamp_after_stop(&request.to, &gateway.stamp);
-    let cause = outbox.records.client_cause(gateway, &request.to);
-    let span = outbox.records.request_span(&gateway.stamp);
+    let (routing, gateway) = (&mut workers.routing, &request.gateway);
+    let stamp = routing.stamp_after_stop(&request.to, &gateway.stamp);
+    let cause = routing.records.client_cause(gateway, &request.to);
+    let span = routing.records.request_span(&gateway.stamp);
     Message {
         stamp,
         from: request.from.clone(),
@@ -109,10 +109,10 @@ pub(super) fn rejection(
     body: &Body,
     can_reject: bool,
 ) -> Result<Option<Rejection>, ShardError> {
-    let outbox = &workers.outbox;
-    let busy = outbox.busy().or_else(|| outbox.worker_busy(to));
+    let routing = &workers.routing;
+    let busy = routing.busy().or_else(|| routing.worker_busy(to));
     // A publisher on the bus cannot receive a rejection, so its message is queued until the quota allows it.
-    let over_quota = || outbox.over_quota(to).filter(|_| can_reject);
+    let over_quota = || routing.over_quota(to).filter(|_| can_reject);
     if let Some(rejection) = busy.or_else(over_quota) {
         return Ok(Some(rejection));
     }
@@ -127,7 +127,7 @@ pub(super) fn rejection(
     }
     let (bytes, max) = (
         body.bytes().len(),
-        workers.outbox.records.limits.turn.message_bytes,
+        workers.routing.records.limits.turn.message_bytes,
     );
     Ok((bytes as u64 > max).then(|| {
         let message = format!(
@@ -140,9 +140,9 @@ pub(super) fn rejection(
 /// Rejects a message to a reactive function, if this shard knows the name.
 fn reactive(workers: &mut Workers, to: &Address) -> Result<Option<Rejection>, ShardError> {
     let serving = workers
-        .outbox
+        .routing
         .programs
-        .serving(&*workers.outbox.records.store, to)?;
+        .serving(&*workers.routing.records.store, to)?;
     if !serving.is_some_and(|(_, _, facts)| facts.reactive) {
         return Ok(None);
     }
@@ -168,7 +168,7 @@ fn check_generated_key(
         return Ok(None);
     }
     let reserved = workers
-        .outbox
+        .routing
         .records
         .wording()
         .reserved_key(GENERATED_KEY_PREFIX);

@@ -4,22 +4,23 @@
 
 use crate::entries::outcome::Outcome;
 use crate::shard::{ShardError, Workers};
+use vm::Semantics;
 
-pub(crate) fn apply(workers: &mut Workers, version: u32) -> Result<Outcome, ShardError> {
+pub(crate) fn apply(workers: &mut Workers, version: Semantics) -> Result<Outcome, ShardError> {
     let (dispatched, counted) = (
-        workers.outbox.records.uses_dispatchers(),
-        workers.outbox.records.counts_instances(),
+        workers.routing.records.uses_dispatchers(),
+        workers.routing.records.counts_instances(),
     );
-    workers.outbox.records.set_semantics(version);
-    if workers.outbox.records.uses_dispatchers() && !dispatched {
+    workers.routing.records.set_semantics(version);
+    if workers.routing.records.uses_dispatchers() && !dispatched {
         workers.adopt_services()?;
     }
-    if workers.outbox.records.counts_instances() && !counted {
+    if workers.routing.records.counts_instances() && !counted {
         workers.start_counting();
-        workers.outbox.records.note_limits();
+        workers.routing.records.note_limits();
     }
-    let records = &workers.outbox.records;
-    if vm::semantics::indexes_instances(records.semantics) && !records.index.is_enabled() {
+    let records = &workers.routing.records;
+    if records.semantics.indexes_instances() && !records.index.is_enabled() {
         workers.start_indexing();
     }
     workers.run_queue()?;

@@ -9,8 +9,8 @@ use crate::keys;
 use crate::shard::{ShardError, Workers};
 
 pub(crate) fn share(workers: &mut Workers, instructions: u64) -> Result<Outcome, ShardError> {
-    let (records, instructions) = (&mut workers.outbox.records, instructions.max(1));
-    records.share = Some(instructions);
+    let (records, instructions) = (&mut workers.routing.records, instructions.max(1));
+    records.budget.share = Some(instructions);
     records
         .store
         .put(&keys::SHARE, keys::encode_record(&instructions));
@@ -19,7 +19,7 @@ pub(crate) fn share(workers: &mut Workers, instructions: u64) -> Result<Outcome,
 }
 
 pub(crate) fn apply(workers: &mut Workers, slice: &Slice) -> Result<Outcome, ShardError> {
-    workers.outbox.records.slice = Some(slice.instructions.max(1));
+    workers.routing.records.budget.slice = Some(slice.instructions.max(1));
     let outcome = match &slice.work {
         Work::Backlog => return workers.run_backlog().map(|()| Outcome::Done),
         Work::Migrate(page) => migrate::apply(workers, page),
@@ -28,7 +28,8 @@ pub(crate) fn apply(workers: &mut Workers, slice: &Slice) -> Result<Outcome, Sha
         Work::Sweep(page) => control::sweep(workers, page),
     }?;
     // Charge the whole budget, because it determined the number of rows in the page.
-    let records = &mut workers.outbox.records;
-    records.spent = records.spent.max(slice.instructions);
+    let records = &mut workers.routing.records;
+    let rest = slice.instructions.saturating_sub(records.budget.spent());
+    records.budget.spend(rest);
     Ok(outcome)
 }

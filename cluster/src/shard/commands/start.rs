@@ -41,7 +41,7 @@ pub(crate) fn apply(
                 format!("{} already has a run", request.to),
             )));
         }
-        try_start(workers, request, Intent::Tell)
+        try_start(workers, request, Intent::Send)
     })
 }
 
@@ -64,15 +64,15 @@ pub(crate) fn or_send(
                     return Ok(Some(rejection));
                 }
                 let stamp = workers
-                    .outbox
+                    .routing
                     .stamp_after_stop(&start.to, &start.gateway.stamp);
-                let records = &mut workers.outbox.records;
+                let records = &mut workers.routing.records;
                 records.note(&stamp, None, &start.to, MessageFate::Started { step: None });
                 records.set_progress(stamp.id, || Progress::Attached { run });
                 if let Some(message) = first_message(records, start, &stamp, &start.to, intent) {
                     let stamp = message.stamp.clone();
                     workers.accept(message)?;
-                    workers.outbox.records.note_if_queued(&stamp, &start.to)?;
+                    workers.routing.records.note_if_queued(&stamp, &start.to)?;
                 }
                 Ok(None)
             }
@@ -94,9 +94,9 @@ fn try_start(
     request: &StartRequest,
     intent: Intent,
 ) -> Result<Option<Rejection>, ShardError> {
-    let (outbox, to) = (&workers.outbox, &request.to);
-    let busy = outbox.busy().or_else(|| outbox.worker_busy(to));
-    let held = || outbox.worker_paused(to).or_else(|| outbox.over_quota(to));
+    let (routing, to) = (&workers.routing, &request.to);
+    let busy = routing.busy().or_else(|| routing.worker_busy(to));
+    let held = || routing.worker_paused(to).or_else(|| routing.over_quota(to));
     if let Some(rejection) = busy.or_else(held) {
         return Ok(Some(rejection));
     }
@@ -105,7 +105,7 @@ fn try_start(
     if let Some(bytes) = largest.max().filter(|bytes| *bytes > BODY_BYTES_MAX) {
         return Ok(Some(Rejection::new(
             codes::TOO_LARGE,
-            outbox.records.wording().start_too_large(bytes),
+            routing.records.wording().start_too_large(bytes),
         )));
     }
     match prepare(workers, request)? {
@@ -142,9 +142,9 @@ fn prepare(
 ) -> Result<Result<(Address, ProgramId), Rejection>, ShardError> {
     let to = &request.to;
     let serving = workers
-        .outbox
+        .routing
         .programs
-        .serving(&*workers.outbox.records.store, to)?;
+        .serving(&*workers.routing.records.store, to)?;
     let Some((program, _, facts)) = serving else {
         return Ok(Err(Rejection::new(
             codes::UNKNOWN_WORKER,
@@ -168,7 +168,7 @@ fn prepare(
             return Ok(Err(Rejection::new(
                 codes::RESERVED_KEY,
                 workers
-                    .outbox
+                    .routing
                     .records
                     .wording()
                     .reserved_key(GENERATED_KEY_PREFIX),
@@ -182,11 +182,11 @@ fn prepare(
         Ok(instance) => instance,
         Err(error) => return Ok(Err(Rejection::new(codes::BAD_ADDRESS, error.to_string()))),
     };
-    let here = workers.outbox.records.is_home_of(&instance);
+    let here = workers.routing.records.is_home_of(&instance);
     if here && workers.is_running(&instance)? == Some(true) {
         return Ok(Err(Rejection::new(
             codes::RUNNING,
-            workers.outbox.records.wording().already_running(&instance),
+            workers.routing.records.wording().already_running(&instance),
         )));
     }
     Ok(Ok((instance, program)))
@@ -200,17 +200,17 @@ fn start(
     intent: Intent,
 ) -> Result<Option<Rejection>, ShardError> {
     let stamp = workers
-        .outbox
+        .routing
         .stamp_after_stop(instance, &request.gateway.stamp);
     if let Some(failure) = workers.start_obstacle(instance, &stamp)? {
         return Ok(Some(Rejection::new(&failure.code, failure.message)));
     }
     let cause = workers
-        .outbox
+        .routing
         .records
         .client_cause(&request.gateway, &request.to);
     let message = first_message(
-        &mut workers.outbox.records,
+        &mut workers.routing.records,
         request,
         &stamp,
         instance,
@@ -220,7 +220,7 @@ fn start(
         program: Some(program),
         ..message
     });
-    let span = workers.outbox.records.request_span(&request.gateway.stamp);
+    let span = workers.routing.records.request_span(&request.gateway.stamp);
     let config = request.config.clone().unwrap_or_default();
     let spawn = Spawn {
         stamp,
@@ -232,13 +232,13 @@ fn start(
         watcher: None,
         hops: 0,
     };
-    workers.outbox.records.track_instance(instance);
-    if !workers.outbox.records.is_home_of(instance) {
-        workers.outbox.send(Parcel::Spawn(spawn))?;
+    workers.routing.records.track_instance(instance);
+    if !workers.routing.records.is_home_of(instance) {
+        workers.routing.send(Parcel::Spawn(spawn))?;
         if let Some(message) = message {
-            workers.outbox.send(Parcel::Message(message))?;
+            workers.routing.send(Parcel::Message(message))?;
         }
-        workers.outbox.records.track_forwarded();
+        workers.routing.records.track_forwarded();
         return Ok(None);
     }
     if let Err(failure) = workers.start_run(spawn, StartedBy::Start)? {
@@ -246,11 +246,11 @@ fn start(
     }
     let first = message.as_ref().map(|message| message.stamp.clone());
     if let Some(message) = message {
-        workers.outbox.push(Job::Parcel(Parcel::Message(message)));
+        workers.routing.push(Job::Parcel(Parcel::Message(message)));
     }
     workers.run_queue()?;
     if let Some(stamp) = first {
-        workers.outbox.records.note_if_queued(&stamp, instance)?;
+        workers.routing.records.note_if_queued(&stamp, instance)?;
     }
     Ok(None)
 }

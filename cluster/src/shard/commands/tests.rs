@@ -116,7 +116,7 @@ impl Bench {
         shard.observe(true);
         shard
             .workers
-            .outbox
+            .routing
             .records
             .set_semantics(vm::semantics::LATEST);
         Bench {
@@ -205,7 +205,7 @@ impl Bench {
 
     /// Switches to the latest semantics version without a log entry.
     pub(super) fn force_latest_semantics(&mut self) {
-        let records = &mut self.shard.workers.outbox.records;
+        let records = &mut self.shard.workers.routing.records;
         records.set_semantics(vm::semantics::LATEST);
     }
 

@@ -7,10 +7,10 @@ use crate::entries::outcome::Outcome;
 use crate::shard::{ShardError, Workers};
 
 pub(crate) fn apply(workers: &mut Workers) -> Result<Outcome, ShardError> {
-    let limit = workers.outbox.records.limits.timers_per_command;
+    let limit = workers.routing.records.limits.timers_per_command;
     let due = workers.timers.take_due(
-        &mut *workers.outbox.records.store,
-        workers.outbox.records.now_ms,
+        &mut *workers.routing.records.store,
+        workers.routing.records.now_ms,
         limit,
     )?;
     for timer in due {

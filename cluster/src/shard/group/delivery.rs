@@ -12,14 +12,14 @@ use crate::entries::command::{Command, Slice, Work};
 use crate::entries::outcome::Outcome;
 #[cfg(feature = "mutants")]
 use crate::shard::Mutant;
-use crate::shard::{Outbox, ShardError};
+use crate::shard::{Routing, ShardError};
 
 impl ShardGroup {
     /// Delivers the parcels that a command in shard `origin` sent within the group, and those that they cause. All
     /// share the command's budget, and are only queued beyond it. Returns the instructions spent in total.
     pub(super) fn deliver_from(&mut self, origin: usize) -> Result<u64, ShardError> {
-        let records = &self.members[origin].shard.workers.outbox.records;
-        let (spent, slice) = (records.spent, records.slice);
+        let records = &self.members[origin].shard.workers.routing.records;
+        let (spent, slice) = (records.budget.spent(), records.budget.slice);
         #[cfg(feature = "mutants")]
         let spent = match records.mutant.and_then(|_| Mutant::seeded()) {
             Some(Mutant::BudgetReadsClock(now_ms)) => now_ms % 2 * 1_000_000,
@@ -51,21 +51,21 @@ impl ShardGroup {
         receivers: &mut VecDeque<usize>,
     ) -> Result<(), ShardError> {
         let (first, middle) = (self.first.0, self.members.len() / 2);
-        while let Some((shard, parcel, bytes)) = self.outbox(from).neighbours.parcels.pop_front() {
+        while let Some((shard, parcel, bytes)) = self.routing(from).neighbours.parcels.pop_front() {
             let to = (shard.0 - first) as usize;
             let [source, target] = self
                 .members
                 .get_disjoint_mut([from, to])
                 .expect("a shard's neighbours are the other shards of its group");
-            let outbox = &mut source.shard.workers.outbox;
-            if !is_caught_up(outbox, &target.shard.workers.outbox) {
-                outbox.add_to_channel(shard, bytes);
+            let routing = &mut source.shard.workers.routing;
+            if !is_caught_up(routing, &target.shard.workers.routing) {
+                routing.add_to_channel(shard, bytes);
                 continue;
             }
-            let remote = (shard, outbox.incarnations.of(shard));
-            let number = outbox.channels.skip(&mut *outbox.records.store, remote);
-            let sender = outbox.records.identity;
-            let target = &mut target.enter(self.stamp, 1)?.workers.outbox;
+            let remote = (shard, routing.incarnations.of(shard));
+            let number = routing.channels.skip(&mut *routing.records.store, remote);
+            let sender = routing.records.identity;
+            let target = &mut target.enter(self.stamp, 1)?.workers.routing;
             let sender = (sender.shard, sender.incarnation);
             #[cfg(feature = "mutants")]
             let number = number - u64::from(target.records.is_mutant(Mutant::LocalSkipsNumber));
@@ -85,8 +85,8 @@ impl ShardGroup {
         Ok(())
     }
 
-    fn outbox(&mut self, at: usize) -> &mut Outbox {
-        &mut self.members[at].shard.workers.outbox
+    fn routing(&mut self, at: usize) -> &mut Routing {
+        &mut self.members[at].shard.workers.routing
     }
 
     /// Divides `budget` among the shards that have deferred jobs, round-robin from `start`. Each thread has the whole
@@ -107,13 +107,13 @@ impl ShardGroup {
             #[cfg(feature = "mutants")]
             let all = all.filter(|at| Some(*at) != starved);
             let round: Vec<usize> = all
-                .filter(|at| self.outbox(*at).has_runnable_jobs())
+                .filter(|at| self.routing(*at).has_runnable_jobs())
                 .collect();
             let Some(next) = round.first() else { break };
             if spent >= budget {
                 // The entry may not have reached any of the shards that still have jobs.
                 let shard = self.members[*next].enter(self.stamp, 0)?;
-                shard.workers.outbox.records.actions.push(Action::Continue);
+                shard.workers.routing.records.actions.push(Action::Continue);
                 break;
             }
             let batches = round.chunks(threads.count());
@@ -156,7 +156,7 @@ impl ShardGroup {
 
 /// Returns whether `target` would accept the next parcel of `source`: they have shaken hands, and it has all earlier
 /// parcels.
-fn is_caught_up(source: &Outbox, target: &Outbox) -> bool {
+fn is_caught_up(source: &Routing, target: &Routing) -> bool {
     let (from, to) = (&source.records.identity, &target.records.identity);
     !source.incarnations.is_suspended(to.shard)
         && source.incarnations.of(to.shard) == to.incarnation

@@ -17,10 +17,10 @@ impl ShardGroup {
     }
 
     pub(super) fn install(&mut self, install: &InstallShared) -> Result<Outcome, ShardError> {
-        let outbox = &mut self.members[0].shard.workers.outbox;
-        let id = match outbox
+        let routing = &mut self.members[0].shard.workers.routing;
+        let id = match routing
             .programs
-            .verify(&install.program, outbox.records.semantics)
+            .verify(&install.program, routing.records.semantics)
         {
             Ok(id) => id,
             Err(rejection) => return Ok(Outcome::Rejected(rejection)),
@@ -42,14 +42,14 @@ impl ShardGroup {
         let mut programs = removal.programs.clone();
         programs.retain(|id| {
             self.each()
-                .all(|shard| !shard.workers.outbox.programs.is_active(*id))
+                .all(|shard| !shard.workers.routing.programs.is_active(*id))
         });
         storage::remove(&mut self.store_of(self.first), &programs, removal.version)?;
         for id in programs {
             self.remove_copies(id)?;
             // A cached program would hide its absence on some replicas.
             self.each_mut()
-                .for_each(|shard| shard.workers.outbox.programs.forget(id));
+                .for_each(|shard| shard.workers.routing.programs.forget(id));
         }
         Ok(Outcome::Done)
     }

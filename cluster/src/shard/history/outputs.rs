@@ -17,7 +17,7 @@ impl Records {
         let owner = Address::new(address.namespace().clone(), name, address.key());
         owner
             .ok()
-            .filter(|_| vm::semantics::shares_output_with_children(self.semantics))
+            .filter(|_| self.semantics.shares_output_with_children())
     }
 }
 
@@ -28,17 +28,17 @@ impl Workers {
         owner: &Address,
         message: Message,
     ) -> Result<(), ShardError> {
-        let home = self.outbox.records.shard_of(owner);
-        if home != self.outbox.records.identity.shard {
-            return self.outbox.send_to(home, Parcel::Message(message));
+        let home = self.routing.records.shard_of(owner);
+        if home != self.routing.records.identity.shard {
+            return self.routing.send_to(home, Parcel::Message(message));
         }
         let Some((handle, mut instance)) = self.take(owner)? else {
-            let reason = self.outbox.records.wording().no_output_owner(owner);
+            let reason = self.routing.records.wording().no_output_owner(owner);
             let cause = Failure::new(codes::UNKNOWN_INSTANCE, reason);
-            return self.outbox.records.dead_letter(message, cause, None);
+            return self.routing.records.dead_letter(message, cause, None);
         };
         let emitted = self
-            .outbox
+            .routing
             .records
             .emit(&mut instance.record, message.stamp, message.body);
         self.cache.put(handle, instance);

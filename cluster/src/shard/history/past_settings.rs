@@ -11,7 +11,7 @@ use crate::shard::Records;
 impl Records {
     /// Records the turn limits that apply from now on.
     pub(crate) fn note_limits(&mut self) {
-        if vm::semantics::timestamps_history(self.semantics) {
+        if self.semantics.timestamps_history() {
             let record = keys::encode_record(&self.limits.turn);
             self.store.put(&keys::limits_since(self.now_ms), record);
         }
@@ -19,7 +19,7 @@ impl Records {
 
     /// Records the program that serves a name from now on.
     pub(crate) fn note_serving(&mut self, name: &Address, program: Option<ProgramId>) {
-        if vm::semantics::timestamps_history(self.semantics) {
+        if self.semantics.timestamps_history() {
             let at = self.tick();
             let record = keys::encode_record(&program);
             self.store.put(&keys::serving_since(name, at), record);

@@ -27,26 +27,26 @@ impl Workers {
     pub(crate) fn prune(&mut self, prune: &Prune) -> Result<Pruned, ShardError> {
         // Write cached instances first, so that the scan sees the changes of earlier commands in this entry.
         self.write_instances();
-        let before = self.outbox.records.meta.pruned_steps;
+        let before = self.routing.records.meta.pruned_steps;
         let next = match &prune.from {
             None => self.prune_ended(prune, &[keys::TIMER])?,
             Some(PruneFrom::Ended(from)) => self.prune_ended(prune, from)?,
             Some(PruneFrom::Running(from)) => self.prune_running(prune, from)?,
         };
-        let is_enough = self.outbox.records.meta.history_bytes <= prune.keep_bytes;
+        let is_enough = self.routing.records.meta.history_bytes <= prune.keep_bytes;
         Ok(Pruned {
-            steps: self.outbox.records.meta.pruned_steps - before,
-            history_bytes: self.outbox.records.meta.history_bytes,
+            steps: self.routing.records.meta.pruned_steps - before,
+            history_bytes: self.routing.records.meta.history_bytes,
             next: next.filter(|_| !is_enough),
         })
     }
 
     /// Prunes ended runs in the order of their retention timers.
     fn prune_ended(&mut self, prune: &Prune, from: &[u8]) -> Result<Option<PruneFrom>, ShardError> {
-        let rows = self.outbox.records.page_rows(PRUNED_PAGE);
+        let rows = self.routing.records.budget.page_rows(PRUNED_PAGE);
         let from = from.max(&[keys::TIMER]);
         let page = self
-            .outbox
+            .routing
             .records
             .store
             .scan(from, Some(&[keys::TIMER + 1]), rows)?;
@@ -80,11 +80,11 @@ impl Workers {
         let record = &mut instance.record;
         let ended = record.status != InstanceStatus::Running && record.ended_ms == Some(ended_ms);
         while *budget > 0
-            && self.outbox.records.meta.history_bytes > prune.keep_bytes
+            && self.routing.records.meta.history_bytes > prune.keep_bytes
             && record.history_first <= record.step
-            && (ended || self.outbox.records.oldest_step_ended(record, ended_ms)?)
+            && (ended || self.routing.records.oldest_step_ended(record, ended_ms)?)
         {
-            self.outbox.records.prune_step(record)?;
+            self.routing.records.prune_step(record)?;
             *budget -= 1;
         }
         self.cache.put(handle, instance);
@@ -97,17 +97,17 @@ impl Workers {
         prune: &Prune,
         from: &[u8],
     ) -> Result<Option<PruneFrom>, ShardError> {
-        let rows = self.outbox.records.page_rows(PRUNED_PAGE);
+        let rows = self.routing.records.budget.page_rows(PRUNED_PAGE);
         let from = from.max(&[keys::INSTANCE]);
         let page = self
-            .outbox
+            .routing
             .records
             .store
             .scan(from, Some(&[keys::INSTANCE + 1]), rows)?;
         let mut budget = rows as u64 * PRUNED_STEPS_PER_ROW;
         let (count, last) = (page.len(), page.last().map(|(key, _)| key.clone()));
         for (key, bytes) in page {
-            let bytes = large::assemble(&*self.outbox.records.store, &key, bytes)?;
+            let bytes = large::assemble(&*self.routing.records.store, &key, bytes)?;
             let stored: InstanceRecord = decode(&key, &bytes)?;
             let Some((handle, mut instance)) = self.take(&stored.address)? else {
                 continue;
@@ -118,10 +118,10 @@ impl Workers {
             let runs = record.status == InstanceStatus::Running;
             let mut excess = kept.saturating_sub(stays).min(budget);
             let prunes =
-                runs && excess > 0 && self.outbox.records.meta.history_bytes > prune.keep_bytes;
-            while prunes && excess > 0 && self.outbox.records.meta.history_bytes > prune.keep_bytes
+                runs && excess > 0 && self.routing.records.meta.history_bytes > prune.keep_bytes;
+            while prunes && excess > 0 && self.routing.records.meta.history_bytes > prune.keep_bytes
             {
-                self.outbox.records.prune_step(record)?;
+                self.routing.records.prune_step(record)?;
                 excess -= 1;
                 budget -= 1;
             }

@@ -21,7 +21,7 @@ use crate::shard::history::frames::remove_frame;
 use crate::shard::state::cache::Instance;
 use crate::shard::turns::effects::EffectsSummary;
 use crate::shard::turns::events::Event;
-use crate::shard::turns::turn::TurnTrigger;
+use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{Records, ShardError};
 use crate::store::StateStore;
 
@@ -40,9 +40,10 @@ impl Records {
         console: Vec<String>,
     ) -> Result<(), ShardError> {
         let record = &mut *instance.record;
-        let bytes_max = match vm::semantics::bounds_steps(self.semantics) {
-            true => INPUT_BYTES_MAX,
-            false => usize::MAX,
+        let bytes_max = if self.semantics.bounds_steps() {
+            INPUT_BYTES_MAX
+        } else {
+            usize::MAX
         };
         let mut input = trigger.input.for_history(bytes_max);
         if done.at.is_some() {

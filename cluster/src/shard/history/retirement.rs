@@ -26,20 +26,20 @@ impl Workers {
         instance: &Instance,
     ) -> Result<(), ShardError> {
         let facts = self
-            .outbox
+            .routing
             .program_of(instance)?
             .worker(&instance.record.worker);
         let retention_ms = facts.and_then(|facts| facts.retention_ms);
         let due_ms = self
-            .outbox
+            .routing
             .records
             .now_ms
-            .saturating_add(retention_ms.unwrap_or(self.outbox.records.limits.ended_ms));
+            .saturating_add(retention_ms.unwrap_or(self.routing.records.limits.ended_ms));
         self.timers.set(
-            &mut *self.outbox.records.store,
+            &mut *self.routing.records.store,
             TimerKind::Retire,
             instance.record.slot,
-            self.outbox.records.now_ms,
+            self.routing.records.now_ms,
             due_ms,
             &instance.record.address,
         );
@@ -51,39 +51,39 @@ impl Workers {
         let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(());
         };
-        let is_explicit = self.outbox.has_own_retention(&instance.record)?;
+        let is_explicit = self.routing.has_own_retention(&instance.record)?;
         let record = &mut *instance.record;
         let ended = record.status != InstanceStatus::Running && record.ended_ms == Some(ended_ms);
         let mut budget = RETIRED_PER_JOB;
-        while budget > 0 && (ended || self.outbox.records.oldest_step_ended(record, ended_ms)?) {
+        while budget > 0 && (ended || self.routing.records.oldest_step_ended(record, ended_ms)?) {
             if record.history_first > record.step {
                 break;
             }
             if is_explicit {
-                self.outbox.records.remove_reply_of_oldest_step(record)?;
+                self.routing.records.remove_reply_of_oldest_step(record)?;
             }
             remove_oldest_step(
-                &mut *self.outbox.records.store,
-                &mut self.outbox.records.meta,
+                &mut *self.routing.records.store,
+                &mut self.routing.records.meta,
                 record,
             )?;
             budget -= 1;
         }
-        let records = &mut self.outbox.records;
+        let records = &mut self.routing.records;
         while budget > 0 && records.remove_oldest_output(record, ended, ended_ms)? {
             budget -= 1;
         }
-        if budget > 0 && vm::semantics::prunes_replies(records.semantics) {
+        if budget > 0 && records.semantics.prunes_replies() {
             budget -= records.remove_replies(record, ended_ms, budget)?;
         }
         if budget == 0 {
             let instance_address = record.address.clone();
             self.cache.put(handle, instance);
-            self.outbox.push(Job::Retire {
+            self.routing.push(Job::Retire {
                 instance: instance_address,
                 ended_ms,
             });
-        } else if ended && !self.outbox.keeps_state(&instance)? {
+        } else if ended && !self.routing.keeps_state(&instance)? {
             self.remove_instance(handle, &instance)?;
         } else {
             self.cache.put(handle, instance);
@@ -101,7 +101,7 @@ impl Workers {
         let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(true);
         };
-        let (records, record) = (&mut self.outbox.records, &mut *instance.record);
+        let (records, record) = (&mut self.routing.records, &mut *instance.record);
         let mut budget = RETIRED_PER_JOB;
         while budget > 0 && record.history_first <= record.step {
             records.remove_reply_of_oldest_step(record)?;
@@ -128,7 +128,7 @@ impl Workers {
         handle: CacheHandle,
         instance: &Instance,
     ) -> Result<(), ShardError> {
-        let (records, record) = (&mut self.outbox.records, &instance.record);
+        let (records, record) = (&mut self.routing.records, &instance.record);
         records.set_labels(record, &LabelsRecord::default())?;
         records.remove_incidents(record, |_| true)?;
         self.cache
@@ -145,11 +145,11 @@ impl Records {
         is_last: bool,
         ended_ms: u64,
     ) -> Result<bool, ShardError> {
-        if record.output.is_empty() || !(is_last || vm::semantics::prunes_replies(self.semantics)) {
+        if record.output.is_empty() || !(is_last || self.semantics.prunes_replies()) {
             return Ok(false);
         }
         let key = keys::output(record.slot, record.output.first);
-        if vm::semantics::prunes_replies(self.semantics)
+        if self.semantics.prunes_replies()
             && let Some(bytes) = self.store.get(&key)?
         {
             let output: OutputRecord = keys::decode(&key, &bytes)?;

@@ -18,7 +18,7 @@ use crate::message::{Body, Message, Parcel};
 use crate::record::Meta;
 use crate::record::{InstanceStatus, ReaderRecord, WatchedRecord};
 use crate::shard::state::cache::Instance;
-use crate::shard::{Outbox, Records, ShardError, Workers};
+use crate::shard::{Records, Routing, ShardError, Workers};
 use crate::store::{StateRead, StateStore};
 
 /// All subscriptions to the instances of this shard.
@@ -246,23 +246,23 @@ impl Workers {
     ) -> Result<(), ShardError> {
         let (source, part) = (reader.source.clone(), reader.part.clone());
         let (to, watch) = (reader.reader.clone(), reader.watch);
-        let readers_max = self.outbox.records.limits.source_readers;
+        let readers_max = self.routing.records.limits.source_readers;
         if self.sources.count(&source) >= readers_max {
             let message = self
-                .outbox
+                .routing
                 .records
                 .wording()
                 .too_many_readers(readers_max, &source);
             let body = error_body(codes::SOURCE_FULL, &message);
             let value = SourceValue { body, version: 0 };
             return self
-                .outbox
+                .routing
                 .send_value(&source, (&to, watch), &value, cause, hops);
         }
         let value = self.current_value(&source, &part)?;
         let (store, meta) = (
-            &mut *self.outbox.records.store,
-            &mut self.outbox.records.meta,
+            &mut *self.routing.records.store,
+            &mut self.routing.records.meta,
         );
         self.sources.add(store, meta, reader, request);
         // Existing readers may not have received this value yet.
@@ -274,7 +274,7 @@ impl Workers {
             hops,
             Some(&(to.clone(), watch)),
         )?;
-        self.outbox
+        self.routing
             .send_value(&source, (&to, watch), &value, cause, hops)
     }
 
@@ -286,8 +286,8 @@ impl Workers {
         reader: &(Address, CallId),
     ) -> bool {
         let (store, meta) = (
-            &mut *self.outbox.records.store,
-            &mut self.outbox.records.meta,
+            &mut *self.routing.records.store,
+            &mut self.routing.records.meta,
         );
         self.sources.remove(store, meta, (source, part), reader)
     }
@@ -302,9 +302,9 @@ impl Workers {
     ) -> Result<(), ShardError> {
         let source = &instance.record.address;
         for part in self.sources.parts(source) {
-            let value = self.outbox.records.value_of(instance, run, &part);
+            let value = self.routing.records.value_of(instance, run, &part);
             // Copying and encoding a byte of the state takes about as long as an instruction.
-            self.outbox.records.charge(value.body.bytes().len() as u64);
+            self.routing.records.charge(value.body.bytes().len() as u64);
             self.publish_part(source, &part, &value, cause, hops, None)?;
         }
         Ok(())
@@ -318,7 +318,7 @@ impl Workers {
     ) -> Result<(), ShardError> {
         for part in self.sources.parts(source) {
             let value = SourceValue {
-                body: self.outbox.records.absent(source, &part),
+                body: self.routing.records.absent(source, &part),
                 version: 0,
             };
             self.publish_part(source, &part, &value, cause, 0, None)?;
@@ -336,8 +336,8 @@ impl Workers {
         except: Option<&(Address, CallId)>,
     ) -> Result<(), ShardError> {
         let (store, meta) = (
-            &mut *self.outbox.records.store,
-            &mut self.outbox.records.meta,
+            &mut *self.routing.records.store,
+            &mut self.routing.records.meta,
         );
         if !self
             .sources
@@ -347,7 +347,7 @@ impl Workers {
         }
         for (reader, watch) in self.sources.readers(source, part) {
             if except != Some(&(reader.clone(), watch)) {
-                self.outbox
+                self.routing
                     .send_value(source, (&reader, watch), value, cause, hops)?;
             }
         }
@@ -356,31 +356,31 @@ impl Workers {
 
     fn current_value(&mut self, source: &Address, part: &Part) -> Result<SourceValue, ShardError> {
         let Some((handle, mut instance)) = self.take(source)? else {
-            let body = self.outbox.records.absent(source, part);
+            let body = self.routing.records.absent(source, part);
             return Ok(SourceValue { body, version: 0 });
         };
         let value = match instance.record.status {
             InstanceStatus::Running => {
-                self.outbox.load_run(&mut instance)?;
+                self.routing.load_run(&mut instance)?;
                 let run = instance.run.as_ref();
-                run.map(|run| self.outbox.records.value_of(&instance, &**run, part))
+                run.map(|run| self.routing.records.value_of(&instance, &**run, part))
             }
             _ => {
-                let program = self.outbox.program_of(&instance)?;
+                let program = self.routing.program_of(&instance)?;
                 let snapshot = instance.record.snapshot.as_ref();
                 let run = snapshot.and_then(|snapshot| program.resume(snapshot).ok());
-                run.map(|run| self.outbox.records.value_of(&instance, &*run, part))
+                run.map(|run| self.routing.records.value_of(&instance, &*run, part))
             }
         };
         self.cache.put(handle, instance);
         Ok(value.unwrap_or_else(|| SourceValue {
-            body: self.outbox.records.absent(source, part),
+            body: self.routing.records.absent(source, part),
             version: 0,
         }))
     }
 }
 
-impl Outbox {
+impl Routing {
     pub(crate) fn send_value(
         &mut self,
         source: &Address,
@@ -389,10 +389,9 @@ impl Outbox {
         cause: &Stamp,
         hops: u32,
     ) -> Result<(), ShardError> {
-        self.records.spent = self
-            .records
-            .spent
-            .saturating_add(self.records.limits.delivery_instructions);
+        self.records
+            .budget
+            .spend(self.records.limits.delivery_instructions);
         let stamp = self.records.own_stamp(Some(cause));
         self.send(Parcel::Message(Message {
             stamp,
@@ -418,9 +417,10 @@ impl Records {
                 .read_part(part, &self.limits.turn, self.semantics)
                 .unwrap_or_default(),
         };
-        let body = match body.bytes().len() > BODY_BYTES_MAX {
-            true => error_body(codes::TOO_LARGE, self.wording().value_too_large()),
-            false => body,
+        let body = if body.bytes().len() > BODY_BYTES_MAX {
+            error_body(codes::TOO_LARGE, self.wording().value_too_large())
+        } else {
+            body
         };
         SourceValue {
             body,
@@ -434,9 +434,10 @@ impl Records {
             Part::State(_) => Body::from_data(vm::reactive::undefined_update()),
             Part::Result => {
                 // Since version 2 the name is quoted, as in other script errors.
-                let name = match vm::semantics::quotes_source_names(self.semantics) {
-                    true => format!("`{}`", source.name()),
-                    false => source.name().to_owned(),
+                let name = if self.semantics.quotes_source_names() {
+                    format!("`{}`", source.name())
+                } else {
+                    source.name().to_owned()
                 };
                 let message = format!("there is no reactive function {name}");
                 error_body(vm::codes::UNREADABLE.code, &message)

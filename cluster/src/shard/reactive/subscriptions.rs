@@ -18,9 +18,9 @@ use crate::shard::runs::new_records::StartedBy;
 use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::state::queue::Job;
 use crate::shard::state::timers::TimerKind;
-use crate::shard::{Outbox, Records, ShardError, Workers};
+use crate::shard::{Records, Routing, ShardError, Workers};
 
-impl Outbox {
+impl Routing {
     /// Subscribes a run to a source.
     pub(crate) fn subscribe_to(
         &mut self,
@@ -154,8 +154,8 @@ impl Outbox {
 impl Workers {
     /// Delivers or forwards a subscribe, an unsubscribe, or a new value.
     pub(crate) fn deliver_subscription(&mut self, message: Message) -> Result<(), ShardError> {
-        if !self.outbox.records.is_home_of(&message.to) {
-            return self.outbox.send(Parcel::Message(message));
+        if !self.routing.records.is_home_of(&message.to) {
+            return self.routing.send(Parcel::Message(message));
         }
         if message.to.key().is_none() {
             return self.route_subscription(message);
@@ -171,23 +171,23 @@ impl Workers {
     /// Routes a subscription without a key to the `default` instance. Rejects it if the worker has a `key` function.
     fn route_subscription(&mut self, message: Message) -> Result<(), ShardError> {
         let serving = self
-            .outbox
+            .routing
             .programs
-            .serving(&*self.outbox.records.store, &message.to)?;
+            .serving(&*self.routing.records.store, &message.to)?;
         if serving.is_some_and(|(_, _, facts)| facts.keyed) {
             let reason = self
-                .outbox
+                .routing
                 .records
                 .wording()
                 .source_key_required(&message.to);
             let body = error_body(codes::UNKNOWN_INSTANCE, &reason);
-            return self.outbox.reject_reader(&message, body);
+            return self.routing.reject_reader(&message, body);
         }
         match message.to.with_key(DEFAULT_KEY) {
             Ok(to) => self.deliver_subscription(Message { to, ..message }),
             Err(error) => {
                 let body = error_body(codes::BAD_ADDRESS, &error.to_string());
-                self.outbox.reject_reader(&message, body)
+                self.routing.reject_reader(&message, body)
             }
         }
     }
@@ -195,11 +195,11 @@ impl Workers {
     fn subscribe(&mut self, watch: CallId, message: Message) -> Result<(), ShardError> {
         let request = message.body.data().unwrap_or_default();
         let (Some(part), Some(reader)) = (Part::requested(&request), message.from.clone()) else {
-            let reason = self.outbox.records.wording().invalid_subscription();
+            let reason = self.routing.records.wording().invalid_subscription();
             let body = error_body(codes::MALFORMED, reason);
-            return self.outbox.reject_reader(&message, body);
+            return self.routing.reject_reader(&message, body);
         };
-        self.outbox
+        self.routing
             .records
             .note_message(&message, MessageFate::Subscribed);
         if part == Part::Result {
@@ -216,7 +216,7 @@ impl Workers {
     }
 
     fn unsubscribe(&mut self, watch: CallId, message: &Message) -> Result<(), ShardError> {
-        self.outbox
+        self.routing
             .records
             .note_message(message, MessageFate::Unsubscribed);
         let Some(reader) = message.from.clone() else {
@@ -240,7 +240,7 @@ impl Workers {
     /// Delivers a source's value to a reader, or unsubscribes a reader that no longer exists.
     fn deliver_value(&mut self, watch: CallId, message: Message) -> Result<(), ShardError> {
         let Some((handle, instance)) = self.take(&message.to)? else {
-            return self.outbox.unsubscribe_stale(watch, message);
+            return self.routing.unsubscribe_stale(watch, message);
         };
         let record = &instance.record;
         let is_gone = record.status != InstanceStatus::Running || record.run.0 != watch.run;
@@ -249,7 +249,7 @@ impl Workers {
         let is_own = message.from.as_ref() == Some(&record.address);
         if is_gone || !(reads || is_own) {
             self.cache.put(handle, instance);
-            return self.outbox.unsubscribe_stale(watch, message);
+            return self.routing.unsubscribe_stale(watch, message);
         }
         self.deliver_update(handle, instance, message)
     }
@@ -264,9 +264,9 @@ impl Workers {
         hops: u32,
     ) -> Result<(), ShardError> {
         let serving = self
-            .outbox
+            .routing
             .programs
-            .serving(&*self.outbox.records.store, source)?;
+            .serving(&*self.routing.records.store, source)?;
         let Some((program, _, facts)) = serving else {
             return Ok(());
         };
@@ -306,7 +306,7 @@ impl Workers {
         program: crate::message::ProgramId,
     ) -> Result<(), ShardError> {
         let address = instance.record.address.clone();
-        self.outbox.load_run(&mut instance)?;
+        self.routing.load_run(&mut instance)?;
         let held = instance.record.unread_until_ms.is_some();
         self.restart_from_start(handle, instance, program)?;
         if held {
@@ -321,7 +321,7 @@ impl Workers {
             return Ok(());
         };
         let arguments = Part::arguments(&request.data().unwrap_or_default());
-        let cause = self.outbox.records.own_stamp(None);
+        let cause = self.routing.records.own_stamp(None);
         self.start_reactive(source, &arguments, &cause, 0)
     }
 
@@ -331,17 +331,17 @@ impl Workers {
             return Ok(());
         };
         let running = instance.record.status == InstanceStatus::Running;
-        if running && self.outbox.is_reactive(&instance)? {
+        if running && self.routing.is_reactive(&instance)? {
             self.cancel_unread(&mut instance.record);
             let due_ms = self
-                .outbox
+                .routing
                 .records
                 .now_ms
-                .saturating_add(self.outbox.records.limits.unread_ms);
+                .saturating_add(self.routing.records.limits.unread_ms);
             instance.record.unread_until_ms = Some(due_ms);
             let record = &instance.record;
             self.timers.set(
-                &mut *self.outbox.records.store,
+                &mut *self.routing.records.store,
                 TimerKind::Unread,
                 record.slot,
                 0,
@@ -356,7 +356,7 @@ impl Workers {
     pub(crate) fn cancel_unread(&mut self, record: &mut InstanceRecord) {
         if let Some(due_ms) = record.unread_until_ms.take() {
             self.timers.cancel(
-                &mut *self.outbox.records.store,
+                &mut *self.routing.records.store,
                 TimerKind::Unread,
                 record.slot,
                 0,
@@ -372,7 +372,7 @@ impl Workers {
         };
         let due = instance.record.unread_until_ms;
         let running = instance.record.status == InstanceStatus::Running;
-        if !running || due.is_none_or(|due| due > self.outbox.records.now_ms) {
+        if !running || due.is_none_or(|due| due > self.routing.records.now_ms) {
             self.cache.put(handle, instance);
             return Ok(());
         }

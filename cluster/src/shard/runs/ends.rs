@@ -17,8 +17,8 @@ use crate::shard::runs::first_messages::left_in_mailbox;
 use crate::shard::state::cache::Instance;
 use crate::shard::state::timers::TimerKind;
 use crate::shard::turns::scheduled_runs::is_schedule_call;
-use crate::shard::turns::turn::TurnTrigger;
-use crate::shard::{Outbox, Records, ShardError, Workers};
+use crate::shard::turns::trigger::TurnTrigger;
+use crate::shard::{Records, Routing, ShardError, Workers};
 
 /// How long a restarted run must last before its failure count is reset.
 const SETTLED_MS: u64 = 60_000;
@@ -33,25 +33,25 @@ impl Workers {
         end: End,
         before: Option<Box<dyn Run>>,
     ) -> Result<(), ShardError> {
-        if let Some(thrown) = self.outbox.records.postponed_error(program, instance) {
+        if let Some(thrown) = self.routing.records.postponed_error(program, instance) {
             return match end {
-                End::Deferred | End::Waiting => {
-                    self.outbox.queue_wake(instance);
+                End::Waiting => {
+                    self.routing.queue_wake(instance);
                     Ok(())
                 }
                 _ => {
-                    self.outbox.records.emit_failed(instance, &thrown, None);
+                    self.routing.records.emit_failed(instance, &thrown, None);
                     self.end_run(instance, InstanceStatus::Failed, None, Some(&thrown))
                 }
             };
         }
         match end {
-            End::Deferred | End::Waiting => {
+            End::Waiting => {
                 if !self.keeps_failure_count(program, &instance.record) {
                     instance.record.failures = 0;
                 }
                 instance.record.error = None;
-                self.outbox.queue_wake(instance);
+                self.routing.queue_wake(instance);
                 Ok(())
             }
             End::Completed(result) => {
@@ -60,7 +60,7 @@ impl Workers {
             End::KilledSelf => self.end_run(instance, InstanceStatus::Killed, None, None),
             // A cancelled run is never restarted.
             End::Failed(thrown) if thrown.failure.code == vm::CANCELLED => {
-                self.outbox.records.reject_mailbox(instance)?;
+                self.routing.records.reject_mailbox(instance)?;
                 self.end_run(instance, InstanceStatus::Killed, None, Some(&thrown))
             }
             End::Failed(thrown) => {
@@ -75,12 +75,13 @@ impl Workers {
                 let restarts = Workers::backoff_ms(program, instance, trigger).is_some()
                     && !self.is_fatal(program, instance, &thrown);
                 if !(is_reply && restarts) {
-                    self.outbox
+                    self.routing
                         .records
                         .reject_input(instance, trigger, &thrown)?;
                 }
                 self.continue_after_throw(program, instance, trigger, thrown)
             }
+            End::Deferred | End::Suspended(_) => unreachable!("the input of such a turn is kept"),
         }
     }
 
@@ -93,40 +94,43 @@ impl Workers {
         error: Option<&Thrown>,
     ) -> Result<(), ShardError> {
         self.cancel_timers(instance);
-        self.outbox.release_resources(instance)?;
+        self.routing.release_resources(instance)?;
         let ending = match (status, error) {
             (InstanceStatus::Killed, None) => Ending::Killed,
             _ => Ending::Finished,
         };
         let failure = error.map(|thrown| &thrown.failure);
-        self.outbox.records.end_spans(instance, ending, failure);
-        self.outbox.records.leave_mailbox(instance, status)?;
+        self.routing.records.end_spans(instance, ending, failure);
+        self.routing.records.leave_mailbox(instance, status)?;
         instance.record.status = status;
         if let Some(mut run) = instance.run.take() {
             instance.record.snapshot = Some(run.snapshot());
-            self.outbox.records.label(&instance.record, &mut *run)?;
+            self.routing.records.label(&instance.record, &mut *run)?;
             let cause = instance.record.cause.clone();
             self.notify_readers(instance, &*run, &cause, 0)?;
         }
         let record = &mut *instance.record;
-        record.ended_ms = Some(self.outbox.records.now_ms);
+        record.ended_ms = Some(self.routing.records.now_ms);
         record.retry_timers.clear();
         record.result = result.cloned();
         record.error = error.map(|thrown| thrown.failure.clone());
         self.set_retention_timer(instance)?;
-        if self.outbox.records.observed {
+        if self.routing.records.observed {
             let record = &instance.record;
-            self.outbox.records.actions.push(Action::RunEnded(RunEnded {
-                instance: record.address.clone(),
-                run: record.run,
-                status,
-                result: result.cloned(),
-                error: record.error.clone(),
-            }));
+            self.routing
+                .records
+                .actions
+                .push(Action::RunEnded(RunEnded {
+                    instance: record.address.clone(),
+                    run: record.run,
+                    status,
+                    result: result.cloned(),
+                    error: record.error.clone(),
+                }));
         }
-        self.outbox
+        self.routing
             .notify_watcher(instance, status, result, error)?;
-        self.outbox.queue_wake(instance);
+        self.routing.queue_wake(instance);
         Ok(())
     }
 
@@ -134,7 +138,7 @@ impl Workers {
         let record = &mut *instance.record;
         for set in std::mem::take(&mut record.timers) {
             self.timers.cancel(
-                &mut *self.outbox.records.store,
+                &mut *self.routing.records.store,
                 TimerKind::Worker,
                 record.slot,
                 set.timer,
@@ -142,11 +146,11 @@ impl Workers {
             );
         }
         record.is_paused = false;
-        self.outbox.records.discard_suspension(record);
+        self.routing.records.discard_suspension(record);
         self.cancel_unread(record);
         if let Some(due_ms) = record.backoff_until_ms.take() {
             self.timers.cancel(
-                &mut *self.outbox.records.store,
+                &mut *self.routing.records.store,
                 TimerKind::Backoff,
                 record.slot,
                 0,
@@ -155,7 +159,7 @@ impl Workers {
         }
         if let Some(idle) = record.idle.take() {
             self.timers.cancel(
-                &mut *self.outbox.records.store,
+                &mut *self.routing.records.store,
                 TimerKind::Idle,
                 record.slot,
                 0,
@@ -169,13 +173,13 @@ impl Workers {
     /// Returns whether the failure count survives a successful turn. A run that restarts from the beginning may reach
     /// the same failure again, so it must first last for `SETTLED_MS`.
     fn keeps_failure_count(&self, program: &Arc<dyn Program>, record: &InstanceRecord) -> bool {
-        let records = &self.outbox.records;
+        let records = &self.routing.records;
         let restarts_from_start = || {
             let facts = program.worker(&record.worker);
             facts.is_some_and(|facts| facts.restarts_from_start)
         };
         record.failures > 0
-            && vm::semantics::resets_failures_after_progress(records.semantics)
+            && records.semantics.resets_failures_after_progress()
             && records.now_ms.saturating_sub(record.started_ms) < SETTLED_MS
             && restarts_from_start()
     }
@@ -238,7 +242,7 @@ impl Records {
     }
 }
 
-impl Outbox {
+impl Routing {
     fn notify_watcher(
         &mut self,
         instance: &mut Instance,
@@ -263,7 +267,7 @@ impl Outbox {
         // An oversized result must not prevent the notice from arriving.
         let fits = |result: &&Body| result.bytes().len() <= BODY_BYTES_MAX / 2;
         // Before version 2 the watcher did not receive the thrown value.
-        let with_value = vm::semantics::notifies_parent_of_failure_value(self.records.semantics);
+        let with_value = self.records.semantics.notifies_parent_of_failure_value();
         let body = match call {
             None => {
                 let error = error.map(|thrown| exit::error(thrown, with_value));
@@ -281,7 +285,7 @@ impl Outbox {
             program: None,
             hops: 0,
             body,
-            intent: call.map_or(Intent::Tell, Intent::Answer),
+            intent: call.map_or(Intent::Send, Intent::Reply),
         }))
     }
 }

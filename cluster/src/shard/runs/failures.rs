@@ -14,7 +14,7 @@ use crate::record::{InstanceStatus, TurnInput};
 use crate::shard::runs::new_records::{StartedBy, spawn_again};
 use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::state::timers::TimerKind;
-use crate::shard::turns::turn::TurnTrigger;
+use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{Records, ShardError, Workers};
 
 impl Workers {
@@ -34,16 +34,16 @@ impl Workers {
         );
         let restarts = facts.restarts
             && !facts.restarts_from_start
-            && self.outbox.records.carries_over()
+            && self.routing.records.carries_over()
             && !self.is_fatal(program, instance, &thrown);
         if !(is_message && restarts) {
             return self.back_off_or_fail(program, instance, trigger, thrown);
         }
-        self.outbox
+        self.routing
             .records
-            .emit_failed(instance, &thrown, Some(self.outbox.records.now_ms));
+            .emit_failed(instance, &thrown, Some(self.routing.records.now_ms));
         instance.record.error = Some(thrown.failure);
-        self.outbox.queue_wake(instance);
+        self.routing.queue_wake(instance);
         Ok(())
     }
 
@@ -57,15 +57,15 @@ impl Workers {
     ) -> Result<(), ShardError> {
         let backoff_ms = Workers::backoff_ms(program, instance, trigger);
         let restarts = !self.is_fatal(program, instance, &thrown)
-            && !self.outbox.records.is_permanent_error(trigger, &thrown);
+            && !self.routing.records.is_permanent_error(trigger, &thrown);
         let backoff_ms = backoff_ms.filter(|_| restarts);
         let facts = program.worker(&instance.record.worker);
         let restarts_from_start = facts.is_some_and(|facts| facts.restarts_from_start)
-            && self.outbox.records.carries_over();
+            && self.routing.records.carries_over();
         instance.record.failures += 1;
         let due_ms =
-            backoff_ms.map(|backoff_ms| self.outbox.records.now_ms.saturating_add(backoff_ms));
-        self.outbox.records.emit_failed(instance, &thrown, due_ms);
+            backoff_ms.map(|backoff_ms| self.routing.records.now_ms.saturating_add(backoff_ms));
+        self.routing.records.emit_failed(instance, &thrown, due_ms);
         let Some(due_ms) = due_ms else {
             return self.end_run(instance, InstanceStatus::Failed, None, Some(&thrown));
         };
@@ -82,7 +82,7 @@ impl Workers {
         record.backoff_until_ms = Some(due_ms);
         record.error = Some(thrown.failure);
         self.timers.set(
-            &mut *self.outbox.records.store,
+            &mut *self.routing.records.store,
             TimerKind::Backoff,
             record.slot,
             0,
@@ -99,12 +99,12 @@ impl Workers {
         instance: &Instance,
         thrown: &Thrown,
     ) -> bool {
-        let limits = &self.outbox.records.limits.turn;
+        let limits = &self.routing.records.limits.turn;
         program.is_fatal(
             &instance.record.worker,
             thrown,
             limits,
-            self.outbox.records.semantics,
+            self.routing.records.semantics,
         )
     }
 
@@ -137,7 +137,7 @@ impl Workers {
         let running = instance.record.status == InstanceStatus::Running;
         // A pause outlasts a backoff; resuming calls this function again.
         let must_wait =
-            due.is_none_or(|due| due > self.outbox.records.now_ms) || instance.record.is_paused;
+            due.is_none_or(|due| due > self.routing.records.now_ms) || instance.record.is_paused;
         if !running || must_wait {
             self.cache.put(handle, instance);
             return Ok(());
@@ -145,9 +145,9 @@ impl Workers {
         instance.record.backoff_until_ms = None;
         let timers = std::mem::take(&mut instance.record.retry_timers);
         let replies = std::mem::take(&mut instance.record.retry_replies);
-        self.outbox.load_run(&mut instance)?;
+        self.routing.load_run(&mut instance)?;
         let facts = self
-            .outbox
+            .routing
             .program_of(&instance)?
             .worker(&instance.record.worker)
             .unwrap_or_default();
@@ -156,8 +156,8 @@ impl Workers {
             self.restart_from_start(handle, instance, program)?;
             return self.redeliver(replies);
         }
-        if self.outbox.has_newer_program(&instance.record, &facts)? {
-            let stamp = self.outbox.records.own_stamp(Some(&instance.record.cause));
+        if self.routing.has_newer_program(&instance.record, &facts)? {
+            let stamp = self.routing.records.own_stamp(Some(&instance.record.cause));
             instance.record.retry_replies = replies;
             self.cache.put(handle, instance);
             // This cannot fail: the program was just checked to have the worker.
@@ -179,16 +179,20 @@ impl Workers {
         if let Some(due_ms) = instance.record.backoff_until_ms {
             let address = instance.record.address.clone();
             self.cache.put(handle, instance);
-            return match due_ms <= self.outbox.records.now_ms {
-                true => self.end_backoff(&address),
-                false => Ok(()),
+            return if due_ms <= self.routing.records.now_ms {
+                self.end_backoff(&address)
+            } else {
+                Ok(())
             };
         }
         let timers = std::mem::take(&mut instance.record.retry_timers);
         let replies = std::mem::take(&mut instance.record.retry_replies);
-        self.outbox.load_run(&mut instance)?;
-        let replies_first =
-            vm::semantics::retries_replies_before_timers(self.outbox.records.semantics);
+        self.routing.load_run(&mut instance)?;
+        let replies_first = self
+            .routing
+            .records
+            .semantics
+            .retries_replies_before_timers();
         self.deliver_held(handle, instance, (replies, timers), replies_first)
     }
 
@@ -220,7 +224,7 @@ impl Workers {
         timers: Vec<u64>,
     ) -> Result<(), ShardError> {
         let address = instance.record.address.clone();
-        self.outbox.queue_wake(&mut instance);
+        self.routing.queue_wake(&mut instance);
         self.cache.put(handle, instance);
         for timer in timers {
             self.fire_again(&address, timer)?;
@@ -236,12 +240,12 @@ impl Workers {
         program: ProgramId,
     ) -> Result<(), ShardError> {
         let failures = instance.record.failures;
-        let reason = self.outbox.records.wording().restarted_from_start();
-        self.outbox.fail_held_calls(&mut instance, reason)?;
-        self.outbox.note_replaced(&mut instance)?;
+        let reason = self.routing.records.wording().restarted_from_start();
+        self.routing.fail_held_calls(&mut instance, reason)?;
+        self.routing.note_replaced(&mut instance)?;
         self.cancel_timers(&mut instance);
-        self.outbox.release_resources(&mut instance)?;
-        self.outbox
+        self.routing.release_resources(&mut instance)?;
+        self.routing
             .records
             .end_spans(&mut instance, vm::spans::Ending::Restarted, None);
         let record = &instance.record;
@@ -250,7 +254,7 @@ impl Workers {
         instance.record.status = InstanceStatus::Failed;
         // The next run inherits the renewals from this snapshot.
         if self
-            .outbox
+            .routing
             .program_of(&instance)?
             .edition()
             .never_guesses_keys()
@@ -280,7 +284,7 @@ impl Records {
             .value
             .as_ref()
             .and_then(|value| value.property("passing"));
-        vm::semantics::exposes_retry_hints(self.semantics)
+        self.semantics.exposes_retry_hints()
             && matches!(trigger.input, TurnInput::Reply { .. })
             && passing == Some(&Data::Boolean(false))
     }

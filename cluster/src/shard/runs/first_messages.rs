@@ -13,7 +13,7 @@ use crate::record::{Failure, InstanceRecord, InstanceStatus, TurnInput, TurnOutc
 use crate::shard::runs::new_records::StartedBy;
 use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::turns::deliver::is_generated;
-use crate::shard::turns::turn::TurnTrigger;
+use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{Records, ShardError, Workers};
 
 /// The facts about an instance's last run that decide whether a message starts another.
@@ -70,7 +70,7 @@ impl Workers {
             return Ok(());
         }
         instance.record.mailbox.offered = instance.record.mailbox.first;
-        let oldest = self.outbox.records.mailbox_take(&mut instance)?;
+        let oldest = self.routing.records.mailbox_take(&mut instance)?;
         let last = LastRun::of(&instance.record);
         self.cache.put(handle, instance);
         let Some((number, message)) = oldest else {
@@ -79,7 +79,7 @@ impl Workers {
         let address = message.to.clone();
         self.start_next_run(&last, message, Some(number))?;
         if let Some((handle, mut instance)) = self.take(&address)? {
-            self.outbox.queue_wake(&mut instance);
+            self.routing.queue_wake(&mut instance);
             self.cache.put(handle, instance);
         }
         Ok(())
@@ -93,14 +93,14 @@ impl Workers {
         number: Option<u64>,
     ) -> Result<(), ShardError> {
         match message.intent {
-            Intent::Existing | Intent::AskExisting => {
-                let records = &mut self.outbox.records;
+            Intent::Existing | Intent::CallExisting => {
+                let records = &mut self.routing.records;
                 return records.reject_new_run(message, Some(last.status));
             }
             // This message already started a run that ended without accepting it. Starting another would loop forever.
-            Intent::Began(_) => {
+            Intent::StartedRun(_) => {
                 let cause = left_in_mailbox(&message.to, last.status.as_str());
-                return self.outbox.records.dead_letter(message, cause, None);
+                return self.routing.records.dead_letter(message, cause, None);
             }
             _ => {}
         }
@@ -110,37 +110,37 @@ impl Workers {
                 message.to
             );
             let cause = Failure::new(codes::KILLED, reason);
-            return self.outbox.records.dead_letter(message, cause, None);
+            return self.routing.records.dead_letter(message, cause, None);
         }
         let named = message
             .program
-            .or_else(|| self.outbox.programs.active(&message.to));
+            .or_else(|| self.routing.programs.active(&message.to));
         if named.is_none()
-            && self.outbox.programs.is_undeployed(&message.to)
+            && self.routing.programs.is_undeployed(&message.to)
             && !is_generated(&message.to)
         {
             return self.deliver_unserved(message);
         }
         let program_id = named.unwrap_or(last.program);
         let facts = match self
-            .outbox
+            .routing
             .programs
-            .get(&*self.outbox.records.store, program_id)?
+            .get(&*self.routing.records.store, program_id)?
         {
             Some(program) => program.worker(&last.worker),
             None => None,
         };
         match facts {
-            Some(facts) if facts.reactive => self.outbox.records.reject_for_reactive(message),
+            Some(facts) if facts.reactive => self.routing.records.reject_for_reactive(message),
             Some(facts)
                 if (facts.reused || is_retried_call(&message))
-                    && !self.outbox.records.stays_failed(last, &facts) =>
+                    && !self.routing.records.stays_failed(last, &facts) =>
             {
                 self.start_by_message(message, program_id, &last.worker, number)
             }
             _ => {
                 let cause = not_started(&message, last.status, number.is_some());
-                self.outbox.records.dead_letter(message, cause, None)
+                self.routing.records.dead_letter(message, cause, None)
             }
         }
     }
@@ -148,11 +148,11 @@ impl Workers {
     /// Returns whether a run sent this message to itself before it was killed from outside. Since version 4 such a
     /// message starts no run, or a kill could never end a loop. A retried dead letter (`hops == 0`) still starts one.
     fn is_from_killed_run(&self, last: &LastRun, message: &Message) -> Result<bool, ShardError> {
-        let records = &self.outbox.records;
+        let records = &self.routing.records;
         let is_own = message.from.as_ref() == Some(&message.to) && message.hops > 0;
         if !is_own
             || last.status != InstanceStatus::Killed
-            || !vm::semantics::kill_stops_self_sends(records.semantics)
+            || !records.semantics.kill_stops_self_sends()
         {
             return Ok(false);
         }
@@ -171,11 +171,11 @@ impl Workers {
     /// Delivers a message to an instance that does not exist.
     pub(in crate::shard) fn deliver_first(&mut self, message: Message) -> Result<(), ShardError> {
         if message.intent.needs_existing_run() {
-            return self.outbox.records.reject_new_run(message, None);
+            return self.routing.records.reject_new_run(message, None);
         }
         let known = message
             .program
-            .or_else(|| self.outbox.programs.active(&message.to));
+            .or_else(|| self.routing.programs.active(&message.to));
         if let Some(program) = known {
             let worker = message.to.name().to_owned();
             return self.start_by_message(message, program, &worker, None);
@@ -185,7 +185,7 @@ impl Workers {
                 codes::UNKNOWN_INSTANCE,
                 format!("there is no instance {}", message.to),
             );
-            return self.outbox.records.dead_letter(message, cause, None);
+            return self.routing.records.dead_letter(message, cause, None);
         }
         self.deliver_unserved(message)
     }
@@ -198,34 +198,34 @@ impl Workers {
         number: Option<u64>,
     ) -> Result<(), ShardError> {
         if let Some(cause) = self.start_obstacle(&message.to, &message.stamp)? {
-            return self.outbox.records.reject_or_dead_letter(message, cause);
+            return self.routing.records.reject_or_dead_letter(message, cause);
         }
         let program = self
-            .outbox
+            .routing
             .redirected(&message.to, &message.stamp, program)?;
         let known = self
-            .outbox
+            .routing
             .programs
-            .get(&*self.outbox.records.store, program)?;
+            .get(&*self.routing.records.store, program)?;
         let facts = known.and_then(|program| program.worker(worker));
         if facts.is_some_and(|facts| facts.reactive) {
-            return self.outbox.records.reject_for_reactive(message);
+            return self.routing.records.reject_for_reactive(message);
         }
         let spawn = Spawn {
             stamp: message.stamp.clone(),
             child: message.to.clone(),
             program,
             worker: worker.to_owned(),
-            config: self.outbox.records.config_for(&message),
+            config: self.routing.records.config_for(&message),
             outbox: None,
             watcher: None,
             hops: message.hops,
         };
         if let Err(cause) = self.start_run(spawn, StartedBy::Message)? {
-            return self.outbox.records.dead_letter(message, cause, None);
+            return self.routing.records.dead_letter(message, cause, None);
         }
         let message = Message {
-            intent: self.outbox.records.mark_started(message.intent),
+            intent: self.routing.records.mark_started(message.intent),
             ..message
         };
         match self.take(&message.to)? {
@@ -239,12 +239,12 @@ impl Workers {
                 let status = instance.record.status;
                 self.cache.put(handle, instance);
                 let reason = self
-                    .outbox
+                    .routing
                     .records
                     .wording()
                     .ended_at_start(&message.to, status);
                 let cause = Failure::new(codes::ENDED, reason);
-                self.outbox.records.dead_letter(message, cause, None)
+                self.routing.records.dead_letter(message, cause, None)
             }
             None => Ok(()),
         }
@@ -258,15 +258,15 @@ impl Workers {
         message: Message,
         number: u64,
     ) -> Result<(), ShardError> {
-        self.outbox.load_for_input(&mut instance)?;
+        self.routing.load_for_input(&mut instance)?;
         if instance.is_open() {
             let trigger = TurnTrigger {
                 number: Some(number),
-                ..self.outbox.records.trigger(message)
+                ..self.routing.records.trigger(message)
             };
             return self.turn(handle, instance, &trigger);
         }
-        self.outbox
+        self.routing
             .records
             .mailbox_return(&mut instance, number, &message);
         self.cache.put(handle, instance);
@@ -282,9 +282,10 @@ impl Records {
 
     /// Marks a message as having started a run, so that it cannot start another. Does nothing before version 3.
     fn mark_started(&self, intent: Intent) -> Intent {
-        match vm::semantics::starts_one_run_per_message(self.semantics) {
-            true => intent.having_started_run(),
-            false => intent,
+        if self.semantics.starts_one_run_per_message() {
+            intent.having_started_run()
+        } else {
+            intent
         }
     }
 
@@ -303,9 +304,10 @@ impl Records {
         message: Message,
         cause: Failure,
     ) -> Result<(), ShardError> {
-        match self.reject_tracked(message.stamp.id, &cause) {
-            true => Ok(()),
-            false => self.dead_letter(message, cause, None),
+        if self.reject_tracked(message.stamp.id, &cause) {
+            Ok(())
+        } else {
+            self.dead_letter(message, cause, None)
         }
     }
 }
@@ -313,12 +315,13 @@ impl Records {
 /// Returns the error for a message that does not restart an ended instance.
 fn not_started(message: &Message, status: InstanceStatus, has_waited: bool) -> Failure {
     let (to, status) = (&message.to, status.as_str());
-    match has_waited {
-        true => left_in_mailbox(to, status),
-        false => Failure::new(
+    if has_waited {
+        left_in_mailbox(to, status)
+    } else {
+        Failure::new(
             codes::ENDED,
             format!("{to} is {status}, and a message does not start it again (`reuse`, `restart`)"),
-        ),
+        )
     }
 }
 

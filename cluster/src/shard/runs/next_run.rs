@@ -12,16 +12,16 @@ use crate::shard::runs::new_records::{Carryover, StartedBy, facts_in, spawn_agai
 use crate::shard::state::cache::Instance;
 use crate::shard::turns::deliver::is_generated;
 use crate::shard::turns::turn::corrupt;
-use crate::shard::{Outbox, Records, ShardError, Workers};
+use crate::shard::{Records, Routing, ShardError, Workers};
 
 impl Records {
     /// Returns whether state and queued messages carry over to the next run, as they do since semantics version 2.
     pub(crate) fn carries_over(&self) -> bool {
-        vm::semantics::continues_in_next_run(self.semantics)
+        self.semantics.continues_in_next_run()
     }
 }
 
-impl Outbox {
+impl Routing {
     /// Returns the state that an ended run passes to the next run, if any. In that case, also copies the ended run's
     /// configuration and outbox to `spawn` if it has none.
     pub(in crate::shard) fn carryover_from(
@@ -35,7 +35,7 @@ impl Outbox {
         let failed = record.status == InstanceStatus::Failed && facts.outlives_failures();
         // Before version 3 the state of a killed or cancelled run was never restored.
         let is_over = record.status == InstanceStatus::Killed
-            && !vm::semantics::restarts_killed_runs_with_state(self.records.semantics);
+            && !self.records.semantics.restarts_killed_runs_with_state();
         let restarts = started_by == StartedBy::Restart && !is_over;
         let keeps = failed || restarts && !facts.restarts_from_start;
         let Some(snapshot) = record.snapshot.clone().filter(|_| keeps) else {
@@ -137,10 +137,10 @@ impl Workers {
         let failed = instance.record.status == InstanceStatus::Failed;
         if failed {
             instance.record.program = carryover.program;
-            let program = self.outbox.program_of(&instance)?;
+            let program = self.routing.program_of(&instance)?;
             let run = program.resume(&carryover.snapshot);
             let mut run = run.map_err(|reason| corrupt(&instance.record, &reason))?;
-            self.outbox
+            self.routing
                 .records
                 .replace_labels(&instance.record, &mut *run)?;
             instance.record.snapshot = Some(carryover.snapshot);
@@ -160,7 +160,7 @@ impl Workers {
         let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(Ok(()));
         };
-        let program = match self.outbox.next_program(&instance.record)? {
+        let program = match self.routing.next_program(&instance.record)? {
             Ok(program) => program,
             Err(cause) => {
                 self.cache.put(handle, instance);
@@ -168,13 +168,13 @@ impl Workers {
             }
         };
         if instance.record.status == InstanceStatus::Running {
-            self.outbox.load_run(&mut instance)?;
-            self.outbox
+            self.routing.load_run(&mut instance)?;
+            self.routing
                 .fail_held_calls(&mut instance, "it was restarted")?;
-            self.outbox.note_replaced(&mut instance)?;
+            self.routing.note_replaced(&mut instance)?;
             self.cancel_timers(&mut instance);
-            self.outbox.release_resources(&mut instance)?;
-            self.outbox
+            self.routing.release_resources(&mut instance)?;
+            self.routing
                 .records
                 .end_spans(&mut instance, vm::spans::Ending::Restarted, None);
             instance.record.snapshot = instance.run.take().map(|run| run.snapshot());
@@ -194,7 +194,7 @@ impl Workers {
         let Some((handle, instance)) = self.take(address)? else {
             return Ok(false);
         };
-        let keeps = self.outbox.keeps_state(&instance);
+        let keeps = self.routing.keeps_state(&instance);
         self.cache.put(handle, instance);
         keeps
     }

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use transport::{Address, Namespace};
+use vm::Semantics;
 
 use crate::engine::{Engine, Program, WorkerFacts};
 use crate::entries::outcome::Rejection;
@@ -61,7 +62,11 @@ impl Programs {
     }
 
     /// Verifies a program that the caller then stores.
-    pub(crate) fn verify(&mut self, bytes: &[u8], semantics: u32) -> Result<ProgramId, Rejection> {
+    pub(crate) fn verify(
+        &mut self,
+        bytes: &[u8],
+        semantics: Semantics,
+    ) -> Result<ProgramId, Rejection> {
         let program = self.engine.load(bytes).map_err(|reason| invalid(&reason))?;
         check_semantics(program.is_standard(), program.edition(), semantics)?;
         let id = ProgramId(*blake3::hash(bytes).as_bytes());

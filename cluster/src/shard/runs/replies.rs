@@ -16,7 +16,7 @@ use crate::codes;
 use crate::message::Message;
 use crate::record::{Failure, InstanceRecord, InstanceStatus, MessageFate};
 use crate::shard::state::cache::{CacheHandle, Instance};
-use crate::shard::turns::turn::TurnTrigger;
+use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{ShardError, Workers};
 
 impl Workers {
@@ -27,7 +27,7 @@ impl Workers {
         mut message: Message,
     ) -> Result<(), ShardError> {
         if call.is_one_way() {
-            self.outbox
+            self.routing
                 .records
                 .note_message(&message, MessageFate::Late);
             return Ok(());
@@ -35,50 +35,50 @@ impl Workers {
         let is_from_limiter = message.from.as_ref().is_some_and(is_limiter);
         if is_from_limiter && !self.awaits_slot(&message.to, call)? {
             // The run that was granted this slot has ended or was lost in a shard recovery, so release the slot.
-            self.outbox
+            self.routing
                 .records
                 .note_message(&message, MessageFate::Late);
-            return self.outbox.release_unused_slot(call, message);
+            return self.routing.release_unused_slot(call, message);
         }
         let Some((handle, mut instance)) = self.take(&message.to)? else {
             let cause = Failure::new(
                 codes::UNKNOWN_INSTANCE,
                 format!("there is no instance {}", message.to),
             );
-            return self.outbox.records.dead_letter(message, cause, None);
+            return self.routing.records.dead_letter(message, cause, None);
         };
         if instance.record.status != InstanceStatus::Running {
             let status = instance.record.status;
             self.cache.put(handle, instance);
             return self.reject_after_end(message, status);
         }
-        if let Some(error) = self.outbox.refusal_by(&instance, &message)? {
+        if let Some(error) = self.routing.refusal_by(&instance, &message)? {
             message.body = error.to_body();
         }
-        self.outbox.load_for_input(&mut instance)?;
+        self.routing.load_for_input(&mut instance)?;
         if !instance.record.holds_inputs() {
             let failure = self
-                .outbox
+                .routing
                 .records
                 .is_retryable_failure(call, &message)
                 .then(|| message.clone());
             self.turn(handle, instance, &TurnTrigger::message(message))?;
             return failure.map_or(Ok(()), |failure| self.announce_retry(call, failure));
         }
-        let waits = instance.run.as_ref().is_some_and(|run| run.awaits(call));
+        let waits = instance.view().awaits(call);
         let is_first = !instance
             .record
             .retry_replies
             .iter()
             .any(|kept| kept.intent == message.intent);
         if waits && is_first {
-            self.outbox
+            self.routing
                 .records
                 .note_message(&message, MessageFate::Waiting);
             instance.record.retry_replies.push(message);
         } else {
-            self.outbox.records.emit_late(&message.to, &message.body);
-            self.outbox
+            self.routing.records.emit_late(&message.to, &message.body);
+            self.routing
                 .records
                 .note_message(&message, MessageFate::Late);
         }
@@ -92,12 +92,11 @@ impl Workers {
         status: InstanceStatus,
     ) -> Result<(), ShardError> {
         // An error reply to an ended run is of no use. Before version 3 it became a dead letter.
-        let semantics = self.outbox.records.semantics;
-        if vm::semantics::reports_missing_replies(semantics)
-            && matches!(message.body.data(), Ok(Data::Error(_)))
-            || vm::semantics::drops_late_stream_ends(semantics) && ends_stream(&message)
+        let semantics = self.routing.records.semantics;
+        if semantics.reports_missing_replies() && matches!(message.body.data(), Ok(Data::Error(_)))
+            || semantics.drops_late_stream_ends() && ends_stream(&message)
         {
-            self.outbox
+            self.routing
                 .records
                 .note_message(&message, MessageFate::Late);
             return Ok(());
@@ -110,7 +109,7 @@ impl Workers {
                 status.as_str()
             ),
         );
-        self.outbox.records.dead_letter(message, cause, None)
+        self.routing.records.dead_letter(message, cause, None)
     }
 
     /// Delivers a source's value to a reader. While the reader is paused or backing off, only the latest value is held.
@@ -120,11 +119,11 @@ impl Workers {
         mut instance: Box<Instance>,
         message: Message,
     ) -> Result<(), ShardError> {
-        self.outbox.load_for_input(&mut instance)?;
+        self.routing.load_for_input(&mut instance)?;
         if !instance.record.holds_inputs() {
             return self.turn(handle, instance, &TurnTrigger::message(message));
         }
-        self.outbox
+        self.routing
             .records
             .note_message(&message, MessageFate::Waiting);
         let watch = |intent: Intent| match intent {

@@ -12,8 +12,8 @@ use crate::record::{Failure, InstanceStatus, LabelsRecord, MessageFate};
 use crate::shard::runs::new_records::{Carryover, StartedBy, facts_in, first_input};
 use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::state::queue::Job;
-use crate::shard::turns::turn::TurnTrigger;
-use crate::shard::{Outbox, Records, ShardError, Workers};
+use crate::shard::turns::trigger::TurnTrigger;
+use crate::shard::{Records, Routing, ShardError, Workers};
 
 struct PendingStart {
     spawn: Spawn,
@@ -21,7 +21,7 @@ struct PendingStart {
     carryover: Option<Carryover>,
 }
 
-impl Outbox {
+impl Routing {
     /// Queues the start of a daemon.
     pub(crate) fn start_root(&mut self, child: Address, program: ProgramId) {
         let spawn = self.root(child, program);
@@ -62,8 +62,8 @@ impl Outbox {
 impl Workers {
     /// Starts a run requested by a parent, or by a client through the shard that owns the worker name.
     pub(crate) fn spawn(&mut self, spawn: Spawn) -> Result<(), ShardError> {
-        if !self.outbox.records.is_home_of(&spawn.child) {
-            return self.outbox.send(crate::message::Parcel::Spawn(spawn));
+        if !self.routing.records.is_home_of(&spawn.child) {
+            return self.routing.send(crate::message::Parcel::Spawn(spawn));
         }
         let (stamp, child) = (spawn.stamp.clone(), spawn.child.clone());
         match self.start_run(spawn, StartedBy::Start)? {
@@ -76,9 +76,9 @@ impl Workers {
                     program: None,
                     hops: 0,
                     body: crate::message::Body::default(),
-                    intent: vm::Intent::Tell,
+                    intent: vm::Intent::Send,
                 };
-                self.outbox.records.dead_letter(message, cause, None)
+                self.routing.records.dead_letter(message, cause, None)
             }
         }
     }
@@ -89,7 +89,7 @@ impl Workers {
         mut spawn: Spawn,
         started_by: StartedBy,
     ) -> Result<Result<(), Failure>, ShardError> {
-        let program = match self.outbox.installed(spawn.program)? {
+        let program = match self.routing.installed(spawn.program)? {
             Ok(program) => program,
             Err(cause) => return Ok(Err(cause)),
         };
@@ -98,7 +98,7 @@ impl Workers {
             |found: &(CacheHandle, Box<Instance>)| found.1.record.status == InstanceStatus::Running;
         if existing.as_ref().is_some_and(is_running) {
             self.put_back(existing);
-            self.outbox.records.note_start(&spawn);
+            self.routing.records.note_start(&spawn);
             return Ok(Ok(()));
         }
         let facts = match facts_in(&*program, spawn.program, &spawn.worker) {
@@ -110,7 +110,7 @@ impl Workers {
         };
         let carryover = match &existing {
             Some((_, last)) => self
-                .outbox
+                .routing
                 .carryover_from(last, &mut spawn, &facts, started_by)?,
             None => None,
         };
@@ -118,7 +118,7 @@ impl Workers {
             .as_ref()
             .filter(|_| program.edition().never_guesses_keys())
         {
-            self.outbox
+            self.routing
                 .pass_on_renewals(&last.record, &mut spawn.config)?;
         }
         let pending = PendingStart {
@@ -150,7 +150,7 @@ impl Workers {
         let (stamp, hops, child) = (spawn.stamp.clone(), spawn.hops, spawn.child.clone());
         let input = first_input(&spawn, carryover.as_mut());
         if let Some((_, last)) = &existing {
-            let records = &mut self.outbox.records;
+            let records = &mut self.routing.records;
             records.set_labels(&last.record, &LabelsRecord::default())?;
         }
         let (handle, mut instance) = self.new_run(spawn, program, existing)?;
@@ -158,13 +158,15 @@ impl Workers {
         self.start_idle_timer(&mut instance, &facts);
         let stamp = match started_by {
             StartedBy::Message => {
-                self.outbox
+                self.routing
                     .records
                     .input_stamp(&instance.record, &stamp, HopKind::Turn)
             }
             StartedBy::Start | StartedBy::Restart => stamp,
             StartedBy::Call(call) => {
-                self.outbox.records.store_caller(instance.record.slot, call);
+                self.routing
+                    .records
+                    .store_caller(instance.record.slot, call);
                 stamp
             }
         };
@@ -186,23 +188,23 @@ impl Workers {
         program: &Arc<dyn Program>,
         existing: Option<(CacheHandle, Box<Instance>)>,
     ) -> Result<(CacheHandle, Box<Instance>), ShardError> {
-        self.outbox.records.meta.runs += 1;
-        let run_number = self.outbox.records.meta.runs;
-        let run_id = RunId::derived(&self.outbox.records.run_origin(run_number));
+        self.routing.records.meta.runs += 1;
+        let run_number = self.routing.records.meta.runs;
+        let run_id = RunId::derived(&self.routing.records.run_origin(run_number));
         let run = program.start(&spawn.worker, &spawn.child, run_id.0);
         let (handle, mut instance) = match existing {
             Some((handle, mut instance)) => {
-                self.outbox
+                self.routing
                     .records
                     .renew(&mut instance.record, spawn, run_id, run_number)?;
                 (handle, instance)
             }
             None => {
-                self.outbox.records.meta.slots += 1;
+                self.routing.records.meta.slots += 1;
                 let handle = self.cache.reserve(spawn.child.clone());
                 (
                     handle,
-                    Instance::new(self.outbox.records.fresh(spawn, run_id, run_number)),
+                    Instance::new(self.routing.records.fresh(spawn, run_id, run_number)),
                 )
             }
         };

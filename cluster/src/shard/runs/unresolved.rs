@@ -6,8 +6,8 @@ use std::sync::Arc;
 use crate::engine::{End, Program, Thrown, TurnResult};
 use crate::record::{InstanceStatus, TurnInput, TurnOutcome};
 use crate::shard::state::cache::Instance;
-use crate::shard::turns::turn::TurnTrigger;
-use crate::shard::{Outbox, Records, ShardError};
+use crate::shard::turns::trigger::TurnTrigger;
+use crate::shard::{Records, Routing, ShardError};
 
 /// The key of the sender that history shows when an uncaught error cancels a run.
 const SENDER_KEY: &str = "~error";
@@ -24,12 +24,9 @@ impl Records {
     ) -> Result<bool, ShardError> {
         let fails = matches!(ran.end, End::Trapped(_)) && !restarts;
         let must_undo = fails
-            && vm::semantics::tracks_sagas(self.semantics)
+            && self.semantics.tracks_sagas()
             && !matches!(trigger.input, TurnInput::Cancel { .. })
-            && instance
-                .run
-                .as_ref()
-                .is_some_and(|run| run.has_work_to_undo());
+            && instance.view().has_work_to_undo();
         if fails && !must_undo || matches!(ran.end, End::KilledSelf) {
             ran.remarks
                 .unresolved
@@ -63,7 +60,7 @@ impl Records {
     ) -> Option<Thrown> {
         let record = &instance.record;
         let is_undoing = record.failures > 0
-            && vm::semantics::tracks_sagas(self.semantics)
+            && self.semantics.tracks_sagas()
             && program
                 .worker(&record.worker)
                 .is_some_and(|facts| !facts.restarts);
@@ -84,15 +81,14 @@ impl Records {
     /// Returns the side effects that a loaded run leaves unresolved if it ends now.
     fn abandoned(&self, instance: &Instance) -> Vec<vm::Unresolved> {
         let is_running = instance.record.status == InstanceStatus::Running;
-        let run = instance
-            .run
-            .as_ref()
-            .filter(|_| is_running && vm::semantics::tracks_sagas(self.semantics));
-        run.map(|run| run.abandoned()).unwrap_or_default()
+        if is_running && self.semantics.tracks_sagas() {
+            return instance.view().abandoned();
+        }
+        Vec::new()
     }
 }
 
-impl Outbox {
+impl Routing {
     /// Adds the kill of a run to its history.
     pub(in crate::shard) fn note_kill(
         &mut self,

@@ -7,7 +7,6 @@
 //! idempotency key, with which the service must deduplicate them. `order` preserves the order of each instance's
 //! messages.
 
-mod adopt;
 mod attempts;
 mod dispatchers;
 mod host_reports;
@@ -42,7 +41,7 @@ impl Workers {
     /// Accepts a message for a service.
     pub(crate) fn request_service(&mut self, message: Message) -> Result<(), ShardError> {
         if let Some(call) = message.intent.call_id() {
-            if let Some(mut request) = self.outbox.records.request_of_call(&call)? {
+            if let Some(mut request) = self.routing.records.request_of_call(&call)? {
                 // The caller has begun a span for this attempt.
                 request.message.body = request.message.body.with_span(message.body.span());
                 return self.retry_after_timeout(request);
@@ -53,32 +52,32 @@ impl Workers {
             }
         }
         if let Some(error) = refusal(&message, false)
-            && !(self.outbox.records.is_mocked_worker)(&message.to)
+            && !(self.routing.records.is_mocked_worker)(&message.to)
         {
-            return self.outbox.reject_request(&message, &error);
+            return self.routing.reject_request(&message, &error);
         }
         let service = message.to.without_key();
-        self.outbox.records.ensure_webhook_secret(service.name());
+        self.routing.records.ensure_webhook_secret(service.name());
         let waiting = self.dispatcher(&service).record.waiting;
-        if waiting >= self.outbox.records.limits.service_queue {
+        if waiting >= self.routing.records.limits.service_queue {
             let reason = self
-                .outbox
+                .routing
                 .records
                 .wording()
                 .service_full(waiting, &service);
             let error = ServiceError::new(codes::SERVICE_FULL, reason, true);
-            return self.outbox.reject_request(&message, &error);
+            return self.routing.reject_request(&message, &error);
         }
         let default_expiry_ms = self
-            .outbox
+            .routing
             .records
             .now_ms
-            .saturating_add(self.outbox.records.limits.service_time_to_live_ms);
+            .saturating_add(self.routing.records.limits.service_time_to_live_ms);
         let until_ms = match message.intent {
             Intent::Request(_, terms) => terms.until_ms,
             _ => None,
         };
-        self.outbox
+        self.routing
             .records
             .note_message(&message, MessageFate::Service { attempts: 0 });
         let request = RequestRecord {
@@ -88,7 +87,7 @@ impl Workers {
             attempts: 0,
             expires_ms: until_ms.unwrap_or(default_expiry_ms),
         };
-        self.outbox.records.note_webhook(&request)?;
+        self.routing.records.note_webhook(&request)?;
         // The lookup above has shown that the store has no request of this call.
         let is_new = request.message.intent.call_id().is_some();
         self.enter_request(request, is_new)
@@ -106,15 +105,18 @@ impl Workers {
         for order in orders.into_iter().filter(|_| slot > 0) {
             let from = keys::requests(slot, order);
             for (key, bytes) in crate::shard::scan_range(
-                &*self.outbox.records.store,
+                &*self.routing.records.store,
                 from,
                 &keys::requests_end(slot, order),
             )? {
                 let id: MessageId = decode(&key, &bytes)?;
-                if let Some(request) = self.outbox.records.open_request(id)? {
-                    self.outbox.records.actions.push(Action::AbandonRequest(id));
+                if let Some(request) = self.routing.records.open_request(id)? {
+                    self.routing
+                        .records
+                        .actions
+                        .push(Action::AbandonRequest(id));
                     self.unindex_request(&request);
-                    self.outbox.records.delete_request(&request);
+                    self.routing.records.delete_request(&request);
                     messages.push(request.message);
                 }
             }
@@ -123,13 +125,13 @@ impl Workers {
             let order = keys::RequestSection::Holder;
             let holders = keys::requests(slot, order);
             for (key, _) in crate::shard::scan_range(
-                &*self.outbox.records.store,
+                &*self.routing.records.store,
                 holders,
                 &keys::requests_end(slot, order),
             )? {
-                self.outbox.records.store.delete(&key);
+                self.routing.records.store.delete(&key);
             }
-            self.outbox.records.store.delete(&keys::dispatcher(name));
+            self.routing.records.store.delete(&keys::dispatcher(name));
         }
         Ok(messages)
     }
@@ -148,10 +150,10 @@ impl Workers {
         let Some(dispatcher) = self.dispatchers.all.get_mut(service) else {
             return Ok(());
         };
-        for id in dispatcher.fill(&*self.outbox.records.store, stored)? {
-            if let Some(request) = read_request(&*self.outbox.records.store, id, stored)? {
-                let ask = send_action(&self.outbox.records, &request, false)?;
-                self.outbox.records.actions.extend(ask);
+        for id in dispatcher.fill(&*self.routing.records.store, stored)? {
+            if let Some(request) = read_request(&*self.routing.records.store, id, stored)? {
+                let ask = send_action(&self.routing.records, &request, false)?;
+                self.routing.records.actions.extend(ask);
             }
         }
         Ok(())
@@ -159,9 +161,9 @@ impl Workers {
 }
 
 impl Records {
-    /// Returns whether service requests use dispatchers, instead of the `legacy_queues` of semantics version 1.
+    /// Returns whether service requests use dispatchers, instead of the queues of semantics version 1.
     pub(crate) fn uses_dispatchers(&self) -> bool {
-        vm::semantics::dispatches_requests(self.semantics)
+        self.semantics.dispatches_requests()
     }
 
     fn open_request(&self, id: MessageId) -> Result<Option<RequestRecord>, ShardError> {

@@ -9,7 +9,7 @@ use std::ops::{Deref, DerefMut};
 use bytes::Bytes;
 use transport::Address;
 
-use crate::engine::Run;
+use crate::engine::{Run, RunView};
 use crate::hash;
 use crate::invariants::{Violation, require};
 use crate::keys;
@@ -122,6 +122,11 @@ impl Instance {
     /// Encodes the decoded run, at a cost that depends on its changes if the instance is large.
     pub(crate) fn run_segments(&mut self) -> Option<Vec<Bytes>> {
         Some(self.stored.segments_of(self.run.as_deref()?))
+    }
+
+    /// Returns the work of the run, which is none unless the run is decoded.
+    pub(crate) fn view(&self) -> RunView<'_> {
+        self.run.as_ref().map(|run| run.view()).unwrap_or_default()
     }
 
     /// Returns whether the instance can accept a message now.
@@ -258,7 +263,7 @@ impl InstanceCache {
         let mut bytes = 0;
         for instance in self.slots.values() {
             bytes += instance.weight;
-            if let Some(Err(reason)) = instance.run.as_deref().map(Run::validate) {
+            if let Err(reason) = instance.view().validate() {
                 return Err(Violation(format!("{}: {reason}", instance.record.address)));
             }
         }

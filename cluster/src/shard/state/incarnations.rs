@@ -19,7 +19,7 @@ use crate::entries::command::{ChannelPosition, Handshake, HandshakeAck};
 use crate::entries::outcome::{Outcome, Rejection};
 use crate::keys::{self, QueryError, decode};
 use crate::limits::PAGE_ROWS_MAX;
-use crate::shard::{Outbox, Shard, ShardError};
+use crate::shard::{Routing, Shard, ShardError};
 use crate::store::StateRead;
 
 /// The first incarnation of every shard.
@@ -105,16 +105,16 @@ impl Shard {
     /// Returns whether the shard was opened for a new incarnation, but has not yet applied `BeginIncarnation`.
     #[must_use]
     pub fn awaits_incarnation(&self) -> bool {
-        self.awaited > self.workers.outbox.records.identity.incarnation
+        self.awaited > self.workers.routing.records.identity.incarnation
     }
 
     pub(crate) fn begin_incarnation(&mut self, incarnation: Incarnation) {
-        let Outbox {
+        let Routing {
             records,
             channels,
             incarnations,
             ..
-        } = &mut self.workers.outbox;
+        } = &mut self.workers.routing;
         let (here, old) = (records.identity.shard, records.identity.incarnation);
         if incarnation <= old {
             return;
@@ -126,8 +126,10 @@ impl Shard {
                 incarnation: old,
                 end,
             };
+            // After two recoveries without a handshake, the parcels still have the numbers of the oldest incarnation.
             incarnations.pending.entry(shard).or_insert(pending);
         }
+        // The positions are kept for good, because a sender may learn of this incarnation much later.
         for ((source, incarnation), through) in channels.close_inbound(&mut *records.store) {
             incarnations
                 .closed
@@ -142,16 +144,16 @@ impl Shard {
             ..Agreement::default()
         };
         let record = keys::encode_record(&self.agreement);
-        let outbox = &mut self.workers.outbox;
-        outbox.records.store.put(&[keys::AGREEMENT], record);
-        outbox.store_incarnations();
-        let pending = outbox.incarnations.pending.keys();
+        let routing = &mut self.workers.routing;
+        routing.records.store.put(&[keys::AGREEMENT], record);
+        routing.store_incarnations();
+        let pending = routing.incarnations.pending.keys();
         let handshake = pending.map(|shard| Action::Handshake(*shard));
-        outbox.records.actions.extend(handshake);
+        routing.records.actions.extend(handshake);
     }
 }
 
-impl Outbox {
+impl Routing {
     /// Handles another shard's announcement of a new incarnation.
     pub(crate) fn handshake(&mut self, handshake: &Handshake) -> Result<Outcome, ShardError> {
         let (source, own) = (handshake.source, self.records.identity.incarnation);
@@ -171,6 +173,7 @@ impl Outbox {
             )));
         }
         let mut lost = 0;
+        // A repeated handshake gets its answer again, but renumbering twice would drop or repeat parcels.
         if handshake.incarnation > self.incarnations.of(source) {
             lost = self.renumber(source, handshake.incarnation, &handshake.positions)?;
         }
@@ -212,6 +215,8 @@ impl Outbox {
         let through = through(positions, numbered_in, from.1);
         let end = pending.map_or(u64::MAX, |pending| pending.end);
         let lost = self.channels.acked_beyond(from, through);
+        // The other shard may have accepted numbers that this one has lost with its log and has used again since.
+        // Parcels from `end` on are new, whatever `through` says.
         let keeps = |number: u64| number > through || number >= end;
         self.channels
             .renumber(&mut *self.records.store, from, (shard, incarnation), keeps)?;

@@ -107,7 +107,7 @@ impl Records {
         group: ProblemKey,
         message: &str,
     ) -> Result<(), ShardError> {
-        if !vm::semantics::reports_failures(self.semantics) {
+        if !self.semantics.reports_failures() {
             return Ok(());
         }
         let mut incidents = self.incidents(record)?;

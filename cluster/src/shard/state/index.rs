@@ -226,9 +226,10 @@ impl Records {
             record.started_ms,
             address,
         );
-        match is_present {
-            true => self.store.put(&key, Bytes::new()),
-            false => self.store.delete(&key),
+        if is_present {
+            self.store.put(&key, Bytes::new());
+        } else {
+            self.store.delete(&key);
         }
     }
 
@@ -256,18 +257,18 @@ impl Workers {
     /// Enables the indexes, and starts to build them for the existing instances.
     pub(crate) fn start_indexing(&mut self) {
         let first = CountProgress::Before(index_keys::INSTANCES.0.to_vec());
-        self.outbox.records.set_index_progress(first);
-        self.outbox.push(Job::Index);
+        self.routing.records.set_index_progress(first);
+        self.routing.push(Job::Index);
     }
 
     /// Indexes the next page of existing instances.
     pub(in crate::shard) fn index_more(&mut self) -> Result<(), ShardError> {
-        let CountProgress::Before(mut from) = self.outbox.records.index.progress.clone() else {
+        let CountProgress::Before(mut from) = self.routing.records.index.progress.clone() else {
             return Ok(());
         };
         // Write cached instances first, so that the scan sees the changes of this entry.
         self.write_instances();
-        let records = &mut self.outbox.records;
+        let records = &mut self.routing.records;
         let until = index_keys::INSTANCES.1;
         let page = query::page(&*records.store, &from, Some(&until), INDEXED_PER_JOB)?;
         if page.is_empty() {
@@ -286,7 +287,7 @@ impl Workers {
                 .index
                 .add(&mut *records.store, &record.address, &Facets::of(&record));
             records.index_labels(&record, true)?;
-            records.spent = records.spent.saturating_add(each);
+            records.budget.spend(each);
             from = successor(&key);
             read_bytes += bytes.len();
             if read_bytes >= PAGE_BYTES_MAX {
@@ -294,7 +295,7 @@ impl Workers {
             }
         }
         records.set_index_progress(CountProgress::Before(from));
-        self.outbox.push(Job::Index);
+        self.routing.push(Job::Index);
         Ok(())
     }
 }

@@ -185,7 +185,7 @@ fn read<T: DeserializeOwned>(
 
 impl Records {
     pub(crate) fn counts_instances(&self) -> bool {
-        vm::semantics::counts_instances(self.semantics)
+        self.semantics.counts_instances()
     }
 }
 
@@ -194,8 +194,8 @@ impl Workers {
     pub(crate) fn start_counting(&mut self) {
         let first = CountProgress::Before(vec![keys::INSTANCE]);
         self.counts
-            .set_progress(&mut *self.outbox.records.store, first);
-        self.outbox.push(Job::Count);
+            .set_progress(&mut *self.routing.records.store, first);
+        self.routing.push(Job::Count);
     }
 
     /// Counts the next page of existing instances.
@@ -207,37 +207,36 @@ impl Workers {
         self.write_instances();
         let until = [keys::INSTANCE + 1];
         let page = self
-            .outbox
+            .routing
             .records
             .store
             .scan(&from, Some(&until), COUNTED_PER_JOB)?;
         for (key, bytes) in &page {
-            let record = large::assemble(&*self.outbox.records.store, key, bytes.clone())?;
+            let record = large::assemble(&*self.routing.records.store, key, bytes.clone())?;
             let record: InstanceRecord = decode(key, &record)?;
             let tally = Some(Tally::of(&record));
             self.counts.count(
-                &mut *self.outbox.records.store,
+                &mut *self.routing.records.store,
                 &record.address,
                 None,
                 tally,
             );
         }
-        let each = self.outbox.records.limits.delivery_instructions;
-        self.outbox.records.spent = self
-            .outbox
+        let each = self.routing.records.limits.delivery_instructions;
+        self.routing
             .records
-            .spent
-            .saturating_add(each.saturating_mul(page.len() as u64));
+            .budget
+            .spend(each.saturating_mul(page.len() as u64));
         match page.last() {
             Some((last, _)) if page.len() == COUNTED_PER_JOB => {
                 let next = CountProgress::Before(successor(last));
                 self.counts
-                    .set_progress(&mut *self.outbox.records.store, next);
-                self.outbox.push(Job::Count);
+                    .set_progress(&mut *self.routing.records.store, next);
+                self.routing.push(Job::Count);
             }
             _ => self
                 .counts
-                .set_progress(&mut *self.outbox.records.store, CountProgress::All),
+                .set_progress(&mut *self.routing.records.store, CountProgress::All),
         }
         Ok(())
     }

@@ -10,12 +10,12 @@ use crate::keys::{self, QueryError, decode};
 use crate::message::Parcel;
 use crate::record::LaneRecord;
 use crate::shard::state::queue::Job;
-use crate::shard::{Outbox, ShardError};
+use crate::shard::{Routing, ShardError};
 
 /// The worker or service that a queue of deferred jobs belongs to; `None` for the shard's own housekeeping.
 pub(crate) type Lane = Option<Address>;
 
-impl Outbox {
+impl Routing {
     /// Returns the record of a lane. A new lane is last in the round-robin order.
     pub(in crate::shard) fn open_lane(&mut self, lane: &Lane) -> &mut LaneRecord {
         let records = &mut self.records;

@@ -5,6 +5,7 @@
 
 use bytes::Bytes;
 use vm::SegmentCache;
+use vm::Semantics;
 
 use crate::engine::Run;
 use crate::hash;
@@ -86,9 +87,9 @@ impl Stored {
         key: &[u8],
         record: &mut InstanceRecord,
         run: Option<&dyn Run>,
-        semantics: u32,
+        semantics: Semantics,
     ) {
-        let may_segment = vm::semantics::segments_instances(semantics);
+        let may_segment = semantics.segments_instances();
         let is_large = |bytes: usize| may_segment && bytes >= SEGMENTED_BYTES_MIN;
         // Encode first in the form that the record had, which it usually keeps.
         if !is_large(self.record_bytes) {

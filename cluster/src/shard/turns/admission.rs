@@ -13,7 +13,7 @@ use crate::entries::outcome::Rejection;
 use crate::message::{Body, Message, Parcel, ProgramId, Spawn};
 use crate::record::{ControlRecord, Failure, Fence, InstanceStatus};
 use crate::shard::state::queue::Job;
-use crate::shard::{Outbox, ShardError, Workers};
+use crate::shard::{Routing, ShardError, Workers};
 
 /// The suggested retry delay after a rejection that is likely to last.
 const RETRY_AFTER_MS: u64 = 1000;
@@ -32,7 +32,7 @@ fn stopped(target: &Address) -> Failure {
     Failure::new(codes::KILLED, message)
 }
 
-impl Outbox {
+impl Routing {
     fn control(&self, address: &Address) -> Option<&ControlRecord> {
         if self.controls.is_empty() {
             return None;
@@ -152,16 +152,17 @@ impl Outbox {
             program: None,
             hops: 0,
             body: Body::default(),
-            intent: Intent::Tell,
+            intent: Intent::Send,
         };
         let is_killed = cause.code == codes::KILLED;
         if let Some(watcher) = spawn.watcher {
-            let (status, error) = match is_killed {
-                true => (InstanceStatus::Killed, None),
-                false => (
+            let (status, error) = if is_killed {
+                (InstanceStatus::Killed, None)
+            } else {
+                (
                     InstanceStatus::Failed,
                     Some(exit::error(&cause.clone().into(), true)),
-                ),
+                )
             };
             let stamp = self.records.own_stamp(Some(&notice.stamp));
             self.send(Parcel::Message(Message {
@@ -173,9 +174,10 @@ impl Outbox {
             }))?;
         }
         // Record no dead letter for a killed child: millions of them would evict the dead letters of other workers.
-        match is_killed && spawn.hops > 0 {
-            true => Ok(()),
-            false => self.records.dead_letter(notice, cause, None),
+        if is_killed && spawn.hops > 0 {
+            Ok(())
+        } else {
+            self.records.dead_letter(notice, cause, None)
         }
     }
 }
@@ -187,10 +189,10 @@ impl Workers {
         instance: &Address,
         stamp: &Stamp,
     ) -> Result<Option<Failure>, ShardError> {
-        if self.outbox.stop_covering(instance, stamp).is_some() {
+        if self.routing.stop_covering(instance, stamp).is_some() {
             return Ok(Some(stopped(instance)));
         }
-        let (records, namespace) = (&self.outbox.records, instance.namespace());
+        let (records, namespace) = (&self.routing.records, instance.namespace());
         let Some(record) = records.quotas.get(namespace) else {
             return Ok(None);
         };
@@ -220,11 +222,11 @@ impl Workers {
         let parcel = match job {
             Job::Retire { ref instance, .. } if self.awaits_deferred_wake(instance)? => {
                 // Defer the removal, or the mailbox messages that should start the instance's next run would be lost.
-                self.outbox
+                self.routing
                     .push_to_lane(&Some(instance.without_key()), &job);
                 return Ok(None);
             }
-            job if self.outbox.controls.is_empty() && self.outbox.records.quotas.is_empty() => {
+            job if self.routing.controls.is_empty() && self.routing.records.quotas.is_empty() => {
                 return Ok(Some(job));
             }
             Job::Parcel(parcel) => parcel,
@@ -245,7 +247,7 @@ impl Workers {
                 let is_own = sender.is_some_and(|from| from.name() == message.to.name());
                 if !is_own || message.intent.call_id().is_some() {
                     let cause = stopped(&message.to);
-                    self.outbox
+                    self.routing
                         .records
                         .dead_letter(message.clone(), cause, None)?;
                 }
@@ -255,13 +257,13 @@ impl Workers {
         };
         let Some(cause) = self.start_obstacle(&spawn.child, &spawn.stamp)? else {
             spawn.program = self
-                .outbox
+                .routing
                 .redirected(&spawn.child, &spawn.stamp, spawn.program)?;
             return Ok(Some(parcel));
         };
         match parcel {
-            Parcel::Call(called) => self.outbox.fail_child_call(&called, &cause)?,
-            Parcel::Spawn(spawn) => self.outbox.reject_spawn(spawn, cause)?,
+            Parcel::Call(called) => self.routing.fail_child_call(&called, &cause)?,
+            Parcel::Spawn(spawn) => self.routing.reject_spawn(spawn, cause)?,
             _ => {}
         }
         Ok(None)
@@ -269,13 +271,13 @@ impl Workers {
 
     /// Returns whether a message is queued work of a worker that was killed or cancelled.
     fn is_stopped(&mut self, message: &Message) -> Result<bool, ShardError> {
-        let Some(stop) = self.outbox.stop_covering(&message.to, &message.stamp) else {
+        let Some(stop) = self.routing.stop_covering(&message.to, &message.stamp) else {
             return Ok(false);
         };
         let (undoes, until_ms) = (stop.effect, stop.until.millis());
         let is_work = matches!(
             message.intent.to_worker().without_started_run(),
-            Intent::Tell | Intent::Ask(_) | Intent::Existing | Intent::AskExisting
+            Intent::Send | Intent::Call(_) | Intent::Existing | Intent::CallExisting
         );
         if !is_work || is_limiter(&message.to) {
             return Ok(false);
@@ -284,7 +286,7 @@ impl Workers {
             return Ok(true);
         }
         // A saga's undo may be waiting for this message, so route it. `start_obstacle` prevents it from starting a run.
-        if message.to.key().is_none() || !self.outbox.records.is_home_of(&message.to) {
+        if message.to.key().is_none() || !self.routing.records.is_home_of(&message.to) {
             return Ok(false);
         }
         let Some((handle, instance)) = self.take(&message.to)? else {
@@ -297,7 +299,7 @@ impl Workers {
     }
 
     fn awaits_deferred_wake(&mut self, address: &Address) -> Result<bool, ShardError> {
-        if self.outbox.queued_for(address) == 0 {
+        if self.routing.queued_for(address) == 0 {
             return Ok(false);
         }
         let Some((handle, instance)) = self.take(address)? else {

@@ -9,11 +9,11 @@ use vm::Cause;
 use crate::entries::command::GatewayHeader;
 use crate::message::{Body, Message};
 use crate::record::InstanceRecord;
-use crate::shard::{Outbox, Records, ShardError};
+use crate::shard::{Records, Routing, ShardError};
 
 impl Records {
     fn has_causes(&self) -> bool {
-        vm::semantics::derives_keys_from_causes(self.semantics)
+        self.semantics.derives_keys_from_causes()
     }
 
     /// Returns the cause of a request that has an idempotency key, which the client may send again after a restore.
@@ -48,7 +48,7 @@ impl Records {
     }
 }
 
-impl Outbox {
+impl Routing {
     /// Tells the next run of an instance which explicit keys its ended run has undone.
     pub(in crate::shard) fn pass_on_renewals(
         &mut self,
@@ -59,7 +59,7 @@ impl Outbox {
         if let Some((program, snapshot)) = program.zip(ended.snapshot.as_ref())
             && let Ok(run) = program.resume(snapshot)
         {
-            config.set_renewals(run.renewals());
+            config.set_renewals(run.view().renewals());
         }
         Ok(())
     }

@@ -18,7 +18,7 @@ use crate::store::prefix_end;
 
 impl Workers {
     pub(in crate::shard) fn delay(&mut self, message: &Message, due_ms: u64) {
-        let records = &mut self.outbox.records;
+        let records = &mut self.routing.records;
         let (number, id, to) = (records.tick().packed(), message.stamp.id, &message.to);
         let bytes = keys::encode_record(message);
         records.meta.link(keys::DELAYED, &bytes);
@@ -46,12 +46,12 @@ impl Workers {
             return Ok(());
         };
         // A kill of all instances recognises the work that it discards by its time.
-        if self.outbox.stop_covering(to, &message.stamp).is_none() {
-            message.stamp.time = self.outbox.records.tick();
+        if self.routing.stop_covering(to, &message.stamp).is_none() {
+            message.stamp.time = self.routing.records.tick();
         }
-        let records = &mut self.outbox.records;
+        let records = &mut self.routing.records;
         records.note_message(&message, MessageFate::Queued);
-        self.outbox.push(Job::Parcel(Parcel::Message(message)));
+        self.routing.push(Job::Parcel(Parcel::Message(message)));
         Ok(())
     }
 
@@ -64,7 +64,7 @@ impl Workers {
         let Some(message) = self.take_delayed(to, number)? else {
             return Ok(());
         };
-        let (records, id) = (&mut self.outbox.records, message.stamp.id);
+        let (records, id) = (&mut self.routing.records, message.stamp.id);
         let fate = query::message(&*records.store, id)?.map(|record| record.fate);
         if let Some(MessageFate::Delayed { due_ms, .. }) = fate {
             self.timers
@@ -83,7 +83,7 @@ impl Workers {
         limit: usize,
     ) -> Result<usize, ShardError> {
         let prefix = keys::delayed_to(to);
-        let store = &self.outbox.records.store;
+        let store = &self.routing.records.store;
         let page = store.scan(&prefix, prefix_end(&prefix).as_deref(), limit)?;
         for (key, _) in &page {
             self.withdraw_delayed(to, number_of(key)?)?;
@@ -92,7 +92,7 @@ impl Workers {
     }
 
     fn take_delayed(&mut self, to: &Address, number: u64) -> Result<Option<Message>, ShardError> {
-        let (key, store) = (keys::delayed(to, number), &mut self.outbox.records.store);
+        let (key, store) = (keys::delayed(to, number), &mut self.routing.records.store);
         let Some(bytes) = store.get(&key)? else {
             return Ok(None);
         };

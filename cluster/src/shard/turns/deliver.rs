@@ -21,7 +21,7 @@ use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::turns::events::Event;
 use crate::shard::turns::monitor::quarantined;
 use crate::shard::turns::scheduled_runs::is_schedule_call;
-use crate::shard::{Outbox, Records, ShardError, Workers};
+use crate::shard::{Records, Routing, ShardError, Workers};
 
 /// The prefix of the keys that the runtime generates, for children and for runs without a key.
 pub const GENERATED_KEY_PREFIX: char = '~';
@@ -29,19 +29,19 @@ pub const GENERATED_KEY_PREFIX: char = '~';
 impl Workers {
     pub(crate) fn deliver(&mut self, mut message: Message) -> Result<(), ShardError> {
         // Handle withdrawals before the `chain_hops` check: they cause no further messages, and must not be lost.
-        if let Some(call) = self.outbox.records.withdrawn_by(&message) {
-            self.outbox.records.unmark_withdrawal(&call);
+        if let Some(call) = self.routing.records.withdrawn_by(&message) {
+            self.routing.records.unmark_withdrawal(&call);
             return self.withdraw(call, message);
         }
-        if message.hops > self.outbox.records.limits.chain_hops {
-            let reason = self.outbox.records.wording().chain_too_long(message.hops);
+        if message.hops > self.routing.records.limits.chain_hops {
+            let reason = self.routing.records.wording().chain_too_long(message.hops);
             let cause = Failure::new(codes::CHAIN, reason);
-            return self.outbox.records.dead_letter(message, cause, None);
+            return self.routing.records.dead_letter(message, cause, None);
         }
         if let Intent::Subscribe(_) | Intent::Unsubscribe(_) | Intent::Emit(..) = message.intent {
             return self.deliver_subscription(message);
         }
-        if let Intent::Answer(call) = message.intent
+        if let Intent::Reply(call) = message.intent
             && is_schedule_call(call)
         {
             return self.scheduled_ended(call, message);
@@ -52,20 +52,20 @@ impl Workers {
         if let Intent::Withdraw(call) = message.intent {
             return self.withdraw(call, message);
         }
-        if let Some(owner) = self.outbox.records.output_owner(&message.to) {
+        if let Some(owner) = self.routing.records.output_owner(&message.to) {
             return self.deliver_output(&owner, message);
         }
         if message.to.key().is_none() {
             return self.route(message);
         }
-        if !self.outbox.records.is_home_of(&message.to) {
+        if !self.routing.records.is_home_of(&message.to) {
             return self.route_keyed(message);
         }
         match message.intent {
-            Intent::Answer(call) => return self.deliver_reply(call, message),
+            Intent::Reply(call) => return self.deliver_reply(call, message),
             Intent::Progress(call) => return self.deliver_progress(call, message),
             Intent::Report => return self.deliver_report(message),
-            Intent::Reopen(call) => return self.outbox.records.reopen_call(call, &message.to),
+            Intent::Reopen(call) => return self.routing.records.reopen_call(call, &message.to),
             Intent::OneWay(..) => message.intent = message.intent.to_worker(),
             _ => {}
         }
@@ -73,7 +73,7 @@ impl Workers {
             && call.is_retried()
             && self.is_duplicate_call(call, &message)?
         {
-            self.outbox
+            self.routing
                 .records
                 .note_message(&message, MessageFate::Repeated);
             return Ok(());
@@ -93,19 +93,19 @@ impl Workers {
         mut instance: Box<Instance>,
         message: Message,
     ) -> Result<(), ShardError> {
-        if let Some(error) = self.outbox.refusal_by(&instance, &message)? {
+        if let Some(error) = self.routing.refusal_by(&instance, &message)? {
             self.cache.put(handle, instance);
-            return self.outbox.refuse(message, &error);
+            return self.routing.refuse(message, &error);
         }
-        self.outbox.load_run(&mut instance)?;
+        self.routing.load_run(&mut instance)?;
         let is_open = instance.record.mailbox.waiting == 0 && instance.is_open();
-        if !is_open && self.outbox.is_reactive(&instance)? {
+        if !is_open && self.routing.is_reactive(&instance)? {
             self.cache.put(handle, instance);
-            return self.outbox.records.reject_for_reactive(message);
+            return self.routing.records.reject_for_reactive(message);
         }
-        self.outbox.load_for_input(&mut instance)?;
+        self.routing.load_for_input(&mut instance)?;
         if is_open {
-            let trigger = self.outbox.records.trigger(message);
+            let trigger = self.routing.records.trigger(message);
             return self.turn(handle, instance, &trigger);
         }
         self.mailbox_put(handle, instance, message)
@@ -115,11 +115,12 @@ impl Workers {
     fn hand_to_service(&mut self, mut message: Message) -> Result<(), ShardError> {
         // The class that the client called has been undeployed, and a service cannot reply to a client.
         if message.from.is_none() && message.intent.call_id() == Some(CallId::WAITING_CLIENT) {
-            message.intent = Intent::Tell;
+            message.intent = Intent::Send;
         }
-        match self.outbox.records.uses_dispatchers() {
-            true => self.request_service(message),
-            false => self.service_put(message),
+        if self.routing.records.uses_dispatchers() {
+            self.request_service(message)
+        } else {
+            self.service_put(message)
         }
     }
 
@@ -128,12 +129,13 @@ impl Workers {
         if message.to.key().is_some() {
             return self.abandon_child(call, message);
         }
-        let home = self.outbox.records.shard_of(&message.to);
-        if home == self.outbox.records.identity.shard || self.outbox.is_performed_here(&message.to)
+        let home = self.routing.records.shard_of(&message.to);
+        if home == self.routing.records.identity.shard
+            || self.routing.is_performed_here(&message.to)
         {
             return self.withdraw_request(&call);
         }
-        self.outbox.send_to(home, Parcel::Message(message))
+        self.routing.send_to(home, Parcel::Message(message))
     }
 
     /// Delivers a message to a name for which this shard knows no worker.
@@ -141,49 +143,49 @@ impl Workers {
         &mut self,
         message: Message,
     ) -> Result<(), ShardError> {
-        let home = self.outbox.records.shard_of(&message.to.without_key());
-        if home == self.outbox.records.identity.shard {
+        let home = self.routing.records.shard_of(&message.to.without_key());
+        if home == self.routing.records.identity.shard {
             return self.hand_to_service(message);
         }
         // The home shard may know of a newer deploy, and only it decides that a name is a service.
-        self.outbox.send_to(home, Parcel::Message(message))
+        self.routing.send_to(home, Parcel::Message(message))
     }
 
     /// Routes a message without a key: to the shard that owns the name, and from there to an instance or a service.
     fn route(&mut self, message: Message) -> Result<(), ShardError> {
-        if self.outbox.is_performed_here(&message.to) {
+        if self.routing.is_performed_here(&message.to) {
             return self.hand_to_service(message);
         }
-        if !self.outbox.records.is_home_of(&message.to) {
-            let home = self.outbox.records.shard_of(&message.to);
-            return self.outbox.send_to(home, Parcel::Message(message));
+        if !self.routing.records.is_home_of(&message.to) {
+            let home = self.routing.records.shard_of(&message.to);
+            return self.routing.send_to(home, Parcel::Message(message));
         }
         let Some((id, program, facts)) = self
-            .outbox
+            .routing
             .programs
-            .serving(&*self.outbox.records.store, &message.to)?
+            .serving(&*self.routing.records.store, &message.to)?
         else {
             return self.hand_to_service(message);
         };
         if facts.reactive {
-            return self.outbox.records.reject_for_reactive(message);
+            return self.routing.records.reject_for_reactive(message);
         }
-        let key = match self.outbox.records.route_key(&program, facts, &message) {
+        let key = match self.routing.records.route_key(&program, facts, &message) {
             Ok(key) => key,
-            Err(cause) => return self.outbox.records.reject_unkeyed(message, cause),
+            Err(cause) => return self.routing.records.reject_unkeyed(message, cause),
         };
         let instance = match message.to.with_key(key) {
             Ok(instance) => instance,
             Err(error) => {
                 let cause = Failure::new(codes::KEY_FAILED, error.to_string());
-                return self.outbox.records.reject_unkeyed(message, cause);
+                return self.routing.records.reject_unkeyed(message, cause);
             }
         };
-        self.outbox.records.emit_event(|| Event::Routed {
+        self.routing.records.emit_event(|| Event::Routed {
             message: message.stamp.id,
             instance: instance.clone(),
         });
-        let cause = self.outbox.records.routed_cause(&message);
+        let cause = self.routing.records.routed_cause(&message);
         let routed = Message {
             body: message.body.with_cause(cause),
             to: instance.clone(),
@@ -191,38 +193,38 @@ impl Workers {
             intent: message.intent.to_worker(),
             ..message
         };
-        let owner = self.outbox.records.shard_of(&instance);
-        if owner == self.outbox.records.identity.shard {
-            self.outbox
+        let owner = self.routing.records.shard_of(&instance);
+        if owner == self.routing.records.identity.shard {
+            self.routing
                 .records
                 .set_progress_at(routed.stamp.id, &instance, Progress::Queued);
             return self.deliver_routed(routed);
         }
-        self.outbox
+        self.routing
             .records
             .note_message(&routed, MessageFate::Routed { instance });
-        self.outbox.send_to(owner, Parcel::Message(routed))
+        self.routing.send_to(owner, Parcel::Message(routed))
     }
 
     /// Forwards a message to an instance in another shard. If this shard owns the worker name, it first adds the
     /// current program to the message, or treats the name as a service if no worker is deployed.
     fn route_keyed(&mut self, message: Message) -> Result<(), ShardError> {
-        let owner = self.outbox.records.shard_of(&message.to);
-        let home = self.outbox.records.shard_of(&message.to.without_key());
-        if home != self.outbox.records.identity.shard {
-            return self.outbox.send_to(owner, Parcel::Message(message));
+        let owner = self.routing.records.shard_of(&message.to);
+        let home = self.routing.records.shard_of(&message.to.without_key());
+        if home != self.routing.records.identity.shard {
+            return self.routing.send_to(owner, Parcel::Message(message));
         }
         match self
-            .outbox
+            .routing
             .programs
-            .serving(&*self.outbox.records.store, &message.to)?
+            .serving(&*self.routing.records.store, &message.to)?
         {
             Some((id, _, _)) => {
                 let routed = Message {
                     program: Some(id),
                     ..message
                 };
-                self.outbox.send_to(owner, Parcel::Message(routed))
+                self.routing.send_to(owner, Parcel::Message(routed))
             }
             None => self.hand_to_service(message),
         }
@@ -232,7 +234,7 @@ impl Workers {
         &mut self,
         address: &Address,
     ) -> Result<Option<(CacheHandle, Box<Instance>)>, ShardError> {
-        self.cache.take(address, &*self.outbox.records.store)
+        self.cache.take(address, &*self.routing.records.store)
     }
 }
 
@@ -262,11 +264,18 @@ impl Records {
         message: &Message,
     ) -> Result<String, Failure> {
         if facts.keyed {
-            let (key, instructions) = if self.enter_script(&message.to) {
+            let mut instructions = 0;
+            let key = if self.enter_script(&message.to) {
                 let (name, limits) = (message.to.name(), &self.limits.turn);
-                program.metered_key_of(name, &message.body, limits, self.semantics)
+                program.key_of(
+                    name,
+                    &message.body,
+                    limits,
+                    self.semantics,
+                    &mut instructions,
+                )
             } else {
-                (Err(quarantined()), 0)
+                Err(quarantined())
             };
             self.leave_script(false);
             self.charge(instructions);
@@ -299,13 +308,13 @@ impl Records {
             program: None,
             hops: 0,
             body: Body::default(),
-            intent: Intent::Tell,
+            intent: Intent::Send,
         };
         self.dead_letter(message, cause, None)
     }
 }
 
-impl Outbox {
+impl Routing {
     /// Sends a parcel to another shard, or to this shard's run queue.
     pub(crate) fn send(&mut self, parcel: Parcel) -> Result<(), ShardError> {
         let bytes = match &parcel {
@@ -323,7 +332,10 @@ impl Outbox {
                 parcel => self.records.too_large(&parcel, bytes),
             };
         }
-        let target = self.records.shard_of(parcel.target());
+        // The address of an output can hash to another shard than its owner, and the sender's end would overtake it.
+        let owner = (self.records.output_owner(parcel.target()))
+            .filter(|_| self.records.semantics.orders_shared_output());
+        let target = (self.records).shard_of(owner.as_ref().unwrap_or(parcel.target()));
         let is_own =
             matches!(&parcel, Parcel::Message(message) if self.is_performed_here(&message.to));
         if target == self.records.identity.shard || is_own {

@@ -7,7 +7,7 @@ use transport::{Address, HopKind, Stamp};
 use crate::record::{InstanceStatus, TurnInput};
 use crate::shard::state::queue::Job;
 use crate::shard::state::timers::{DueTimer, TimerKind};
-use crate::shard::turns::turn::TurnTrigger;
+use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{ShardError, Workers};
 
 impl Workers {
@@ -29,15 +29,15 @@ impl Workers {
             self.cache.put(handle, instance);
             return Ok(());
         }
-        if vm::semantics::suspends_runs(self.outbox.records.semantics) {
-            let now_ms = self.outbox.records.now_ms;
+        if self.routing.records.semantics.suspends_runs() {
+            let now_ms = self.routing.records.now_ms;
             record
                 .timers
                 .retain(|set| set.timer != timer || set.due_ms > now_ms);
         }
         let cause = record.cause.clone();
         let stamp = self
-            .outbox
+            .routing
             .records
             .input_stamp(&instance.record, &cause, HopKind::Timer);
         let input = TurnInput::Timer { timer };
@@ -58,7 +58,7 @@ impl Workers {
             .record
             .timers
             .iter()
-            .position(|set| set.timer == timer && set.due_ms <= self.outbox.records.now_ms);
+            .position(|set| set.timer == timer && set.due_ms <= self.routing.records.now_ms);
         let running = instance.record.status == InstanceStatus::Running;
         let (Some(at), true) = (set, running) else {
             self.cache.put(handle, instance);
@@ -74,7 +74,7 @@ impl Workers {
             return Ok(());
         }
         let stamp = self
-            .outbox
+            .routing
             .records
             .input_stamp(&instance.record, cause, HopKind::Timer);
         let input = TurnInput::Timer { timer };
@@ -120,7 +120,7 @@ impl Workers {
                 }
             }
         };
-        self.outbox.push(job);
+        self.routing.push(job);
         Ok(())
     }
 }

@@ -17,8 +17,8 @@ use crate::shard::state::cache::Instance;
 use crate::shard::state::timers::TimerKind;
 use crate::shard::turns::events::Event;
 use crate::shard::turns::facts::FactLog;
-use crate::shard::turns::turn::TurnTrigger;
-use crate::shard::{Outbox, Records, ShardError, Workers};
+use crate::shard::turns::trigger::TurnTrigger;
+use crate::shard::{Records, Routing, ShardError, Workers};
 
 pub(crate) struct EffectsSummary {
     /// The turn's hybrid time, after all its causes and before all its messages. Recorded since version 3.
@@ -36,7 +36,7 @@ impl Workers {
         effects: Vec<Effect>,
         mut log: FactLog,
     ) -> Result<EffectsSummary, ShardError> {
-        let (at, count) = (self.outbox.records.time_of_turn(), effects.len() as u32);
+        let (at, count) = (self.routing.records.time_of_turn(), effects.len() as u32);
         let hash = effects_hash(&effects);
         for (ordinal, effect) in effects.into_iter().enumerate() {
             let record = &mut *instance.record;
@@ -47,13 +47,13 @@ impl Workers {
                 Effect::CancelTimer { timer } => self.cancel_timer(record, timer),
                 effect => {
                     let stamp =
-                        self.outbox
+                        self.routing
                             .records
                             .effect_stamp(record, &trigger.stamp, ordinal as u32);
-                    if vm::semantics::records_calls(self.outbox.records.semantics) {
+                    if self.routing.records.semantics.records_calls() {
                         log.add_effect(ordinal as u32, stamp.id, &effect);
                     }
-                    self.outbox
+                    self.routing
                         .send_effect(record, stamp, trigger.hops + 1, effect)?;
                 }
             }
@@ -74,7 +74,7 @@ impl Workers {
             cause: cause.clone(),
         });
         self.timers.set(
-            &mut *self.outbox.records.store,
+            &mut *self.routing.records.store,
             TimerKind::Worker,
             record.slot,
             timer,
@@ -89,7 +89,7 @@ impl Workers {
         };
         let set = record.timers.remove(at);
         self.timers.cancel(
-            &mut *self.outbox.records.store,
+            &mut *self.routing.records.store,
             TimerKind::Worker,
             record.slot,
             timer,
@@ -100,7 +100,7 @@ impl Workers {
 
 impl Records {
     pub(in crate::shard) fn time_of_turn(&mut self) -> Option<HybridTime> {
-        (vm::semantics::timestamps_history(self.semantics)).then(|| self.tick())
+        (self.semantics.timestamps_history()).then(|| self.tick())
     }
 
     fn effect_stamp(&mut self, record: &InstanceRecord, cause: &Stamp, ordinal: u32) -> Stamp {
@@ -125,13 +125,13 @@ impl Records {
             program: None,
             hops: 0,
             body,
-            intent: Intent::Tell,
+            intent: Intent::Send,
         };
         self.dead_letter(message, cause, None)
     }
 }
 
-impl Outbox {
+impl Routing {
     fn send_effect(
         &mut self,
         record: &mut InstanceRecord,
@@ -283,9 +283,10 @@ impl Outbox {
         let Ok(bytes) = parcel.encode() else {
             return self.records.too_large(&parcel, PARCEL_BYTES_MAX);
         };
-        match self.neighbours.shards.contains(&target.0) {
-            true => self.neighbours.parcels.push_back((target, parcel, bytes)),
-            false => self.add_to_channel(target, bytes),
+        if self.neighbours.shards.contains(&target.0) {
+            self.neighbours.parcels.push_back((target, parcel, bytes));
+        } else {
+            self.add_to_channel(target, bytes);
         }
         Ok(())
     }
@@ -331,7 +332,7 @@ fn hash_effect(parts: &mut Parts, effect: &Effect) {
             part(2, body.bytes());
             match intent {
                 // The idempotency key and retry options are not hashed, because the other fields determine them.
-                Intent::Tell
+                Intent::Send
                 | Intent::Step(_)
                 | Intent::Repeat(_)
                 | Intent::OneWay(..)
@@ -339,10 +340,10 @@ fn hash_effect(parts: &mut Parts, effect: &Effect) {
                 | Intent::Withdraw(_)
                 | Intent::Report
                 | Intent::Existing
-                | Intent::AskExisting
-                | Intent::Began(_) => {}
-                Intent::Ask(call) | Intent::Request(call, _) => part(12, &call_bytes(call)),
-                Intent::Answer(call) => part(13, &call_bytes(call)),
+                | Intent::CallExisting
+                | Intent::StartedRun(_) => {}
+                Intent::Call(call) | Intent::Request(call, _) => part(12, &call_bytes(call)),
+                Intent::Reply(call) => part(13, &call_bytes(call)),
                 Intent::Subscribe(call)
                 | Intent::Unsubscribe(call)
                 | Intent::Emit(call, _)

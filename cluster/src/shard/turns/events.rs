@@ -10,8 +10,8 @@ use crate::engine::{Thrown, TurnResult};
 use crate::message::{Body, Message};
 use crate::record::{Failure, InstanceRecord, TurnInput};
 use crate::shard::state::cache::Instance;
-use crate::shard::turns::turn::TurnTrigger;
-use crate::shard::{Outbox, Records, Shard, ShardError};
+use crate::shard::turns::trigger::TurnTrigger;
+use crate::shard::{Records, Routing, Shard, ShardError};
 
 /// An event in a shard.
 #[derive(Clone, Debug)]
@@ -105,13 +105,13 @@ pub enum Event {
 impl Shard {
     /// Starts collecting events for [`Shard::take_events`].
     pub fn collect_events(&mut self) {
-        self.workers.outbox.records.events.get_or_insert_default();
+        self.workers.routing.records.events.get_or_insert_default();
     }
 
     /// Returns the events since the last call.
     pub fn take_events(&mut self) -> Vec<Event> {
         self.workers
-            .outbox
+            .routing
             .records
             .events
             .as_mut()
@@ -120,7 +120,7 @@ impl Shard {
     }
 }
 
-impl Outbox {
+impl Routing {
     /// Emits the event for a reply to a client, if it is the result of a class's handler.
     pub(in crate::shard) fn emit_responded(
         &mut self,

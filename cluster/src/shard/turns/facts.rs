@@ -52,8 +52,8 @@ impl FactLog {
                     Intent::Step(key) | Intent::Repeat(key) | Intent::OneWay(Some(key), _) => {
                         Some(key)
                     }
-                    Intent::Ask(_) => None,
-                    Intent::Tell | Intent::Existing | Intent::OneWay(None, _)
+                    Intent::Call(_) => None,
+                    Intent::Send | Intent::Existing | Intent::OneWay(None, _)
                         if self.includes_messages =>
                     {
                         None

@@ -16,7 +16,7 @@ use crate::record::LaneRecord;
 use crate::shard::state::lanes::Lane;
 use crate::shard::state::queue::Job;
 use crate::shard::state::timers::TimerKind;
-use crate::shard::{Outbox, Records, ShardError, Workers};
+use crate::shard::{Records, Routing, ShardError, Workers};
 
 /// If a turn exceeds this many command budgets (about 10 ms), the worker's further jobs run in the background.
 const LONG_TURN_SHARES: u64 = 5;
@@ -27,24 +27,10 @@ const LONG_TURN_LINGER_MS: u64 = 1_000;
 /// The instructions that a client's message spends on its worker's backlog when it is deferred: a few light turns.
 const CATCH_UP_INSTRUCTIONS: u64 = 2_000;
 
-/// The extra instructions charged for a job from another shard or a timer, whose instance is unlikely to be cached.
-/// With this charge, one command's budget covers about fifty such jobs.
-const POOLED_SURCHARGE: u64 = 1_800;
-
-/// The instructions of a background command's budget that are charged for each row that it scans.
-const ROW_INSTRUCTIONS: u64 = 1_000;
-
 impl Records {
     /// Returns the instructions that the current command may spend on jobs.
-    fn budget(&self) -> u64 {
-        let most = self.limits.command_instructions;
-        self.slice.or(self.share).unwrap_or(most).min(most)
-    }
-
-    /// Returns the number of rows that the current command may scan, at most `rows_max`.
-    pub(in crate::shard) fn page_rows(&self, rows_max: usize) -> usize {
-        let rows = |slice: u64| (slice / ROW_INSTRUCTIONS).clamp(1, rows_max as u64) as usize;
-        self.slice.map_or(rows_max, rows)
+    fn spent_max(&self) -> u64 {
+        self.budget.limit(self.limits.command_instructions)
     }
 
     fn is_over_quota(&self, name: &Address) -> bool {
@@ -53,7 +39,7 @@ impl Records {
     }
 }
 
-impl Outbox {
+impl Routing {
     fn lane_of(&self, job: &Job) -> Lane {
         // While all callers are being stopped, defer withdrawals: each would free capacity to send another request.
         if let Job::Parcel(Parcel::Message(message)) = job
@@ -92,7 +78,7 @@ impl Outbox {
         record.has_long_turns
             && record.queued() == 0
             && self.records.now_ms < record.since_ms + LONG_TURN_LINGER_MS
-            && vm::semantics::remembers_long_turns(self.records.semantics)
+            && self.records.semantics.remembers_long_turns()
     }
 
     fn can_run(&self, lane: &Lane, record: &LaneRecord) -> bool {
@@ -123,44 +109,41 @@ impl Outbox {
 impl Workers {
     /// Runs the run queue within the command's budget.
     pub(crate) fn run_queue(&mut self) -> Result<(), ShardError> {
-        self.run_queue_until(self.outbox.records.budget())
+        self.run_queue_until(self.routing.records.spent_max())
     }
 
     /// Runs the run queue after a batch of deliveries or timers. One entry can hold a batch from every other shard, so
     /// all such commands in one millisecond of shard time share one budget. A budget per entry would make the result
     /// depend on how commands are batched.
     pub(crate) fn run_queue_pooled(&mut self) -> Result<(), ShardError> {
-        let records = &mut self.outbox.records;
-        if records.share.is_none() {
+        let records = &mut self.routing.records;
+        if records.budget.share.is_none() {
             return self.run_queue();
         }
-        if records.pool.0 == records.now_ms {
-            records.spent = records.spent.saturating_add(records.pool.1);
-        }
-        records.surcharge = POOLED_SURCHARGE;
+        records.budget.enter_pool(records.now_ms);
         self.run_queue()?;
-        let records = &mut self.outbox.records;
-        records.surcharge = 0;
-        records.pool = (records.now_ms, records.spent);
+        let records = &mut self.routing.records;
+        records.budget.leave_pool(records.now_ms);
         records
             .store
-            .put(&keys::POOL, keys::encode_record(&records.pool));
+            .put(&keys::POOL, keys::encode_record(&records.budget.pool()));
         Ok(())
     }
 
     fn run_queue_until(&mut self, spent_max: u64) -> Result<(), ShardError> {
         loop {
-            let outbox = &mut self.outbox;
-            let has_budget = outbox.records.spent < spent_max;
-            if !has_budget && outbox.records.share.is_none() {
+            let routing = &mut self.routing;
+            let has_budget = routing.records.budget.spent() < spent_max;
+            if !has_budget && routing.records.budget.share.is_none() {
                 return Ok(());
             }
-            let Some(job) = outbox.queue.pop(&mut *outbox.records.store) else {
+            let Some(job) = routing.queue.pop(&mut *routing.records.store) else {
                 return Ok(());
             };
-            match has_budget && !outbox.defers(&job) {
-                true => self.execute(job)?,
-                false => outbox.defer(&job),
+            if has_budget && !routing.defers(&job) {
+                self.execute(job)?;
+            } else {
+                routing.defer(&job);
             }
         }
     }
@@ -168,18 +151,19 @@ impl Workers {
     /// Divides the command's budget among the per-worker queues of deferred jobs, round-robin.
     pub(crate) fn run_backlog(&mut self) -> Result<(), ShardError> {
         self.run_queue()?;
-        let budget = self.outbox.records.budget();
-        while self.outbox.records.spent < budget {
-            let lanes = self.outbox.runnable_lanes();
+        let budget = self.routing.records.spent_max();
+        while self.routing.records.budget.spent() < budget {
+            let lanes = self.routing.runnable_lanes();
             let mut round: Vec<_> = lanes.map(|(lane, it)| (it.ticket, lane.clone())).collect();
             if round.is_empty() {
                 break;
             }
             round.sort_unstable();
-            let quantum = (budget - self.outbox.records.spent).div_ceil(round.len() as u64);
+            let quantum =
+                (budget - self.routing.records.budget.spent()).div_ceil(round.len() as u64);
             for (_, lane) in round {
-                if self.outbox.records.spent < budget {
-                    self.outbox.rotate_lane(&lane);
+                if self.routing.records.budget.spent() < budget {
+                    self.routing.rotate_lane(&lane);
                     self.run_lane(&lane, quantum)?;
                 }
             }
@@ -189,16 +173,22 @@ impl Workers {
 
     /// Runs jobs of a lane, and the jobs that they cause, for about `instructions`.
     fn run_lane(&mut self, lane: &Lane, instructions: u64) -> Result<(), ShardError> {
-        let spent_max = self.outbox.records.spent.saturating_add(instructions);
-        while self.outbox.records.spent < spent_max
-            && let Some(record) = self.outbox.lanes.get(lane)
-            && self.outbox.can_run(lane, record)
-            && let Some(job) = self.outbox.pop_from_lane(lane)?
+        let spent_max = self
+            .routing
+            .records
+            .budget
+            .spent()
+            .saturating_add(instructions);
+        while self.routing.records.budget.spent() < spent_max
+            && let Some(record) = self.routing.lanes.get(lane)
+            && self.routing.can_run(lane, record)
+            && let Some(job) = self.routing.pop_from_lane(lane)?
         {
             // A job that waited in another worker's lane must not overtake the jobs in its own lane.
-            match self.outbox.lane_of(&job) != *lane && self.outbox.defers(&job) {
-                true => self.outbox.defer(&job),
-                false => self.execute(job)?,
+            if self.routing.lane_of(&job) != *lane && self.routing.defers(&job) {
+                self.routing.defer(&job);
+            } else {
+                self.execute(job)?;
             }
             self.run_queue_until(spent_max)?;
         }
@@ -206,22 +196,20 @@ impl Workers {
     }
 
     fn execute(&mut self, job: Job) -> Result<(), ShardError> {
-        let records = &mut self.outbox.records;
-        let charge = records
-            .limits
-            .delivery_instructions
-            .max(1)
-            .saturating_add(records.surcharge);
-        records.spent = records.spent.saturating_add(charge);
-        let (before, target) = (records.spent, job.target().cloned());
+        let records = &mut self.routing.records;
+        records
+            .budget
+            .spend_on_job(records.limits.delivery_instructions);
+        let (before, target) = (records.budget.spent(), job.target().cloned());
         if let Some(job) = self.screen(job)? {
             self.run_job(job)?;
         }
-        let records = &self.outbox.records;
-        let is_long = |share: u64| records.spent - before > share.saturating_mul(LONG_TURN_SHARES);
-        if let Some(target) = target.filter(|_| records.share.is_some_and(is_long)) {
+        let records = &self.routing.records;
+        let is_long =
+            |share: u64| records.budget.spent() - before > share.saturating_mul(LONG_TURN_SHARES);
+        if let Some(target) = target.filter(|_| records.budget.share.is_some_and(is_long)) {
             let lane = Some(target.without_key());
-            self.outbox.open_lane(&lane).has_long_turns = true;
+            self.routing.open_lane(&lane).has_long_turns = true;
         }
         Ok(())
     }
@@ -229,25 +217,25 @@ impl Workers {
     /// Queues and runs the message of a client.
     pub(crate) fn accept(&mut self, message: Message) -> Result<(), ShardError> {
         let job = Job::Parcel(Parcel::Message(message));
-        let is_deferred = self.outbox.defers(&job);
-        let lane = is_deferred.then(|| self.outbox.lane_of(&job));
+        let is_deferred = self.routing.defers(&job);
+        let lane = is_deferred.then(|| self.routing.lane_of(&job));
         match job {
             // The client's response names the instance, so compute the key now even though the turn has to wait.
             Job::Parcel(Parcel::Message(message))
                 if is_deferred
                     && message.to.key().is_none()
-                    && self.outbox.programs.active(&message.to).is_some() =>
+                    && self.routing.programs.active(&message.to).is_some() =>
             {
                 self.deliver(message)?;
             }
-            job => self.outbox.push(job),
+            job => self.routing.push(job),
         }
         self.run_queue()?;
         // Also run a little of the worker's backlog, or clients could add jobs faster than background work drains them.
         match lane {
             Some(lane)
                 if self
-                    .outbox
+                    .routing
                     .lanes
                     .get(&lane)
                     .is_some_and(|it| !it.has_long_turns) =>
@@ -261,11 +249,11 @@ impl Workers {
     /// Delivers a message whose instance key was just computed. If [`Workers::accept`] computed the key early for a
     /// worker with a backlog, the message joins that backlog instead.
     pub(in crate::shard) fn deliver_routed(&mut self, message: Message) -> Result<(), ShardError> {
-        let watched = self.outbox.records.tracked.as_ref();
+        let watched = self.routing.records.tracked.as_ref();
         if watched.is_some_and(|watched| watched.message == message.stamp.id) {
             let job = Job::Parcel(Parcel::Message(message.clone()));
-            if self.outbox.defers(&job) {
-                self.outbox.defer(&job);
+            if self.routing.defers(&job) {
+                self.routing.defer(&job);
                 return Ok(());
             }
         }
@@ -275,17 +263,17 @@ impl Workers {
     /// Sets a timer for the next second if deferred jobs wait for a quota of turns to reset, or for a worker-wide stop
     /// or an empty lane to expire. When the timer fires, the leader checks whether the jobs can run.
     pub(in crate::shard) fn arm_lane_timer(&mut self) {
-        let outbox = &self.outbox;
-        let now_ms = outbox.records.now_ms;
-        let waiting = outbox.lanes.iter().find_map(|(lane, record)| {
+        let routing = &self.routing;
+        let now_ms = routing.records.now_ms;
+        let waiting = routing.lanes.iter().find_map(|(lane, record)| {
             let name = lane.as_ref()?;
-            let quota = outbox.records.quotas.get(name.namespace());
+            let quota = routing.records.quotas.get(name.namespace());
             let is_throttled = quota.is_some_and(|quota| quota.is_throttled(now_ms));
-            (is_throttled || outbox.is_stopping(name) || outbox.lingers(record)).then_some(name)
+            (is_throttled || routing.is_stopping(name) || routing.lingers(record)).then_some(name)
         });
         if let Some(name) = waiting.cloned() {
             let due_ms = (now_ms / 1000 + 1) * 1000;
-            let store = &mut *self.outbox.records.store;
+            let store = &mut *self.routing.records.store;
             self.timers
                 .set(store, TimerKind::Lanes, 0, 0, due_ms, &name);
         }

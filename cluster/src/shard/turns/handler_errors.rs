@@ -34,7 +34,7 @@ impl Records {
                     hops: 0,
                     // Keys derive from the cause, so a retry of the letter repeats no side effect.
                     body: Body::from_data(message.body).with_cause(Some(message.cause)),
-                    intent: Intent::Tell,
+                    intent: Intent::Send,
                 };
                 self.dead_letter(letter, failed.error.clone(), Some(record.step))?;
             }

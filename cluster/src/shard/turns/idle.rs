@@ -11,7 +11,7 @@ use crate::engine::WorkerFacts;
 use crate::record::{Idle, InstanceRecord, InstanceStatus, TurnInput, TurnOutcome};
 use crate::shard::state::cache::Instance;
 use crate::shard::state::timers::TimerKind;
-use crate::shard::turns::turn::TurnTrigger;
+use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{ShardError, Workers};
 
 /// The key of the sender that history shows when `idle` cancels a run.
@@ -25,7 +25,7 @@ impl Workers {
     ) {
         // The default idle timeout applies neither to daemons nor to reactive functions, which end without subscribers.
         let ends = !facts.daemon && !facts.reactive;
-        let default_ms = self.outbox.records.limits.idle_ms.filter(|_| ends);
+        let default_ms = self.routing.records.limits.idle_ms.filter(|_| ends);
         if let Some(after_ms) = facts.idle_ms.or(default_ms) {
             self.reset_idle_timer(instance, after_ms);
         }
@@ -39,7 +39,7 @@ impl Workers {
     fn check_idle_at(&mut self, record: &mut InstanceRecord, after_ms: u64, due_ms: u64) {
         record.idle = Some(Idle { after_ms, due_ms });
         self.timers.set(
-            &mut *self.outbox.records.store,
+            &mut *self.routing.records.store,
             TimerKind::Idle,
             record.slot,
             0,
@@ -57,13 +57,13 @@ impl Workers {
         let running = record.status == InstanceStatus::Running;
         let due = record
             .idle
-            .filter(|idle| idle.due_ms <= self.outbox.records.now_ms);
+            .filter(|idle| idle.due_ms <= self.routing.records.now_ms);
         let (true, Some(idle)) = (running, due) else {
             self.cache.put(handle, instance);
             return Ok(());
         };
         record.idle = None;
-        let now_ms = self.outbox.records.now_ms;
+        let now_ms = self.routing.records.now_ms;
         let activity = self.activity(&mut instance)?;
         let record = &mut *instance.record;
         if record.mailbox.waiting > 0 || record.is_paused || activity.is_working {
@@ -74,14 +74,15 @@ impl Workers {
         } else if let Some(end_ms) = end_of_long_delay(record, &activity, idle.after_ms) {
             // Restart the idle time when the delay ends. Keep checking until then, as a message may end it early.
             let next_ms = now_ms.saturating_add(idle.after_ms);
-            let due_ms = match end_ms <= next_ms {
-                true => end_ms.max(now_ms).saturating_add(idle.after_ms),
-                false => next_ms,
+            let due_ms = if end_ms <= next_ms {
+                end_ms.max(now_ms).saturating_add(idle.after_ms)
+            } else {
+                next_ms
             };
             self.check_idle_at(record, idle.after_ms, due_ms);
         } else if let Some(unfinished) = activity.unfinished {
-            let stamp = self.outbox.records.own_stamp(Some(&record.cause));
-            if self.outbox.cancels_only_handlers(&instance)? {
+            let stamp = self.routing.records.own_stamp(Some(&record.cause));
+            if self.routing.cancels_only_handlers(&instance)? {
                 let due_ms = now_ms.saturating_add(idle.after_ms);
                 self.check_idle_at(&mut instance.record, idle.after_ms, due_ms);
             }
@@ -97,12 +98,11 @@ impl Workers {
 
     /// Returns the run's work in progress, if the active semantics consider it.
     fn activity(&mut self, instance: &mut Instance) -> Result<Activity, ShardError> {
-        if !vm::semantics::idle_considers_work(self.outbox.records.semantics) {
+        if !self.routing.records.semantics.idle_considers_work() {
             return Ok(Activity::default());
         }
-        self.outbox.load_run(instance)?;
-        let activity = instance.run.as_ref().map(|run| run.activity());
-        let mut activity = activity.unwrap_or_default();
+        self.routing.load_run(instance)?;
+        let mut activity = instance.view().activity();
         activity.is_working |= instance.record.holds_inputs();
         Ok(activity)
     }
@@ -130,14 +130,14 @@ impl Workers {
     ) -> Result<(), ShardError> {
         let cause = instance.record.cause.clone();
         let stamp = self
-            .outbox
+            .routing
             .records
             .input_stamp(&instance.record, &cause, HopKind::Timer);
         instance.record.step += 1;
         instance.record.cause = stamp.clone();
-        self.outbox.load_run(instance)?;
+        self.routing.load_run(instance)?;
         let trigger = TurnTrigger::input(stamp, TurnInput::Idle);
-        self.outbox
+        self.routing
             .records
             .note_without_turn(instance, &trigger, &TurnOutcome::Completed)?;
         self.end_run(instance, InstanceStatus::Completed, None, None)

@@ -2,9 +2,9 @@
 
 use crate::message::Parcel;
 use crate::shard::state::queue::Job;
-use crate::shard::{Outbox, ShardError, Workers};
+use crate::shard::{Routing, ShardError, Workers};
 
-impl Outbox {
+impl Routing {
     pub(crate) fn push(&mut self, job: Job) {
         self.queue.push(&mut self.records.meta, job);
     }
@@ -21,7 +21,7 @@ impl Workers {
                 cause,
             } => self.fire(&instance, timer, &cause),
             Job::BackoffEnded(instance) => self.end_backoff(&instance),
-            Job::Service(service) if self.outbox.records.uses_dispatchers() => {
+            Job::Service(service) if self.routing.records.uses_dispatchers() => {
                 self.process_due_requests(&service)
             }
             Job::Service(service) => self.end_service_backoff(&service),

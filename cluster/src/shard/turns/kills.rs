@@ -7,23 +7,23 @@ use crate::message::{Cancel, Kill, Parcel};
 use crate::record::{Failure, InstanceStatus, MessageFate, TurnInput};
 use crate::shard::state::cache::Instance;
 use crate::shard::state::timers::TimerKind;
-use crate::shard::turns::turn::TurnTrigger;
-use crate::shard::{Outbox, ShardError, Workers};
+use crate::shard::turns::trigger::TurnTrigger;
+use crate::shard::{Routing, ShardError, Workers};
 
 impl Workers {
     /// Kills a run, or discards the state that a failed run retains for the next one.
     pub(crate) fn kill(&mut self, kill: Kill) -> Result<(), ShardError> {
-        let Some(target) = self.outbox.resolve_instance(&kill.target)? else {
-            return self.outbox.nothing_to_kill(kill);
+        let Some(target) = self.routing.resolve_instance(&kill.target)? else {
+            return self.routing.nothing_to_kill(kill);
         };
         let kill = Kill { target, ..kill };
         let Some((handle, mut instance)) = self.take(&kill.target)? else {
-            return self.outbox.nothing_to_kill(kill);
+            return self.routing.nothing_to_kill(kill);
         };
         if instance.record.status != InstanceStatus::Running {
-            if !self.outbox.keeps_state(&instance)? {
+            if !self.routing.keeps_state(&instance)? {
                 self.cache.put(handle, instance);
-                return self.outbox.nothing_to_kill(kill);
+                return self.routing.nothing_to_kill(kill);
             }
             // The watcher was already notified when the run failed.
             instance.record.watcher = None;
@@ -31,10 +31,10 @@ impl Workers {
         }
         instance.record.step += 1;
         instance.record.cause = kill.stamp.clone();
-        self.outbox
+        self.routing
             .fail_held_calls(&mut instance, "it was killed")?;
         let trigger = TurnTrigger::input(kill.stamp, TurnInput::Kill { from: kill.from });
-        self.outbox.note_kill(&mut instance, &trigger)?;
+        self.routing.note_kill(&mut instance, &trigger)?;
         self.end_run(&mut instance, InstanceStatus::Killed, None, None)?;
         self.cache.put(handle, instance);
         Ok(())
@@ -43,15 +43,17 @@ impl Workers {
     /// Cancels an instance, with an optional time limit for its undos.
     pub(crate) fn cancel_within(&mut self, cancel: Cancel) -> Result<(), ShardError> {
         let Cancel { kill, within_ms } = cancel;
-        let Some(target) = self.outbox.resolve_instance(&kill.target)? else {
-            return self.outbox.nothing_to_kill(kill);
+        let Some(target) = self.routing.resolve_instance(&kill.target)? else {
+            return self.routing.nothing_to_kill(kill);
         };
-        if !self.outbox.records.is_home_of(&target) {
+        if !self.routing.records.is_home_of(&target) {
             let kill = Kill { target, ..kill };
-            return self.outbox.send(Parcel::Cancel(Cancel { kill, within_ms }));
+            return self
+                .routing
+                .send(Parcel::Cancel(Cancel { kill, within_ms }));
         }
         if self.is_running(&target)? != Some(true) || self.is_reactive_at(&target)? {
-            return self.outbox.nothing_to_kill(Kill { target, ..kill });
+            return self.routing.nothing_to_kill(Kill { target, ..kill });
         }
         self.cancel(&target, (kill.stamp, kill.from))?;
         match within_ms {
@@ -67,14 +69,14 @@ impl Workers {
         };
         let record = &instance.record;
         if record.status == InstanceStatus::Running
-            && !self.outbox.cancels_only_handlers(&instance)?
+            && !self.routing.cancels_only_handlers(&instance)?
         {
             self.timers.set(
-                &mut *self.outbox.records.store,
+                &mut *self.routing.records.store,
                 TimerKind::Overdue,
                 record.slot,
                 record.run_number,
-                self.outbox.records.now_ms.saturating_add(within_ms),
+                self.routing.records.now_ms.saturating_add(within_ms),
                 target,
             );
         }
@@ -92,15 +94,15 @@ impl Workers {
             self.cache.put(handle, instance);
             return Ok(());
         }
-        let stamp = self.outbox.records.own_stamp(Some(&record.cause));
+        let stamp = self.routing.records.own_stamp(Some(&record.cause));
         record.step += 1;
         record.cause = stamp.clone();
         let trigger = TurnTrigger::input(stamp, TurnInput::Kill { from: None });
-        self.outbox.note_kill(&mut instance, &trigger)?;
-        self.outbox.records.reject_mailbox(&mut instance)?;
-        self.outbox
+        self.routing.note_kill(&mut instance, &trigger)?;
+        self.routing.records.reject_mailbox(&mut instance)?;
+        self.routing
             .fail_held_calls(&mut instance, "it was cancelled")?;
-        let reason = self.outbox.records.wording().undo_timed_out();
+        let reason = self.routing.records.wording().undo_timed_out();
         let thrown = Failure::new(vm::CANCELLED, reason).into();
         self.end_run(&mut instance, InstanceStatus::Killed, None, Some(&thrown))?;
         self.cache.put(handle, instance);
@@ -124,7 +126,7 @@ impl Workers {
     }
 }
 
-impl Outbox {
+impl Routing {
     /// Returns whether an instance is a class that outlives a cancellation.
     pub(in crate::shard) fn cancels_only_handlers(
         &mut self,

@@ -37,10 +37,11 @@ impl Records {
 
     /// Computes a run's labels. A panic becomes a label error, because it would otherwise stop the shard on every node.
     fn labels_of(&mut self, run: &mut dyn Run) -> Option<LabelsRecord> {
+        let mut spent = 0;
         let result = catch_unwind(AssertUnwindSafe(|| {
-            run.labels(&self.limits.turn, self.semantics)
+            run.labels(&self.limits.turn, self.semantics, &mut spent)
         }));
-        self.charge(run.label_instructions());
+        self.charge(spent);
         result.unwrap_or_else(|_| {
             let reason = "a bug in the engine; please report it with the script of this instance";
             Some(LabelsRecord {
@@ -75,9 +76,10 @@ impl Records {
         }
         let (key, bytes) = (keys::labels(instance.slot), keys::encode_record(now));
         self.meta.link(keys::LABELS, &bytes);
-        match now.is_empty() {
-            true => self.store.delete(&key),
-            false => self.store.put(&key, bytes),
+        if now.is_empty() {
+            self.store.delete(&key);
+        } else {
+            self.store.put(&key, bytes);
         }
         Ok(())
     }

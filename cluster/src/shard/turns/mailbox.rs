@@ -12,8 +12,8 @@ use crate::message::Message;
 use crate::record::{Failure, InstanceStatus, MessageFate};
 use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::state::queue::Job;
-use crate::shard::turns::turn::TurnTrigger;
-use crate::shard::{Outbox, Records, ShardError, Workers};
+use crate::shard::turns::trigger::TurnTrigger;
+use crate::shard::{Records, Routing, ShardError, Workers};
 
 impl Workers {
     pub(crate) fn mailbox_put(
@@ -23,26 +23,26 @@ impl Workers {
         message: Message,
     ) -> Result<(), ShardError> {
         let record = &mut *instance.record;
-        if record.mailbox.waiting >= self.outbox.records.limits.turn.mailbox_messages {
-            let wording = self.outbox.records.wording();
+        if record.mailbox.waiting >= self.routing.records.limits.turn.mailbox_messages {
+            let wording = self.routing.records.wording();
             let reason = wording.mailbox_full(record.mailbox.waiting, &record.address);
             let cause = Failure::new(codes::MAILBOX_FULL, reason);
             record.mailbox.offered = record.mailbox.offered.min(record.mailbox.next);
             self.cache.put(handle, instance);
-            return self.outbox.records.dead_letter(message, cause, None);
+            return self.routing.records.dead_letter(message, cause, None);
         }
         let bytes = keys::encode_record(&message);
         record.chain = crate::hash::linked(&record.chain, keys::MAILBOX, &bytes);
-        self.outbox
+        self.routing
             .records
             .store
             .put_new(&keys::mailbox(record.slot, record.mailbox.next), bytes);
         record.mailbox.next += 1;
         record.mailbox.waiting += 1;
-        self.outbox
+        self.routing
             .records
             .note_message(&message, MessageFate::Waiting);
-        self.outbox.queue_wake(&mut instance);
+        self.routing.queue_wake(&mut instance);
         self.cache.put(handle, instance);
         Ok(())
     }
@@ -64,11 +64,11 @@ impl Workers {
             record.mailbox.offered = record.mailbox.next + 1;
             return self.mailbox_put(handle, instance, message);
         };
-        self.outbox
+        self.routing
             .records
             .mailbox_return(&mut instance, number, &message);
         instance.record.mailbox.offered = number + 1;
-        self.outbox.queue_wake(&mut instance);
+        self.routing.queue_wake(&mut instance);
         self.cache.put(handle, instance);
         Ok(())
     }
@@ -82,16 +82,16 @@ impl Workers {
         if instance.record.status != InstanceStatus::Running {
             return self.wake_ended(handle, instance);
         }
-        self.outbox.load_run(&mut instance)?;
+        self.routing.load_run(&mut instance)?;
         if !instance.is_open() {
             self.cache.put(handle, instance);
             return Ok(());
         }
-        match self.outbox.records.mailbox_take(&mut instance)? {
+        match self.routing.records.mailbox_take(&mut instance)? {
             Some((number, message)) => {
                 let trigger = TurnTrigger {
                     number: Some(number),
-                    ..self.outbox.records.trigger(message)
+                    ..self.routing.records.trigger(message)
                 };
                 self.turn(handle, instance, &trigger)
             }
@@ -153,7 +153,7 @@ impl Records {
     }
 }
 
-impl Outbox {
+impl Routing {
     /// Queues a job to process the mailbox if it has messages that the instance or its next run can accept.
     pub(crate) fn queue_wake(&mut self, instance: &mut Instance) {
         let waiting = instance.record.mailbox.has_more();

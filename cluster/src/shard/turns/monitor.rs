@@ -31,8 +31,8 @@ impl Records {
 
     /// Charges the current command for script code that ran outside a turn.
     pub(in crate::shard) fn charge(&mut self, instructions: u64) {
-        if vm::semantics::meters_all_work(self.semantics) {
-            self.spent = self.spent.saturating_add(instructions);
+        if self.semantics.meters_all_work() {
+            self.budget.spend(instructions);
         }
     }
 }

@@ -13,7 +13,7 @@ impl Workers {
         let Some((handle, instance)) = self.take(address)? else {
             return Ok(false);
         };
-        let is_reactive_at = self.outbox.is_reactive(&instance);
+        let is_reactive_at = self.routing.is_reactive(&instance);
         self.cache.put(handle, instance);
         is_reactive_at
     }
@@ -29,15 +29,14 @@ impl Workers {
             return Ok(());
         }
         instance.record.is_paused = paused;
-        self.outbox.mark_pause(&mut instance);
+        self.routing.mark_pause(&mut instance);
         // Time spent paused does not count as idle.
-        instance.record.last_input_ms = self.outbox.records.now_ms;
-        match paused {
-            true => {
-                self.cache.put(handle, instance);
-                Ok(())
-            }
-            false => self.resume(handle, instance),
+        instance.record.last_input_ms = self.routing.records.now_ms;
+        if paused {
+            self.cache.put(handle, instance);
+            Ok(())
+        } else {
+            self.resume(handle, instance)
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::entries::action::Action;
 use crate::keys::{self, decode};
 use crate::message::{Body, ChildCall, Message, Parcel, ProgramId, Spawn};
 use crate::query::scheduled_run;
-use crate::shard::{Outbox, Records, ShardError, Workers};
+use crate::shard::{Records, Routing, ShardError, Workers};
 
 /// The run id in the calls of schedules. Real run ids are hashes, so none equals it.
 const SCHEDULE_RUN: [u8; 16] = *b"troupe/schedules";
@@ -38,7 +38,7 @@ pub(in crate::shard) fn is_schedule_call(call: CallId) -> bool {
     call.run == SCHEDULE_RUN
 }
 
-impl Outbox {
+impl Routing {
     /// Starts the run for a scheduled time. Returns false if it is skipped because another run is active.
     pub(super) fn start_alone(
         &mut self,
@@ -79,9 +79,10 @@ impl Outbox {
         }
         self.records.store_due(run, program, time_ms);
         let in_transit = self.records.in_transit(name)?;
-        match in_transit.is_some_and(|due| self.records.now_ms < due.since_ms + TRANSIT_MS_MAX) {
-            true => Ok(()),
-            false => self.start_next_due(name),
+        if in_transit.is_some_and(|due| self.records.now_ms < due.since_ms + TRANSIT_MS_MAX) {
+            Ok(())
+        } else {
+            self.start_next_due(name)
         }
     }
 
@@ -91,7 +92,7 @@ impl Outbox {
         name: &Address,
         program: ProgramId,
     ) -> Result<bool, ShardError> {
-        Ok(vm::semantics::orders_scheduled_runs(self.records.semantics)
+        Ok(self.records.semantics.orders_scheduled_runs()
             && self
                 .installed(program)?
                 .is_ok_and(|program| program.is_limited(name.name())))
@@ -134,9 +135,7 @@ impl Outbox {
         cause: &Stamp,
     ) -> Result<(), ShardError> {
         let is_time = |key: &str| key.len() == "1970-01-01T00:00:00Z".len() && key.ends_with('Z');
-        if !(vm::semantics::orders_scheduled_runs(self.records.semantics)
-            && run.key().is_some_and(is_time))
-        {
+        if !(self.records.semantics.orders_scheduled_runs() && run.key().is_some_and(is_time)) {
             return Ok(());
         }
         let stamp = self.records.own_stamp(Some(cause));
@@ -147,7 +146,7 @@ impl Outbox {
             program: None,
             hops: 0,
             body: Body::default(),
-            intent: Intent::Answer(CallId {
+            intent: Intent::Reply(CallId {
                 run: SCHEDULE_RUN,
                 number: IN_TRANSIT,
             }),
@@ -183,17 +182,17 @@ impl Workers {
         call: CallId,
         message: Message,
     ) -> Result<(), ShardError> {
-        let home = self.outbox.records.shard_of(&message.to);
-        if home != self.outbox.records.identity.shard {
-            return self.outbox.send_to(home, Parcel::Message(message));
+        let home = self.routing.records.shard_of(&message.to);
+        if home != self.routing.records.identity.shard {
+            return self.routing.send_to(home, Parcel::Message(message));
         }
         if call.number != IN_TRANSIT {
             let key = keys::scheduled(&message.to, call.number);
-            self.outbox.records.store.delete(&key);
+            self.routing.records.store.delete(&key);
         }
-        match self.outbox.records.in_transit(&message.to)? {
+        match self.routing.records.in_transit(&message.to)? {
             Some(due) if Some(&due.run) == message.from.as_ref() => {
-                self.outbox.start_next_due(&message.to)
+                self.routing.start_next_due(&message.to)
             }
             _ => Ok(()),
         }

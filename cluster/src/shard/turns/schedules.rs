@@ -12,7 +12,7 @@ use crate::message::ProgramId;
 use crate::query::schedule_is_paused;
 use crate::record::{MissReason, Tick};
 use crate::shard::state::timers::TimerKind;
-use crate::shard::{Outbox, ShardError, Workers};
+use crate::shard::{Routing, ShardError, Workers};
 
 /// The maximum number of runs that one job starts. The next missed time is then due immediately.
 const STARTS_PER_JOB: usize = 100;
@@ -22,7 +22,7 @@ impl Workers {
     pub(crate) fn unschedule(&mut self, tick: Option<Tick>) {
         if let Some(tick) = tick {
             self.timers.cancel(
-                &mut *self.outbox.records.store,
+                &mut *self.routing.records.store,
                 TimerKind::Tick,
                 tick.slot,
                 0,
@@ -33,29 +33,29 @@ impl Workers {
 
     /// Sets the timer of a name whose worker has a schedule.
     pub(crate) fn schedule(&mut self, name: &Address) -> Result<(), ShardError> {
-        if !self.outbox.records.is_home_of(name) {
+        if !self.routing.records.is_home_of(name) {
             return Ok(());
         }
-        let Some((_, schedule)) = self.outbox.schedule_of(name)? else {
+        let Some((_, schedule)) = self.routing.schedule_of(name)? else {
             return Ok(());
         };
-        self.outbox.records.meta.slots += 1;
+        self.routing.records.meta.slots += 1;
         self.next_tick(
             name,
-            self.outbox.records.meta.slots,
-            schedule.next_after(self.outbox.records.now_ms),
+            self.routing.records.meta.slots,
+            schedule.next_after(self.routing.records.now_ms),
         );
         Ok(())
     }
 
     fn next_tick(&mut self, name: &Address, slot: u64, next_ms: Option<u64>) {
         let tick = next_ms.map(|next_ms| Tick { slot, next_ms });
-        self.outbox
+        self.routing
             .programs
-            .set_tick(&mut *self.outbox.records.store, name, tick);
+            .set_tick(&mut *self.routing.records.store, name, tick);
         if let Some(next_ms) = next_ms {
             self.timers.set(
-                &mut *self.outbox.records.store,
+                &mut *self.routing.records.store,
                 TimerKind::Tick,
                 slot,
                 0,
@@ -67,31 +67,30 @@ impl Workers {
 
     /// Starts the due runs of a schedule, and sets the timer for its next time.
     pub(crate) fn tick_schedule(&mut self, name: &Address) -> Result<(), ShardError> {
-        let due = self.outbox.programs.tick(name);
-        let Some(tick) = due.filter(|tick| tick.next_ms <= self.outbox.records.now_ms) else {
+        let due = self.routing.programs.tick(name);
+        let Some(tick) = due.filter(|tick| tick.next_ms <= self.routing.records.now_ms) else {
             return Ok(());
         };
-        let Some((program, schedule)) = self.outbox.schedule_of(name)? else {
+        let Some((program, schedule)) = self.routing.schedule_of(name)? else {
             return Ok(());
         };
-        let records = &mut self.outbox.records;
+        let records = &mut self.routing.records;
         let now_ms = records.now_ms;
-        let (due, reason) = match schedule_is_paused(&*records.store, name)? {
-            true => (Vec::new(), MissReason::Paused),
-            false => {
-                let grace_ms = records.limits.schedule_grace_ms;
-                (
-                    due_times(&schedule, tick.next_ms, now_ms, grace_ms),
-                    MissReason::Unavailable,
-                )
-            }
+        let (due, reason) = if schedule_is_paused(&*records.store, name)? {
+            (Vec::new(), MissReason::Paused)
+        } else {
+            let grace_ms = records.limits.schedule_grace_ms;
+            (
+                due_times(&schedule, tick.next_ms, now_ms, grace_ms),
+                MissReason::Unavailable,
+            )
         };
         let missed_until_ms = due
             .first()
             .map_or(now_ms, |first_ms| first_ms.saturating_sub(1));
         records.note_missed(name, &schedule, tick.next_ms..=missed_until_ms, reason)?;
         for time_ms in &due {
-            self.outbox
+            self.routing
                 .start_due(name, (program, &schedule), *time_ms)?;
         }
         let done_until_ms = match due.last() {
@@ -104,18 +103,18 @@ impl Workers {
 
     /// Starts or records overdue runs before a deploy replaces the schedule's timer, as may happen after an outage.
     pub(crate) fn settle_schedule(&mut self, name: &Address) -> Result<(), ShardError> {
-        if !vm::semantics::records_missed_times(self.outbox.records.semantics) {
+        if !self.routing.records.semantics.records_missed_times() {
             return Ok(());
         }
-        let before = self.outbox.programs.tick(name);
+        let before = self.routing.programs.tick(name);
         self.tick_schedule(name)?;
-        let after = self.outbox.programs.tick(name);
+        let after = self.routing.programs.tick(name);
         if before != after {
             self.unschedule(before);
         }
         // One job starts at most `STARTS_PER_JOB` runs, so record the remaining due times as missed.
-        if let (Some(tick), Some((_, schedule))) = (after, self.outbox.schedule_of(name)?) {
-            let records = &mut self.outbox.records;
+        if let (Some(tick), Some((_, schedule))) = (after, self.routing.schedule_of(name)?) {
+            let records = &mut self.routing.records;
             let remaining = tick.next_ms..=records.now_ms;
             records.note_missed(name, &schedule, remaining, MissReason::Unavailable)?;
         }
@@ -123,7 +122,7 @@ impl Workers {
     }
 }
 
-impl Outbox {
+impl Routing {
     fn start_due(
         &mut self,
         name: &Address,

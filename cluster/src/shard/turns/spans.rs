@@ -11,16 +11,17 @@ use crate::entries::outcome::Outcome;
 use crate::keys;
 use crate::record::{Failure, InstanceRecord, TurnInput};
 use crate::shard::state::cache::Instance;
-use crate::shard::turns::turn::TurnTrigger;
-use crate::shard::{Outbox, Records};
+use crate::shard::turns::trigger::TurnTrigger;
+use crate::shard::{Records, Routing};
 
 impl Records {
     /// `SetTracing`
     pub(in crate::shard) fn set_tracing(&mut self, is_tracing: bool) -> Outcome {
         self.is_tracing = is_tracing;
-        match is_tracing {
-            true => self.store.put(&keys::TRACING, keys::encode_record(&true)),
-            false => self.store.delete(&keys::TRACING),
+        if is_tracing {
+            self.store.put(&keys::TRACING, keys::encode_record(&true));
+        } else {
+            self.store.delete(&keys::TRACING);
         }
         Outcome::Done
     }
@@ -79,7 +80,7 @@ impl Records {
         ending: Ending,
         failure: Option<&Failure>,
     ) {
-        if instance.run.as_ref().is_some_and(|run| run.has_spans())
+        if instance.view().has_spans()
             && let Some(run) = instance.run.as_mut()
         {
             let error = failure.map(|failure| SpanError::new(&failure.code, &failure.message, ""));
@@ -89,15 +90,14 @@ impl Records {
     }
 }
 
-impl Outbox {
+impl Routing {
     /// Shows in the trace of a run that it has just been paused or resumed.
     pub(super) fn mark_pause(&mut self, instance: &mut Instance) {
         // A run that cannot be loaded must still be paused.
-        if self.records.is_tracing
-            && self.load_run(instance).is_ok()
-            && let Some(run) = instance.run.as_ref()
-        {
-            let spans = run.mark_pause(self.records.now_ms, instance.record.is_paused);
+        if self.records.is_tracing && self.load_run(instance).is_ok() {
+            let spans = instance
+                .view()
+                .mark_pause(self.records.now_ms, instance.record.is_paused);
             self.records.export_spans(&instance.record, spans);
         }
     }

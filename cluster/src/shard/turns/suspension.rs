@@ -9,7 +9,7 @@ use transport::{Address, HopKind, Stamp};
 use vm::Intent;
 
 use super::events::Event;
-use super::turn::TurnTrigger;
+use super::trigger::TurnTrigger;
 use crate::engine::Thrown;
 use crate::keys::{self, decode};
 use crate::message::Message;
@@ -18,7 +18,7 @@ use crate::record::{
 };
 use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::state::queue::Job;
-use crate::shard::{Outbox, Records, ShardError, Workers};
+use crate::shard::{Records, Routing, ShardError, Workers};
 
 /// The input on which a run was suspended. Variants are only ever appended: they are stored.
 #[derive(Serialize, Deserialize)]
@@ -44,7 +44,7 @@ impl Workers {
         trigger: &TurnTrigger,
         thrown: Thrown,
     ) {
-        let records = &mut self.outbox.records;
+        let records = &mut self.routing.records;
         let kept = keys::encode_record(&records.keep_input(&mut instance, trigger));
         records
             .store
@@ -78,14 +78,14 @@ impl Workers {
         mut instance: Box<Instance>,
     ) -> Result<(), ShardError> {
         if instance.record.backoff_until_ms == Some(UNTIL_CAUGHT_UP) && !instance.record.is_paused {
-            self.outbox.load_for_input(&mut instance)?;
-            if let Some(trigger) = self.outbox.records.next_held(&mut instance)? {
-                self.outbox
+            self.routing.load_for_input(&mut instance)?;
+            if let Some(trigger) = self.routing.records.next_held(&mut instance)? {
+                self.routing
                     .push(Job::BackoffEnded(instance.record.address.clone()));
                 return self.turn(handle, instance, &trigger);
             }
             instance.record.backoff_until_ms = None;
-            self.outbox.queue_wake(&mut instance);
+            self.routing.queue_wake(&mut instance);
         }
         self.cache.put(handle, instance);
         Ok(())
@@ -98,16 +98,16 @@ impl Workers {
         mut instance: Box<Instance>,
         trigger: TurnTrigger,
     ) -> Result<(), ShardError> {
-        if !self.outbox.records.is_unstarted(&instance.record)? {
-            self.outbox.release_held(&mut instance)?;
+        if !self.routing.records.is_unstarted(&instance.record)? {
+            self.routing.release_held(&mut instance)?;
             return self.turn(handle, instance, &trigger);
         }
         // No script has run, so there is nothing to undo.
         instance.record.step += 1;
         instance.record.cause = trigger.stamp.clone();
         let kill = TurnTrigger::input(trigger.stamp, TurnInput::Kill { from: None });
-        self.outbox.note_kill(&mut instance, &kill)?;
-        self.outbox.records.reject_mailbox(&mut instance)?;
+        self.routing.note_kill(&mut instance, &kill)?;
+        self.routing.records.reject_mailbox(&mut instance)?;
         let thrown = Failure::new(vm::CANCELLED, "the run was cancelled").into();
         self.end_run(&mut instance, InstanceStatus::Killed, None, Some(&thrown))?;
         self.cache.put(handle, instance);
@@ -115,7 +115,7 @@ impl Workers {
     }
 }
 
-impl Outbox {
+impl Routing {
     /// Ends the pause, backoff or suspension of a run that is being cancelled. Its undos may wait for held replies.
     fn release_held(&mut self, instance: &mut Instance) -> Result<(), ShardError> {
         let needs_inputs = instance.record.is_suspended()

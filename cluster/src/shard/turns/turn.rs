@@ -7,10 +7,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use transport::{HopKind, MessageId, RunOrigin, Stamp};
-use vm::{CallId, Intent};
 
 use crate::codes;
-use crate::engine::{Context, End, Input, Program, Run, Thrown, TurnResult, WorkerFacts};
+use crate::engine::{
+    Context, End, Program, Run, Thrown, TurnResult, WorkerFacts, truncate_message,
+};
 use crate::entries::action::{Action, TurnEvent};
 use crate::keys::QueryError;
 use crate::message::Message;
@@ -18,135 +19,22 @@ use crate::record::{Fact, Failure, InstanceRecord, TurnInput, TurnOutcome};
 use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::turns::facts::FactLog;
 use crate::shard::turns::monitor::quarantined;
-use crate::shard::{Outbox, Records, ShardError, Workers};
+use crate::shard::turns::trigger::TurnTrigger;
+use crate::shard::{Records, Routing, ShardError, Workers};
 
-/// The input of a turn, with its stamp and delivery details.
-pub(crate) struct TurnTrigger {
-    pub stamp: Stamp,
-    pub input: TurnInput,
-    pub hops: u32,
-    /// The mailbox position of the message, to which it returns if it is deferred.
-    pub number: Option<u64>,
-    pub started_run: bool,
-}
-
-impl TurnTrigger {
-    /// Wraps an input that is not a message.
-    pub(crate) fn input(stamp: Stamp, input: TurnInput) -> TurnTrigger {
-        TurnTrigger {
-            stamp,
-            input,
-            hops: 0,
-            number: None,
-            started_run: false,
-        }
-    }
-
-    pub(crate) fn message(message: Message) -> TurnTrigger {
-        let Message { from, body, .. } = message;
-        let call = match message.intent.without_started_run() {
-            Intent::Ask(call) => Some(call),
-            Intent::AskExisting => Some(CallId::WAITING_CLIENT),
-            _ => None,
-        };
-        TurnTrigger {
-            stamp: message.stamp,
-            input: match message.intent {
-                Intent::Answer(call) => TurnInput::Reply { from, body, call },
-                Intent::Emit(watch, version) => TurnInput::SourceUpdate {
-                    from,
-                    body,
-                    watch,
-                    version,
-                },
-                Intent::Progress(call) => TurnInput::Progress { from, body, call },
-                _ => TurnInput::Message { from, body, call },
-            },
-            hops: message.hops,
-            number: None,
-            started_run: matches!(message.intent, Intent::Began(_)),
-        }
-    }
-
-    /// Marks a client's message as a call, so that replying to it is not an error.
-    fn allow_client_reply(mut self) -> TurnTrigger {
-        if let TurnInput::Message {
-            from: None, call, ..
-        } = &mut self.input
-        {
-            *call = call.or(Some(CallId::CLIENT));
-        }
-        self
-    }
-
-    /// Returns the input without the mark of a waiting client, if it has one. Only class workers know the mark; others
-    /// receive it if a deploy changed the worker while the message was on its way.
-    fn without_waiting_client(&self) -> Option<TurnTrigger> {
-        let TurnInput::Message {
-            from: None,
-            body,
-            call: Some(CallId::WAITING_CLIENT),
-        } = &self.input
-        else {
-            return None;
-        };
-        let (body, call) = (body.clone(), Some(CallId::CLIENT));
-        Some(TurnTrigger {
-            stamp: self.stamp.clone(),
-            input: TurnInput::Message {
-                from: None,
-                body,
-                call,
-            },
-            ..*self
-        })
-    }
-
-    /// Converts the input back to a message for the instance `to`.
-    pub(crate) fn as_message(&self, to: &transport::Address) -> Option<Message> {
-        let (from, body, intent) = match &self.input {
-            TurnInput::Message { from, body, call } => {
-                let call = call.filter(|call| *call != CallId::CLIENT);
-                let intent = call.map_or(Intent::Tell, Intent::Ask);
-                let intent = match self.started_run {
-                    true => intent.having_started_run(),
-                    false => intent,
-                };
-                (from, body, intent)
-            }
-            TurnInput::Reply { from, body, call } => (from, body, Intent::Answer(*call)),
-            TurnInput::SourceUpdate {
-                from,
-                body,
-                watch,
-                version,
-            } => (from, body, Intent::Emit(*watch, *version)),
-            _ => return None,
-        };
-        Some(Message {
-            stamp: self.stamp.clone(),
-            from: from.clone(),
-            to: to.clone(),
-            program: None,
-            hops: self.hops,
-            body: body.clone(),
-            intent,
-        })
-    }
-
-    /// Returns whether a run can be suspended on this input. A restart with state fails instead, which keeps that state
-    /// safe, and a cancellation must always make progress.
-    fn can_suspend(&self) -> bool {
-        match &self.input {
-            TurnInput::Restart { states, .. } => states.as_ref().is_none_or(Vec::is_empty),
-            TurnInput::Cancel { .. } => false,
-            _ => true,
-        }
-    }
-
-    fn engine_input(&self) -> Input<'_> {
-        Input::of(&self.input).expect("an end from outside runs no script")
-    }
+/// The facts about a run before its turn that the rest of the turn needs.
+struct Prepared {
+    program: Arc<dyn Program>,
+    facts: WorkerFacts,
+    seed: [u8; 16],
+    /// The instance's previous cause, to which a deferred message returns it.
+    cause: Stamp,
+    /// If the turn fails, this tells which calls it has abandoned, and a worker that restarts returns to it.
+    copy: Option<Box<dyn Run>>,
+    /// The calls that the run has accepted, with their callers.
+    held_calls: Vec<(vm::CallId, transport::Address)>,
+    unresolved: Vec<vm::Unresolved>,
+    was_in_handler: bool,
 }
 
 impl Workers {
@@ -160,12 +48,12 @@ impl Workers {
             TurnInput::Message { from, .. } => from.as_ref() == Some(&instance.record.address),
             input => matches!(input, TurnInput::Timer { .. }),
         };
-        let done = if self.outbox.records.enter_script(&instance.record.address) {
+        let done = if self.routing.records.enter_script(&instance.record.address) {
             self.run_turn(handle, instance, trigger, None)
         } else {
             self.quarantine(handle, instance, trigger)
         };
-        self.outbox.records.leave_script(is_self_driven);
+        self.routing.records.leave_script(is_self_driven);
         done
     }
 
@@ -178,12 +66,18 @@ impl Workers {
         trigger: &TurnTrigger,
     ) -> Result<(), ShardError> {
         let address = instance.record.address.clone();
-        let can_hold = !self.outbox.is_reactive(&instance)?;
-        let suspends = can_hold
-            && trigger.can_suspend()
-            && vm::semantics::suspends_runs(self.outbox.records.semantics);
-        let mut result = TurnResult::trapped(quarantined());
-        result.remarks.suspends = suspends;
+        let can_hold = !self.routing.is_reactive(&instance)?;
+        let suspends =
+            can_hold && trigger.can_suspend() && self.routing.records.semantics.suspends_runs();
+        let end = if suspends {
+            End::Suspended
+        } else {
+            End::Trapped
+        };
+        let result = TurnResult {
+            end: end(quarantined().into()),
+            ..TurnResult::waiting()
+        };
         self.run_turn(handle, instance, trigger, Some(Box::new(result)))?;
         if can_hold && !suspends {
             self.pause(&address, true)?;
@@ -199,67 +93,118 @@ impl Workers {
         trigger: &TurnTrigger,
         substitute: Option<Box<TurnResult>>,
     ) -> Result<(), ShardError> {
-        let program = self.outbox.program_of(&instance)?;
+        let program = self.routing.program_of(&instance)?;
         let facts = program.worker(&instance.record.worker).unwrap_or_default();
         if !facts.class
             && let Some(trigger) = trigger.without_waiting_client()
         {
             return self.run_turn(handle, instance, &trigger, substitute);
         }
-        self.outbox.load_run(&mut instance)?;
-        instance.record.step += 1;
-        let cause = std::mem::replace(&mut instance.record.cause, trigger.stamp.clone());
-        let seed = self.outbox.records.seed(&instance.record);
-        let run = instance.run.as_deref();
-        // If the turn fails, the copy tells which calls it has abandoned, and a worker that restarts returns to it.
-        let copy = run.filter(|run| facts.restarts || run.may_call_services());
-        let copy = copy.map(Run::copy);
-        let held_calls = self.outbox.records.held_calls(&instance);
-        let was_in_handler = run.is_some_and(|run| run.has_running_handler());
-        let unresolved = run.map(Run::unresolved).unwrap_or_default();
-        let execute = || self.outbox.records.execute(&mut instance, trigger, seed);
+        let before = self.prepare(&mut instance, trigger, program, facts)?;
+        let execute = || {
+            self.routing
+                .records
+                .execute(&mut instance, trigger, before.seed)
+        };
         let mut ran = substitute.map_or_else(execute, |result| *result);
-        self.outbox.records.spent = self.outbox.records.spent.saturating_add(ran.instructions);
-        if matches!(ran.end, End::Deferred) {
+        self.routing.records.budget.spend(ran.instructions);
+        // A deferred message leaves no history record, and history has no gaps, so its step is taken back.
+        let Some(outcome) = ran.outcome() else {
             instance.record.step -= 1;
-            instance.record.cause = cause;
+            instance.record.cause = before.cause;
             return self.mailbox_defer(handle, instance, trigger);
-        }
+        };
         if ran.offers_again {
             instance.record.mailbox.offered = instance.record.mailbox.first;
         }
-        self.outbox.records.emit_notes(&instance, trigger, &ran);
-        if ran.remarks.suspends
-            && let End::Trapped(thrown) = ran.end.clone()
-        {
-            self.record_turn(&mut instance, trigger, seed, &mut ran, &facts)?;
+        self.routing.records.emit_notes(&instance, trigger, &ran);
+        // A suspended run must stay as it was for its fix: no caller fails, nothing is undone, and nothing restarts.
+        if let End::Suspended(thrown) = &ran.end {
+            let thrown = thrown.clone();
+            self.record_turn(&mut instance, trigger, &before, &mut ran, outcome)?;
             self.suspend(handle, instance, trigger, thrown);
             return Ok(());
         }
-        let records = &mut self.outbox.records;
-        records.note_unresolved(&instance, &unresolved)?;
+        self.settle(handle, instance, trigger, before, (ran, outcome))
+    }
+
+    /// Gives the instance its next step.
+    fn prepare(
+        &mut self,
+        instance: &mut Instance,
+        trigger: &TurnTrigger,
+        program: Arc<dyn Program>,
+        facts: WorkerFacts,
+    ) -> Result<Prepared, ShardError> {
+        self.routing.load_run(instance)?;
+        instance.record.step += 1;
+        let cause = std::mem::replace(&mut instance.record.cause, trigger.stamp.clone());
+        let view = instance.view();
+        let needs_copy = facts.restarts || view.may_call_services();
+        Ok(Prepared {
+            program,
+            facts,
+            seed: self.routing.records.seed(&instance.record),
+            cause,
+            copy: instance
+                .run
+                .as_deref()
+                .filter(|_| needs_copy)
+                .map(Run::copy),
+            held_calls: self.routing.records.held_calls(instance),
+            unresolved: view.unresolved(),
+            was_in_handler: view.has_running_handler(),
+        })
+    }
+
+    /// Applies the result of a turn that has consumed its input. Every message gets its id and time when it is sent,
+    /// so the order of these stages is part of the semantics.
+    fn settle(
+        &mut self,
+        handle: CacheHandle,
+        mut instance: Box<Instance>,
+        trigger: &TurnTrigger,
+        mut before: Prepared,
+        (mut ran, outcome): (TurnResult, TurnOutcome),
+    ) -> Result<(), ShardError> {
+        // These read the turn's effects, which `record_turn` consumes, and the run, which `after_turn` may replace.
+        let (records, facts, copy) = (&mut self.routing.records, before.facts, before.copy.take());
+        records.note_unresolved(&instance, &before.unresolved)?;
+        let held_calls = std::mem::take(&mut before.held_calls);
         let open = records.unanswered_after(&instance, held_calls, trigger, &ran);
         let survivor = survivor(&facts, copy.as_deref(), instance.run.as_deref());
         let abandoned = records.abandoned_calls(copy.as_deref(), &ran, survivor);
-        let before = copy.filter(|_| facts.restarts);
+        // It may add lines to the history record.
         let must_undo = records.prepare_end(&instance, trigger, &mut ran, facts.restarts)?;
-        self.record_turn(&mut instance, trigger, seed, &mut ran, &facts)?;
-        self.outbox.send_withdrawals(&instance.record, abandoned)?;
+        self.record_turn(&mut instance, trigger, &before, &mut ran, outcome)?;
+        // A withdrawal must follow the request that it withdraws, which this turn may have sent.
+        self.routing.send_withdrawals(&instance.record, abandoned)?;
         if must_undo && let End::Trapped(thrown) = ran.end {
             return self.undo_after(handle, instance, trigger, thrown);
         }
-        let failures = instance.record.failures;
-        self.after_turn(&program, &mut instance, trigger, ran.end, before)?;
+        let (failures, copy) = (instance.record.failures, copy.filter(|_| facts.restarts));
+        self.after_turn(&before.program, &mut instance, trigger, ran.end, copy)?;
+        // Only now is it known which callers a restarted run can still answer.
         if let Some(open) = open {
-            self.outbox.records.fail_dropped_calls(&instance, open);
+            self.routing.records.fail_dropped_calls(&instance, open);
         }
-        if ran.late && vm::semantics::resets_failures_after_progress(self.outbox.records.semantics)
+        if ran.late
+            && self
+                .routing
+                .records
+                .semantics
+                .resets_failures_after_progress()
         {
             // A late reply is dropped unprocessed, so it must not reset the failure count.
             instance.record.failures = failures;
         }
+        // Readers must not see a state that `after_turn` has rolled back.
         self.publish_state(&mut instance, trigger)?;
-        self.put_after_turn(handle, instance, was_in_handler && ran.offers_again)
+        if before.was_in_handler && ran.offers_again {
+            return self.put_after_handler(handle, instance);
+        }
+        self.cache.put(handle, instance);
+        Ok(())
     }
 
     /// Starts the undos of a run whose turn was rolled back, after which it fails with `thrown`.
@@ -270,23 +215,10 @@ impl Workers {
         trigger: &TurnTrigger,
         thrown: Thrown,
     ) -> Result<(), ShardError> {
-        let records = &mut self.outbox.records;
+        let records = &mut self.routing.records;
         records.reject_input(&instance, trigger, &thrown)?;
         let cancel = records.cancel_after(&mut instance, thrown);
         self.run_turn(handle, instance, &cancel, None)
-    }
-
-    fn put_after_turn(
-        &mut self,
-        handle: CacheHandle,
-        instance: Box<Instance>,
-        has_handler_ended: bool,
-    ) -> Result<(), ShardError> {
-        if has_handler_ended {
-            return self.put_after_handler(handle, instance);
-        }
-        self.cache.put(handle, instance);
-        Ok(())
     }
 
     /// Makes the state after a turn available to replays, label queries and subscribers.
@@ -295,9 +227,9 @@ impl Workers {
         instance: &mut Instance,
         trigger: &TurnTrigger,
     ) -> Result<(), ShardError> {
-        self.outbox.records.store_frame(instance);
+        self.routing.records.store_frame(instance);
         if let Some(run) = &mut *instance.run {
-            self.outbox.records.label(&instance.record, &mut **run)?;
+            self.routing.records.label(&instance.record, &mut **run)?;
         }
         if let Some(run) = &*instance.run {
             self.notify_readers(instance, &**run, &trigger.stamp, trigger.hops)?;
@@ -310,28 +242,32 @@ impl Workers {
         &mut self,
         instance: &mut Instance,
         trigger: &TurnTrigger,
-        seed: [u8; 16],
+        before: &Prepared,
         ran: &mut TurnResult,
-        worker: &WorkerFacts,
+        outcome: TurnOutcome,
     ) -> Result<(), ShardError> {
+        debug_assert!(
+            !ran.end.is_rolled_back() || ran.effects.is_empty(),
+            "a turn that is rolled back has no effects"
+        );
+        let (worker, seed) = (&before.facts, before.seed);
         let mut log = FactLog::new(std::mem::take(&mut ran.remarks.contexts), worker.is_async);
         let has_failed_handler = !ran.remarks.failed_handlers.is_empty();
         if has_failed_handler {
-            self.outbox.records.report_handler_errors(
+            self.routing.records.report_handler_errors(
                 &instance.record,
                 &mut ran.remarks,
                 &mut log,
             )?;
         }
         let spans = std::mem::take(&mut ran.remarks.spans.ended);
-        self.outbox.records.export_spans(&instance.record, spans);
+        self.routing.records.export_spans(&instance.record, spans);
         let mut done = self.perform(instance, trigger, std::mem::take(&mut ran.effects), log)?;
-        done.hash = ran.remarks.mark(done.hash);
-        let outcome = outcome_of(ran);
+        done.hash = crate::engine::legacy::marked_hash(done.hash, &ran.remarks);
         let mut notes = ran.console.clone();
         notes.append(&mut ran.remarks.notes);
         notes.extend_from_slice(&ran.remarks.unresolved);
-        let records = &mut self.outbox.records;
+        let records = &mut self.routing.records;
         if let (true, TurnInput::Message { .. }, TurnOutcome::Trapped(error)) =
             (worker.class, &trigger.input, &outcome)
         {
@@ -356,11 +292,9 @@ impl Records {
         instance: &Instance,
         before: &[vm::Unresolved],
     ) -> Result<(), ShardError> {
-        match instance.run.as_deref().map(Run::unresolved) {
-            Some(after) if after != before => {
-                self.update_unresolved(&instance.record, before, &after)
-            }
-            _ => Ok(()),
+        match instance.view().unresolved() {
+            after if after == before => Ok(()),
+            after => self.update_unresolved(&instance.record, before, &after),
         }
     }
 
@@ -401,9 +335,10 @@ impl Records {
     /// Converts a message to the input of a turn. Before version 2, a reply to a client failed the turn.
     pub(in crate::shard) fn trigger(&self, message: Message) -> TurnTrigger {
         let trigger = TurnTrigger::message(message);
-        match self.carries_over() {
-            true => trigger.allow_client_reply(),
-            false => trigger,
+        if self.carries_over() {
+            trigger.allow_client_reply()
+        } else {
+            trigger
         }
     }
 
@@ -426,11 +361,16 @@ impl Records {
             return TurnResult::trapped(Failure::new(codes::INTERNAL, "the run was not loaded"));
         };
         let result = catch_unwind(AssertUnwindSafe(|| {
-            let mut ran = run.turn(trigger.engine_input(), &context);
-            if vm::semantics::bounds_steps(self.semantics) {
-                ran.end.truncate_message();
+            let mut ran = run.turn(&trigger.input, &context);
+            if let Some(thrown) = ran.end.thrown_mut()
+                && self.semantics.bounds_steps()
+            {
+                truncate_message(&mut thrown.failure.message);
             }
-            ran.remarks.suspends &= trigger.can_suspend();
+            ran.end = match ran.end {
+                End::Suspended(thrown) if !trigger.can_suspend() => End::Trapped(thrown),
+                end => end,
+            };
             ran
         }));
         result.unwrap_or_else(|panic| {
@@ -452,7 +392,7 @@ impl Records {
     /// Derives a turn's seed from the entry's entropy and the step. The engine mixes in the run id.
     fn seed(&self, record: &InstanceRecord) -> [u8; 16] {
         let (mut seed, step) = (self.entropy, record.step);
-        if vm::semantics::hides_entropy(self.semantics) && !self.has_test_seeds {
+        if self.semantics.hides_entropy() && !self.has_test_seeds {
             // Recordings contain seeds, so a seed must reveal neither the entropy nor the seed of another turn.
             let input = [self.entropy, record.run.0, u128::from(step).to_le_bytes()];
             seed.copy_from_slice(&blake3::hash(input.as_flattened()).as_bytes()[..16]);
@@ -496,7 +436,7 @@ impl Records {
     }
 }
 
-impl Outbox {
+impl Routing {
     pub(crate) fn program_of(
         &mut self,
         instance: &Instance,
@@ -542,21 +482,6 @@ fn survivor<'a>(
 ) -> Option<&'a dyn Run> {
     let run = before.filter(|_| facts.restarts).or(after);
     run.filter(|_| !facts.restarts_from_start)
-}
-
-fn outcome_of(ran: &TurnResult) -> TurnOutcome {
-    match &ran.end {
-        End::Waiting if ran.dropped => TurnOutcome::Dropped,
-        End::Waiting if ran.late => TurnOutcome::Late,
-        End::Deferred | End::Waiting => TurnOutcome::Waiting,
-        End::Completed(_) => TurnOutcome::Completed,
-        End::Failed(thrown) => TurnOutcome::Failed(thrown.failure.clone()),
-        End::Trapped(thrown) if ran.remarks.suspends => {
-            TurnOutcome::Suspended(thrown.failure.clone())
-        }
-        End::Trapped(thrown) => TurnOutcome::Trapped(thrown.failure.clone()),
-        End::KilledSelf => TurnOutcome::Killed,
-    }
 }
 
 pub(crate) fn corrupt(record: &InstanceRecord, reason: &str) -> ShardError {

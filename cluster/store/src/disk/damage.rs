@@ -37,12 +37,13 @@ impl DamagedGroups {
         action: &'static str,
         error: &fjall::Error,
     ) -> StoreError {
-        match is_damage(error) {
-            true => self.record(
+        if is_damage(error) {
+            self.record(
                 group,
                 format!("could not {action}: {}", describe(error)).into(),
-            ),
-            false => io_error(action, error),
+            )
+        } else {
+            io_error(action, error)
         }
     }
 
@@ -57,11 +58,12 @@ impl DamagedGroups {
 
 /// Converts an error that occurred while opening the database.
 pub(super) fn open_error(action: &'static str, error: &fjall::Error) -> StoreError {
-    match is_damage(error) {
-        true => StoreError::Unreadable {
+    if is_damage(error) {
+        StoreError::Unreadable {
             reason: format!("could not {action}: {}", describe(error)).into(),
-        },
-        false => io_error(action, error),
+        }
+    } else {
+        io_error(action, error)
     }
 }
 

@@ -28,9 +28,10 @@ pub(super) fn stored(key: &[u8]) -> Cow<'_, [u8]> {
 
 /// The inverse of [`stored`]. Must not be called with [`INDEX`].
 pub(super) fn original(stored: &[u8]) -> &[u8] {
-    match stored.iter().all(|byte| *byte == 0) {
-        true => stored.get(1..).unwrap_or_default(),
-        false => stored,
+    if stored.iter().all(|byte| *byte == 0) {
+        stored.get(1..).unwrap_or_default()
+    } else {
+        stored
     }
 }
 

@@ -23,6 +23,7 @@ pub(super) fn replace(
     drop(group.read()?);
     engine.check()?;
     let (base, record) = catalog::create(engine, group)?;
+    // Filling takes long, so it holds no lock. The group may be closed meanwhile, which is checked afterwards.
     let filled = fill(&base, index, pairs);
     let _writing = lock(&group.writing);
     if let Err(error) = filled.and_then(|()| group.read().map(drop)) {

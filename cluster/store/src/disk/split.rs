@@ -18,10 +18,12 @@ pub(super) fn split(
     child: Option<(GroupId, u64)>,
 ) -> Result<bool, StoreError> {
     let halves = group.read()?.record.range.split(at)?;
+    // The child's log starts after the split, so it could not replay a change that was only in memory.
     engine.wait_for_flush(group, group.committed())?;
     let Some((lower, upper)) = halves else {
         return Ok(false);
     };
+    // Both records must name a keyspace, even if the group has stored nothing.
     if group.read()?.base.is_none() {
         replace(engine, group, 0, &mut std::iter::empty())?;
     }
@@ -30,6 +32,7 @@ pub(super) fn split(
     let _writing = lock(&group.writing);
     let whole = group.read()?.record.clone();
     let child = match child {
+        // A child that exists already, as after a snapshot, must keep its own state.
         Some((id, index)) if !groups.contains_key(&id) && record_of(engine, id)?.is_none() => {
             let record = Record {
                 range: upper,

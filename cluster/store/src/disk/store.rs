@@ -37,9 +37,10 @@ impl DiskStore {
     /// Fails if this is the read-only copy of a group that `set_aside` kept.
     fn check_writable(&self) -> Result<(), StoreError> {
         let group = self.group.id;
-        match group.is_aside() {
-            true => Err(StoreError::Closed { group }),
-            false => Ok(()),
+        if group.is_aside() {
+            Err(StoreError::Closed { group })
+        } else {
+            Ok(())
         }
     }
 

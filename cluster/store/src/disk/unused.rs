@@ -112,9 +112,10 @@ impl CompactionFilter for GapFilter {
         _: &Context,
     ) -> Result<Verdict, fjall::LsmError> {
         // No tombstone is needed: older values of the key are never read either.
-        match self.0.iter().any(|gap| gap.contains(item.key())) {
-            true => Ok(Verdict::Destroy),
-            false => Ok(Verdict::Keep),
+        if self.0.iter().any(|gap| gap.contains(item.key())) {
+            Ok(Verdict::Destroy)
+        } else {
+            Ok(Verdict::Keep)
         }
     }
 }

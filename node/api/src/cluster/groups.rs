@@ -58,18 +58,20 @@ impl ShardRange {
     /// Formats the range as `shard 3` or `shards 0-7`.
     #[must_use]
     pub fn label(self) -> String {
-        match self.is_single() {
-            true => format!("shard {self}"),
-            false => format!("shards {self}"),
+        if self.is_single() {
+            format!("shard {self}")
+        } else {
+            format!("shards {self}")
         }
     }
 }
 
 impl fmt::Display for ShardRange {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.is_single() {
-            true => write!(out, "{}", self.first),
-            false => write!(out, "{}-{}", self.first, self.last),
+        if self.is_single() {
+            write!(out, "{}", self.first)
+        } else {
+            write!(out, "{}-{}", self.first, self.last)
         }
     }
 }

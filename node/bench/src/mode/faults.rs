@@ -153,9 +153,12 @@ async fn drain(servers: &Servers, index: usize, away: bool) -> anyhow::Result<()
     );
     // With fewer groups than nodes, no leadership returns to the node.
     let leads_again = servers.groups >= servers.settings.nodes;
-    let is_done = |node: &NodeView| match away {
-        true => node.leads == 0,
-        false => node.state == "live" && (node.leads > 0 || !leads_again),
+    let is_done = |node: &NodeView| {
+        if away {
+            node.leads == 0
+        } else {
+            node.state == "live" && (node.leads > 0 || !leads_again)
+        }
     };
     let done = |view: &ClusterView| node(view, index).filter(|node| is_done(node)).map(drop);
     let done = until(servers, done).await;

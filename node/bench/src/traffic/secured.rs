@@ -34,9 +34,10 @@ pub(crate) fn secure(directory: &Path) -> anyhow::Result<()> {
     let file = std::env::var(TOKEN_FILE)
         .with_context(|| format!("set {TOKEN_FILE} to a file with an administrator's token"))?;
     let token = std::fs::read_to_string(&file).with_context(|| format!("cannot read `{file}`"))?;
-    let tls = match directory.join("tls.crt").exists() {
-        true => Some(connector(directory)?),
-        false => None,
+    let tls = if directory.join("tls.crt").exists() {
+        Some(connector(directory)?)
+    } else {
+        None
     };
     let bearer = HeaderValue::from_str(&format!("Bearer {}", token.trim()))?;
     // `set` cannot fail, because this function is called only once.
@@ -47,9 +48,10 @@ pub(crate) fn secure(directory: &Path) -> anyhow::Result<()> {
 /// Creates a connector that trusts `ca.crt`, or `tls.crt` if there is no CA certificate.
 fn connector(directory: &Path) -> anyhow::Result<TlsConnector> {
     let authority = directory.join("ca.crt");
-    let trusted = match std::fs::read(&authority).is_ok_and(|pem| !pem.trim_ascii().is_empty()) {
-        true => authority,
-        false => directory.join("tls.crt"),
+    let trusted = if std::fs::read(&authority).is_ok_and(|pem| !pem.trim_ascii().is_empty()) {
+        authority
+    } else {
+        directory.join("tls.crt")
     };
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_file_iter(&trusted)? {

@@ -54,20 +54,22 @@ impl Workload for Adds {
     }
 
     fn scripts(&self) -> Vec<Script> {
-        match self.is_class {
-            true => vec![(
+        if self.is_class {
+            vec![(
                 "class_counter.js",
                 include_str!("../workers/class_counter.js"),
-            )],
-            false => vec![COUNTER],
+            )]
+        } else {
+            vec![COUNTER]
         }
     }
 
     fn operation(&self, number: u64) -> Operation {
         let path = self.path(self.tally.counter_for(number)) + "/messages";
-        let message = match self.is_class {
-            true => r#"{"type":"add","args":[1]}"#,
-            false => r#"{"type":"ADD","amount":1}"#,
+        let message = if self.is_class {
+            r#"{"type":"add","args":[1]}"#
+        } else {
+            r#"{"type":"ADD","amount":1}"#
         };
         Operation::post(path, Bytes::from_static(message.as_bytes()))
     }

@@ -80,12 +80,13 @@ impl Workload for Workflows {
     }
 
     fn scripts(&self) -> Vec<Script> {
-        match self.is_async {
-            true => vec![(
+        if self.is_async {
+            vec![(
                 "async_workflow.js",
                 include_str!("../workers/async_workflow.js"),
-            )],
-            false => vec![("workflow.js", include_str!("../workers/workflow.js"))],
+            )]
+        } else {
+            vec![("workflow.js", include_str!("../workers/workflow.js"))]
         }
     }
 

@@ -144,9 +144,10 @@ fn rule(pattern: &str) -> Result<Rule, BadHost> {
         Some(port) => Some(port),
         None => rest.ends_with(":80").then_some(80),
     };
-    let host = match below {
-        true => Host::Subdomains(format!(".{host}")),
-        false => Host::Exactly(host.to_owned()),
+    let host = if below {
+        Host::Subdomains(format!(".{host}"))
+    } else {
+        Host::Exactly(host.to_owned())
     };
     Ok(Rule { host, port })
 }

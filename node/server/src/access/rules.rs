@@ -140,13 +140,14 @@ impl Rules {
             ))
         });
         let unmet: Vec<String> = unmet.take(ENTRIES_EXPLAINED).collect();
-        Err(match unmet.is_empty() {
-            true => "no [who] entry refers to its issuer".to_owned(),
-            false => format!(
+        Err(if unmet.is_empty() {
+            "no [who] entry refers to its issuer".to_owned()
+        } else {
+            format!(
                 "no entry matches the subject {}: {}",
                 quoted(subject.unwrap_or_default()),
                 unmet.join("; ")
-            ),
+            )
         })
     }
 

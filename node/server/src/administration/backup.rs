@@ -35,9 +35,10 @@ impl Administration {
     /// # Errors
     /// `E-backup-gone` if the backup is not retained.
     pub fn release_backup(&self, cut: u64) -> Result<(), GatewayError> {
-        match self.gateway.groups().release_backup(cut) {
-            true => Ok(()),
-            false => Err(gone(format!("backup {cut} is not retained on this node"))),
+        if self.gateway.groups().release_backup(cut) {
+            Ok(())
+        } else {
+            Err(gone(format!("backup {cut} is not retained on this node")))
         }
     }
 

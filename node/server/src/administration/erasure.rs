@@ -5,6 +5,7 @@ use cluster::command::{Command, Erase, EraseStep};
 use cluster::outcome::{Erased, Outcome};
 use futures::future::try_join_all;
 use transport::{Address, ShardId};
+use vm::Semantics;
 
 use super::Administration;
 use crate::gateway::GatewayError;
@@ -17,7 +18,7 @@ impl Administration {
     /// the data may be gone, and a second call removes the rest.
     pub async fn erase(&self, target: &Address, force: bool) -> Result<Erasure, GatewayError> {
         let gateway = &self.gateway;
-        if !gateway.supports(vm::semantics::erases_instances) {
+        if !gateway.supports(Semantics::erases_instances) {
             return Err(gateway.upgrade_in_progress());
         }
         let stamp = gateway.header(None, None)?.stamp;
@@ -45,9 +46,10 @@ impl Administration {
             total.outputs += part.outputs;
             total.dead_letters += part.dead_letters;
         }
-        match total.found || total.dead_letters > 0 {
-            true => Ok(total),
-            false => Err(gateway.unknown_instance(target).await),
+        if total.found || total.dead_letters > 0 {
+            Ok(total)
+        } else {
+            Err(gateway.unknown_instance(target).await)
         }
     }
 

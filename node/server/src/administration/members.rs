@@ -8,6 +8,7 @@ use cluster::outcome::Rejection;
 use cluster::placement::{Placement, PlacementReason};
 use cluster::system::{MemberState, SystemCommand, SystemOutcome};
 use transport::{NodeId, ShardId};
+use vm::Semantics;
 
 use super::Administration;
 use crate::gateway::{GatewayError, group_range};
@@ -47,9 +48,10 @@ impl Administration {
     /// # Errors
     /// If the system group has no leader in time.
     pub async fn set_draining(&self, node: NodeId, draining: bool) -> Result<(), GatewayError> {
-        let state = match draining {
-            true => MemberState::Draining,
-            false => MemberState::Active,
+        let state = if draining {
+            MemberState::Draining
+        } else {
+            MemberState::Active
         };
         self.change(SystemCommand::SetMemberState { node, state })
             .await
@@ -103,10 +105,10 @@ impl Administration {
     /// # Errors
     /// If a member does not support it, or is silent during a hold (`E-semantics`), or the system group has no leader in
     /// time.
-    pub async fn raise_semantics(&self, to: u32) -> Result<(), GatewayError> {
+    pub async fn raise_semantics(&self, to: Semantics) -> Result<(), GatewayError> {
         let system = self.gateway.system();
         if system.is_upgrade_held() && to > system.semantics {
-            return self.gateway.finalize_upgrade(to).await;
+            return self.gateway.finalize_upgrade(to.number()).await;
         }
         self.change(SystemCommand::RaiseSemantics { to }).await
     }

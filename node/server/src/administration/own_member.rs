@@ -6,6 +6,7 @@ use std::time::Duration;
 use cluster::system::{MemberState, SystemCommand};
 use tokio::task::JoinHandle;
 use transport::NodeId;
+use vm::Semantics;
 
 use super::Administration;
 use crate::config::Config;
@@ -46,7 +47,7 @@ impl Administration {
         if self.gateway.system().zones.0.get(&node) == zone {
             return Ok(true);
         }
-        if !self.gateway.supports(vm::semantics::spreads_over_zones) {
+        if !self.gateway.supports(Semantics::spreads_over_zones) {
             return Ok(false);
         }
         let zone = zone.cloned();

@@ -6,6 +6,7 @@ use api::RequestCount;
 use cluster::system::SystemCommand;
 use futures::future::try_join_all;
 use transport::Address;
+use vm::Semantics;
 
 use super::Administration;
 use crate::gateway::queries::RequestCounts;
@@ -22,7 +23,7 @@ impl Administration {
     /// # Errors
     /// If a shard cannot be read or an upgrade is in progress.
     pub async fn request_counts(&self) -> Result<Vec<RequestCount>, GatewayError> {
-        if !self.gateway.supports(vm::semantics::pauses_restores) {
+        if !self.gateway.supports(Semantics::pauses_restores) {
             return Err(self.gateway.upgrade_in_progress());
         }
         let reads = self.gateway.shards().into_iter().map(|shard| {

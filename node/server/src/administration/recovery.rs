@@ -279,8 +279,7 @@ fn adoption(
     }
     // The node would discard a replica whose number is below that in the map.
     let end = copy.end.filter(|end| {
-        vm::semantics::adopts_voters(system.semantics)
-            && end.number >= system.replica_number(first, node)
+        system.semantics.adopts_voters() && end.number >= system.replica_number(first, node)
     });
     let end = end.ok_or(
         "the shard map does not list its replica; stop the node to recover without its data",

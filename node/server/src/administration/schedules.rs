@@ -7,6 +7,7 @@ use cluster::command::{Command, ScheduleAction, ScheduleRequest};
 use cluster::record::MissedTimes;
 use futures::future::join_all;
 use transport::{Address, Namespace, ShardId};
+use vm::Semantics;
 use vm::schedule::{Overlap, Schedule, tick_name};
 
 use super::Administration;
@@ -75,9 +76,10 @@ impl Administration {
     /// As for [`Administration::schedule`], or if a node runs an earlier release.
     pub async fn pause_schedule(&self, name: &Address, paused: bool) -> Result<(), GatewayError> {
         self.schedule_of(name).await?;
-        let order = match paused {
-            true => ScheduleAction::Pause,
-            false => ScheduleAction::Resume,
+        let order = if paused {
+            ScheduleAction::Pause
+        } else {
+            ScheduleAction::Resume
         };
         self.control_schedule(name, order).await
     }
@@ -152,7 +154,7 @@ impl Administration {
         name: &Address,
         action: ScheduleAction,
     ) -> Result<(), GatewayError> {
-        if !self.gateway.supports(vm::semantics::controls_schedules) {
+        if !self.gateway.supports(Semantics::controls_schedules) {
             return Err(self.gateway.upgrade_in_progress());
         }
         let gateway = self.gateway.header(None, None)?;
@@ -207,13 +209,12 @@ impl Administration {
             }
             _ => None,
         };
-        let missed = match self.gateway.supports(vm::semantics::records_missed_times) {
-            true => {
-                self.gateway
-                    .query_shard(home, Missed(name.clone()), FRESH)
-                    .await?
-            }
-            false => Vec::new(),
+        let missed = if self.gateway.supports(Semantics::records_missed_times) {
+            self.gateway
+                .query_shard(home, Missed(name.clone()), FRESH)
+                .await?
+        } else {
+            Vec::new()
         };
         Ok(ScheduleStatus {
             missed,

@@ -62,9 +62,10 @@ fn expand_with(path: &Path, home: Option<OsString>) -> anyhow::Result<PathBuf> {
         let home = home.with_context(|| {
             format!("cannot expand `{shown}`: HOME is not set; use an absolute path")
         })?;
-        return Ok(match rest.as_os_str().is_empty() {
-            true => PathBuf::from(home),
-            false => Path::new(&home).join(rest),
+        return Ok(if rest.as_os_str().is_empty() {
+            PathBuf::from(home)
+        } else {
+            Path::new(&home).join(rest)
         });
     }
     anyhow::ensure!(

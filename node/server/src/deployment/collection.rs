@@ -43,10 +43,7 @@ pub fn collect_programs(deployment: &Arc<Deployment>) -> JoinHandle<()> {
             let is_done = done.is_some_and(|(last, at): (_, Instant)| {
                 last == deploy && at.elapsed() < REPEAT_AFTER
             });
-            if is_done
-                || !gateway.groups().leads_system()
-                || !vm::semantics::shares_programs(system.semantics)
-            {
+            if is_done || !gateway.groups().leads_system() || !system.semantics.shares_programs() {
                 continue;
             }
             let started = Instant::now();

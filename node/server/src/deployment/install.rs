@@ -34,7 +34,7 @@ impl Deployment {
             })
             .await?;
         let system = self.gateway.system();
-        let is_shared = vm::semantics::shares_programs(system.semantics);
+        let is_shared = system.semantics.shares_programs();
         if is_standard || is_shared {
             // A shard's leader logs the version in the background, which this deploy may overtake.
             self.propose_everywhere(&Command::SetSemantics(system.semantics))

@@ -17,6 +17,7 @@ use cluster::outcome::{Migrated, Outcome};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use transport::{Address, Namespace, ShardId};
 use vm::Program;
+use vm::Semantics;
 use vm::migration::{AcceptedRisks, ManualPair, Plan, PlanError, text_of};
 
 use super::{Deployed, Deployment};
@@ -195,7 +196,7 @@ impl Deployment {
         let is_async = new
             .worker(name.name())
             .is_some_and(vm::WorkerDefinition::is_async);
-        if options.restart && is_async && !self.gateway.supports(vm::semantics::checks_migrations) {
+        if options.restart && is_async && !self.gateway.supports(Semantics::checks_migrations) {
             let subject = format!("the migration of the async worker `{}`", name.name());
             return Err(self.gateway.needs_upgrade(&subject));
         }
@@ -248,9 +249,10 @@ impl Deployment {
         };
         let mut migration = Migration {
             name: name.name().to_owned(),
-            moved: match paths.values().any(|path| path.plan.has_checks()) {
-                true => options.progress.moved.load(Ordering::Relaxed) - moved_before,
-                false => count(&before).saturating_sub(count(&found.programs)),
+            moved: if paths.values().any(|path| path.plan.has_checks()) {
+                options.progress.moved.load(Ordering::Relaxed) - moved_before
+            } else {
+                count(&before).saturating_sub(count(&found.programs))
             },
             restarted: 0,
             waits: groups(found.previews),
@@ -329,9 +331,10 @@ impl Deployment {
             self.migrate_in(shard, name, to, &by.plans, &options.progress)
                 .await?;
         }
-        let found = match has_checks {
-            true => migration.run().await,
-            false => self.scan_migration_in(shard, name, Some(by)).await,
+        let found = if has_checks {
+            migration.run().await
+        } else {
+            self.scan_migration_in(shard, name, Some(by)).await
         };
         options.progress.shards.fetch_add(1, Ordering::Relaxed);
         found
@@ -374,9 +377,10 @@ impl Deployment {
                 after,
             });
             // Mark the command as background work, which the shard's leader splits into slices and paces.
-            let command = match self.gateway.supports(vm::semantics::schedules_fairly) {
-                true => command.sliced(),
-                false => command,
+            let command = if self.gateway.supports(Semantics::schedules_fairly) {
+                command.sliced()
+            } else {
+                command
             };
             match self.gateway.propose(shard, command).await? {
                 Outcome::Migrated(Migrated { moved, next }) => {

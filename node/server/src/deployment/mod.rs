@@ -24,6 +24,7 @@ use futures::future::try_join_all;
 use transport::{Address, Namespace};
 use vm::BuildLimits;
 use vm::Program;
+use vm::Semantics;
 
 use crate::administration::Administration;
 use crate::gateway::{Gateway, GatewayError};
@@ -162,7 +163,7 @@ impl Deployment {
         let gateway = &self.gateway;
         for Deployed { file, program, .. } in programs {
             let edition = program.edition();
-            if edition != vm::Edition::First && !gateway.supports(vm::semantics::runs_editions) {
+            if edition != vm::Edition::First && !gateway.supports(Semantics::runs_editions) {
                 let subject = format!("`{file}` has edition {}, which", edition.number());
                 return Err(gateway.needs_upgrade(&subject));
             }
@@ -178,7 +179,7 @@ impl Deployment {
                 )));
             }
             if (budget.is_some() || program.workers().any(|one| one.timeout_options().is_some()))
-                && !gateway.supports(vm::semantics::has_timeout_options)
+                && !gateway.supports(Semantics::has_timeout_options)
             {
                 let subject =
                     format!("`{file}` uses `budget`, `onIdle` or `onChildTimeout`, which");

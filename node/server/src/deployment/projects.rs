@@ -7,6 +7,7 @@ use api::ObsoleteView;
 use cluster::system::{SystemCommand, WorkerOrigin};
 use transport::Namespace;
 use vm::Edition;
+use vm::Semantics;
 
 use super::{Deployed, Deployment, Scripts};
 use crate::gateway::GatewayError;
@@ -64,7 +65,7 @@ impl Deployment {
         scripts: &Scripts,
         programs: &[Deployed],
     ) -> Result<Vec<ObsoleteView>, GatewayError> {
-        if scripts.prunes && !self.gateway.supports(vm::semantics::tracks_projects) {
+        if scripts.prunes && !self.gateway.supports(Semantics::tracks_projects) {
             return Err(self.gateway.needs_upgrade("`--prune`"));
         }
         for each in programs {
@@ -226,7 +227,7 @@ impl Deployment {
         pruned: Vec<String>,
     ) -> Result<(), GatewayError> {
         // During a held upgrade, the log must stay readable for the previous release, which has no origins.
-        if !self.gateway.supports(vm::semantics::tracks_projects) {
+        if !self.gateway.supports(Semantics::tracks_projects) {
             return Ok(());
         }
         let system = self.gateway.system();

@@ -9,6 +9,7 @@ use cluster::system::{DeployedBy, SystemCommand};
 use tokio::time::Instant;
 use transport::{Address, Namespace};
 use vm::Program;
+use vm::Semantics;
 
 use super::Deployment;
 use super::replaced::COUNT_WITHIN;
@@ -126,7 +127,7 @@ impl Deployment {
     }
 
     async fn deploys(&self, name: &Address) -> Result<Vec<(ProgramId, u64)>, GatewayError> {
-        if !self.gateway.supports(vm::semantics::exposes_details) {
+        if !self.gateway.supports(Semantics::exposes_details) {
             return Ok(Vec::new());
         }
         let home = self.gateway.shard_of(name)?;

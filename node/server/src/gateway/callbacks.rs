@@ -8,6 +8,7 @@ use cluster::command::Command;
 use cluster::dispatch::{RequestEvent, ServiceReport};
 use cluster::message::Body;
 use transport::{MessageId, ShardId};
+use vm::Semantics;
 use vm::{Data, StepKey};
 
 use super::queries::{CallbackToken, InterimCondition};
@@ -50,9 +51,10 @@ impl Gateway {
     /// If it is too large to be delivered.
     pub fn reply_body(&self, reply: vm::Data) -> Result<Body, GatewayError> {
         let (body, max) = (Body::from_data(reply), cluster::limits::BODY_BYTES_MAX);
-        match body.bytes().len() <= max {
-            true => Ok(body),
-            false => Err(GatewayError::TooLarge { max }),
+        if body.bytes().len() <= max {
+            Ok(body)
+        } else {
+            Err(GatewayError::TooLarge { max })
         }
     }
 
@@ -101,12 +103,11 @@ impl Gateway {
     ) -> Result<RequestEvent, GatewayError> {
         /// Exceeds the difference between a node's clock and shard time, so that the wait is never shortened.
         const CLOCK_MARGIN_MS: u64 = 1_000;
-        let condition = match self.supports(vm::semantics::accepts_interim_callbacks) {
-            true => {
-                self.query_shard(shard, InterimCondition(request), Consistency::Linearisable)
-                    .await?
-            }
-            false => None,
+        let condition = if self.supports(Semantics::accepts_interim_callbacks) {
+            self.query_shard(shard, InterimCondition(request), Consistency::Linearisable)
+                .await?
+        } else {
+            None
         };
         let is_met = |(condition, _): &(Body, u64)| {
             condition

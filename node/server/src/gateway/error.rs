@@ -105,11 +105,12 @@ impl GatewayError {
     /// Converts an error from parsing a JSON value.
     #[must_use]
     pub(crate) fn of_json(error: &vm::data::JsonError, limits: &vm::Limits) -> GatewayError {
-        match error.too_large {
-            true => GatewayError::TooLarge {
+        if error.too_large {
+            GatewayError::TooLarge {
                 max: usize::try_from(limits.message_bytes).unwrap_or(usize::MAX),
-            },
-            false => GatewayError::BadBody(error.to_string()),
+            }
+        } else {
+            GatewayError::BadBody(error.to_string())
         }
     }
 

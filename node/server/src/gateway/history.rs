@@ -2,6 +2,7 @@
 
 use cluster::record::HistoryRecord;
 use transport::ShardId;
+use vm::Semantics;
 
 use super::queries::{DetailedHistory, History};
 use super::{Consistency, Gateway, GatewayError};
@@ -14,7 +15,7 @@ impl Gateway {
         page: History,
         consistency: Consistency,
     ) -> Result<Vec<(u64, HistoryRecord)>, GatewayError> {
-        if !self.supports(vm::semantics::records_semantics) {
+        if !self.supports(Semantics::records_semantics) {
             return self.query_shard(shard, page, consistency).await;
         }
         let steps = self

@@ -7,6 +7,7 @@ use cluster::codes;
 use cluster::command::Idempotency;
 use transport::Address;
 use vm::Data;
+use vm::Semantics;
 use vm::text::Text;
 
 use super::{Admitted, Delivery, Gateway, GatewayError};
@@ -32,9 +33,10 @@ impl PropertyOrder {
 impl Gateway {
     /// Returns the property order for the first attempt of a request.
     pub(super) fn order(&self) -> PropertyOrder {
-        match self.supports(vm::semantics::sorts_request_properties) {
-            true => PropertyOrder::Sorted,
-            false => PropertyOrder::Sent,
+        if self.supports(Semantics::sorts_request_properties) {
+            PropertyOrder::Sorted
+        } else {
+            PropertyOrder::Sent
         }
     }
 }

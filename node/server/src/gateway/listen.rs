@@ -125,9 +125,10 @@ impl Listener {
 }
 
 fn backoff(has_events: bool) -> Backoff {
-    match has_events {
-        true => Backoff::new(FALLBACK_POLL_MIN, FALLBACK_POLL_MAX),
-        false => Backoff::new(POLL_MIN, POLL_MAX),
+    if has_events {
+        Backoff::new(FALLBACK_POLL_MIN, FALLBACK_POLL_MAX)
+    } else {
+        Backoff::new(POLL_MIN, POLL_MAX)
     }
 }
 

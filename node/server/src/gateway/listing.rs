@@ -15,6 +15,7 @@ use cluster::query::listing::{Filter, Order, Position, Search, SearchResult};
 use cluster::record::{DisplayStatus, InstanceCounts};
 use futures::future::try_join_all;
 use transport::{Address, Namespace, ShardId};
+use vm::Semantics;
 
 use super::queries::{Counts, Find, ListRow, ListRows, ProblemMembers};
 use super::{Consistency, Gateway, GatewayError};
@@ -117,8 +118,8 @@ impl Gateway {
         if self.precedes_status(filter) {
             return Ok(InstanceList::default());
         }
-        if !self.supports(vm::semantics::indexes_instances)
-            || problem.is_some() && !self.supports(vm::semantics::reports_failures)
+        if !self.supports(Semantics::indexes_instances)
+            || problem.is_some() && !self.supports(Semantics::reports_failures)
         {
             return Err(self.upgrade_in_progress());
         }
@@ -184,8 +185,7 @@ impl Gateway {
 
     /// Returns whether the filter has a status that no run can have yet, and that an older node could not decode.
     fn precedes_status(&self, filter: &Filter) -> bool {
-        filter.status == Some(DisplayStatus::Suspended)
-            && !self.supports(vm::semantics::suspends_runs)
+        filter.status == Some(DisplayStatus::Suspended) && !self.supports(Semantics::suspends_runs)
     }
 
     async fn list_by_address(
@@ -199,12 +199,13 @@ impl Gateway {
         if self.precedes_status(filter) {
             return Ok(Page::default());
         }
-        let is_indexed = self.supports(vm::semantics::indexes_instances);
+        let is_indexed = self.supports(Semantics::indexes_instances);
         let (found, next) = self.walk_shards(filter, start, limit, is_indexed).await?;
         let (addresses, rows): (Vec<_>, Vec<_>) = found.into_iter().unzip();
-        Ok(match is_indexed {
-            true => (self.rows(filter, &addresses, snapshots_bytes).await?, next),
-            false => (rows.into_iter().flatten().collect(), next),
+        Ok(if is_indexed {
+            (self.rows(filter, &addresses, snapshots_bytes).await?, next)
+        } else {
+            (rows.into_iter().flatten().collect(), next)
         })
     }
 
@@ -303,7 +304,7 @@ impl Gateway {
         &self,
         namespace: &Namespace,
     ) -> Result<BTreeMap<Address, InstanceCounts>, GatewayError> {
-        if !self.supports(vm::semantics::counts_instances) {
+        if !self.supports(Semantics::counts_instances) {
             return Err(self.upgrade_in_progress());
         }
         let shards = self.shards().into_iter();

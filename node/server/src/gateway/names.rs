@@ -11,6 +11,7 @@ use cluster::outcome::Rejection;
 use cluster::record::InstanceStatus;
 use transport::{Address, Namespace};
 use vm::Program;
+use vm::Semantics;
 
 use super::queries::{self, Serving};
 use super::{Consistency, DEFAULT_KEY, Gateway, GatewayError};
@@ -50,7 +51,7 @@ impl Gateway {
             let worker = program.worker(to.name());
             worker.is_some_and(|worker| worker.class().is_some())
         };
-        self.supports(vm::semantics::runs_standard_programs)
+        self.supports(Semantics::runs_standard_programs)
             && self.programs.known(id).is_none_or(is_class)
     }
 

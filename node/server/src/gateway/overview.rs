@@ -12,6 +12,7 @@ use cluster::query::overview::{EXAMPLES_MAX, PROBLEMS_MAX, problem_id};
 use cluster::record::{Activity, ProblemKey, ProblemMember};
 use futures::future::try_join_all;
 use transport::{Address, Namespace};
+use vm::Semantics;
 
 use super::queries::{CountLetters, Minutes, Problems, ShardQuery};
 use super::{Consistency, Delivery, Gateway, GatewayError};
@@ -33,9 +34,7 @@ impl Gateway {
             namespace: namespace.clone(),
             worker: self.worker_name(namespace, worker)?,
         };
-        let shards = self
-            .query_all(query, vm::semantics::indexes_instances)
-            .await?;
+        let shards = self.query_all(query, Semantics::indexes_instances).await?;
         let indexing = shards.iter().any(|shard| shard.is_indexing);
         let mut is_more = shards.iter().any(|shard| shard.is_more);
         let mut groups = BTreeMap::<ProblemKey, (u64, Vec<ProblemMember>)>::new();
@@ -89,9 +88,7 @@ impl Gateway {
             worker: self.worker_name(namespace, worker)?,
             first: oldest.max(from_ms / Activity::MINUTE_MS),
         };
-        let shards = self
-            .query_all(query, vm::semantics::indexes_instances)
-            .await?;
+        let shards = self.query_all(query, Semantics::indexes_instances).await?;
         let mut sums = BTreeMap::<u64, Activity>::new();
         for (minute, activity) in shards.into_iter().flatten() {
             sums.entry(minute).or_default().add(&activity);
@@ -116,7 +113,7 @@ impl Gateway {
         filter: LetterFilter,
     ) -> Result<DeadLetterCounts, GatewayError> {
         let shards = self
-            .query_all(CountLetters(filter), vm::semantics::exposes_backlogs)
+            .query_all(CountLetters(filter), Semantics::exposes_backlogs)
             .await?;
         let is_more = shards.iter().any(|shard| shard.is_more);
         let mut sums = BTreeMap::<(String, String), u64>::new();
@@ -145,7 +142,7 @@ impl Gateway {
     async fn query_all<Q: ShardQuery + Clone>(
         &self,
         query: Q,
-        feature: fn(u32) -> bool,
+        feature: fn(Semantics) -> bool,
     ) -> Result<Vec<Q::Response>, GatewayError> {
         if !self.supports(feature) {
             return Err(self.upgrade_in_progress());

@@ -48,9 +48,10 @@ impl Gateway {
         let deadline = tokio::time::Instant::now() + HANDOVER_DEADLINE;
         let mut backoff = super::route::Backoff::default();
         loop {
-            let tried = match self.groups.holds(shard) {
-                true => self.query_local(shard, query, consistency).await?,
-                false => self.query_leader(shard, query, consistency).await?,
+            let tried = if self.groups.holds(shard) {
+                self.query_local(shard, query, consistency).await?
+            } else {
+                self.query_leader(shard, query, consistency).await?
             };
             let why = match tried {
                 Ok(()) => return Ok(()),
@@ -76,9 +77,10 @@ impl Gateway {
         let linearisable = consistency == Consistency::Linearisable;
         match self.groups.read(shard, linearisable).await {
             Ok(reader) => {
-                let result = match query.is_long() {
-                    true => run_low_priority(|| query.execute_local(self, &*reader)),
-                    false => query.execute_local(self, &*reader),
+                let result = if query.is_long() {
+                    run_low_priority(|| query.execute_local(self, &*reader))
+                } else {
+                    query.execute_local(self, &*reader)
                 };
                 match result {
                     Ok(()) => Ok(Ok(())),

@@ -4,6 +4,7 @@ use cluster::codes;
 use cluster::command::{Command, RestartRequest};
 use cluster::outcome::Rejection;
 use transport::Address;
+use vm::Semantics;
 
 use super::idempotency::{PropertyOrder, idempotency};
 use super::{Delivery, Gateway, GatewayError};
@@ -14,7 +15,7 @@ impl Gateway {
     /// # Errors
     /// If the instance does not exist or has completed, or a node runs an earlier release.
     pub async fn restart(&self, target: &Address, delivery: &Delivery) -> Result<(), GatewayError> {
-        if !self.supports(vm::semantics::continues_in_next_run) {
+        if !self.supports(Semantics::continues_in_next_run) {
             let why = "restarting an instance requires all nodes to run this release; see `troupe cluster semantics`";
             return Err(GatewayError::Refused(Rejection::new(codes::SEMANTICS, why)));
         }

@@ -10,6 +10,7 @@ use cluster::BuiltIn;
 use cluster::query::{OpenRequest, ServiceBacklog};
 use futures::future::{join_all, try_join_all};
 use transport::{Address, Listeners, Namespace, ShardId};
+use vm::Semantics;
 
 use super::queries::{BacklogOf, OpenRequests};
 use super::{Consistency, Gateway, GatewayError, outcomes};
@@ -133,7 +134,7 @@ impl Gateway {
 
     /// Returns the shards that store the requests to a service, provided that all nodes can read them.
     fn request_shards(&self, service: &Address) -> Result<Vec<ShardId>, GatewayError> {
-        if !self.supports(vm::semantics::exposes_backlogs) {
+        if !self.supports(Semantics::exposes_backlogs) {
             return Err(self.upgrade_in_progress());
         }
         Ok(match BuiltIn::of(service.name()) {
@@ -191,8 +192,9 @@ fn describe_listeners(listeners: Option<&Listeners>) -> String {
         .iter()
         .map(|group| format!("group {group}"));
     let all: Vec<String> = alone.into_iter().chain(groups).collect();
-    match all.is_empty() {
-        true => "nobody".to_owned(),
-        false => all.join(", "),
+    if all.is_empty() {
+        "nobody".to_owned()
+    } else {
+        all.join(", ")
     }
 }

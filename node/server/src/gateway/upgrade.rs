@@ -9,6 +9,7 @@ use std::time::Duration;
 use cluster::outcome::Rejection;
 use cluster::system::{Member, SystemCommand, SystemOutcome};
 use cluster::{SystemState, codes};
+use vm::Semantics;
 
 use super::{Gateway, GatewayError, HANDOVER_DEADLINE};
 
@@ -17,7 +18,7 @@ const UPGRADE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Gateway {
     /// Returns whether the active semantics version, and therefore every member, supports `feature`.
-    pub(crate) fn supports(&self, feature: fn(u32) -> bool) -> bool {
+    pub(crate) fn supports(&self, feature: fn(Semantics) -> bool) -> bool {
         feature(self.system().semantics)
     }
 
@@ -30,7 +31,7 @@ impl Gateway {
         let mut states = self.groups.system();
         let upgraded = states.wait_for(|state| {
             state.semantics >= vm::semantics::LATEST
-                || state.is_upgrade_held() && vm::semantics::runs_standard_programs(state.semantics)
+                || state.is_upgrade_held() && state.semantics.runs_standard_programs()
         });
         let result = tokio::time::timeout(UPGRADE_TIMEOUT, upgraded).await;
         match result {
@@ -95,7 +96,7 @@ impl Gateway {
             return Err(GatewayError::Refused(refusal));
         }
         let mut states = self.groups.system();
-        let raised = states.wait_for(|state| state.semantics >= to);
+        let raised = states.wait_for(|state| state.semantics >= Semantics::new(to));
         let result = tokio::time::timeout(UPGRADE_TIMEOUT, raised).await;
         match result {
             Ok(Ok(_)) => Ok(()),
@@ -110,7 +111,7 @@ fn finalizing(system: &SystemState, to: u32) -> Result<Vec<SystemCommand>, Gatew
     let mut lacking = Vec::new();
     for member in system.members.values() {
         let semantics = system.supported_by(member);
-        if !semantics.contains(to) {
+        if !semantics.contains(Semantics::new(to)) {
             lacking.push(format!("{} supports {semantics}", member.name));
         } else if semantics != member.semantics {
             commands.push(SystemCommand::Join(Member {
@@ -125,7 +126,9 @@ fn finalizing(system: &SystemState, to: u32) -> Result<Vec<SystemCommand>, Gatew
             lacking.join(", ")
         )));
     }
-    commands.push(SystemCommand::RaiseSemantics { to });
+    commands.push(SystemCommand::RaiseSemantics {
+        to: Semantics::new(to),
+    });
     Ok(commands)
 }
 

@@ -13,6 +13,7 @@ use cluster::record::{InstanceStatus, MessageFate, TurnOutcome, shown_status};
 use cluster_raft::state_machine::events::{ShardEvent, Topic};
 use tokio::time::Instant;
 use transport::{Address, MessageId, RunId, ShardId};
+use vm::Semantics;
 
 use super::listen::{Listener, Wakeup};
 use super::queries::{DeadLetters, DefersMailbox, Instance, LatestRun, Message};
@@ -231,7 +232,7 @@ impl Gateway {
         shard: ShardId,
         instance: &Address,
     ) -> Result<bool, GatewayError> {
-        if !self.supports(vm::semantics::exposes_waits) {
+        if !self.supports(Semantics::exposes_waits) {
             return Ok(false);
         }
         let query = DefersMailbox(instance.clone());
@@ -246,7 +247,7 @@ impl Gateway {
         consistency: Consistency,
     ) -> Result<Option<InstanceView>, GatewayError> {
         let shard = self.shard_of(instance)?;
-        if self.supports(vm::semantics::exposes_details) {
+        if self.supports(Semantics::exposes_details) {
             return self
                 .query_shard(shard, LatestRun(instance.clone()), consistency)
                 .await;

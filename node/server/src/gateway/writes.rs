@@ -18,6 +18,7 @@ use super::idempotency::{PropertyOrder, idempotency, is_reused};
 use super::{Admitted, Delivery, KillCall, SendCall, StartCall, Wait, WebhookCall};
 use super::{Gateway, GatewayError};
 use span::RequestSpan;
+use vm::Semantics;
 
 impl Gateway {
     /// Sends a message and waits for the commit.
@@ -25,7 +26,7 @@ impl Gateway {
     /// # Errors
     /// If the shard rejects the message or no leader accepts it in time.
     pub async fn send(&self, call: &SendCall) -> Result<Admitted, GatewayError> {
-        if call.existing && !self.supports(vm::semantics::has_conditional_commands) {
+        if call.existing && !self.supports(Semantics::has_conditional_commands) {
             return Err(self.upgrade_in_progress());
         }
         let program = self.require_receiver(&call.to).await?;
@@ -35,9 +36,10 @@ impl Gateway {
         if self.arrived_since(&sent, &call.to).await {
             sent = self.send_once(call, asks, order).await;
         }
-        match is_reused(&sent) {
-            true => self.send_once(call, asks, order.other()).await,
-            false => sent,
+        if is_reused(&sent) {
+            self.send_once(call, asks, order.other()).await
+        } else {
+            sent
         }
     }
 
@@ -61,9 +63,10 @@ impl Gateway {
             self.admit(&to, &Delivery::default(), stamp, command).await
         };
         let sent = send().await;
-        match self.arrived_since(&sent, &to).await {
-            true => send().await,
-            false => sent,
+        if self.arrived_since(&sent, &to).await {
+            send().await
+        } else {
+            sent
         }
     }
 
@@ -72,12 +75,13 @@ impl Gateway {
         let of_shards = usize::try_from(self.limits().message_bytes).unwrap_or(usize::MAX);
         let max = of_shards.min(self.message_bytes_max);
         let mut body = Body::from_data(value.clone());
-        if body.bytes().len() > max && self.supports(vm::semantics::compacts_bodies) {
+        if body.bytes().len() > max && self.supports(Semantics::compacts_bodies) {
             body = Body::compact(value);
         }
-        match body.bytes().len() <= max {
-            true => Ok(body),
-            false => Err(GatewayError::TooLarge { max }),
+        if body.bytes().len() <= max {
+            Ok(body)
+        } else {
+            Err(GatewayError::TooLarge { max })
         }
     }
 
@@ -117,17 +121,18 @@ impl Gateway {
     /// # Errors
     /// As for [`Gateway::send`]; `E-running` if the instance is already running.
     pub async fn start(&self, call: &StartCall) -> Result<Admitted, GatewayError> {
-        if call.once && !self.supports(vm::semantics::attaches_starts)
-            || call.deliver && !self.supports(vm::semantics::starts_or_sends)
+        if call.once && !self.supports(Semantics::attaches_starts)
+            || call.deliver && !self.supports(Semantics::starts_or_sends)
         {
             return Err(self.upgrade_in_progress());
         }
         let to = self.instance_to_start(call).await?;
         let order = self.order();
         let started = self.propose_start(call, &to, order).await;
-        match is_reused(&started) {
-            true => self.propose_start(call, &to, order.other()).await,
-            false => started,
+        if is_reused(&started) {
+            self.propose_start(call, &to, order.other()).await
+        } else {
+            started
         }
     }
 
@@ -191,7 +196,7 @@ impl Gateway {
     /// # Errors
     /// As for [`Gateway::send`]; `E-unknown-instance` if the instance does not exist.
     pub async fn kill(&self, call: &KillCall) -> Result<Admitted, GatewayError> {
-        if call.undo && !self.supports(vm::semantics::has_conditional_commands) {
+        if call.undo && !self.supports(Semantics::has_conditional_commands) {
             return Err(self.upgrade_in_progress());
         }
         let killed = self.kill_once(call).await;
@@ -215,9 +220,10 @@ impl Gateway {
             gateway,
             target: call.target.clone(),
         };
-        let command = match call.undo {
-            true => Command::Cancel(request),
-            false => Command::Kill(request),
+        let command = if call.undo {
+            Command::Cancel(request)
+        } else {
+            Command::Kill(request)
         };
         self.admit(&call.target, &call.delivery, stamp, command)
             .await

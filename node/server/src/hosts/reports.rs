@@ -13,6 +13,7 @@ use cluster_raft::state_machine::events::Topic;
 use tokio::time::Instant;
 use transport::{Address, MessageId};
 use vm::Data;
+use vm::Semantics;
 
 use super::ServiceHosts;
 use crate::gateway::queries::Message;
@@ -190,9 +191,10 @@ impl ServiceHosts {
 
     /// Fails while a node of the cluster runs a release that cannot apply reports.
     pub(crate) fn check_supported(&self) -> Result<(), GatewayError> {
-        match self.gateway.supports(vm::semantics::streams_chunks) {
-            true => Ok(()),
-            false => Err(self.gateway.upgrade_in_progress()),
+        if self.gateway.supports(Semantics::streams_chunks) {
+            Ok(())
+        } else {
+            Err(self.gateway.upgrade_in_progress())
         }
     }
 

@@ -155,18 +155,19 @@ async fn run_until_revoked(session: Session, request: Request, next: Next) -> Re
     });
     let mut revoked = Box::pin(session.revoked());
     tokio::select! {
-        biased;
-        problem = &mut revoked, if is_read || is_long_poll => match is_read {
-            true => refused(&problem),
-            // Report an unknown outcome. A 401 or 403 implies that nothing was applied, so the client would resend.
-            false => GatewayError::Unavailable {
-                detail: format!("access was revoked while the request was waiting: {}", problem.detail),
-                unknown: true,
-            }
-            .into_response(),
-        },
-        response = next.run(request) => guard_body(response, revoked),
-    }
+            biased;
+            problem = &mut revoked, if is_read || is_long_poll => if is_read {
+    refused(&problem)
+    } else {
+    // Report an unknown outcome. A 401 or 403 implies that nothing was applied, so the client would resend.
+    GatewayError::Unavailable {
+                    detail: format!("access was revoked while the request was waiting: {}", problem.detail),
+                    unknown: true,
+                }
+                .into_response()
+    },
+            response = next.run(request) => guard_body(response, revoked),
+        }
 }
 
 /// `GET /v1/whoami`

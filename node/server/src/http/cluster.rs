@@ -23,6 +23,7 @@ use cluster_raft::status::Status;
 use cluster_raft::status::{LaggingReplica, NodeStatus, ShardStatus};
 use cluster_raft::types::Problem;
 use transport::{NodeId, ShardId};
+use vm::Semantics;
 
 use super::Context;
 use super::request::Body;
@@ -89,9 +90,10 @@ pub(super) async fn rebalance(
     body: Body,
 ) -> Result<Json<RebalanceView>, GatewayError> {
     let gateway = context.gateway()?;
-    let request: RebalanceRequest = match body.is_empty() {
-        true => RebalanceRequest::default(),
-        false => body.json()?,
+    let request: RebalanceRequest = if body.is_empty() {
+        RebalanceRequest::default()
+    } else {
+        body.json()?
     };
     let placements = context.administration()?.rebalance_plan();
     let changes = placements.iter().map(|(shard, one)| placement(*shard, one));
@@ -110,9 +112,10 @@ pub(super) async fn split(
     State(context): State<Context>,
     body: Body,
 ) -> Result<Json<SplitView>, GatewayError> {
-    let request: SplitRequest = match body.is_empty() {
-        true => SplitRequest::default(),
-        false => body.json()?,
+    let request: SplitRequest = if body.is_empty() {
+        SplitRequest::default()
+    } else {
+        body.json()?
     };
     let groups = context.administration()?.split(&request).await?;
     Ok(Json(SplitView { groups }))
@@ -127,7 +130,7 @@ pub(super) async fn raise_semantics(
     let request: SemanticsRequest = body.json()?;
     context
         .administration()?
-        .raise_semantics(request.to)
+        .raise_semantics(Semantics::new(request.to))
         .await?;
     Ok(Json(view(gateway).await?))
 }
@@ -193,7 +196,7 @@ fn view_of(system: &SystemState, status: &Status) -> ClusterView {
         http: node.member.http.clone(),
         zone: system.zones.0.get(&node.member.id).cloned(),
         state: state(node).to_owned(),
-        semantics: supported(&node.member),
+        semantics: supported(&node.member).map(vm::Semantics::number),
         clock_ahead_ms: node.clock_ahead_ms,
         wrong_clock: node.has_wrong_clock,
         leads: node.leads,
@@ -211,7 +214,7 @@ fn view_of(system: &SystemState, status: &Status) -> ClusterView {
         removed: status.is_removed,
         off_bus: status.is_off_bus,
         paused: system.is_paused(),
-        semantics: system.semantics,
+        semantics: system.semantics.number(),
         upgrade_held: system.is_upgrade_held(),
         replicas: system.settings.replicas,
         nodes: nodes.collect(),

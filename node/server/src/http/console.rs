@@ -58,9 +58,10 @@ async fn serve(State(context): State<Context>, uri: Uri, headers: HeaderMap) -> 
 
 fn static_file(file: &'static console::File, request: &HeaderMap) -> Response {
     // The names in `assets/` contain a content hash.
-    let caching = match file.path.starts_with("assets/") {
-        true => "public, max-age=31536000, immutable",
-        false => "no-cache",
+    let caching = if file.path.starts_with("assets/") {
+        "public, max-age=31536000, immutable"
+    } else {
+        "no-cache"
     };
     let headers = [
         (header::CONTENT_TYPE, file.content_type),
@@ -165,9 +166,10 @@ pub(super) async fn token(
             unknown: false,
         },
     })?;
-    let status = match response.is_granted {
-        true => StatusCode::OK,
-        false => StatusCode::BAD_REQUEST,
+    let status = if response.is_granted {
+        StatusCode::OK
+    } else {
+        StatusCode::BAD_REQUEST
     };
     let headers = [(header::CACHE_CONTROL, "no-store")];
     Ok((status, headers, Json(response.fields)).into_response())

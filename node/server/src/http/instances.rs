@@ -190,9 +190,10 @@ pub(super) async fn kill(
             let running = gateway.running_children(&leftovers).await;
             Some(TerminationView {
                 undos: leftovers.undos,
-                unresolved: match call.undo {
-                    true => Vec::new(),
-                    false => leftovers.unresolved.iter().map(views::unresolved).collect(),
+                unresolved: if call.undo {
+                    Vec::new()
+                } else {
+                    leftovers.unresolved.iter().map(views::unresolved).collect()
                 },
                 children: leftovers.children,
                 earlier: leftovers.earlier,

@@ -296,9 +296,10 @@ impl Body {
 
     /// Parses the body as a message.
     pub(super) fn message(&self, context: &Context) -> Result<vm::Data, GatewayError> {
-        match self.is_form() {
-            true => self.form(),
-            false => context.gateway()?.read_message(self.text()?.as_bytes()),
+        if self.is_form() {
+            self.form()
+        } else {
+            context.gateway()?.read_message(self.text()?.as_bytes())
         }
     }
 

@@ -118,9 +118,10 @@ impl Encryption {
     /// # Errors
     /// If the files cannot be read or the key does not match the certificate.
     pub fn open(directory: &Path) -> anyhow::Result<Arc<Encryption>> {
-        let files = match Encryption::is_in(directory) {
-            true => Some(read(directory)?),
-            false => None,
+        let files = if Encryption::is_in(directory) {
+            Some(read(directory)?)
+        } else {
+            None
         };
         let accepted = files.as_ref().map(accept).transpose();
         let encryption = Arc::new(Encryption {

@@ -53,9 +53,10 @@ pub fn instance(
         node,
         result: instance.result.as_ref().map(value).transpose()?,
         error: instance.error.as_ref().map(failure),
-        state_names: match details.state_names.iter().any(Option::is_some) {
-            true => details.state_names,
-            false => Vec::new(),
+        state_names: if details.state_names.iter().any(Option::is_some) {
+            details.state_names
+        } else {
+            Vec::new()
         },
         undoes: details.undoes,
         unresolved: details.unresolved.iter().map(unresolved).collect(),
@@ -228,7 +229,7 @@ pub fn event(step: u64, record: &HistoryRecord) -> Result<HistoryEvent, GatewayE
         calls: Vec::new(),
         abandoned: Vec::new(),
         handler_errors: Vec::new(),
-        semantics: (versions.start() == versions.end()).then_some(*versions.end()),
+        semantics: (versions.start() == versions.end()).then_some(versions.end().number()),
         attempt,
         error: error.map(failure),
     };

@@ -8,6 +8,7 @@ use cluster::engine::script;
 use cluster::query::InstanceView;
 use cluster::record::{InstanceStatus, LabelsRecord};
 use sandbox::recording::SourceLine;
+use vm::Semantics;
 use vm::{Program, Unresolved, Worker, WorkerDefinition};
 
 use super::Inspection;
@@ -89,9 +90,10 @@ impl Inspection {
                 .flatten()
                 .map(|state| state.name)
                 .collect(),
-            labels: match worker.is_some_and(WorkerDefinition::has_labels) {
-                true => self.labels(view).await?,
-                false => LabelsRecord::default(),
+            labels: if worker.is_some_and(WorkerDefinition::has_labels) {
+                self.labels(view).await?
+            } else {
+                LabelsRecord::default()
             },
             calls: match started {
                 Some(run) => self.open_calls(view, run).await,
@@ -106,18 +108,19 @@ impl Inspection {
                 None if has_timer => self.next_timer(view).await?,
                 rests_until_ms => rests_until_ms,
             },
-            waits_for: match awaits_slot {
-                true => vec!["limit".to_owned()],
-                false => waiting
+            waits_for: if awaits_slot {
+                vec!["limit".to_owned()]
+            } else {
+                waiting
                     .map(|run| callees(run, &program))
-                    .unwrap_or_default(),
+                    .unwrap_or_default()
             },
         })
     }
 
     /// Returns when the instance's next timer fires; `None` during an upgrade, because older nodes lack this query.
     async fn next_timer(&self, view: &InstanceView) -> Result<Option<u64>, GatewayError> {
-        if !self.gateway.supports(vm::semantics::exposes_waits) {
+        if !self.gateway.supports(Semantics::exposes_waits) {
             return Ok(None);
         }
         let shard = self.gateway.shard_of(&view.address)?;

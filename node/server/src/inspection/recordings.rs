@@ -105,9 +105,10 @@ impl Inspection {
                 }
             }
             if gathered.histories.len() == known {
-                return match options.hide.is_empty() {
-                    true => Ok(recording),
-                    false => compute(&gathered, options.hide).await,
+                return if options.hide.is_empty() {
+                    Ok(recording)
+                } else {
+                    compute(&gathered, options.hide).await
                 };
             }
         }
@@ -280,17 +281,16 @@ impl Inspection {
         let program = self.load_recorded_program(gathered, shard, id).await?;
         let worker = script::run(&program, snapshot).map_err(|_| gone())?;
         let last = recording::step_without_input(of, *step, record);
-        let initial_step = match program
+        let initial_step = if program
             .worker(worker.name())
             .is_some_and(WorkerDefinition::is_async)
         {
-            true => {
-                let run = self
-                    .run_in_progress(shard, &replayed.part, &worker, &program)
-                    .await?;
-                recording::resumed_start(&worker, &program, &last, run)
-            }
-            false => recording::late_start(&worker, &program, &last)?,
+            let run = self
+                .run_in_progress(shard, &replayed.part, &worker, &program)
+                .await?;
+            recording::resumed_start(&worker, &program, &last, run)
+        } else {
+            recording::late_start(&worker, &program, &last)?
         };
         Ok(Some((record.stamp.time, initial_step, Some(id))))
     }

@@ -6,6 +6,7 @@ use cluster::engine::script;
 use cluster::query::{InstanceLinks, InstanceView};
 use cluster::record::{InstanceStatus, TurnInput};
 use transport::Address;
+use vm::Semantics;
 use vm::UnresolvedKind;
 
 use super::Inspection;
@@ -33,7 +34,7 @@ impl Inspection {
     /// # Errors
     /// If the instance's shard or program cannot be read.
     pub async fn relations(&self, view: &InstanceView) -> Result<Relations, GatewayError> {
-        if !self.gateway.supports(vm::semantics::exposes_details) {
+        if !self.gateway.supports(Semantics::exposes_details) {
             return Ok(Relations::default());
         }
         let shard = self.gateway.shard_of(&view.address)?;

@@ -55,9 +55,10 @@ impl Inspection {
                 _ => view = self.latest_run(address).await?,
             }
         }
-        match view.run == run {
-            true => result_of(&view),
-            false => self.earlier_result(&view, run).await,
+        if view.run == run {
+            result_of(&view)
+        } else {
+            self.earlier_result(&view, run).await
         }
     }
 

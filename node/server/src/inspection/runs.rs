@@ -10,6 +10,7 @@ use cluster::query::InstanceView;
 use cluster::record::{Failure, HistoryRecord, TurnInput, TurnOutcome};
 use futures::future::join_all;
 use transport::{Address, MessageId, ShardId};
+use vm::Semantics;
 
 use super::Inspection;
 use crate::gateway::queries::{History, SendTimes};
@@ -97,7 +98,7 @@ impl Inspection {
 
     /// Returns when `caller` made the calls that these steps answer, by step number. Unknown times are omitted.
     pub async fn call_times(&self, caller: &Address, steps: &[Step]) -> BTreeMap<u64, u64> {
-        if !self.gateway.supports(vm::semantics::exposes_details) {
+        if !self.gateway.supports(Semantics::exposes_details) {
             return BTreeMap::new();
         }
         let mut requests: BTreeMap<ShardId, (Vec<u64>, Vec<MessageId>)> = BTreeMap::new();

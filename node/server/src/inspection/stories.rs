@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cluster::record::MessageFate;
 use futures::future::try_join_all;
 use transport::{MessageId, ShardId, Stamp, TraceContext};
+use vm::Semantics;
 
 use super::Inspection;
 use crate::gateway::MessageInfo;
@@ -89,7 +90,7 @@ impl Inspection {
         messages: &[MessageInfo],
     ) -> Result<BTreeMap<MessageId, CallNames>, GatewayError> {
         let mut names = BTreeMap::new();
-        if !self.gateway.supports(vm::semantics::records_spans) {
+        if !self.gateway.supports(Semantics::records_spans) {
             return Ok(names);
         }
         let causes: BTreeSet<_> = messages

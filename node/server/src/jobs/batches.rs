@@ -16,6 +16,7 @@ use futures::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Duration, Instant};
 use transport::{Address, Namespace};
+use vm::Semantics;
 
 use super::checkpoint::{Checkpoints, Progress, encode, is_running, unless_cancelled};
 use super::{Jobs, is_transient, view};
@@ -53,7 +54,7 @@ impl Jobs {
         client: Option<&str>,
     ) -> Result<BatchView, GatewayError> {
         if start.action == BatchAction::Dismiss
-            && !self.gateway.supports(vm::semantics::reports_failures)
+            && !self.gateway.supports(Semantics::reports_failures)
         {
             return Err(self.gateway.upgrade_in_progress());
         }

@@ -6,6 +6,7 @@
 use cluster::codes;
 use cluster::system::{Job, JobRedaction, JobStatus, SystemCommand};
 use transport::Address;
+use vm::Semantics;
 
 use super::batches::plain;
 use super::checkpoint::{ERASED, Progress, encode};
@@ -23,7 +24,7 @@ impl Jobs {
     /// # Errors
     /// If the system group has no leader in time, or a job has such data while an upgrade is in progress.
     pub async fn erase(&self, target: &Address) -> Result<bool, GatewayError> {
-        if !self.gateway.supports(vm::semantics::runs_jobs) {
+        if !self.gateway.supports(Semantics::runs_jobs) {
             return Ok(false);
         }
         self.catch_up().await?;
@@ -41,7 +42,7 @@ impl Jobs {
     }
 
     async fn erase_from(&self, mut job: Job, instance: &str) -> Result<bool, GatewayError> {
-        let is_supported = self.gateway.supports(vm::semantics::redacts_jobs);
+        let is_supported = self.gateway.supports(Semantics::redacts_jobs);
         for _ in 0..ATTEMPTS_MAX {
             let (mut progress, request) = (Progress::of(&job), redact_request(&job, instance));
             let before = encode(&progress);

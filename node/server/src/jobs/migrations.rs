@@ -7,6 +7,7 @@ use api::{Accept, MigrateRequest, MigrationView, StartMigration};
 use cluster::system::{Job, JobStatus};
 use serde::{Deserialize, Serialize};
 use transport::{Address, Namespace};
+use vm::Semantics;
 
 use super::checkpoint::{Checkpoints, Progress, unless_cancelled};
 use super::{Jobs, view};
@@ -50,7 +51,7 @@ impl Jobs {
             place: start.place,
             restart: start.restart,
         };
-        if !self.gateway.supports(vm::semantics::checks_migrations) {
+        if !self.gateway.supports(Semantics::checks_migrations) {
             // These waive checks that are not made yet, and the previous release could not read a job that has them.
             let later = [
                 Accept::Requests,

@@ -22,6 +22,7 @@ use transport::{MessageId, Namespace};
 use crate::deployment::Deployment;
 use crate::gateway::{Gateway, GatewayError};
 use checkpoint::{Checkpoints, Progress};
+use vm::Semantics;
 
 /// How often a node checks whether it has become the leader, and so the delay before a job is retried.
 const POLL_EVERY: Duration = Duration::from_secs(1);
@@ -87,7 +88,7 @@ impl Jobs {
     }
 
     async fn propose(&self, command: SystemCommand) -> Result<(), GatewayError> {
-        if !self.gateway.supports(vm::semantics::runs_jobs) {
+        if !self.gateway.supports(Semantics::runs_jobs) {
             return Err(self.gateway.upgrade_in_progress());
         }
         match self.gateway.propose_system(command).await? {

@@ -86,11 +86,11 @@ impl BackupName {
     pub fn parse(name: &str) -> Option<BackupName> {
         let plain = name.strip_suffix(".age");
         let stem = plain.unwrap_or(name).strip_suffix(".backup")?;
-        let (stem, owner) = match stem.ends_with('Z') {
-            true => (stem, None),
-            false => stem
-                .rsplit_once('-')
-                .map(|(stem, owner)| (stem, Some(owner.to_owned())))?,
+        let (stem, owner) = if stem.ends_with('Z') {
+            (stem, None)
+        } else {
+            stem.rsplit_once('-')
+                .map(|(stem, owner)| (stem, Some(owner.to_owned())))?
         };
         let (cluster, time) = stem.split_at_checked(stem.len().checked_sub(TIME_LENGTH)?)?;
         let time = NaiveDateTime::parse_from_str(time, TIME_FORMAT).ok()?;

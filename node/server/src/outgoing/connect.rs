@@ -134,11 +134,12 @@ impl Connector {
         let found = timeout(PROXIED_LOOKUP_TIMEOUT, lookup_host((bare(host), port))).await;
         let found = found.into_iter().flatten().flatten();
         let found: Vec<IpAddr> = found.map(|address| address.ip()).collect();
-        match found.iter().all(|address| self.addresses.allows(*address)) {
-            true => Ok(()),
-            false => Err(HttpError::PrivateAddress {
+        if found.iter().all(|address| self.addresses.allows(*address)) {
+            Ok(())
+        } else {
+            Err(HttpError::PrivateAddress {
                 host: host.to_owned(),
-            }),
+            })
         }
     }
 

@@ -163,9 +163,10 @@ fn message(url: &Url, hop: &redirect::Hop) -> Result<Request<Full<Bytes>>, HttpE
     }
     if !has("accept-encoding") {
         // Ranges, and the length in a response to HEAD, would refer to the compressed bytes.
-        let codings = match has("range") || hop.method == Method::HEAD {
-            true => "identity",
-            false => encoding::ACCEPTED,
+        let codings = if has("range") || hop.method == Method::HEAD {
+            "identity"
+        } else {
+            encoding::ACCEPTED
         };
         builder = builder.header("accept-encoding", codings);
     }

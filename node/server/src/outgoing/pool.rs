@@ -132,9 +132,10 @@ fn classify(host: &str, error: &legacy::Error) -> HttpError {
     }
     // hyper cancels only requests that it has not started to write.
     let is_unsent = cause.downcast_ref().is_some_and(hyper::Error::is_canceled);
-    match is_unsent || error.is_connect() {
-        true => HttpError::Unreachable(format!("cannot connect to {host}: {}", describe(cause))),
-        false => broken(host, cause),
+    if is_unsent || error.is_connect() {
+        HttpError::Unreachable(format!("cannot connect to {host}: {}", describe(cause)))
+    } else {
+        broken(host, cause)
     }
 }
 

@@ -53,9 +53,10 @@ impl Redactor {
 
     /// Redacts the next part of a body. It keeps back an end that the following part could complete to a secret.
     pub(super) fn part(&mut self, part: Bytes) -> Bytes {
-        let joined = match self.held.is_empty() {
-            true => part,
-            false => [&std::mem::take(&mut self.held), &part[..]].concat().into(),
+        let joined = if self.held.is_empty() {
+            part
+        } else {
+            [&std::mem::take(&mut self.held), &part[..]].concat().into()
         };
         let mut redacted = self.body(joined);
         let overlap = |secret: &String| {

@@ -86,9 +86,10 @@ impl Subscriptions {
             Some(FailingSubscription {
                 worker: one.worker.clone(),
                 source: one.source.clone(),
-                reason: match one.is_refused.load(Ordering::Relaxed) {
-                    true => REFUSED.to_owned(),
-                    false => lock(&one.failure).clone()?,
+                reason: if one.is_refused.load(Ordering::Relaxed) {
+                    REFUSED.to_owned()
+                } else {
+                    lock(&one.failure).clone()?
                 },
             })
         });

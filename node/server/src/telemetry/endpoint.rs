@@ -109,9 +109,10 @@ impl Endpoint {
 
 fn parse(address: &str, default_port: u16) -> anyhow::Result<Url> {
     let is_bare = !address.contains("://");
-    let full = match is_bare {
-        true => format!("http://{address}"),
-        false => address.to_owned(),
+    let full = if is_bare {
+        format!("http://{address}")
+    } else {
+        address.to_owned()
     };
     let mut url = Url::parse(&full).context(FORMS)?;
     ensure!(matches!(url.scheme(), "http" | "https"), FORMS);

@@ -87,9 +87,10 @@ pub(in crate::commands) fn run(arguments: &DoctorArguments) -> anyhow::Result<Ex
         Output::Table => print(&checks),
     }
     let is_bad = checks.iter().any(|check| check.verdict == Verdict::Bad);
-    Ok(match is_bad {
-        true => ExitCode::FAILURE,
-        false => ExitCode::SUCCESS,
+    Ok(if is_bad {
+        ExitCode::FAILURE
+    } else {
+        ExitCode::SUCCESS
     })
 }
 

@@ -29,9 +29,10 @@ pub(super) fn run(arguments: &RebalanceArguments) -> anyhow::Result<()> {
             output::line("done");
         }
     }
-    match as_table {
-        true => Ok(()),
-        false => output::json(&rebalance),
+    if as_table {
+        Ok(())
+    } else {
+        output::json(&rebalance)
     }
 }
 
@@ -95,12 +96,13 @@ fn leader_change(view: &ClusterView, change: &PlacementView) -> String {
 fn replicas(view: &ClusterView, change: &PlacementView) -> String {
     let shard = view.shards.iter().find(|shard| shard.id == change.shard);
     let now = shard.map_or(&[][..], |shard| &shard.replicas);
-    match change.replicas.is_empty() {
-        true => names::list(view, now),
-        false => format!(
+    if change.replicas.is_empty() {
+        names::list(view, now)
+    } else {
+        format!(
             "{} to {}",
             names::list(view, now),
             names::list(view, &change.replicas)
-        ),
+        )
     }
 }

@@ -21,9 +21,10 @@ const NOTHING_DONE: &str = "nothing was changed\nhint: add --yes to recover; dat
 
 pub(super) fn run(arguments: &RecoverArguments) -> anyhow::Result<()> {
     let client = Client::new(&arguments.client);
-    match arguments.system {
-        true => system(&client, arguments),
-        false => shards(&client, arguments),
+    if arguments.system {
+        system(&client, arguments)
+    } else {
+        shards(&client, arguments)
     }
 }
 

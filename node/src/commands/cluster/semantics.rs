@@ -43,7 +43,7 @@ pub(super) fn finalize(arguments: &ClientArguments) -> anyhow::Result<()> {
     let before: ClusterView = client.get("/cluster")?;
     let supported = before.nodes.iter().map(|node| node.semantics[1]);
     let to = supported.max().unwrap_or(before.semantics);
-    if to == before.semantics && to < vm::semantics::LATEST {
+    if to == before.semantics && to < vm::semantics::LATEST.number() {
         bail!(
             "the contacted node runs an earlier release, which supports semantics version {to} at most; upgrade all \
              nodes first"

@@ -30,9 +30,10 @@ pub(super) fn run(client: &ClientArguments) -> anyhow::Result<()> {
         );
     }
     if let Some(waits) = &view.waits {
-        let reason = match view.removed {
-            true => waits.clone(),
-            false => format!("this node is not ready: {waits}"),
+        let reason = if view.removed {
+            waits.clone()
+        } else {
+            format!("this node is not ready: {waits}")
         };
         output::line(&format!(
             "{reason}\nthe tables below are based on its local data and may be out of date\n"
@@ -198,10 +199,14 @@ fn clock(node: &NodeView) -> String {
 
 /// Lists a shard's replicas, marking those that have diverged or are damaged.
 fn replicas(shard: &ShardView, name: impl Fn(u64) -> String) -> String {
-    let label = |id: &u64| match shard.fenced.contains(id) {
-        true => format!("{} (diverged)", name(*id)),
-        false if shard.damaged.contains(id) => format!("{} (damaged)", name(*id)),
-        false => name(*id),
+    let label = |id: &u64| {
+        if shard.fenced.contains(id) {
+            format!("{} (diverged)", name(*id))
+        } else if shard.damaged.contains(id) {
+            format!("{} (damaged)", name(*id))
+        } else {
+            name(*id)
+        }
     };
     let left = shard
         .fenced

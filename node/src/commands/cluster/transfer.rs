@@ -39,14 +39,16 @@ pub(super) fn run(arguments: &TransferArguments) -> anyhow::Result<()> {
     if arguments.client.output == Output::Json {
         return output::json(&view);
     }
-    let verb = match leads(&view, arguments) {
-        true => "leads",
-        false => "will lead",
+    let verb = if leads(&view, arguments) {
+        "leads"
+    } else {
+        "will lead"
     };
     let group = view.group_of(arguments.shard);
-    let rest = match group.is_single() {
-        true => String::new(),
-        false => format!(" and the rest of its group (shards {group})"),
+    let rest = if group.is_single() {
+        String::new()
+    } else {
+        format!(" and the rest of its group (shards {group})")
     };
     output::line(&format!(
         "{} {verb} shard {}{rest}",

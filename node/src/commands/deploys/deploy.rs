@@ -24,17 +24,19 @@ pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<Ex
     scripts.prune = arguments.prune;
     let wanted = arguments.migrate || arguments.dry_run || !arguments.migration.is_empty();
     scripts.migrate = wanted.then(|| arguments.migration.request(arguments.dry_run));
-    let client = match wanted {
-        true => Client::for_migration(&arguments.client),
-        false => Client::new(&arguments.client),
+    let client = if wanted {
+        Client::for_migration(&arguments.client)
+    } else {
+        Client::new(&arguments.client)
     };
     let mut response: DeployResponse = client
         .post("/programs", &scripts, None)
         .map_err(explain_old_node)?;
     let restart = arguments.migration.restart;
-    let code = match arguments.dry_run {
-        true => migration_report::exit_code(&response.migrated, restart),
-        false => ExitCode::SUCCESS,
+    let code = if arguments.dry_run {
+        migration_report::exit_code(&response.migrated, restart)
+    } else {
+        ExitCode::SUCCESS
     };
     if arguments.client.output == Output::Json {
         output::json(&response)?;

@@ -94,9 +94,10 @@ fn differences(worker: &MigratedView) {
 /// Returns a failure exit code if some instances could not migrate, so that CI can run `--dry-run` before deploying.
 pub(in crate::commands) fn exit_code(workers: &[MigratedView], restart: bool) -> ExitCode {
     let mut waits = workers.iter().flat_map(|worker| &worker.waits);
-    match !restart && waits.any(|wait| wait.to.is_none()) {
-        true => ExitCode::FAILURE,
-        false => ExitCode::SUCCESS,
+    if !restart && waits.any(|wait| wait.to.is_none()) {
+        ExitCode::FAILURE
+    } else {
+        ExitCode::SUCCESS
     }
 }
 

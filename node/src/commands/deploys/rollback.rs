@@ -16,9 +16,10 @@ pub(in crate::commands) fn run(arguments: &RollbackArguments) -> anyhow::Result<
     let response: RollbackResponse = client.post(&path, &request, None)?;
     let restart = arguments.migration.restart;
     let moved = &response.migrated;
-    let code = match arguments.dry_run {
-        true => migration_report::exit_code(moved, restart),
-        false => ExitCode::SUCCESS,
+    let code = if arguments.dry_run {
+        migration_report::exit_code(moved, restart)
+    } else {
+        ExitCode::SUCCESS
     };
     if arguments.client.output == Output::Json {
         output::json(&response)?;

@@ -115,9 +115,10 @@ fn missed_note(name: &str, times: &MissedView) -> String {
 
 fn show(schedules: &[ScheduleView]) {
     let rows = schedules.iter().map(|schedule| {
-        let next = match schedule.paused {
-            true => "paused".to_owned(),
-            false => or_none(&schedule.next),
+        let next = if schedule.paused {
+            "paused".to_owned()
+        } else {
+            or_none(&schedule.next)
         };
         vec![
             schedule.name.clone(),

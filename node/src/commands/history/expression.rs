@@ -2,9 +2,10 @@
 
 /// Wraps an expression in `(s, w) => …`, unless it is already a function.
 pub(super) fn function(text: &str) -> String {
-    match text.contains("=>") && is_function(text) {
-        true => text.to_owned(),
-        false => format!("(s, w) => ({text})"),
+    if text.contains("=>") && is_function(text) {
+        text.to_owned()
+    } else {
+        format!("(s, w) => ({text})")
     }
 }
 

@@ -74,9 +74,10 @@ fn json(text: &str) -> anyhow::Result<JsonText> {
 }
 
 fn print(view: &ForkView) {
-    let all = match view.then.is_empty() && view.now.is_empty() {
-        true => "all ",
-        false => "",
+    let all = if view.then.is_empty() && view.now.is_empty() {
+        "all "
+    } else {
+        ""
     };
     output::line(&format!(
         "unchanged messages after step {}: {all}{}",
@@ -121,9 +122,10 @@ fn changes_of(one: &ForkInstanceView) -> String {
         _ => {}
     }
     parts.retain(|part| !part.is_empty());
-    match parts.is_empty() {
-        true => "unchanged".to_owned(),
-        false => parts.join(", "),
+    if parts.is_empty() {
+        "unchanged".to_owned()
+    } else {
+        parts.join(", ")
     }
 }
 

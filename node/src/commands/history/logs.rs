@@ -25,9 +25,10 @@ pub(in crate::commands) fn run(arguments: &LogsArguments) -> anyhow::Result<()> 
             break;
         }
     }
-    match arguments.follow {
-        true => follow(&client, &path, cursor, form),
-        false => Ok(()),
+    if arguments.follow {
+        follow(&client, &path, cursor, form)
+    } else {
+        Ok(())
     }
 }
 

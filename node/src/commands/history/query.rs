@@ -65,9 +65,10 @@ pub(in crate::commands) fn run(arguments: &QueryArguments) -> anyhow::Result<()>
             results.threw_first.unwrap_or_default()
         );
     }
-    match is_table {
-        true => results.print_summary(arguments),
-        false => output::json(&results)?,
+    if is_table {
+        results.print_summary(arguments);
+    } else {
+        output::json(&results)?;
     }
     Ok(())
 }
@@ -83,9 +84,10 @@ fn request(arguments: &QueryArguments) -> anyhow::Result<QueryRequest> {
         by: function(&arguments.by),
         top: arguments.top.get(1).map(|text| self::function(text)),
         at_ms: arguments.at.as_deref().map(parse_time_or_ago).transpose()?,
-        limit: match arguments.top.is_empty() {
-            true => arguments.limit.min(PAGE),
-            false => PAGE,
+        limit: if arguments.top.is_empty() {
+            arguments.limit.min(PAGE)
+        } else {
+            PAGE
         },
         cursor: None,
     })

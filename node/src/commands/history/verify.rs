@@ -129,9 +129,10 @@ fn verify(client: &Client, address: &str, totals: &mut Totals) -> anyhow::Result
 }
 
 fn print_totals(totals: &Totals) {
-    let result = match totals.wrong.is_empty() {
-        true => "all as recorded",
-        false => "not all as recorded",
+    let result = if totals.wrong.is_empty() {
+        "all as recorded"
+    } else {
+        "not all as recorded"
     };
     output::line(&format!(
         "{}, {}: {result}, {} equal",

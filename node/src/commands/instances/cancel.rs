@@ -43,11 +43,12 @@ pub(in crate::commands) fn run(arguments: &CancelArguments) -> anyhow::Result<()
         return undone;
     }
     let name = format!("{}/{}", view.name, view.key);
-    output::line(&match has_ended(&view) {
-        true => format!("{:<10}{name}", view.status),
-        false => format!(
+    output::line(&if has_ended(&view) {
+        format!("{:<10}{name}", view.status)
+    } else {
+        format!(
             "undoing   {name} ends when its saga steps are undone; `troupe history {name}` shows the progress"
-        ),
+        )
     });
     if view.is_class && !keeps_fields(view.edition) {
         output::line(&format!(

@@ -30,9 +30,10 @@ pub(in crate::commands) fn run(arguments: &OutboxArguments) -> anyhow::Result<()
         {
             eprintln!("note: the output before {} is not retained", oldest.id);
         }
-        let remaining = match arguments.follow {
-            true => usize::MAX,
-            false => arguments.page.limit - printed,
+        let remaining = if arguments.follow {
+            usize::MAX
+        } else {
+            arguments.page.limit - printed
         };
         has_more = page.next.is_some() || page.messages.len() > remaining;
         for message in page.messages.iter().take(remaining) {

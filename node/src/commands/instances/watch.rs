@@ -94,8 +94,9 @@ pub(super) fn describe(view: &ReactiveView) -> String {
         format!("{}{}", source.source, version.unwrap_or_default())
     });
     let sources: Vec<String> = sources.collect();
-    match sources.is_empty() {
-        true => describe,
-        false => format!("{describe}  ({})", sources.join(", ")),
+    if sources.is_empty() {
+        describe
+    } else {
+        format!("{describe}  ({})", sources.join(", "))
     }
 }

@@ -195,9 +195,10 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool) {
                 output::line(&crate::commands::deploys::deploy::obsolete(worker, false));
             }
             let deployed = deployed.programs;
-            let migrated = match is_redeploy {
-                true => migrate(node, &namespace, &deployed).await,
-                false => Vec::new(),
+            let migrated = if is_redeploy {
+                migrate(node, &namespace, &deployed).await
+            } else {
+                Vec::new()
             };
             for each in &deployed {
                 for lint in &each.lints {

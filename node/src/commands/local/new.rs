@@ -133,12 +133,13 @@ fn worker_files(name: &str, typescript: bool) -> Vec<(&'static str, String)> {
 }
 
 fn readme(name: &str, typescript: bool) -> String {
-    let text = match typescript {
-        true => README
+    let text = if typescript {
+        README
             .replace("counter.js", "counter.ts")
             .replace("counter.test.js", "counter.test.ts")
-            .replace("jsconfig.json", "tsconfig.json"),
-        false => README.to_owned(),
+            .replace("jsconfig.json", "tsconfig.json")
+    } else {
+        README.to_owned()
     };
     text.replace("NAME", name)
 }
@@ -146,9 +147,10 @@ fn readme(name: &str, typescript: bool) -> String {
 /// Quotes a path for the shell if it contains special characters.
 fn quoted(path: &str) -> String {
     // A leading `-` would be parsed as an option.
-    match path.starts_with('-') {
-        true => output::shell_word(&format!("./{path}")),
-        false => output::shell_word(path),
+    if path.starts_with('-') {
+        output::shell_word(&format!("./{path}"))
+    } else {
+        output::shell_word(path)
     }
 }
 

@@ -159,7 +159,7 @@ impl Run {
                     message,
                     intent,
                 } => {
-                    if let Intent::Ask(call) | Intent::Request(call, _) = intent {
+                    if let Intent::Call(call) | Intent::Request(call, _) = intent {
                         self.calls.push_back(call);
                     }
                     self.log.push(

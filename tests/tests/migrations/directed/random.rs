@@ -4,7 +4,7 @@
 //! `TROUPE_TEST_SEED` sets the random seed (default 0).
 
 use super::{Run, compile, function, plan};
-use crate::random::Random;
+use crate::migrations::random::Random;
 
 /// Statements in which `B` is a block, `N` a fresh number, and `~` a place for an edit.
 const STATEMENTS: &[&str] = &[
@@ -64,7 +64,7 @@ fn edited(template: &str, random: &mut Random) -> String {
 
 #[test]
 fn neutral_edits_never_change_a_run() {
-    let mut random = Random(crate::setting("TROUPE_TEST_SEED").unwrap_or(0));
+    let mut random = Random(tests::budget::first_seed());
     let mut moves = 0;
     for _ in 0..12 {
         let body = block(&mut random, 2, &mut 0);

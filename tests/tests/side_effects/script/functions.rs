@@ -85,9 +85,10 @@ impl Printer {
         }
         self.text.steps.insert(id, location);
         // A saga that begins with a step to a target is taken to register the undos for that target afterwards.
-        let target = match form == Form::UndoFirst && !has_undo {
-            true => "Mail",
-            false => "Bank",
+        let target = if form == Form::UndoFirst && !has_undo {
+            "Mail"
+        } else {
+            "Bank"
         };
         let command = |request: &str| match step.call.map(async_options) {
             Some(options) => format!("call({target}, {request}, {{ {options} }})"),

@@ -124,9 +124,10 @@ fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
     let found = CertificateDer::pem_slice_iter(pem(path)?.as_bytes())
         .collect::<Result<Vec<_>, _>>()
         .map_err(|error| format!("{}: {error}", path.display()))?;
-    match found.is_empty() {
-        true => Err(format!("{} has no certificate", path.display())),
-        false => Ok(found),
+    if found.is_empty() {
+        Err(format!("{} has no certificate", path.display()))
+    } else {
+        Ok(found)
     }
 }
 

@@ -82,9 +82,10 @@ impl<'a> Compiler<'a> {
     ) {
         let is_named = target.span.start == assignment.span.start
             && assignment.operator.to_binary_operator().is_none();
-        match is_named || !self.is_standard() {
-            true => self.named_expression(&assignment.right, &target.name),
-            false => self.expression(&assignment.right),
+        if is_named || !self.is_standard() {
+            self.named_expression(&assignment.right, &target.name);
+        } else {
+            self.expression(&assignment.right);
         }
     }
 
@@ -294,9 +295,10 @@ impl<'a> Compiler<'a> {
     ) {
         self.set_span(update.span);
         if let Some(old) = old {
-            match self.is_standard() {
-                true => self.operation("#toNumeric", 1),
-                false => drop(self.emit(Instruction::ToNumber)),
+            if self.is_standard() {
+                self.operation("#toNumeric", 1);
+            } else {
+                self.emit(Instruction::ToNumber);
             }
             self.emit(Instruction::TeeSlot(old));
         }

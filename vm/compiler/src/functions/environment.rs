@@ -88,9 +88,10 @@ fn missing(
     };
     let name = read.property.name;
     let message = format!("the variable `{name}` is not defined");
-    let report = match is_needed && !nodes.ancestor_kinds(node).any(is_test) {
-        true => Diagnostic::error(codes::VARIABLE_MISSING, read.span.into(), message),
-        false => Diagnostic::lint(codes::VARIABLE_UNSET, read.span.into(), message),
+    let report = if is_needed && !nodes.ancestor_kinds(node).any(is_test) {
+        Diagnostic::error(codes::VARIABLE_MISSING, read.span.into(), message)
+    } else {
+        Diagnostic::lint(codes::VARIABLE_UNSET, read.span.into(), message)
     };
     Some(report.with_hint(format!(
         "add it to `variables` in `troupe.project.json`, or pass `--env {name}=…` or `--env-file .env`"

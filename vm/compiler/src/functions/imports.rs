@@ -255,9 +255,10 @@ impl<'a> Compiler<'a> {
 
     /// Emits code that pushes `ns.name`, where `ns` is the namespace import of file `target`.
     pub(super) fn namespace_member(&mut self, target: usize, name: &str, span: Span) {
-        let binding = match self.is_foreign() {
-            true => self.linker.export(target, name).unwrap_or(Binding::Invalid),
-            false => self.export_of(target, name, span),
+        let binding = if self.is_foreign() {
+            self.linker.export(target, name).unwrap_or(Binding::Invalid)
+        } else {
+            self.export_of(target, name, span)
         };
         self.set_span(oxc_span::Span::new(span.start, span.end));
         if binding == Binding::Type {

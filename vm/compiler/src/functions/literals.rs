@@ -112,9 +112,10 @@ impl<'a> Compiler<'a> {
 
     pub(super) fn array(&mut self, array: &ArrayExpression<'a>) {
         let has_spread = array.elements.iter().any(ArrayExpressionElement::is_spread);
-        let batch_size = match has_spread {
-            true => 0,
-            false => array.elements.len().min(usize::from(STACK_BATCH)),
+        let batch_size = if has_spread {
+            0
+        } else {
+            array.elements.len().min(usize::from(STACK_BATCH))
         };
         let (first, others) = array.elements.split_at(batch_size);
         first.iter().for_each(|element| self.element(element));

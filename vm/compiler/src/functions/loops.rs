@@ -168,9 +168,10 @@ impl<'a> Compiler<'a> {
                 compiler.clear_scope(parts.scope);
             });
             compiler.set_span(parts.right.span());
-            match parts.is_async {
-                true => compiler.operation("#asyncIterator", 1),
-                false => drop(compiler.emit(iterate)),
+            if parts.is_async {
+                compiler.operation("#asyncIterator", 1);
+            } else {
+                compiler.emit(iterate);
             }
             let iterator = compiler.new_slot();
             compiler.emit(Instruction::SetSlot(iterator));
@@ -186,12 +187,13 @@ impl<'a> Compiler<'a> {
             compiler.open_loop(labels);
             let start = compiler.jump_target();
             compiler.set_span(parts.left.span());
-            let end = match parts.is_async {
-                true => compiler.next_async(iterator),
-                false => compiler.emit(Instruction::IterateNext {
+            let end = if parts.is_async {
+                compiler.next_async(iterator)
+            } else {
+                compiler.emit(Instruction::IterateNext {
                     slot: iterator,
                     target: u32::MAX,
-                }),
+                })
             };
             compiler.scoped(parts.scope, |compiler| compiler.iteration(parts));
             compiler.patch_continues();

@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use vm::builtins::standard::NATIVES;
-use vm::data::value::NodeId;
+use vm::data::value::HeapId;
 use vm::data::{Address, Data};
-use vm::image::{Base, Class, Flags, Image, Node, Slot};
+use vm::image::{Base, Class, Flags, HeapNode, Image, Slot};
 use vm::program::Program;
 use vm::turn::{Effect, Input, Outcome, turn};
 use vm::worker::{CallId, Identity, Worker};
@@ -181,7 +181,7 @@ fn stored_samples_of_every_node_class_still_run() {
 /// Returns a value of any type. A reference is usually to one of the last `count` nodes before `end`.
 fn random_slot(random: &mut Random, count: usize, end: usize) -> Slot {
     let among = if random.below(4) == 0 { end } else { count };
-    let id = NodeId::new((end - 1 - random.below(among)) as u32, random.below(3) == 0);
+    let id = HeapId::new((end - 1 - random.below(among)) as u32, random.below(3) == 0);
     let numbers = [
         -1.0,
         0.0,
@@ -207,7 +207,7 @@ fn random_slot(random: &mut Random, count: usize, end: usize) -> Slot {
 }
 
 /// Changes one part of one node, in a way that the encoding can express. The last node has the index `end - 1`.
-fn corrupt(random: &mut Random, nodes: &mut [Node], end: usize) {
+fn corrupt(random: &mut Random, nodes: &mut [HeapNode], end: usize) {
     let (count, other) = (nodes.len(), random.pick(nodes).clone());
     // Choosing by class gives rare classes as many changes as closures and variables.
     let class = *random.pick(Class::ALL);
@@ -217,7 +217,7 @@ fn corrupt(random: &mut Random, nodes: &mut [Node], end: usize) {
         .copied()
         .unwrap_or(random.below(count));
     let (node, slot) = (&mut nodes[at], random_slot(random, count, end));
-    let itself = NodeId::new((end - count + at) as u32, random.below(2) == 0);
+    let itself = HeapId::new((end - count + at) as u32, random.below(2) == 0);
     let flags = [
         Flags::NOT_EXTENSIBLE,
         Flags::LAZY,
@@ -267,13 +267,13 @@ fn corrupt(random: &mut Random, nodes: &mut [Node], end: usize) {
 /// Returns a snapshot with a few corrupt nodes or bytes.
 fn corrupted(random: &mut Random, program: &Program, (head, image): &(&[u8], Image)) -> Vec<u8> {
     let base = program.code().base().unwrap();
-    let mut nodes: Vec<Node> = image.nodes().cloned().collect();
+    let mut nodes: Vec<HeapNode> = image.nodes().cloned().collect();
     let (end, changes) = (base.nodes.len() + nodes.len(), random.below(6));
     (0..changes).for_each(|_| corrupt(random, &mut nodes, end));
     let overlay = image
         .overlay()
         .iter()
-        .map(|(index, node)| (*index, Node::clone(node)));
+        .map(|(index, node)| (*index, HeapNode::clone(node)));
     let mut bytes = head.to_vec();
     Image::from_nodes(nodes, overlay.collect()).encode(
         base,

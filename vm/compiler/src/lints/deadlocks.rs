@@ -106,15 +106,16 @@ fn lint(workers: &[Worker<'_>], worker: &Worker<'_>, cycle: &[Edge]) -> Diagnost
         .iter()
         .map(|(to, _)| format!("`{}`", workers[*to].name));
     let chain = names.collect::<Vec<_>>().join(", which waits for ");
-    let (cause, hint) = match has_slots(worker) {
-        true => (
+    let (cause, hint) = if has_slots(worker) {
+        (
             format!("the waiting runs can occupy every slot of the `limit` of `{name}`"),
             "move the `limit` to a worker outside the cycle, or add a `timeout` to the wait",
-        ),
-        false => (
+        )
+    } else {
+        (
             format!("`{name}` cannot process messages while it waits"),
             "use `send` in one direction, or add a `timeout` to the call",
-        ),
+        )
     };
     let message = format!("possible deadlock: `{name}` waits for {chain}, and {cause}");
     let lint = Diagnostic::lint(codes::DEADLOCK, cycle[0].1, message).with_hint(hint);

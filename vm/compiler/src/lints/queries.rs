@@ -17,11 +17,12 @@ pub(super) fn check(trees: &Trees<'_>) -> Vec<Diagnostic> {
     });
     let lint = |worker: &super::Worker<'_>| {
         let name = worker.name;
-        let message = match worker.queried {
-            true => format!(
+        let message = if worker.queried {
+            format!(
                 "`{name}` has a `query` but no `withState`, so its query functions always receive `undefined`"
-            ),
-            false => format!("`{name}` has `labels` but no `withState` to compute them from"),
+            )
+        } else {
+            format!("`{name}` has `labels` but no `withState` to compute them from")
         };
         Diagnostic::lint(codes::NO_STATE, worker.span, message)
             .with_hint("store the data in a state: `withState(() => …, state => …)`")

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use vm::Edition;
+use vm::Semantics;
 
 use super::path;
 
@@ -44,7 +45,7 @@ pub trait Files {
     }
 
     /// Returns the semantics version under which the program must be able to run.
-    fn semantics(&self) -> u32 {
+    fn semantics(&self) -> Semantics {
         vm::semantics::LATEST
     }
 }
@@ -92,7 +93,7 @@ pub struct FileSet {
     /// The variables that add to or replace those of the manifest.
     pub variables: Variables,
     /// The active semantics version of the cluster, if that is not the latest.
-    pub semantics: Option<u32>,
+    pub semantics: Option<Semantics>,
 }
 
 impl Files for FileSet {
@@ -120,7 +121,7 @@ impl Files for FileSet {
         self.variables.clone()
     }
 
-    fn semantics(&self) -> u32 {
+    fn semantics(&self) -> Semantics {
         self.semantics.unwrap_or(vm::semantics::LATEST)
     }
 }

@@ -147,9 +147,9 @@ impl Graph {
             loader.graph.project = Some(project);
         }
         add_variables(&mut loader.graph.variables, files.variables());
-        loader.graph.has_platform = vm::semantics::has_platform(files.semantics());
-        loader.graph.records_spans = vm::semantics::records_spans(files.semantics());
-        loader.graph.compiles_templates = vm::semantics::compiles_templates(files.semantics());
+        loader.graph.has_platform = files.semantics().has_platform();
+        loader.graph.records_spans = files.semantics().records_spans();
+        loader.graph.compiles_templates = files.semantics().compiles_templates();
         loader.resolver.has_platform = loader.graph.has_platform;
         let location = Location {
             package: None,

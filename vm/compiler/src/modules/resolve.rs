@@ -140,9 +140,10 @@ impl<'f> Resolver<'f> {
         if let Some(found) = aliases.iter().find_map(|target| find(self, target)) {
             return Ok(found);
         }
-        let resolved = match specifier.starts_with('#') {
-            true => self.mapped(from, specifier, kind),
-            false => self.path_or_package(from, specifier, kind),
+        let resolved = if specifier.starts_with('#') {
+            self.mapped(from, specifier, kind)
+        } else {
+            self.path_or_package(from, specifier, kind)
         };
         let Err(reason @ (Unresolved::NotInstalled(_) | Unresolved::InvalidName)) = resolved else {
             return resolved;

@@ -150,14 +150,12 @@ impl Facts {
             {
                 continue;
             }
-            let problem = match is_global {
-                true if does_without(build, name, program.limits) => {
-                    format!("needs `{name}`, which workers do not have")
-                }
-                false if !is_missing_built_in(name) => {
-                    format!("calls `{name}`, but replaces it with an empty module")
-                }
-                _ => continue,
+            let problem = if is_global && does_without(build, name, program.limits) {
+                format!("needs `{name}`, which workers do not have")
+            } else if !is_global && !is_missing_built_in(name) {
+                format!("calls `{name}`, but replaces it with an empty module")
+            } else {
+                continue;
             };
             if let Some(import) = program
                 .origin(site.file)
@@ -242,13 +240,13 @@ fn node_build<'g, 'n>(
 
 fn remedy(graph: &Graph, build: &NodeBuild, limits: &BuildLimits) -> String {
     let modules = imported_built_ins(&build.sources, limits);
-    match modules.contains("tls") {
-        true => "its Node.js build needs sockets, so move the code that uses it into a service"
-            .to_owned(),
-        false => format!(
+    if modules.contains("tls") {
+        "its Node.js build needs sockets, so move the code that uses it into a service".to_owned()
+    } else {
+        format!(
             "to use its Node.js build, {}",
             list_in_manifest(graph, "nodeBuilds", &build.name)
-        ),
+        )
     }
 }
 

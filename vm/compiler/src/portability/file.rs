@@ -256,9 +256,10 @@ impl<'a> Search<'_, '_, 'a> {
         }
         self.variables.extend(is_module.then_some(symbol));
         for node in file.reads(symbol) {
-            match is_module {
-                true => self.module(node),
-                false => self.add(Some(member), node),
+            if is_module {
+                self.module(node);
+            } else {
+                self.add(Some(member), node);
             }
         }
     }

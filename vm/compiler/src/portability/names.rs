@@ -278,9 +278,10 @@ impl<'f, 's, 'a> Flow<'f, 's, 'a> {
             let text = self.file.source.slice(span.into()).to_ascii_lowercase();
             ADDRESS_WORDS.iter().any(|word| text.contains(word))
         });
-        match is_address {
-            true => Usage::Neutral,
-            false => Usage::Unusual,
+        if is_address {
+            Usage::Neutral
+        } else {
+            Usage::Unusual
         }
     }
 
@@ -290,9 +291,10 @@ impl<'f, 's, 'a> Flow<'f, 's, 'a> {
         let is_reactive = ancestors.any(
             |kind| matches!(kind, AstKind::CallExpression(it) if self.api(&it.callee) == Some("reactive")),
         );
-        match is_reactive || self.usage(call, steps) == Usage::Address {
-            true => Usage::Address,
-            false => Usage::Unusual,
+        if is_reactive || self.usage(call, steps) == Usage::Address {
+            Usage::Address
+        } else {
+            Usage::Unusual
         }
     }
 
@@ -347,9 +349,10 @@ impl<'f, 's, 'a> Flow<'f, 's, 'a> {
             (None, None) => {
                 let method = member.and_then(|member| member.static_property_name());
                 let is_built_in = self.file.global(holder).is_some_and(|it| it != "console");
-                match is_built_in || method.is_some_and(|name| is_in(TAKE_PRIMITIVE, name)) {
-                    true => Usage::Unusual,
-                    false => Usage::Neutral,
+                if is_built_in || method.is_some_and(|name| is_in(TAKE_PRIMITIVE, name)) {
+                    Usage::Unusual
+                } else {
+                    Usage::Neutral
                 }
             }
         }

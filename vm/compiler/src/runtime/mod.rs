@@ -44,9 +44,10 @@ pub(crate) fn is_always_stored(source: &Source) -> bool {
 
 /// Adds the files that a program needs, to run before its own. Returns an error for each that this binary lacks.
 pub(crate) fn add_to(graph: &mut Graph, limits: &BuildLimits) -> Vec<Diagnostic> {
-    let mentions = match graph.has_platform {
-        true => Mentions::of(graph, limits),
-        false => Mentions::default(),
+    let mentions = if graph.has_platform {
+        Mentions::of(graph, limits)
+    } else {
+        Mentions::default()
     };
     let (is_first, uses_node) = (graph.edition == Edition::First, !graph.built_ins.is_empty());
     let is_replaced = |path: &&str| !is_first && CATALOG.iter().any(|entry| entry.replaces(path));
@@ -62,9 +63,10 @@ pub(crate) fn add_to(graph: &mut Graph, limits: &BuildLimits) -> Vec<Diagnostic>
     }
     graph.optional_globals = optional_globals(&mentions);
     let built_ins = graph.built_ins.clone();
-    let traced = match graph.records_spans {
-        true => telemetry::replaced_imports(graph),
-        false => Vec::new(),
+    let traced = if graph.records_spans {
+        telemetry::replaced_imports(graph)
+    } else {
+        Vec::new()
     };
     let templates = handlebars::files(graph).filter(|_| graph.compiles_templates);
     let mut loader = Loader::new(graph, &mentions, limits);

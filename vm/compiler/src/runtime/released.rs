@@ -2,6 +2,7 @@
 //!
 //! Instances hold their objects and closures, and a migration carries those over only if the file is unchanged. These
 //! files therefore never change. Newer files replace their globals, and edition 2 leaves the replaced ones out.
+//! Those are in `runtime/legacy`, which their names in programs omit.
 
 use crate::modules::Graph;
 
@@ -30,32 +31,32 @@ const FILES: &[RuntimeFile] = &[
     },
     RuntimeFile {
         name: "exceptions.ts",
-        text: include_str!("../../runtime/exceptions.ts"),
+        text: include_str!("../../runtime/legacy/exceptions.ts"),
         globals: &["DOMException"],
     },
     RuntimeFile {
         name: "events.ts",
-        text: include_str!("../../runtime/events.ts"),
+        text: include_str!("../../runtime/legacy/events.ts"),
         globals: &["AbortController", "AbortSignal", "Event", "EventTarget"],
     },
     RuntimeFile {
         name: "encoding.ts",
-        text: include_str!("../../runtime/encoding.ts"),
+        text: include_str!("../../runtime/legacy/encoding.ts"),
         globals: &["TextDecoder", "TextEncoder", "atob", "btoa"],
     },
     RuntimeFile {
         name: "crypto.ts",
-        text: include_str!("../../runtime/crypto.ts"),
+        text: include_str!("../../runtime/legacy/crypto.ts"),
         globals: &["CryptoKey", "crypto"],
     },
     RuntimeFile {
         name: "url.ts",
-        text: include_str!("../../runtime/url.ts"),
+        text: include_str!("../../runtime/legacy/url.ts"),
         globals: &["URL", "URLSearchParams"],
     },
     RuntimeFile {
         name: "fetch.ts",
-        text: include_str!("../../runtime/fetch.ts"),
+        text: include_str!("../../runtime/legacy/fetch.ts"),
         globals: &["Headers", "Request", "Response", "fetch"],
     },
 ];

@@ -40,9 +40,10 @@ pub(super) fn check<T>(
     stage: &Stage<'_, '_>,
     evaluated: Result<T, BuildErrors>,
 ) -> Result<(T, Vec<String>), Vec<Diagnostic>> {
-    let findings = match stage.is_standard {
-        true => tasks::check(graph, module, &stage.outlines.borrow()),
-        false => Findings::default(),
+    let findings = if stage.is_standard {
+        tasks::check(graph, module, &stage.outlines.borrow())
+    } else {
+        Findings::default()
     };
     let is_lint = |found: &Diagnostic| found.severity == Severity::Warning;
     let (lints, mut errors): (Vec<_>, Vec<_>) = findings.diagnostics.into_iter().partition(is_lint);

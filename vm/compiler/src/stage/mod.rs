@@ -23,6 +23,7 @@ mod workers;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 
+use vm::Semantics;
 use vm::bytecode::standard::FileOrigin;
 use vm::codes;
 use vm::data::Data;
@@ -192,7 +193,7 @@ fn build(
     graph: &Graph,
     mut module: Module,
     limits: &BuildLimits,
-    semantics: u32,
+    semantics: Semantics,
 ) -> Result<Compiled, Vec<Diagnostic>> {
     let sources = module.code.sources.clone();
     if module.code.standard.is_some() {
@@ -248,7 +249,7 @@ fn build(
 fn encode(
     content: Content,
     limits: &BuildLimits,
-    semantics: u32,
+    semantics: Semantics,
 ) -> Result<Program, Box<Diagnostic>> {
     let entry = content.code.sources.iter().next();
     let everything = Span::new(0, entry.map_or(0, |entry| entry.text.len()) as u32);
@@ -259,7 +260,7 @@ fn encode(
         ..Limits::default()
     };
     Err(Box::new(match Program::new(content, &program_limits) {
-        Ok(program) if program.is_deflated() && !vm::semantics::deflates_programs(semantics) => {
+        Ok(program) if program.is_deflated() && !semantics.deflates_programs() => {
             let message = format!(
                 "a program of this size needs semantics version 6, but version {semantics} is active"
             );
@@ -464,12 +465,11 @@ fn freeze_function<'p>(
     }: &FunctionSpec<'p>,
     reactive: bool,
 ) -> Result<Data, Box<Diagnostic>> {
-    let checked = match is_body {
-        true => Ok(()),
-        false => {
-            runtime_functions::check(machine, value, reactive)?;
-            runtime_functions::check_captures(machine, value)
-        }
+    let checked = if *is_body {
+        Ok(())
+    } else {
+        runtime_functions::check(machine, value, reactive)?;
+        runtime_functions::check_captures(machine, value)
     };
     checked
         .and_then(|()| machine.freeze(value, Purpose::Capture))

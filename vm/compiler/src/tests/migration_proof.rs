@@ -1,5 +1,6 @@
 //! Tests the migration safety check with edits that it must reject and similar edits that it must accept.
 
+use vm::Semantics;
 use vm::migration::{AcceptedRisks, Blocker, Plan};
 
 use super::migration::{TestRun, program, rejection};
@@ -27,9 +28,10 @@ fn a_step_that_may_have_been_edited_and_moved_is_rejected() {
         r#"call(Bank, { op: "capture" })"#,
         r#"send(Payments, { op: "charge", cents: 1 })"#,
     ] {
-        let before = match after.contains("Payments") {
-            true => r#"send(Payments, { op: "authorize" })"#,
-            false => r#"send(Bank, { op: "authorize" })"#,
+        let before = if after.contains("Payments") {
+            r#"send(Payments, { op: "authorize" })"#
+        } else {
+            r#"send(Bank, { op: "authorize" })"#
         };
         let new = lines(&[before, PACKED, after]);
         let why = rejection(TestRun::start(&old), &new);
@@ -249,6 +251,9 @@ fn a_plan_for_semantics_3_has_only_reasons_that_those_nodes_can_decode() {
         let waits = plan.clone().for_semantics(semantics).waits(&old, &new);
         waits.last().unwrap().1.clone().unwrap_err()
     };
-    assert!(matches!(reason(4), Blocker::NewKey { .. }));
-    assert_eq!(reason(3), Blocker::Failed(reason(4).to_string()));
+    assert!(matches!(reason(Semantics::new(4)), Blocker::NewKey { .. }));
+    assert_eq!(
+        reason(Semantics::new(3)),
+        Blocker::Failed(reason(Semantics::new(4)).to_string())
+    );
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use compiler::compile;
+use vm::Semantics;
 use vm::semantics::LATEST;
 use vm::{
     Address, BuildLimits, Data, Effect, Identity, Input, Intent, Limits, Outcome, Program,
@@ -97,7 +98,7 @@ fn batch(edition: u32, body: &str, concurrency: usize) -> Program {
 /// A run whose requests are answered in order. A timer fires when no reply is left.
 struct Run<'a> {
     program: &'a Program,
-    semantics: u32,
+    semantics: Semantics,
     limits: Limits,
     /// The number of turns after which the run is decoded from its snapshot, as on a replica that has restarted.
     reload_turns: Option<usize>,
@@ -121,7 +122,7 @@ impl World {
             Effect::CancelTimer { timer } => drop(self.timers.remove(timer)),
             Effect::Send {
                 message,
-                intent: Intent::Ask(call) | Intent::Request(call, _),
+                intent: Intent::Call(call) | Intent::Request(call, _),
                 ..
             } => {
                 let count = self.sent.entry(message.to_json()).or_default();
@@ -150,7 +151,7 @@ impl World {
 }
 
 impl Run<'_> {
-    fn new(program: &Program, semantics: u32) -> Run<'_> {
+    fn new(program: &Program, semantics: Semantics) -> Run<'_> {
         Run {
             program,
             semantics,
@@ -185,7 +186,7 @@ impl Run<'_> {
                 input: None,
                 cause: None,
                 semantics: if turns.len() < self.turns_before_upgrade {
-                    UNINDEXED
+                    Semantics::new(UNINDEXED)
                 } else {
                     self.semantics
                 },
@@ -267,7 +268,7 @@ fn indexes_change_no_key_and_a_reloaded_run_agrees_with_a_cached_one() {
             ..Run::new(&program, LATEST)
         };
         assert!(cached == reloaded.record(48), "{name}");
-        let (mut old, old_snapshots) = Run::new(&program, UNINDEXED).record(48);
+        let (mut old, old_snapshots) = Run::new(&program, Semantics::new(UNINDEXED)).record(48);
         old.iter_mut()
             .zip(&cached.0)
             .for_each(|(old, new)| old.used = new.used);
@@ -320,7 +321,7 @@ fn copies_of_large_values_count_towards_the_limit_of_a_turn() {
             },
             ..Run::new(&program, semantics)
         };
-        run(UNINDEXED).complete(100);
+        run(Semantics::new(UNINDEXED)).complete(100);
         run(LATEST).complete(10);
         let (turns, _) = run(LATEST).record(100);
         let code = vm::codes::LIMIT_INSTRUCTIONS.code;

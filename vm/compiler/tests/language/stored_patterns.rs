@@ -1,6 +1,7 @@
 //! Tests how much of an instance's state its regular expressions count for.
 
 use compiler::compile;
+use vm::Semantics;
 use vm::{
     Address, BuildLimits, Data, Identity, Input, Limits, Outcome, Program, Source, TurnContext,
     Worker, turn,
@@ -20,7 +21,7 @@ fn program(module: &str, body: &str) -> Program {
 }
 
 /// Runs the first turn. Returns the size of the state, or the code of the error.
-fn state_bytes(program: &Program, semantics: u32) -> Result<u64, String> {
+fn state_bytes(program: &Program, semantics: Semantics) -> Result<u64, String> {
     let identity = Identity {
         address: Address::keyed("Test", "a"),
         run: [1; 16],
@@ -62,8 +63,11 @@ fn long_patterns_count_in_proportion_from_version_6() {
         "patterns.forEach(it => it.test('x'))",
     );
     for program in [program("", &create), program(&create, search)] {
-        assert_eq!(state_bytes(&program, 5), Err("E0408".to_owned()));
-        let bytes = state_bytes(&program, 6).unwrap();
+        assert_eq!(
+            state_bytes(&program, Semantics::new(5)),
+            Err("E0408".to_owned())
+        );
+        let bytes = state_bytes(&program, Semantics::new(6)).unwrap();
         assert!((500_000..1_000_000).contains(&bytes), "{bytes}");
     }
 }
@@ -74,6 +78,7 @@ fn a_pattern_of_a_module_is_not_stored_once_its_index_is_reset() {
         "const patterns = [/x/g]",
         "patterns[0].test('x'); patterns[0].lastIndex = 0",
     );
-    let [before, after] = [5, 6].map(|semantics| state_bytes(&program, semantics).unwrap());
+    let [before, after] =
+        [5, 6].map(|semantics| state_bytes(&program, Semantics::new(semantics)).unwrap());
     assert_eq!(before, after);
 }

@@ -72,12 +72,13 @@ impl<'c> Harness<'c> {
             return (format!("'use strict'; {}", test.text), 0);
         }
         let (harness, setup) = self.prelude(test);
-        let source = match test.flags.contains(&"module") {
-            true => format!("{harness}{setup} {}", test.text),
-            false => format!(
+        let source = if test.flags.contains(&"module") {
+            format!("{harness}{setup} {}", test.text)
+        } else {
+            format!(
                 "'use strict'; {harness}{setup} (function () {{ {}\n}}).call(globalThis);",
                 test.text
-            ),
+            )
         };
         (source, harness.lines().count())
     }

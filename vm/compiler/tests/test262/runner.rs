@@ -127,9 +127,10 @@ fn run_as_script(
     harness: &mut Harness<'_>,
 ) -> Verdict {
     let (source, harness_lines) = harness.source(test);
-    let name = match test.flags.contains(&"module") {
-        true => name.to_owned(),
-        false => format!("{name}.cjs"),
+    let name = if test.flags.contains(&"module") {
+        name.to_owned()
+    } else {
+        format!("{name}.cjs")
     };
     let files = TestFiles {
         checkout,

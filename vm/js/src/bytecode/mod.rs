@@ -3,9 +3,9 @@
 //! An instruction takes eight bytes. Built-ins are referenced by name, so a stored program does not depend on one
 //! binary's numbering.
 
+pub(crate) mod ops;
 pub mod prototypes;
 pub mod standard;
-pub(crate) mod steps;
 pub mod verify;
 
 use std::sync::{Arc, OnceLock};
@@ -18,9 +18,9 @@ use crate::image::{Base, Key};
 use crate::source::lines::Lines;
 use crate::source::{Sources, Span};
 use crate::text::Text;
+use ops::Ops;
 use prototypes::Methods;
 use standard::{Details, Standard};
-use steps::Steps;
 
 /// The functions of a program and their tables.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -68,7 +68,7 @@ pub struct Links {
     /// The index of the key `length`.
     pub(crate) length: Option<u32>,
     /// The executable form of each function.
-    pub(crate) steps: Vec<Steps>,
+    pub(crate) ops: Vec<Ops>,
     /// Whether the `groups` objects of matches have no prototype.
     pub(crate) has_bare_objects: bool,
     /// Whether a test has disabled the interpreter's shortcuts. Only a debug build reads it.

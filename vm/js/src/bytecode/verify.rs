@@ -291,11 +291,11 @@ fn takes_nothing(instruction: Instruction) -> bool {
             | GetSlotProperty { .. }
     );
     let is_new = matches!(instruction, Closure(_) | Callee | NewObject);
-    let is_step = matches!(
+    let is_op = matches!(
         instruction,
         IterateNext { .. } | IterateNextOrUndefined(_) | IterateRest(_)
     );
-    is_constant || is_variable || is_new || is_step
+    is_constant || is_variable || is_new || is_op
 }
 
 /// Returns whether an instruction pops one value and pushes nothing.

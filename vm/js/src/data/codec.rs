@@ -258,9 +258,10 @@ impl<'a> Reader<'a> {
 
     /// Fails unless all bytes have been read.
     pub(crate) fn finish(&self) -> Result<(), DecodeError> {
-        match self.rest.is_empty() {
-            true => Ok(()),
-            false => Err(DecodeError::Trailing),
+        if self.rest.is_empty() {
+            Ok(())
+        } else {
+            Err(DecodeError::Trailing)
         }
     }
 
@@ -432,9 +433,10 @@ impl<'a> Reader<'a> {
             22 => {
                 let utf8 = self.string()?;
                 let text = Text::from(utf8.as_str());
-                return match utf8.len() < text.byte_size() {
-                    true => Ok(Data::Text(text)),
-                    false => Err(DecodeError::Malformed),
+                return if utf8.len() < text.byte_size() {
+                    Ok(Data::Text(text))
+                } else {
+                    Err(DecodeError::Malformed)
                 };
             }
             _ => return Err(DecodeError::Malformed),
@@ -480,9 +482,10 @@ impl<'de> Deserialize<'de> for Text {
         let bytes = super::bytes::deserialize(deserializer)?;
         let mut reader = Reader { rest: &bytes };
         let text = reader.text().map_err(de::Error::custom)?;
-        match reader.rest.is_empty() {
-            true => Ok(text),
-            false => Err(de::Error::custom(DecodeError::Trailing)),
+        if reader.rest.is_empty() {
+            Ok(text)
+        } else {
+            Err(de::Error::custom(DecodeError::Trailing))
         }
     }
 }

@@ -141,9 +141,10 @@ fn write_json(data: &Data, out: &mut Vec<u8>, bytes: usize) {
 }
 
 fn write_text(text: &Text, out: &mut Vec<u8>, bytes: usize) {
-    match text.len() > bytes {
-        true => write_quoted(&text.slice(0, bytes), out),
-        false => write_quoted(text, out),
+    if text.len() > bytes {
+        write_quoted(&text.slice(0, bytes), out);
+    } else {
+        write_quoted(text, out);
     }
 }
 

@@ -42,13 +42,13 @@ pub enum Value<'p> {
     /// A `let`, `const` or parameter whose declaration has not run. Scripts never see it.
     Uninitialised,
     /// An object of standard JavaScript. A standard program uses it instead of the five kinds of heap values above.
-    Node(NodeId),
+    Node(HeapId),
     /// A symbol, or a private name.
-    Symbol(NodeId),
+    Symbol(HeapId),
     /// A BigInt.
     BigInt(&'p Arc<BigInt>),
     /// The counterpart of `Cell` in a standard program.
-    Variable(NodeId),
+    Variable(HeapId),
 }
 
 /// A reference to a node of the [image](crate::image): its index, a mark and a hash.
@@ -56,15 +56,15 @@ pub enum Value<'p> {
 /// The mark is set for a callable object and for a private name. The hash stays the same when the collector changes the
 /// index, so tables need no rehashing. It is not stored, and scripts cannot observe it.
 #[derive(Clone, Copy, Debug)]
-pub struct NodeId(u64);
+pub struct HeapId(u64);
 
-impl NodeId {
+impl HeapId {
     const MARK: u64 = 1 << 63;
 
     /// Creates a reference. All references to one node must be copies of the same one, or have the same `index` here.
     #[inline(always)]
-    pub const fn new(index: u32, is_marked: bool) -> NodeId {
-        NodeId((is_marked as u64) << 63 | ((index as u64) << 32) & !NodeId::MARK | index as u64)
+    pub const fn new(index: u32, is_marked: bool) -> HeapId {
+        HeapId((is_marked as u64) << 63 | ((index as u64) << 32) & !HeapId::MARK | index as u64)
     }
 
     /// Returns the node's position in the base and the image.
@@ -76,36 +76,36 @@ impl NodeId {
     /// Returns whether the node is callable, or for a symbol, whether it is a private name.
     #[inline(always)]
     pub const fn is_marked(self) -> bool {
-        self.0 & NodeId::MARK != 0
+        self.0 & HeapId::MARK != 0
     }
 
     pub(crate) const fn identity_hash(self) -> u32 {
-        ((self.0 & !NodeId::MARK) >> 32) as u32
+        ((self.0 & !HeapId::MARK) >> 32) as u32
     }
 
-    pub(crate) const fn moved_to(self, index: u32) -> NodeId {
-        NodeId(self.0 >> 32 << 32 | index as u64)
+    pub(crate) const fn moved_to(self, index: u32) -> HeapId {
+        HeapId(self.0 >> 32 << 32 | index as u64)
     }
 }
 
-impl PartialEq for NodeId {
+impl PartialEq for HeapId {
     #[inline(always)]
-    fn eq(&self, other: &NodeId) -> bool {
+    fn eq(&self, other: &HeapId) -> bool {
         self.index() == other.index()
     }
 }
 
-impl Eq for NodeId {}
+impl Eq for HeapId {}
 
-impl serde::Serialize for NodeId {
+impl serde::Serialize for HeapId {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_u64(u64::from(self.index()) << 1 | u64::from(self.is_marked()))
     }
 }
 
-impl<'de> serde::Deserialize<'de> for NodeId {
-    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<NodeId, D::Error> {
-        u64::deserialize(deserializer).map(|word| NodeId::new((word >> 1) as u32, word & 1 == 1))
+impl<'de> serde::Deserialize<'de> for HeapId {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<HeapId, D::Error> {
+        u64::deserialize(deserializer).map(|word| HeapId::new((word >> 1) as u32, word & 1 == 1))
     }
 }
 
@@ -313,7 +313,7 @@ impl<'p> Value<'p> {
 
     /// Returns the node if this is an object of standard JavaScript.
     #[inline(always)]
-    pub fn as_node(&self) -> Option<NodeId> {
+    pub fn as_node(&self) -> Option<HeapId> {
         match self {
             Value::Node(id) => Some(*id),
             _ => None,

@@ -31,12 +31,13 @@ impl<'p> KeyedEntries<'p> {
             .collect();
         KeyedEntries {
             live: entries.len(),
-            index: match entries.len() <= LINEAR_MAX {
-                true => Index::default(),
-                false => Index::Shared(Arc::clone(map.index().get_or_make(|| {
+            index: if entries.len() <= LINEAR_MAX {
+                Index::default()
+            } else {
+                Index::Shared(Arc::clone(map.index().get_or_make(|| {
                     let keys = map.entries().iter().map(|(key, _)| hash(&Value::of(key)));
                     Buckets::of(keys.enumerate(), entries.len())
-                }))),
+                })))
             },
             entries,
             has_identities: false,
@@ -45,9 +46,10 @@ impl<'p> KeyedEntries<'p> {
 
     /// Returns the hash index for a frozen copy of the map, or an empty index if the copy would need a different one.
     pub(crate) fn freeze_index(&mut self) -> FrozenIndex {
-        match self.has_identities || self.live < self.entries.len() {
-            true => FrozenIndex::default(),
-            false => self.index.share(),
+        if self.has_identities || self.live < self.entries.len() {
+            FrozenIndex::default()
+        } else {
+            self.index.share()
         }
     }
 

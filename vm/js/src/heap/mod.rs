@@ -7,7 +7,7 @@ mod keyed;
 
 use std::sync::Arc;
 
-use crate::bytecode::steps::Steps;
+use crate::bytecode::ops::Ops;
 use crate::data::value::{ArrayId, CellId, ClosureId, IteratorId, ObjectId, Value};
 use crate::data::{ErrorKind, FunctionIndex, ObjectData, PropertyTable};
 use crate::regex::RegExpData;
@@ -77,7 +77,7 @@ pub enum ObjectKind<'p> {
 #[derive(Debug)]
 pub struct Closure<'p> {
     /// The executable form, stored here to save a lookup per call.
-    pub(crate) steps: &'p Steps,
+    pub(crate) ops: &'p Ops,
     /// The captured variables: a `Value::Cell`, or the value itself if the variable is never assigned.
     pub captures: Box<[Value<'p>]>,
 }
@@ -85,7 +85,7 @@ pub struct Closure<'p> {
 impl Closure<'_> {
     /// Returns the index of its function.
     pub fn function(&self) -> FunctionIndex {
-        self.steps.index
+        self.ops.index
     }
 }
 
@@ -94,7 +94,7 @@ impl Closure<'_> {
 pub struct IteratorState<'p> {
     /// The value being iterated.
     pub source: Value<'p>,
-    /// The kind of item that each step yields.
+    /// The kind of item that each op yields.
     pub kind: IteratorKind,
     /// The next position.
     pub next: usize,

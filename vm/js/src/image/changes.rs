@@ -11,8 +11,8 @@ use super::collector::Marker;
 use super::copies::{Copies, Location};
 use super::lookups::{LookupCache, RecentView};
 use super::strings::Interner;
-use super::{Base, Class, Flags, INTRINSICS_MAX, Image, Node, Origin, Slot};
-use crate::data::value::NodeId;
+use super::{Base, Class, Flags, HeapNode, INTRINSICS_MAX, Image, Origin, Slot};
+use crate::data::value::HeapId;
 use crate::text::Owner;
 
 /// Room for the nodes of a typical turn, which saves growing the list twice.
@@ -26,7 +26,7 @@ const SAVE_STEPS: usize = 256;
 static EMPTY_BASE: Base = Base::new();
 static EMPTY_IMAGE: Image = Image::new();
 /// Stands in for a node that does not exist, which only a reference that outlived a rollback can name.
-static MISSING: Node = Node::new(Class::Record, None);
+static MISSING: HeapNode = HeapNode::new(Class::Record, None);
 
 /// The nodes of a running turn.
 #[derive(Debug)]
@@ -35,9 +35,9 @@ pub struct Nodes<'p> {
     image: &'p Image,
     /// The index of the first node that this turn created.
     first_created: u32,
-    created: Vec<Node>,
+    created: Vec<HeapNode>,
     /// The copies of the base and image nodes that this turn modified.
-    written: Vec<(u32, Node)>,
+    written: Vec<(u32, HeapNode)>,
     /// The locations of the nodes in `written` and in the image's overlay.
     copies: Copies<'p>,
     pub(crate) lookups: LookupCache<'p>,
@@ -60,7 +60,7 @@ pub struct Nodes<'p> {
 struct Checkpoint {
     created: usize,
     /// The earlier contents of each node modified since, or `None` if it had not been copied yet.
-    saved: BTreeMap<u32, Option<Node>>,
+    saved: BTreeMap<u32, Option<HeapNode>>,
 }
 
 impl Default for Nodes<'_> {
@@ -131,7 +131,7 @@ impl<'p> Nodes<'p> {
 
     /// Returns a node.
     #[inline]
-    pub fn get(&self, id: NodeId) -> &Node {
+    pub fn get(&self, id: HeapId) -> &HeapNode {
         match self.created(id) {
             Some(node) => node,
             None => self.earlier_out_of_line(id.index()),
@@ -140,14 +140,14 @@ impl<'p> Nodes<'p> {
 
     /// Returns a node if this turn has created it.
     #[inline(always)]
-    pub(crate) fn created(&self, id: NodeId) -> Option<&Node> {
+    pub(crate) fn created(&self, id: HeapId) -> Option<&HeapNode> {
         self.created
             .get(id.index().wrapping_sub(self.first_created) as usize)
     }
 
     /// Returns a node if this turn has neither created nor modified it.
     #[inline(always)]
-    pub(crate) fn stored(&self, id: NodeId) -> Option<&'p Node> {
+    pub(crate) fn stored(&self, id: HeapId) -> Option<&'p HeapNode> {
         let index = Some(id.index()).filter(|index| *index < self.first_created)?;
         match self
             .copies
@@ -163,13 +163,13 @@ impl<'p> Nodes<'p> {
 
     /// Returns whether a node has the index of one in the base.
     #[inline(always)]
-    pub(crate) fn is_shared(&self, id: NodeId) -> bool {
+    pub(crate) fn is_shared(&self, id: HeapId) -> bool {
         (id.index() as usize) < self.base.nodes.len()
     }
 
     /// Like `get`, without a call for the base, for the interpreter's fast paths.
     #[inline(always)]
-    pub(crate) fn get_inline(&self, id: NodeId) -> &Node {
+    pub(crate) fn get_inline(&self, id: HeapId) -> &HeapNode {
         match self.created(id) {
             Some(node) => node,
             None => self
@@ -179,14 +179,14 @@ impl<'p> Nodes<'p> {
     }
 
     #[inline(never)]
-    fn earlier_out_of_line(&self, index: u32) -> &Node {
+    fn earlier_out_of_line(&self, index: u32) -> &HeapNode {
         self.unmodified(index)
             .unwrap_or_else(|| self.other_inline(index))
     }
 
     /// Returns a node of the base that is known to have no copy.
     #[inline(always)]
-    fn unmodified(&self, index: u32) -> Option<&'p Node> {
+    fn unmodified(&self, index: u32) -> Option<&'p HeapNode> {
         self.base
             .nodes
             .get(index as usize)
@@ -194,12 +194,12 @@ impl<'p> Nodes<'p> {
     }
 
     #[inline(never)]
-    fn other(&self, index: u32) -> &Node {
+    fn other(&self, index: u32) -> &HeapNode {
         self.other_inline(index)
     }
 
     #[inline(always)]
-    fn other_inline(&self, index: u32) -> &Node {
+    fn other_inline(&self, index: u32) -> &HeapNode {
         match self.copies.get(index) {
             None => self.original(index),
             Some(Location::Stored(node)) => node,
@@ -210,7 +210,7 @@ impl<'p> Nodes<'p> {
 
     /// Returns a node of the base, or one of the image's own.
     #[inline(always)]
-    fn original(&self, index: u32) -> &'p Node {
+    fn original(&self, index: u32) -> &'p HeapNode {
         let (base, index) = (&self.base.nodes, index as usize);
         let own = || {
             self.image
@@ -223,7 +223,7 @@ impl<'p> Nodes<'p> {
 
     /// Returns a node for modification.
     #[inline]
-    pub fn get_mut(&mut self, id: NodeId) -> &mut Node {
+    pub fn get_mut(&mut self, id: HeapId) -> &mut HeapNode {
         self.recent_view.set(None);
         if self.checkpoint.is_some() {
             self.save(id);
@@ -237,7 +237,7 @@ impl<'p> Nodes<'p> {
 
     /// Returns this turn's copy of an earlier node.
     #[inline(never)]
-    fn copy(&mut self, index: u32) -> &mut Node {
+    fn copy(&mut self, index: u32) -> &mut HeapNode {
         let stored = match self.copies.get(index) {
             Some(Location::Written(at)) => return &mut self.written[at].1,
             Some(Location::Stored(node)) => node,
@@ -260,13 +260,13 @@ impl<'p> Nodes<'p> {
         if let Some((moved, _)) = self.written.get(at) {
             self.copies.insert(*moved, Location::Written(at));
         }
-        let stored = self.image.node(self.base, NodeId::new(index, false));
+        let stored = self.image.node(self.base, HeapId::new(index, false));
         self.copies
             .insert(index, Location::Stored(stored.unwrap_or(&MISSING)));
     }
 
     #[cold]
-    fn save(&mut self, id: NodeId) {
+    fn save(&mut self, id: HeapId) {
         let Some(mut checkpoint) = self.checkpoint.take() else {
             return;
         };
@@ -281,14 +281,14 @@ impl<'p> Nodes<'p> {
 
     /// Adds a node. `is_marked` is set for a callable object or a private name.
     #[inline]
-    pub fn add(&mut self, node: Node, is_marked: bool) -> NodeId {
+    pub fn add(&mut self, node: HeapNode, is_marked: bool) -> HeapId {
         self.add_with(|| node, is_marked)
     }
 
     /// Like `add`. It makes room first, so that the node is built in place.
     #[inline(always)]
-    pub(crate) fn add_with(&mut self, node: impl FnOnce() -> Node, is_marked: bool) -> NodeId {
-        let id = NodeId::new(self.next_index(), is_marked);
+    pub(crate) fn add_with(&mut self, node: impl FnOnce() -> HeapNode, is_marked: bool) -> HeapId {
+        let id = HeapId::new(self.next_index(), is_marked);
         while self.created.capacity() == self.created.len() {
             self.grow();
         }
@@ -309,7 +309,7 @@ impl<'p> Nodes<'p> {
     }
 
     /// Undoes all changes since `set_checkpoint`, and drops the nodes created since. Returns the
-    /// [`copy_steps`](Node::copy_steps) of the restored nodes.
+    /// [`copy_steps`](HeapNode::copy_steps) of the restored nodes.
     pub(crate) fn roll_back(&mut self) -> usize {
         let Some(checkpoint) = self.checkpoint.take() else {
             return 0;
@@ -318,7 +318,7 @@ impl<'p> Nodes<'p> {
         self.created.truncate(checkpoint.created);
         let mut steps = 0;
         for (index, saved) in checkpoint.saved {
-            let id = NodeId::new(index, false);
+            let id = HeapId::new(index, false);
             match saved {
                 Some(node) => *self.get_mut(id) = node,
                 None => self.discard(index),
@@ -333,14 +333,14 @@ impl<'p> Nodes<'p> {
         let mut steps = 0;
         while let Some(&(index, _)) = self.written.last() {
             self.discard(index);
-            steps += self.get(NodeId::new(index, false)).copy_steps();
+            steps += self.get(HeapId::new(index, false)).copy_steps();
         }
         steps
     }
 
     /// Returns the image after the turn, without the created nodes that are unreachable, and updates the roots. It runs
     /// the collector if that is due or the image exceeds `bytes_max`.
-    pub fn commit(self, roots: &mut [&mut NodeId], bytes_max: u64) -> Image {
+    pub fn commit(self, roots: &mut [&mut HeapId], bytes_max: u64) -> Image {
         let base = self.base;
         let (mut image, is_due) = self.commit_uncollected(roots, bytes_max);
         if is_due {
@@ -353,7 +353,7 @@ impl<'p> Nodes<'p> {
     /// omit the nodes that this turn did not create.
     pub fn commit_uncollected(
         mut self,
-        roots: &mut [&mut NodeId],
+        roots: &mut [&mut HeapId],
         bytes_max: u64,
     ) -> (Image, bool) {
         self.written
@@ -380,7 +380,7 @@ impl<'p> Nodes<'p> {
         );
         // A copy of a base node is encoded as its differences from that node, whose strings are in no pool. Keys are
         // hashed when they are decoded, so they must count in full.
-        let mut stored = |mut node: Node, is_own: bool| {
+        let mut stored = |mut node: HeapNode, is_own: bool| {
             node.visit_slots_mut(false, &mut |slot, is_key| {
                 if let Slot::Text(text) = slot {
                     strings.store(text, is_own && !is_key);
@@ -424,10 +424,10 @@ impl<'p> Nodes<'p> {
         origin_of: impl Fn(u32) -> Origin,
     ) -> Base {
         let mut marker = Marker::new(0, self.next_index() as usize);
-        (0..INTRINSICS_MAX as u32).for_each(|index| marker.mark(NodeId::new(index, false)));
+        (0..INTRINSICS_MAX as u32).for_each(|index| marker.mark(HeapId::new(index, false)));
         roots.iter().for_each(|root| marker.mark_slot(root));
         while let Some(index) = marker.next() {
-            let node = self.get(NodeId::new(index, false));
+            let node = self.get(HeapId::new(index, false));
             marker.scan(node);
             if node.class == Class::Closure {
                 let used = variables_of(node.word).into_iter();
@@ -446,9 +446,9 @@ impl<'p> Nodes<'p> {
             slot
         };
         let live =
-            (0..self.next_index()).filter(|index| marker.is_live(NodeId::new(*index, false)));
+            (0..self.next_index()).filter(|index| marker.is_live(HeapId::new(*index, false)));
         let nodes = live.clone().map(|index| {
-            let mut node = self.get(NodeId::new(index, false)).clone();
+            let mut node = self.get(HeapId::new(index, false)).clone();
             marker.sweep(&mut node);
             node.relocate(|id| id.moved_to(numbering.index(id)));
             node

@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Base, Image, Node, Slot};
-use crate::data::value::NodeId;
+use super::{Base, HeapNode, Image, Slot};
+use crate::data::value::HeapId;
 
 /// Finds the reachable nodes among those numbered from `first`. Earlier nodes count as reachable.
 pub(super) struct Marker {
@@ -14,7 +14,7 @@ pub(super) struct Marker {
     is_marked: Vec<bool>,
     pending: Vec<u32>,
     /// The values of weak entries, by the key that is not known to be reachable yet.
-    weak: BTreeMap<u32, Vec<NodeId>>,
+    weak: BTreeMap<u32, Vec<HeapId>>,
 }
 
 impl Marker {
@@ -27,12 +27,12 @@ impl Marker {
         }
     }
 
-    pub(super) fn is_live(&self, id: NodeId) -> bool {
+    pub(super) fn is_live(&self, id: HeapId) -> bool {
         let at = id.index().checked_sub(self.first);
         at.is_none_or(|at| self.is_marked.get(at as usize) == Some(&true))
     }
 
-    pub(super) fn mark(&mut self, id: NodeId) {
+    pub(super) fn mark(&mut self, id: HeapId) {
         let at = id.index().checked_sub(self.first);
         if let Some(is_marked @ false) = at.and_then(|at| self.is_marked.get_mut(at as usize)) {
             *is_marked = true;
@@ -47,7 +47,7 @@ impl Marker {
     }
 
     /// Marks the nodes that a node refers to. A weak entry keeps its value alive only while its key is.
-    pub(super) fn scan(&mut self, node: &Node) {
+    pub(super) fn scan(&mut self, node: &HeapNode) {
         let Some(entries) = node.entries().filter(|_| node.is_weak()) else {
             return node.visit_slots(true, &mut |slot| self.mark_slot(slot));
         };
@@ -76,7 +76,7 @@ impl Marker {
     }
 
     /// Removes the weak entries whose keys are unreachable.
-    pub(super) fn sweep(&self, node: &mut Node) {
+    pub(super) fn sweep(&self, node: &mut HeapNode) {
         let is_weak = node.is_weak();
         if let Some(entries) = node.entries_mut().filter(|_| is_weak) {
             let is_live = |key: &Slot| key.reference().is_none_or(|key| self.is_live(key));
@@ -108,7 +108,7 @@ pub(super) struct Numbering {
 
 impl Numbering {
     /// Returns the new index of a node, or its old index if it was not a candidate for collection.
-    pub(super) fn index(&self, id: NodeId) -> u32 {
+    pub(super) fn index(&self, id: HeapId) -> u32 {
         let at = id.index().checked_sub(self.first);
         at.and_then(|at| *self.indices.get(at as usize)?)
             .unwrap_or(id.index())
@@ -117,7 +117,7 @@ impl Numbering {
 
 impl Image {
     /// Removes all nodes that neither the roots nor the modified module objects reach, and updates the roots.
-    pub fn collect(&mut self, base: &Base, roots: &mut [&mut NodeId]) {
+    pub fn collect(&mut self, base: &Base, roots: &mut [&mut HeapId]) {
         let first = base.nodes.len() as u32;
         let mut marker = Marker::new(first, self.nodes.len());
         roots.iter().for_each(|root| marker.mark(**root));
@@ -136,7 +136,7 @@ impl Image {
         };
         let strings =
             (self.strings.as_ref()).and_then(|pool| pool.used_by(live().map(|node| &**node)));
-        let relocated = |node: &Arc<Node>| {
+        let relocated = |node: &Arc<HeapNode>| {
             let (mut is_stale, mut has_moved_string) = (node.is_weak(), false);
             node.for_each_reference(|id| is_stale |= numbering.index(id) != id.index());
             if let Some(pool) = &strings {
@@ -148,7 +148,7 @@ impl Image {
             if !is_stale {
                 return Arc::clone(node);
             }
-            let mut node = Node::clone(node);
+            let mut node = HeapNode::clone(node);
             marker.sweep(&mut node);
             node.relocate(|id| id.moved_to(numbering.index(id)));
             if let Some(pool) = strings.as_ref().filter(|_| has_moved_string) {

@@ -1,12 +1,12 @@
 //! Finds the copy that replaces a node in a turn. Every access to an earlier node asks, and most have none.
 
-use super::Node;
+use super::HeapNode;
 
 /// The location of a node's current contents.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Location<'p> {
     /// In the base or the image.
-    Stored(&'p Node),
+    Stored(&'p HeapNode),
     /// At this position among the nodes that the turn has modified.
     Written(usize),
 }

@@ -79,14 +79,14 @@ fn visit_samples(text: &Text, visit: impl FnMut(usize, u64)) {
 fn equal_units(left: Units<'_>, right: Units<'_>, is_backwards: bool) -> usize {
     fn count<L: Copy + Into<u16>, R: Copy + Into<u16>>(l: &[L], r: &[R], back: bool) -> usize {
         let is_equal = |(l, r): &(&L, &R)| (**l).into() == (**r).into();
-        match back {
-            true => l
-                .iter()
+        if back {
+            l.iter()
                 .rev()
                 .zip(r.iter().rev())
                 .take_while(is_equal)
-                .count(),
-            false => l.iter().zip(r).take_while(is_equal).count(),
+                .count()
+        } else {
+            l.iter().zip(r).take_while(is_equal).count()
         }
     }
     match (left, right) {

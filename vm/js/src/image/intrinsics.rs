@@ -3,7 +3,7 @@
 //! Their positions are stored, so entries must only be appended.
 
 use super::slot::Key;
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 
 /// The number of nodes reserved for intrinsics, which leaves room for later additions.
 pub const INTRINSICS_MAX: usize = 160;
@@ -187,11 +187,11 @@ intrinsics! {
 impl Intrinsic {
     /// Returns its node.
     #[inline]
-    pub const fn id(self) -> NodeId {
+    pub const fn id(self) -> HeapId {
         use IntrinsicKind::*;
         let is_marked = matches!(self.kind(), Global | Constructor | Function | Private)
             || matches!(self, Intrinsic::FunctionPrototype);
-        NodeId::new(self as u32, is_marked)
+        HeapId::new(self as u32, is_marked)
     }
 
     /// Returns it as a value.

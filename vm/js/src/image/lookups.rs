@@ -6,7 +6,7 @@
 use std::cell::{Cell, OnceCell};
 
 use super::{Element, Entry, KeyRef};
-use crate::data::value::NodeId;
+use crate::data::value::HeapId;
 
 /// A property, and the number of steps to the prototype that has it.
 pub(crate) type Lookup<'a> = (&'a Entry, u32);
@@ -15,8 +15,8 @@ pub(crate) type Lookup<'a> = (&'a Entry, u32);
 /// the buffer only once. The limit on memory keeps buffers below 4 GiB.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RecentView {
-    pub(crate) array: NodeId,
-    pub(crate) buffer: NodeId,
+    pub(crate) array: HeapId,
+    pub(crate) buffer: HeapId,
     pub(crate) element: Element,
     pub(crate) offset: u32,
     pub(crate) length: u32,
@@ -60,14 +60,14 @@ fn word_of(key: KeyRef<'_>) -> u64 {
 }
 
 #[inline(always)]
-fn position(object: NodeId, word: u64) -> usize {
+fn position(object: HeapId, word: u64) -> usize {
     let hash = (word ^ u64::from(object.index()) << 29).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     (hash >> (u64::BITS - LINES.ilog2())) as usize
 }
 
 impl<'p> LookupCache<'p> {
     #[inline(always)]
-    pub(crate) fn get(&self, object: NodeId, key: KeyRef<'_>) -> Option<Lookup<'p>> {
+    pub(crate) fn get(&self, object: HeapId, key: KeyRef<'_>) -> Option<Lookup<'p>> {
         let word = word_of(key);
         let line = self.lines.get()?[position(object, word)].get();
         if line.key != word || line.object != object.index() || line.generation != self.generation {
@@ -81,7 +81,7 @@ impl<'p> LookupCache<'p> {
 
     /// Records a lookup that has visited only unmodified nodes.
     #[inline(always)]
-    pub(crate) fn insert(&self, object: NodeId, key: KeyRef<'_>, result: Lookup<'p>) {
+    pub(crate) fn insert(&self, object: HeapId, key: KeyRef<'_>, result: Lookup<'p>) {
         let Some(lines) = self.lines.get() else {
             return self.count_miss();
         };
@@ -105,7 +105,7 @@ impl<'p> LookupCache<'p> {
 
     /// Notes that a lookup visits a node.
     #[inline(always)]
-    pub(crate) fn depend_on(&self, node: NodeId) {
+    pub(crate) fn depend_on(&self, node: HeapId) {
         let word = &self.visited[node.index() as usize / 64 % VISITED_WORDS];
         word.set(word.get() | 1 << (node.index() % 64));
     }

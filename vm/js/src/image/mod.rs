@@ -25,7 +25,7 @@ mod view;
 
 use std::sync::Arc;
 
-use crate::data::value::NodeId;
+use crate::data::value::HeapId;
 use strings::{Interner, StringPool};
 
 pub use changes::Nodes;
@@ -33,7 +33,7 @@ pub use codec::{Context, NativeNames};
 pub use intrinsics::{INTRINSICS_MAX, Intrinsic, IntrinsicKind};
 pub use list::{Item, List};
 pub(crate) use lookups::{Lookup, RecentView};
-pub use node::{Class, Flags, Node, Payload};
+pub use node::{Class, Flags, HeapNode, Payload};
 pub use slot::{Key, Slot};
 pub(crate) use slot::{KeyRef, NAMES};
 pub use table::{Attributes, Entries, Entry, Table};
@@ -54,7 +54,7 @@ const BUSY_BYTES_MIN: u64 = 16 << 10;
 #[derive(Clone, Debug, Default)]
 pub struct Base {
     /// The nodes, starting with the intrinsics.
-    pub nodes: Vec<Node>,
+    pub nodes: Vec<HeapNode>,
     /// The functions and classes that worker definitions refer to.
     pub roots: Vec<Slot>,
     /// The node of each module variable, or [`Slot::Empty`] if no worker uses it.
@@ -83,15 +83,15 @@ impl Base {
     }
 
     /// Creates the base on which modules are evaluated: the built-ins and uninitialised module variables.
-    pub(crate) fn initial(built_ins: &[Node], variables: usize) -> Base {
+    pub(crate) fn initial(built_ins: &[HeapNode], variables: usize) -> Base {
         let mut nodes = built_ins.to_vec();
         let ids =
-            (nodes.len()..nodes.len() + variables).map(|index| NodeId::new(index as u32, false));
+            (nodes.len()..nodes.len() + variables).map(|index| HeapId::new(index as u32, false));
         let variables: Vec<Slot> = ids.map(Slot::Variable).collect();
         nodes.extend(
             variables
                 .iter()
-                .map(|_| Node::internal(Class::Variable, [Slot::Empty])),
+                .map(|_| HeapNode::internal(Class::Variable, [Slot::Empty])),
         );
         Base {
             nodes,
@@ -102,13 +102,13 @@ impl Base {
 }
 
 /// The modified copies of base nodes, sorted by index.
-pub type Overlay = Vec<(u32, Arc<Node>)>;
+pub type Overlay = Vec<(u32, Arc<HeapNode>)>;
 
 /// The stored heap of one instance. Cloning it shares all nodes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Image {
     /// The instance's own nodes, numbered from the end of the base.
-    nodes: List<Arc<Node>>,
+    nodes: List<Arc<HeapNode>>,
     overlay: Option<Arc<Overlay>>,
     strings: Option<Arc<StringPool>>,
     bytes: u64,
@@ -135,13 +135,13 @@ impl Image {
     }
 
     /// Creates an image from its own nodes and its copies of base nodes, which must be sorted by index.
-    pub fn from_nodes(nodes: Vec<Node>, overlay: Vec<(u32, Node)>) -> Image {
+    pub fn from_nodes(nodes: Vec<HeapNode>, overlay: Vec<(u32, HeapNode)>) -> Image {
         Image::new().with_nodes(nodes, overlay)
     }
 
     /// Like `from_nodes`, for nodes that derive from this image. Their strings are pooled if its own are.
     #[must_use]
-    pub fn with_nodes(&self, mut nodes: Vec<Node>, mut overlay: Vec<(u32, Node)>) -> Image {
+    pub fn with_nodes(&self, mut nodes: Vec<HeapNode>, mut overlay: Vec<(u32, HeapNode)>) -> Image {
         let mut strings = Interner::new(None, self.strings.is_some(), None, 0);
         let own = nodes.iter_mut().map(|node| (node, true));
         for (node, is_own) in own.chain(overlay.iter_mut().map(|(_, node)| (node, false))) {
@@ -157,11 +157,11 @@ impl Image {
     }
 
     fn sealed(
-        nodes: Vec<Node>,
-        overlay: Vec<(u32, Node)>,
+        nodes: Vec<HeapNode>,
+        overlay: Vec<(u32, HeapNode)>,
         strings: Option<Arc<StringPool>>,
     ) -> Image {
-        let sealed = |mut node: Node| {
+        let sealed = |mut node: HeapNode| {
             node.seal();
             Arc::new(node)
         };
@@ -175,10 +175,14 @@ impl Image {
         )
     }
 
-    fn of(mut nodes: List<Arc<Node>>, overlay: Overlay, strings: Option<Arc<StringPool>>) -> Image {
+    fn of(
+        mut nodes: List<Arc<HeapNode>>,
+        overlay: Overlay,
+        strings: Option<Arc<StringPool>>,
+    ) -> Image {
         nodes.seal();
         let all = nodes.iter().chain(overlay.iter().map(|(_, node)| node));
-        let bytes = all.map(|node| Node::stored_bytes(node)).sum::<u64>()
+        let bytes = all.map(|node| HeapNode::stored_bytes(node)).sum::<u64>()
             + strings.as_ref().map_or(0, |pool| pool.bytes);
         let overlay = (!overlay.is_empty()).then(|| Arc::new(overlay));
         Image {
@@ -211,7 +215,7 @@ impl Image {
     }
 
     /// Iterates over the instance's own nodes in creation order.
-    pub fn nodes(&self) -> impl Iterator<Item = &Node> {
+    pub fn nodes(&self) -> impl Iterator<Item = &HeapNode> {
         self.nodes.iter().map(|node| &**node)
     }
 
@@ -222,13 +226,13 @@ impl Image {
 
     /// Returns the instance's copies of base nodes.
     #[inline]
-    pub fn overlay(&self) -> &[(u32, Arc<Node>)] {
+    pub fn overlay(&self) -> &[(u32, Arc<HeapNode>)] {
         self.overlay.as_ref().map_or(&[], |overlay| overlay)
     }
 
     /// Returns a node as the instance sees it.
     #[inline]
-    pub fn node<'a>(&'a self, base: &'a Base, id: NodeId) -> Option<&'a Node> {
+    pub fn node<'a>(&'a self, base: &'a Base, id: HeapId) -> Option<&'a HeapNode> {
         let Some(shared) = base.nodes.get(id.index() as usize) else {
             return self
                 .nodes
@@ -250,13 +254,13 @@ impl Image {
         self.strings = strings.inspect(|pool| self.bytes += pool.bytes);
     }
 
-    fn push(&mut self, node: Arc<Node>) {
-        self.bytes += Node::stored_bytes(&node);
+    fn push(&mut self, node: Arc<HeapNode>) {
+        self.bytes += HeapNode::stored_bytes(&node);
         self.nodes.push(node);
     }
 
-    fn replace(&mut self, base: &Base, index: u32, node: Arc<Node>) {
-        self.bytes += Node::stored_bytes(&node);
+    fn replace(&mut self, base: &Base, index: u32, node: Arc<HeapNode>) {
+        self.bytes += HeapNode::stored_bytes(&node);
         let old = match (index as usize).checked_sub(base.nodes.len()) {
             Some(at) => self
                 .nodes
@@ -273,7 +277,7 @@ impl Image {
                 }
             }
         };
-        self.bytes -= old.map_or(0, |old| Node::stored_bytes(&old));
+        self.bytes -= old.map_or(0, |old| HeapNode::stored_bytes(&old));
     }
 
     /// Counts a turn, and returns whether a collection is due. The work of collections is constant per turn and per

@@ -1,4 +1,4 @@
-//! [`Node`]: an object, a symbol, a shared variable or an internal record.
+//! [`HeapNode`]: an object, a symbol, a shared variable or an internal record.
 //!
 //! All nodes have one layout, so copying, collecting and encoding them needs no code per class. Any slot of a decoded
 //! node may hold any value, so code that reads slots must tolerate the wrong type.
@@ -9,7 +9,7 @@ use super::list::{Item, List};
 use super::slot::Slot;
 use super::table::{Entries, Table};
 use crate::data::Data;
-use crate::data::value::NodeId;
+use crate::data::value::HeapId;
 use crate::regex::RegExpData;
 
 macro_rules! classes {
@@ -164,14 +164,14 @@ pub enum Payload {
 
 /// An element of the heap of standard JavaScript.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Node {
+pub struct HeapNode {
     /// The kind of node.
     pub class: Class,
     pub(super) flags: Flags,
     /// A number whose meaning depends on the class.
     pub word: u32,
     /// The prototype of an object.
-    pub prototype: Option<NodeId>,
+    pub prototype: Option<HeapId>,
     /// The own properties and private fields of an object.
     pub properties: Table,
     /// Values whose meaning depends on the class.
@@ -180,21 +180,21 @@ pub struct Node {
     pub payload: Payload,
 }
 
-impl Node {
+impl HeapNode {
     /// Creates an empty node.
     #[inline]
-    pub const fn new(class: Class, prototype: Option<NodeId>) -> Node {
-        Node::of_parts(class, prototype, Table::new(), List::new())
+    pub const fn new(class: Class, prototype: Option<HeapId>) -> HeapNode {
+        HeapNode::of_parts(class, prototype, Table::new(), List::new())
     }
 
     #[inline(always)]
     const fn of_parts(
         class: Class,
-        prototype: Option<NodeId>,
+        prototype: Option<HeapId>,
         properties: Table,
         slots: List<Slot>,
-    ) -> Node {
-        Node {
+    ) -> HeapNode {
+        HeapNode {
             class,
             flags: Flags(0),
             word: 0,
@@ -207,8 +207,8 @@ impl Node {
 
     /// Creates a plain object.
     #[inline(always)]
-    pub fn object(properties: Table) -> Node {
-        Node::of_parts(
+    pub fn object(properties: Table) -> HeapNode {
+        HeapNode::of_parts(
             Class::Object,
             Some(super::Intrinsic::ObjectPrototype.id()),
             properties,
@@ -218,14 +218,14 @@ impl Node {
 
     /// Creates a node that scripts never see as an object.
     #[inline]
-    pub fn internal(class: Class, slots: impl Into<Vec<Slot>>) -> Node {
-        Node::of_parts(class, None, Table::new(), slots.into().into())
+    pub fn internal(class: Class, slots: impl Into<Vec<Slot>>) -> HeapNode {
+        HeapNode::of_parts(class, None, Table::new(), slots.into().into())
     }
 
     /// Sets the slots.
     #[must_use]
     #[inline]
-    pub fn with_slots(mut self, slots: impl Into<Vec<Slot>>) -> Node {
+    pub fn with_slots(mut self, slots: impl Into<Vec<Slot>>) -> HeapNode {
         self.slots = List::from(slots.into());
         self
     }
@@ -233,21 +233,21 @@ impl Node {
     /// Sets the word.
     #[must_use]
     #[inline]
-    pub fn with_word(mut self, word: u32) -> Node {
+    pub fn with_word(mut self, word: u32) -> HeapNode {
         self.word = word;
         self
     }
 
     /// Sets the payload.
     #[must_use]
-    pub fn with_payload(mut self, payload: Payload) -> Node {
+    pub fn with_payload(mut self, payload: Payload) -> HeapNode {
         self.payload = payload;
         self
     }
 
     /// Sets a flag.
     #[must_use]
-    pub fn with_flag(mut self, flag: Flags) -> Node {
+    pub fn with_flag(mut self, flag: Flags) -> HeapNode {
         self.set_flag(flag, true);
         self
     }
@@ -315,7 +315,7 @@ impl Node {
     }
 
     /// Returns whether this copy of a base node differs from it only in how its size is counted, if at all.
-    pub(super) fn is_unchanged_copy_of(&self, original: &Node) -> bool {
+    pub(super) fn is_unchanged_copy_of(&self, original: &HeapNode) -> bool {
         if self.has(Flags::CLOSE_BOUND) {
             return *self == original.clone().with_flag(Flags::CLOSE_BOUND);
         }
@@ -348,7 +348,7 @@ impl Node {
     }
 
     /// Visits every node that this node refers to.
-    pub fn for_each_reference(&self, mut visit: impl FnMut(NodeId)) {
+    pub fn for_each_reference(&self, mut visit: impl FnMut(HeapId)) {
         self.visit_slots(true, &mut |slot| {
             slot.reference().into_iter().for_each(&mut visit);
         });
@@ -379,7 +379,7 @@ impl Node {
     }
 
     /// Replaces every reference with the result of `relocate`.
-    pub fn relocate(&mut self, mut relocate: impl FnMut(NodeId) -> NodeId) {
+    pub fn relocate(&mut self, mut relocate: impl FnMut(HeapId) -> HeapId) {
         self.rewrite(|slot| {
             if let Some(id) = slot.reference_mut() {
                 *id = relocate(*id);
@@ -443,7 +443,7 @@ impl Node {
 }
 
 /// The image accounts for the sizes of its nodes itself.
-impl Item for Arc<Node> {
+impl Item for Arc<HeapNode> {
     const CHUNK: usize = 64;
 
     fn stored_bytes(&self) -> u64 {

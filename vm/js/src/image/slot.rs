@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock};
 use num_bigint::BigInt;
 
 use super::list::Item;
-use crate::data::value::{HostRef, NodeId, Value};
+use crate::data::value::{HeapId, HostRef, Value};
 use crate::data::{Address, Data, Symbolic};
 use crate::text::Text;
 
@@ -27,11 +27,11 @@ pub enum Slot {
     /// A BigInt.
     BigInt(Arc<BigInt>),
     /// An object, or an internal record.
-    Node(NodeId),
+    Node(HeapId),
     /// A symbol or a private name.
-    Symbol(NodeId),
+    Symbol(HeapId),
     /// A variable that closures share.
-    Variable(NodeId),
+    Variable(HeapId),
     /// The address of a worker or service.
     Address(Arc<Address>),
     /// An address that the functions of a command tree resolve when they read it.
@@ -45,7 +45,7 @@ pub enum Slot {
 impl Slot {
     /// Returns the node that the slot refers to, of any kind.
     #[inline]
-    pub fn reference(&self) -> Option<NodeId> {
+    pub fn reference(&self) -> Option<HeapId> {
         match self {
             Slot::Node(id) | Slot::Symbol(id) | Slot::Variable(id) => Some(*id),
             _ => None,
@@ -53,7 +53,7 @@ impl Slot {
     }
 
     #[inline]
-    pub(super) fn reference_mut(&mut self) -> Option<&mut NodeId> {
+    pub(super) fn reference_mut(&mut self) -> Option<&mut HeapId> {
         match self {
             Slot::Node(id) | Slot::Symbol(id) | Slot::Variable(id) => Some(id),
             _ => None,
@@ -62,7 +62,7 @@ impl Slot {
 
     /// Returns the object or record in the slot.
     #[inline]
-    pub fn as_node(&self) -> Option<NodeId> {
+    pub fn as_node(&self) -> Option<HeapId> {
         match self {
             Slot::Node(id) => Some(*id),
             _ => None,
@@ -245,14 +245,14 @@ impl From<Value<'_>> for Slot {
     }
 }
 
-impl From<NodeId> for Slot {
-    fn from(id: NodeId) -> Slot {
+impl From<HeapId> for Slot {
+    fn from(id: HeapId) -> Slot {
         Slot::Node(id)
     }
 }
 
-impl From<Option<NodeId>> for Slot {
-    fn from(id: Option<NodeId>) -> Slot {
+impl From<Option<HeapId>> for Slot {
+    fn from(id: Option<HeapId>) -> Slot {
         id.map_or(Slot::Undefined, Slot::Node)
     }
 }
@@ -293,7 +293,7 @@ pub(crate) enum KeyRef<'a> {
     Short(u64),
     /// Any other string that is not an array index.
     Long(&'a Text),
-    Symbol(NodeId),
+    Symbol(HeapId),
 }
 
 impl<'a> KeyRef<'a> {
@@ -344,7 +344,7 @@ impl Key {
     }
 
     /// Creates the key for a symbol or a private name.
-    pub const fn symbol(id: NodeId) -> Key {
+    pub const fn symbol(id: HeapId) -> Key {
         Key(Slot::Symbol(id))
     }
 
@@ -376,7 +376,7 @@ impl Key {
 
     /// Returns the symbol or private name.
     #[inline]
-    pub fn as_symbol(&self) -> Option<NodeId> {
+    pub fn as_symbol(&self) -> Option<HeapId> {
         match self.0 {
             Slot::Symbol(id) => Some(id),
             _ => None,
@@ -386,7 +386,7 @@ impl Key {
     /// Returns whether the key is a private name.
     #[inline]
     pub fn is_private(&self) -> bool {
-        self.as_symbol().is_some_and(NodeId::is_marked)
+        self.as_symbol().is_some_and(HeapId::is_marked)
     }
 
     /// Returns the key as a string, unless it is a symbol.
@@ -425,9 +425,10 @@ impl From<&str> for Key {
 impl From<u64> for Key {
     #[inline]
     fn from(index: u64) -> Key {
-        match index < u64::from(u32::MAX) {
-            true => Key(Slot::Number(index as f64)),
-            false => Key(Slot::Text(Text::from(index.to_string()))),
+        if index < u64::from(u32::MAX) {
+            Key(Slot::Number(index as f64))
+        } else {
+            Key(Slot::Text(Text::from(index.to_string())))
         }
     }
 }

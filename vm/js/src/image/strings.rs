@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::excerpts::{self, Excerpts};
 use super::slot::pooled_bytes;
-use super::{Attributes, Node, Slot, Table};
+use super::{Attributes, HeapNode, Slot, Table};
 use crate::text::{Owner, Text};
 
 /// The length from which a string is pooled.
@@ -126,7 +126,10 @@ impl StringPool {
     }
 
     /// Returns the pool without the characters that none of these nodes uses, or `None` if that is all.
-    pub(super) fn used_by<'a>(&self, nodes: impl Iterator<Item = &'a Node>) -> Option<StringPool> {
+    pub(super) fn used_by<'a>(
+        &self,
+        nodes: impl Iterator<Item = &'a HeapNode>,
+    ) -> Option<StringPool> {
         let mut lengths = BTreeMap::<u64, usize>::new();
         for node in nodes {
             node.visit_slots(true, &mut |slot| {
@@ -295,7 +298,7 @@ mod tests {
         let texts = [2000, 9000].map(|length| Text::from("a".repeat(length)));
         let (stored, pool) = pooled(&texts);
         assert_eq!(pool.bytes + pooled_bytes(&stored[1]), 9000);
-        let node = Node::internal(super::super::Class::Record, [stored[0].clone().into()]);
+        let node = HeapNode::internal(super::super::Class::Record, [stored[0].clone().into()]);
         let used = pool.used_by([&node].into_iter()).unwrap();
         assert_eq!(
             (used.bytes, used.moved(node.slot(0))),

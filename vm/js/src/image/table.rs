@@ -38,9 +38,10 @@ impl Attributes {
     /// Sets or clears `other`.
     #[must_use]
     pub const fn with(self, other: Attributes, is_set: bool) -> Attributes {
-        match is_set {
-            true => Attributes(self.0 | other.0),
-            false => Attributes(self.0 & !other.0),
+        if is_set {
+            Attributes(self.0 | other.0)
+        } else {
+            Attributes(self.0 & !other.0)
         }
     }
 }
@@ -357,9 +358,10 @@ impl Table {
                 .count(),
         };
         for (position, entry) in self.entries.iter().enumerate() {
-            match entry.key.is_empty() {
-                true => index.gaps += 1,
-                false => index.add(entry.key.key_hash(), position),
+            if entry.key.is_empty() {
+                index.gaps += 1;
+            } else {
+                index.add(entry.key.key_hash(), position);
             }
         }
         self.index = Some(Box::new(index));
@@ -443,9 +445,10 @@ impl Entries {
         let (mut low, mut high) = (index.map_or(0, |index| index.leading_gaps), entries.len());
         while low < high {
             let middle = low.midpoint(high);
-            match entries.get(middle).is_some_and(|entry| entry.tag < from) {
-                true => low = middle + 1,
-                false => high = middle,
+            if entries.get(middle).is_some_and(|entry| entry.tag < from) {
+                low = middle + 1;
+            } else {
+                high = middle;
             }
         }
         let mut at = low;

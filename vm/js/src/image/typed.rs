@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use num_bigint::{BigInt, Sign};
 
-use super::{Class, Node, Slot};
-use crate::data::value::NodeId;
+use super::{Class, HeapNode, Slot};
+use crate::data::value::HeapId;
 use crate::text::number::to_uint32;
 
 /// The element type of a typed array. It is stored as the node's `word`, so variants must only be appended.
@@ -48,7 +48,7 @@ impl Element {
     };
 
     /// Returns the element type of a typed array. A `DataView` counts as an array of bytes.
-    pub fn of(node: &Node) -> Element {
+    pub fn of(node: &HeapNode) -> Element {
         let known = Element::ALL
             .get(node.word as usize)
             .filter(|_| node.class == Class::TypedArray);
@@ -108,7 +108,7 @@ impl Element {
     }
 
     /// Reads the little-endian bits of the element at a byte offset of a buffer.
-    pub fn read(self, buffer: &Node, offset: usize) -> Option<u64> {
+    pub fn read(self, buffer: &HeapNode, offset: usize) -> Option<u64> {
         let bytes = buffer.bytes()?;
         (0..self.size()).rev().try_fold(0, |bits, at| {
             Some(bits << 8 | u64::from(*bytes.get(offset + at)?))
@@ -116,7 +116,7 @@ impl Element {
     }
 
     /// Writes the little-endian bits of an element at a byte offset of a buffer.
-    pub fn write(self, buffer: &mut Node, offset: usize, bits: u64) {
+    pub fn write(self, buffer: &mut HeapNode, offset: usize, bits: u64) {
         for (at, byte) in bits.to_le_bytes().into_iter().enumerate().take(self.size()) {
             if let Some(old) = buffer
                 .bytes_mut()
@@ -132,7 +132,7 @@ impl Element {
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
     /// The buffer.
-    pub buffer: NodeId,
+    pub buffer: HeapId,
     /// The element type.
     pub element: Element,
     /// The byte offset of the first element.
@@ -144,7 +144,10 @@ pub struct Bounds {
 impl Bounds {
     /// Returns the bounds of a view, or `None` if its buffer is detached or has become too short.
     #[inline]
-    pub fn of<'a>(nodes: impl Fn(NodeId) -> Option<&'a Node>, view: &Node) -> Option<Bounds> {
+    pub fn of<'a>(
+        nodes: impl Fn(HeapId) -> Option<&'a HeapNode>,
+        view: &HeapNode,
+    ) -> Option<Bounds> {
         let (buffer, element) = (view.slot(0).as_node()?, Element::of(view));
         let offset = view.slot(1).as_number()? as usize;
         let available =
@@ -169,8 +172,8 @@ impl Bounds {
 
 /// Iterates over the elements of a typed array.
 pub(super) fn elements<'a>(
-    nodes: &dyn Fn(NodeId) -> Option<&'a Node>,
-    view: &Node,
+    nodes: &dyn Fn(HeapId) -> Option<&'a HeapNode>,
+    view: &HeapNode,
 ) -> impl Iterator<Item = Slot> + use<'a> {
     let bounds = Bounds::of(nodes, view);
     let buffer = bounds.and_then(|bounds| nodes(bounds.buffer));

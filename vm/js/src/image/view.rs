@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Attributes, Class, Flags, Key, Node, Payload, Slot};
-use crate::data::value::NodeId;
+use super::{Attributes, Class, Flags, HeapNode, Key, Payload, Slot};
+use crate::data::value::HeapId;
 use crate::data::{Data, ErrorKind, PropertyTable};
 
 /// The depth at which a view is cut. It leaves room to wrap the view in a message.
@@ -20,8 +20,8 @@ const CHAIN_MAX: usize = 64;
 
 /// Returns the value of an own or inherited data property, without calling getters or proxies.
 pub fn data_property<'a>(
-    nodes: impl Fn(NodeId) -> Option<&'a Node>,
-    object: NodeId,
+    nodes: impl Fn(HeapId) -> Option<&'a HeapNode>,
+    object: HeapId,
     key: &Key,
 ) -> Option<&'a Slot> {
     let chain = std::iter::successors(nodes(object), |node| nodes(node.prototype?));
@@ -33,13 +33,13 @@ pub fn data_property<'a>(
 
 /// Copies a value to immutable data: the own enumerable data properties of objects, without functions, symbols and
 /// promises. A reference that closes a cycle becomes `null`, and a BigInt becomes a string of digits.
-pub fn view<'a>(nodes: &dyn Fn(NodeId) -> Option<&'a Node>, value: &Slot) -> Data {
+pub fn view<'a>(nodes: &dyn Fn(HeapId) -> Option<&'a HeapNode>, value: &Slot) -> Data {
     counted_view(nodes, value, usize::MAX).0
 }
 
 /// Like [`view`], and also returns the scan steps that it took. Beyond `steps_max`, the view may be incomplete.
 pub(crate) fn counted_view<'a>(
-    nodes: &dyn Fn(NodeId) -> Option<&'a Node>,
+    nodes: &dyn Fn(HeapId) -> Option<&'a HeapNode>,
     value: &Slot,
     steps_max: usize,
 ) -> (Data, usize) {
@@ -55,7 +55,7 @@ pub(crate) fn counted_view<'a>(
 }
 
 struct Viewer<'n, 'a> {
-    nodes: &'n dyn Fn(NodeId) -> Option<&'a Node>,
+    nodes: &'n dyn Fn(HeapId) -> Option<&'a HeapNode>,
     /// The view of each finished object, and `null` for the enclosing ones.
     seen: BTreeMap<u32, Option<Data>>,
     depth: usize,
@@ -89,7 +89,7 @@ impl Viewer<'_, '_> {
         })
     }
 
-    fn object(&mut self, id: NodeId) -> Option<Data> {
+    fn object(&mut self, id: HeapId) -> Option<Data> {
         if self.depth >= DEPTH_MAX || self.bytes > BYTES_MAX || self.steps > self.steps_max {
             return Some(Data::Null);
         }
@@ -107,7 +107,7 @@ impl Viewer<'_, '_> {
         data
     }
 
-    fn contents(&mut self, id: NodeId) -> Option<Data> {
+    fn contents(&mut self, id: HeapId) -> Option<Data> {
         let node = (self.nodes)(id)?;
         let entries = node.properties.len() + node.entries().map_or(0, |entries| entries.len());
         self.steps += OBJECT_STEPS + ENTRY_STEPS * entries + node.gaps();
@@ -154,7 +154,7 @@ impl Viewer<'_, '_> {
         }
     }
 
-    fn properties(&mut self, node: &Node) -> PropertyTable<Data> {
+    fn properties(&mut self, node: &HeapNode) -> PropertyTable<Data> {
         let visible = node.properties.iter().filter(|entry| {
             let attributes = entry.attributes();
             attributes.has(Attributes::ENUMERABLE) && !attributes.has(Attributes::ACCESSOR)
@@ -168,14 +168,16 @@ impl Viewer<'_, '_> {
         pairs.collect()
     }
 
-    fn elements(&mut self, node: &Node) -> Vec<Data> {
+    fn elements(&mut self, node: &HeapNode) -> Vec<Data> {
         let count = u64::from(node.word).min(BYTES_MAX.saturating_sub(self.bytes) / 8);
-        let element = |at: u64| match node.has(Flags::SPARSE) {
-            true => node
-                .properties
-                .get(Key::from(at).slot())
-                .map_or(&Slot::Undefined, |entry| &entry.value),
-            false => node.slot(at as usize),
+        let element = |at: u64| {
+            if node.has(Flags::SPARSE) {
+                node.properties
+                    .get(Key::from(at).slot())
+                    .map_or(&Slot::Undefined, |entry| &entry.value)
+            } else {
+                node.slot(at as usize)
+            }
         };
         (0..count)
             .map(|at| self.slot(element(at)).unwrap_or(Data::Null))

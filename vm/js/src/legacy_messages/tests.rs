@@ -8,16 +8,17 @@ use crate::machine::Machine;
 use crate::machine::host::{Host, NoHost, PureHost};
 use crate::machine::memory::Memory;
 use crate::restricted::NATIVES;
+use crate::semantics::Semantics;
 
 #[track_caller]
-fn assert_wording(message: impl Fn(u32) -> String, legacy: &str, current: &str) {
-    for version in 1..=3 {
+fn assert_wording(message: impl Fn(Semantics) -> String, legacy: &str, current: &str) {
+    for version in (1..=3).map(Semantics::new) {
         assert_eq!(message(version), legacy, "version {version}");
     }
-    assert_eq!(message(4), current);
+    assert_eq!(message(Semantics::new(4)), current);
 }
 
-fn with_machine(semantics: u32, body: impl Fn(&mut Machine<'_>) -> String) -> String {
+fn with_machine(semantics: Semantics, body: impl Fn(&mut Machine<'_>) -> String) -> String {
     let (code, memory) = (Code::default(), Memory::default());
     let limits = Limits {
         turn_allocated_bytes: 1000,

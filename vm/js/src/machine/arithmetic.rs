@@ -6,7 +6,7 @@ use super::Machine;
 use super::comparison::primitive_number;
 use super::conversion::{Preferred, primitive_text};
 use crate::bytecode::Instruction;
-use crate::bytecode::steps::Operator;
+use crate::bytecode::ops::Operator;
 use crate::data::Data;
 use crate::data::value::Value;
 use crate::error::Trap;
@@ -156,7 +156,7 @@ impl<'p> Machine<'p> {
     fn template(&mut self, parts: usize) -> Result<(), Trap> {
         let from = self.stack.len() - parts;
         for at in from..from + parts {
-            self.text_step(at, at)?;
+            self.text_op(at, at)?;
         }
         let texts = (from..from + parts).filter_map(|at| self.stack[at].as_text());
         if self.shares_text(texts.map(Text::len).max().unwrap_or(0)) {
@@ -185,7 +185,7 @@ impl<'p> Machine<'p> {
 
     /// Converts a template part to a string now, before later parts can modify it.
     #[inline]
-    pub(super) fn text_step(&mut self, to: usize, from: usize) -> Result<(), Trap> {
+    pub(super) fn text_op(&mut self, to: usize, from: usize) -> Result<(), Trap> {
         match &self.stack[from] {
             Value::Text(_) if to == from => Ok(()),
             Value::Text(_) => {

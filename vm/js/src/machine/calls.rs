@@ -5,10 +5,10 @@
 
 use super::Machine;
 use super::frames::Captured;
-use crate::bytecode::steps::Steps;
+use crate::bytecode::ops::Ops;
 use crate::codes;
 use crate::data::Data;
-use crate::data::value::{HostRef, NativeIndex, NodeId, Value};
+use crate::data::value::{HeapId, HostRef, NativeIndex, Value};
 use crate::error::Trap;
 use crate::limits::Limit;
 use crate::machine::host::Misuse;
@@ -21,9 +21,9 @@ pub(super) const NATIVE_INSTRUCTIONS: u64 = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Flow {
-    /// Continue with the next step.
+    /// Continue with the next op.
     Next,
-    /// Continue with the step stored in the frame.
+    /// Continue with the op stored in the frame.
     Jump,
     /// Continue in another frame.
     Call,
@@ -32,17 +32,18 @@ pub(super) enum Flow {
 /// A callback, resolved once so that a built-in can call it repeatedly.
 pub(crate) struct Callback<'p> {
     function: Value<'p>,
-    called: Option<(&'p Steps, Captured<'p>)>,
+    called: Option<(&'p Ops, Captured<'p>)>,
     /// The offset at which the script called the built-in, for instruction counting.
     counted: u32,
 }
 
 /// Returns how many of the arguments the function has parameters for.
 #[inline(always)]
-fn used_arguments(steps: &Steps, arguments: usize) -> usize {
-    match steps.has_rest {
-        true => arguments,
-        false => usize::from(steps.parameters).min(arguments),
+fn used_arguments(ops: &Ops, arguments: usize) -> usize {
+    if ops.has_rest {
+        arguments
+    } else {
+        usize::from(ops.parameters).min(arguments)
     }
 }
 
@@ -54,9 +55,10 @@ impl<'p> Machine<'p> {
         function: &Value<'p>,
         arguments: &[Value<'p>],
     ) -> Result<Value<'p>, Trap> {
-        match self.is_standard() {
-            true => self.call_standard(function, arguments),
-            false => self.call_with_receiver(function, &Value::Undefined, arguments),
+        if self.is_standard() {
+            self.call_standard(function, arguments)
+        } else {
+            self.call_with_receiver(function, &Value::Undefined, arguments)
         }
     }
 
@@ -173,7 +175,7 @@ impl<'p> Machine<'p> {
     #[inline(always)]
     fn run_call(
         &mut self,
-        called: (&'p Steps, Captured<'p>),
+        called: (&'p Ops, Captured<'p>),
         (at, arguments): (usize, usize),
         counted: u32,
     ) -> Result<Value<'p>, Trap> {
@@ -188,14 +190,14 @@ impl<'p> Machine<'p> {
     }
 
     #[inline(always)]
-    pub(super) fn script_function(&self, function: Value<'p>) -> Option<(&'p Steps, Captured<'p>)> {
+    pub(super) fn script_function(&self, function: Value<'p>) -> Option<(&'p Ops, Captured<'p>)> {
         match function {
-            Value::Closure(id) => Some((self.heap.closure(id).steps, Captured::Closure(id))),
+            Value::Closure(id) => Some((self.heap.closure(id).ops, Captured::Closure(id))),
             Value::Node(id) => self.closure_of(id),
             Value::Frozen(Data::Function(function)) => {
                 let code = self.code;
-                let steps = &code.links.steps[function.function.0 as usize];
-                Some((steps, Captured::Frozen(function)))
+                let ops = &code.links.ops[function.function.0 as usize];
+                Some((ops, Captured::Frozen(function)))
             }
             _ => None,
         }
@@ -227,24 +229,24 @@ impl<'p> Machine<'p> {
 
     /// The shortcut of `start_call`. Calls `function arguments…` at stack position `at`.
     #[inline(always)]
-    pub(super) fn call_step(
+    pub(super) fn call_op(
         &mut self,
         at: usize,
         arguments: usize,
         counted: u32,
     ) -> Result<(), Trap> {
         if let Value::Node(id) = self.stack[at]
-            && let Some(steps) = self.steps_of(id)
+            && let Some(ops) = self.ops_of(id)
         {
-            return self.enter((steps, id), at, arguments, counted);
+            return self.enter((ops, id), at, arguments, counted);
         }
         self.set_frame_top();
-        self.other_call_step(at, arguments, Value::Undefined)
+        self.other_call_op(at, arguments, Value::Undefined)
     }
 
-    /// Like `call_step`, for any function but a closure.
+    /// Like `call_op`, for any function but a closure.
     #[inline(always)]
-    fn other_call_step(
+    fn other_call_op(
         &mut self,
         at: usize,
         arguments: usize,
@@ -260,12 +262,12 @@ impl<'p> Machine<'p> {
     #[inline(always)]
     fn enter(
         &mut self,
-        (steps, id): (&'p Steps, NodeId),
+        (ops, id): (&'p Ops, HeapId),
         at: usize,
         arguments: usize,
         counted: u32,
     ) -> Result<(), Trap> {
-        let call = self.prepare((steps, Captured::Node(id)), at, arguments, counted)?;
+        let call = self.prepare((ops, Captured::Node(id)), at, arguments, counted)?;
         self.frames.push(self.suspended(counted));
         self.switch_to(&call);
         Ok(())
@@ -396,7 +398,7 @@ impl<'p> Machine<'p> {
 
     /// The shortcut of `call_method`. Calls a method of `receiver arguments…` at stack position `at`.
     #[inline(never)]
-    pub(super) fn method_call_step(
+    pub(super) fn method_call_op(
         &mut self,
         at: usize,
         arguments: usize,
@@ -412,11 +414,11 @@ impl<'p> Machine<'p> {
             }
         };
         self.stack[at] = Value::Node(id);
-        let Some(steps) = self.steps_of(id) else {
-            return self.other_call_step(at, arguments, receiver);
+        let Some(ops) = self.ops_of(id) else {
+            return self.other_call_op(at, arguments, receiver);
         };
-        self.pass_receiver(steps, receiver, Value::Undefined);
-        self.enter((steps, id), at, arguments, self.frame.counted())
+        self.pass_receiver(ops, receiver, Value::Undefined);
+        self.enter((ops, id), at, arguments, self.frame.counted())
     }
 
     /// Starts a call with the stack layout `receiver function arguments…` at position `at`.
@@ -439,15 +441,15 @@ impl<'p> Machine<'p> {
 
     /// The shortcut of `call_with_receiver_at`. Calls `receiver function arguments…` at stack position `at`.
     #[inline(never)]
-    pub(super) fn receiver_call_step(&mut self, at: usize, arguments: usize) -> Result<(), Trap> {
+    pub(super) fn receiver_call_op(&mut self, at: usize, arguments: usize) -> Result<(), Trap> {
         let receiver = self.stack[at].by_words();
         // The position of a callback's frame affects the memory that the stack is charged.
         self.stack.set_known_top(at + 1 + arguments);
         if let Value::Node(id) = self.stack[at + 1] {
-            if let Some(steps) = self.steps_of(id) {
+            if let Some(ops) = self.ops_of(id) {
                 self.stack.shift_down(at, 1 + arguments);
-                self.pass_receiver(steps, receiver, Value::Undefined);
-                return self.enter((steps, id), at, arguments, self.frame.counted());
+                self.pass_receiver(ops, receiver, Value::Undefined);
+                return self.enter((ops, id), at, arguments, self.frame.counted());
             }
             if self.try_call_native((id, receiver), at, (at + 2, arguments))? {
                 return Ok(());

@@ -5,7 +5,7 @@
 
 use super::Machine;
 use super::conversion::{Preferred, is_true};
-use crate::bytecode::steps::Comparison;
+use crate::bytecode::ops::Comparison;
 use crate::bytecode::{Code, Instruction};
 use crate::data::value::{HostRef, Value, strict_equal};
 use crate::data::{Data, ErrorKind};

@@ -1,11 +1,11 @@
-//! The slow path of the interpreter, which executes a step with operands of any type.
+//! The slow path of the interpreter, which executes an op with operands of any type.
 //!
 //! `run` falls back to it. The verifier guarantees that operands exist, so a missing one is a bug.
 
 use super::Machine;
 use super::calls::Flow;
 use crate::bytecode::Instruction;
-use crate::bytecode::steps::{Comparison, Register, Step, Target};
+use crate::bytecode::ops::{Comparison, Op, Register, Target};
 use crate::data::value::Value;
 use crate::error::Trap;
 
@@ -22,12 +22,12 @@ impl<'p> Machine<'p> {
         self.stack.last()
     }
 
-    /// Executes any step except a plain call or a return, which `run` handles.
+    /// Executes any op except a plain call or a return, which `run` handles.
     #[inline(never)]
-    pub(super) fn step(&mut self, step: &Step, base: usize) -> Result<Flow, Trap> {
-        use Step::*;
+    pub(super) fn op(&mut self, op: &Op, base: usize) -> Result<Flow, Trap> {
+        use Op::*;
         let r = |register: Register| base + usize::from(register);
-        match *step {
+        match *op {
             CallMethod { at, arguments, key } => {
                 self.call_method(key, r(at), usize::from(arguments))
             }
@@ -40,7 +40,7 @@ impl<'p> Machine<'p> {
             } => {
                 let slots = usize::from(self.frame.code.slots);
                 self.stack.set_top(base + slots + usize::from(height));
-                self.stack_step(instruction)
+                self.stack_op(instruction)
             }
             CallNative {
                 at,
@@ -62,7 +62,7 @@ impl<'p> Machine<'p> {
                 value,
                 key,
             } => self
-                .set_property_step(r(to), r(object), key, r(value))
+                .set_property_op(r(to), r(object), key, r(value))
                 .map(|()| Flow::Next),
             SetElement {
                 to,
@@ -70,43 +70,43 @@ impl<'p> Machine<'p> {
                 key,
                 value,
             } => self
-                .set_element_step(r(to), [object, key, value].map(r))
+                .set_element_op(r(to), [object, key, value].map(r))
                 .map(|()| Flow::Next),
-            GetProperty { to, object, key } => self
-                .property_step(r(to), r(object), key)
-                .map(|()| Flow::Next),
+            GetProperty { to, object, key } => {
+                self.property_op(r(to), r(object), key).map(|()| Flow::Next)
+            }
             GetElement { to, object, key } => self
-                .element_step(r(to), r(object), r(key))
+                .element_op(r(to), r(object), r(key))
                 .map(|()| Flow::Next),
             GetPath { to, object, path } => {
-                self.path_step(r(to), r(object), path)?;
+                self.path_op(r(to), r(object), path)?;
                 Ok(Flow::Next)
             }
             Text { to, from } => {
-                self.text_step(r(to), r(from))?;
+                self.text_op(r(to), r(from))?;
                 Ok(Flow::Next)
             }
             Statement => {
                 self.host.statement(self);
                 Ok(Flow::Next)
             }
-            _ => self.work_step(step, base),
+            _ => self.work_op(op, base),
         }
     }
 
-    fn work_step(&mut self, step: &Step, base: usize) -> Result<Flow, Trap> {
-        match self.jump_step(step, base)? {
+    fn work_op(&mut self, op: &Op, base: usize) -> Result<Flow, Trap> {
+        match self.jump_op(op, base)? {
             Some((target, true)) => self.jump(target),
             Some((_, false)) => Ok(Flow::Next),
-            None => self.operation(step, base).map(|()| Flow::Next),
+            None => self.operation(op, base).map(|()| Flow::Next),
         }
     }
 
-    /// If the step is a jump, returns its target and whether it is taken.
-    fn jump_step(&mut self, step: &Step, base: usize) -> Result<Option<(Target, bool)>, Trap> {
-        use Step::*;
+    /// If the op is a jump, returns its target and whether it is taken.
+    fn jump_op(&mut self, op: &Op, base: usize) -> Result<Option<(Target, bool)>, Trap> {
+        use Op::*;
         let r = |register: Register| base + usize::from(register);
-        Ok(Some(match *step {
+        Ok(Some(match *op {
             Jump(target) => (target, true),
             JumpIf(wanted, from, target) => (target, self.truth(r(from))? == wanted),
             JumpIfNullish(wanted, from, target) => {
@@ -116,9 +116,10 @@ impl<'p> Machine<'p> {
             JumpLess(wanted, comparison, left, right, target)
             | JumpLessOrEqual(wanted, comparison, left, right, target)
             | JumpEqual(wanted, comparison, left, right, target) => {
-                let (left, right) = match comparison.is_reversed() {
-                    true => (right, left),
-                    false => (left, right),
+                let (left, right) = if comparison.is_reversed() {
+                    (right, left)
+                } else {
+                    (left, right)
                 };
                 let wanted = wanted != comparison.is_negated();
                 (
@@ -158,11 +159,11 @@ impl<'p> Machine<'p> {
         }))
     }
 
-    /// Executes a step that does not affect control flow.
-    fn operation(&mut self, step: &Step, base: usize) -> Result<(), Trap> {
-        use Step::*;
+    /// Executes an op that does not affect control flow.
+    fn operation(&mut self, op: &Op, base: usize) -> Result<(), Trap> {
+        use Op::*;
         let r = |register: Register| base + usize::from(register);
-        let (to, result) = match *step {
+        let (to, result) = match *op {
             Not { to, from } => (to, !self.truth(r(from))?),
             Compare(comparison, to, left, right) => {
                 (to, self.compare(comparison, r(left), r(right))?)
@@ -177,16 +178,16 @@ impl<'p> Machine<'p> {
                 to,
                 self.property_equals(r(object), key, constant)? == wanted,
             ),
-            _ => return self.other_step(step, base),
+            _ => return self.other_op(op, base),
         };
         self.stack[r(to)] = Value::boolean(result);
         Ok(())
     }
 
-    fn other_step(&mut self, step: &Step, base: usize) -> Result<(), Trap> {
-        use Step::*;
+    fn other_op(&mut self, op: &Op, base: usize) -> Result<(), Trap> {
+        use Op::*;
         let r = |register: Register| base + usize::from(register);
-        let (operator, to, left, right) = match *step {
+        let (operator, to, left, right) = match *op {
             Add { to, left, right } => (Instruction::Add, to, left, right),
             Subtract { to, left, right } => (Instruction::Subtract, to, left, right),
             Multiply { to, left, right } => (Instruction::Multiply, to, left, right),
@@ -197,16 +198,16 @@ impl<'p> Machine<'p> {
             Arithmetic(operator, to, left, right) => (operator, to, left, right),
             Increment { to, from } => return self.unary(Instruction::Increment, r(to), r(from)),
             Decrement { to, from } => return self.unary(Instruction::Decrement, r(to), r(from)),
-            _ => return self.integer_step(step, base),
+            _ => return self.integer_op(op, base),
         };
         self.binary(operator, r(to), r(left), r(right))
     }
 
     /// Executes an operator whose right operand is an integer constant.
-    fn integer_step(&mut self, step: &Step, base: usize) -> Result<(), Trap> {
-        use Step::*;
+    fn integer_op(&mut self, op: &Op, base: usize) -> Result<(), Trap> {
+        use Op::*;
         let r = |register: Register| base + usize::from(register);
-        let (operator, to, left, number) = match *step {
+        let (operator, to, left, number) = match *op {
             AddInteger { to, left, number } => (Instruction::Add, to, left, number),
             SubtractInteger { to, left, number } => (Instruction::Subtract, to, left, number),
             MultiplyInteger { to, left, number } => (Instruction::Multiply, to, left, number),
@@ -217,16 +218,16 @@ impl<'p> Machine<'p> {
             ArithmeticInteger(operator, to, left, number) => {
                 (operator.instruction(), to, left, number)
             }
-            _ => return self.value_step(step, base),
+            _ => return self.value_op(op, base),
         };
         self.binary_integer(operator, r(to), r(left), number)
     }
 
-    /// Executes loads and the remaining steps.
-    fn value_step(&mut self, step: &Step, base: usize) -> Result<(), Trap> {
-        use Step::*;
+    /// Executes loads and the remaining ops.
+    fn value_op(&mut self, op: &Op, base: usize) -> Result<(), Trap> {
+        use Op::*;
         let r = |register: Register| base + usize::from(register);
-        match *step {
+        match *op {
             Undefined { to } => self.stack[r(to)] = Value::Undefined,
             Null { to } => self.stack[r(to)] = Value::Null,
             Boolean { to, value } => self.stack[r(to)] = Value::boolean(value),
@@ -244,13 +245,13 @@ impl<'p> Machine<'p> {
             GetChecked { to, slot, name } => self.get_slot_checked(r(to), slot, name)?,
             GetGlobal { to, key } => {
                 self.stack.set_top(r(to));
-                self.stack_step(Instruction::GetGlobal(key))?;
+                self.stack_op(Instruction::GetGlobal(key))?;
             }
             InstanceOf { at, native } => {
                 self.call_native_at(self.code.links.natives[native as usize], r(at), 2)?;
             }
-            PushHandler { register, target } => self.push_handler(register, target.step),
-            // The callers handle all other steps.
+            PushHandler { register, target } => self.push_handler(register, target.op),
+            // The callers handle all other ops.
             _ => {}
         }
         Ok(())
@@ -262,16 +263,16 @@ impl<'p> Machine<'p> {
             self.meter.undo(target);
             return Err(self.limit_at_branch());
         }
-        self.frame.next = target.step;
+        self.frame.next = target.op;
         Ok(Flow::Jump)
     }
 
     /// Executes a stack instruction that has no register form.
     #[inline(never)]
-    pub(super) fn stack_step(&mut self, instruction: Instruction) -> Result<Flow, Trap> {
+    pub(super) fn stack_op(&mut self, instruction: Instruction) -> Result<Flow, Trap> {
         use Instruction::*;
         let standard = if self.is_standard() {
-            self.standard_step(instruction)?
+            self.standard_op(instruction)?
         } else {
             None
         };
@@ -290,7 +291,7 @@ impl<'p> Machine<'p> {
                 return Err(self.throw(value));
             }
             other => {
-                self.step_plain(other)?;
+                self.op_plain(other)?;
                 Flow::Next
             }
         };
@@ -301,7 +302,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Executes a stack instruction that does not affect control flow.
-    fn step_plain(&mut self, instruction: Instruction) -> Result<(), Trap> {
+    fn op_plain(&mut self, instruction: Instruction) -> Result<(), Trap> {
         use Instruction::*;
         match instruction {
             Negate | ToNumber | BitNot | Template(_) => self.on_top(instruction),
@@ -333,7 +334,7 @@ impl<'p> Machine<'p> {
                 self.pop_handler();
                 Ok(())
             }
-            // All other instructions are translated to register steps.
+            // All other instructions are translated to register ops.
             _ => Ok(()),
         }
     }

@@ -1,7 +1,7 @@
-//! The interpreter's fast path, which handles frequent steps with their usual operands: numbers, strings and existing
+//! The interpreter's fast path, which handles frequent ops with their usual operands: numbers, strings and existing
 //! properties.
 //!
-//! It never fails or makes calls. If it cannot handle a step, it changes nothing and returns the step to the loop. Its
+//! It never fails or makes calls. If it cannot handle an op, it changes nothing and returns the op to the loop. Its
 //! state stays in CPU registers only while no function that is not inlined receives a reference to a part of it.
 
 use super::Machine;
@@ -9,23 +9,23 @@ use super::arithmetic::{apply, apply_integer, bit_and, bit_or, remainder, remain
 use super::calls::NATIVE_INSTRUCTIONS;
 use super::comparison::{is_constant, truth};
 use super::frames::{Captured, Frame};
-use super::iteration::next_item;
 use super::memory::Memory;
 use super::meter::Meter;
-use super::properties::{get_element, get_path, get_property, property_is_constant};
+use super::restricted::iteration::next_item;
+use super::restricted::properties::{get_element, get_path, get_property, property_is_constant};
 use super::stack::{WINDOW, Window};
 use super::standard::{Reader, comparison};
 use super::variables::get_cell;
 use crate::bytecode::Code;
-use crate::bytecode::steps::{Register, Step, Steps, Target};
+use crate::bytecode::ops::{Op, Ops, Register, Target};
 use crate::data::value::Value;
 use crate::heap::Heap;
 use crate::text::number::to_int32;
 
-/// The data that steps read besides their registers.
+/// The data that ops read besides their registers.
 struct FastPath<'m, 'p> {
     code: &'p Code,
-    function: &'p Steps,
+    function: &'p Ops,
     captured: Captured<'p>,
     heap: &'m mut Heap<'p>,
     memory: &'p Memory,
@@ -33,7 +33,7 @@ struct FastPath<'m, 'p> {
 
 /// The position in a call, and the instruction meter.
 struct Cursor<'m, 'p> {
-    steps: &'p [Step],
+    ops: &'p [Op],
     next: usize,
     meter: &'m mut Meter,
 }
@@ -45,9 +45,9 @@ impl<'p> Machine<'p> {
         !(cfg!(debug_assertions) && self.code.links.has_no_shortcuts)
     }
 
-    /// Runs the fast path, and returns the first step that it cannot handle.
+    /// Runs the fast path, and returns the first op that it cannot handle.
     #[inline(always)]
-    pub(super) fn run_fast<const STANDARD: bool>(&mut self, call: &mut Frame<'p>) -> &'p Step {
+    pub(super) fn run_fast<const STANDARD: bool>(&mut self, call: &mut Frame<'p>) -> &'p Op {
         let takes_shortcuts = self.takes_shortcuts();
         let mut fast = FastPath {
             code: self.code,
@@ -57,32 +57,32 @@ impl<'p> Machine<'p> {
             memory: self.memory,
         };
         let mut cursor = Cursor {
-            steps: &call.code.steps,
+            ops: &call.code.ops,
             next: call.next as usize,
             meter: &mut self.meter,
         };
-        let mut step = cursor.step();
+        let mut op = cursor.op();
         if takes_shortcuts && call.code.registers as usize <= WINDOW {
             let mut window = self.stack.window(call.base as usize);
             while if STANDARD {
-                fast.execute_standard(step, &mut cursor, &mut window)
+                fast.execute_standard(op, &mut cursor, &mut window)
             } else {
-                fast.execute_restricted(step, &mut cursor, &mut window)
+                fast.execute_restricted(op, &mut cursor, &mut window)
             } {
-                step = cursor.step();
+                op = cursor.op();
             }
         }
         call.next = cursor.next as u32;
-        step
+        op
     }
 }
 
-/// Executes a step with the given arms, or with those that both object models share. Evaluates to false if it needs the
-/// slow path. Unlike a function for the shared steps, this yields one `match`, and so one indirect jump for each step.
+/// Executes an op with the given arms, or with those that both object models share. Evaluates to false if it needs the
+/// slow path. Unlike a function for the shared ops, this yields one `match`, and so one indirect jump for each op.
 #[rustfmt::skip]
 macro_rules! execute {
-    ($step:ident, $cursor:ident, $w:ident, $code:ident, { $($arms:tt)* }) => {
-        match *$step {
+    ($op:ident, $cursor:ident, $w:ident, $code:ident, { $($arms:tt)* }) => {
+        match *$op {
             $($arms)*
             Jump(to) => $cursor.jump(to, true),
             JumpIf(when, a, to) => $cursor.jump_if(truth($w[a]), when, to),
@@ -132,10 +132,10 @@ macro_rules! execute {
 impl<'p> FastPath<'_, 'p> {
     #[inline(always)]
     #[rustfmt::skip]
-    fn execute_standard(&self, step: &Step, cursor: &mut Cursor<'_, 'p>, w: &mut Window<'_, 'p>) -> bool {
-        use Step::*;
+    fn execute_standard(&self, op: &Op, cursor: &mut Cursor<'_, 'p>, w: &mut Window<'_, 'p>) -> bool {
+        use Op::*;
         let (code, read) = (self.code, Reader { nodes: &self.heap.nodes, memory: self.memory });
-        execute!(step, cursor, w, code, {
+        execute!(op, cursor, w, code, {
             GetProperty { to, object, key } =>
                 w.set_some(to, read.property(cursor.meter, w[object], &code.links.property_keys[key as usize])),
             GetPath { to, object, path } =>
@@ -169,10 +169,10 @@ impl<'p> FastPath<'_, 'p> {
 
     #[inline(always)]
     #[rustfmt::skip]
-    fn execute_restricted(&mut self, step: &Step, cursor: &mut Cursor<'_, 'p>, w: &mut Window<'_, 'p>) -> bool {
-        use Step::*;
+    fn execute_restricted(&mut self, op: &Op, cursor: &mut Cursor<'_, 'p>, w: &mut Window<'_, 'p>) -> bool {
+        use Op::*;
         let (code, heap) = (self.code, &mut *self.heap);
-        execute!(step, cursor, w, code, {
+        execute!(op, cursor, w, code, {
             JumpEqualConstant(when, a, b, to) => cursor.jump_if(is_constant(w[a], code, b), when, to),
             JumpEqual(when, _, a, b, to) => cursor.jump_if(w.equal(a, b), when, to),
             IterateNext { when, to, slot, target } => cursor.jump_if(next_item(w, heap, to, slot), when, target),
@@ -208,13 +208,13 @@ fn call_number(
 
 impl<'p> Cursor<'_, 'p> {
     #[inline(always)]
-    fn step(&mut self) -> &'p Step {
-        let step = self.steps.get(self.next);
+    fn op(&mut self) -> &'p Op {
+        let op = self.ops.get(self.next);
         self.next += 1;
-        step.expect("every function ends with a return")
+        op.expect("every function ends with a return")
     }
 
-    /// Skips the next step if the current one has done its work too.
+    /// Skips the next op if the current one has done its work too.
     #[inline(always)]
     fn skip_if(&mut self, is_done: bool) -> bool {
         self.next += usize::from(is_done);
@@ -229,7 +229,7 @@ impl<'p> Cursor<'_, 'p> {
                 self.meter.undo(target);
                 return false;
             }
-            self.next = target.step as usize;
+            self.next = target.op as usize;
         }
         true
     }

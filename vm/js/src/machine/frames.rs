@@ -5,9 +5,9 @@
 
 use super::Machine;
 use super::stack::Stack;
-use crate::bytecode::steps::Steps;
+use crate::bytecode::ops::Ops;
 use crate::codes;
-use crate::data::value::{ClosureId, NodeId, Value};
+use crate::data::value::{ClosureId, HeapId, Value};
 use crate::data::{FunctionData, FunctionIndex};
 use crate::error::{Trap, TrapKind};
 use crate::heap::emptied;
@@ -20,12 +20,12 @@ const STACK_FRAMES_MAX: usize = 50;
 /// A suspended call.
 #[derive(Debug)]
 pub(super) struct Frame<'p> {
-    pub(super) code: &'p Steps,
+    pub(super) code: &'p Ops,
     pub(super) captured: Captured<'p>,
     pub(super) base: u32,
-    /// The step at which it resumes.
+    /// The op at which it resumes.
     pub(super) next: u32,
-    /// The instruction offset of that step, for metering.
+    /// The instruction offset of that op, for metering.
     pub(super) counted: u32,
 }
 
@@ -34,10 +34,10 @@ pub(super) struct Frame<'p> {
 #[repr(C)]
 pub(super) struct Position<'p> {
     /// The function's code, which is empty outside any call.
-    pub(super) code: &'p Steps,
+    pub(super) code: &'p Ops,
     /// The stack position of its first register. The position below holds the function and receives the result.
     pub(super) base: u32,
-    /// If the last step failed while reading a chain such as `a.b.c`, the index of the failing property.
+    /// If the last op failed while reading a chain such as `a.b.c`, the index of the failing property.
     pub(super) within: u32,
     pub(super) captured: Captured<'p>,
     pub(super) next: u32,
@@ -51,7 +51,7 @@ pub(super) enum Captured<'p> {
     /// In a frozen function.
     Frozen(&'p FunctionData),
     /// In a closure of a standard program.
-    Node(NodeId),
+    Node(HeapId),
     Nothing,
 }
 
@@ -99,14 +99,14 @@ impl Calls<'static> {
 
 impl Position<'_> {
     pub(super) const OUTSIDE: Position<'static> = Position {
-        code: &Steps::NOTHING,
+        code: &Ops::NOTHING,
         captured: Captured::Nothing,
         base: 0,
         next: 0,
         within: 0,
     };
 
-    /// Returns the instruction offset of the end of the last executed step.
+    /// Returns the instruction offset of the end of the last executed op.
     #[inline(always)]
     pub(super) fn counted(&self) -> u32 {
         let last = self.code.origins.get((self.next as usize).wrapping_sub(1));
@@ -135,7 +135,7 @@ impl<'p> Machine<'p> {
         self.set_frame_top();
     }
 
-    /// Like `set_current`, between two steps, for a caller that sets the top of the stack when it needs it.
+    /// Like `set_current`, between two ops, for a caller that sets the top of the stack when it needs it.
     #[inline(always)]
     pub(super) fn switch_to(&mut self, call: &Frame<'p>) {
         self.frame.code = call.code;
@@ -148,9 +148,9 @@ impl<'p> Machine<'p> {
     #[cold]
     #[inline(never)]
     pub(super) fn limit_at_branch(&mut self) -> Trap {
-        let (code, step) = (self.frame.code, self.frame.next - 1);
-        if let Ok(at) = code.transfers.binary_search_by_key(&step, |turn| turn.step) {
-            let (turn, origin) = (code.transfers[at], code.origins[step as usize]);
+        let (code, op) = (self.frame.code, self.frame.next - 1);
+        if let Ok(at) = code.transfers.binary_search_by_key(&op, |turn| turn.op) {
+            let (turn, origin) = (code.transfers[at], code.origins[op as usize]);
             self.frame.within = turn.site.wrapping_sub(origin.site);
             self.meter.switch(turn.end, origin.end);
         }
@@ -168,7 +168,7 @@ impl<'p> Machine<'p> {
     #[inline(always)]
     pub(super) fn open(
         &mut self,
-        called: (&'p Steps, Captured<'p>),
+        called: (&'p Ops, Captured<'p>),
         at: usize,
         arguments: usize,
         suspended: Frame<'p>,
@@ -182,7 +182,7 @@ impl<'p> Machine<'p> {
     #[inline(always)]
     pub(super) fn prepare(
         &mut self,
-        (code, captured): (&'p Steps, Captured<'p>),
+        (code, captured): (&'p Ops, Captured<'p>),
         at: usize,
         arguments: usize,
         counted: u32,
@@ -192,9 +192,10 @@ impl<'p> Machine<'p> {
         }
         let base = at + 1;
         let parameters = usize::from(code.parameters);
-        let rest = match code.has_rest {
-            true => Some(self.rest_of(base, parameters, arguments)?),
-            false => None,
+        let rest = if code.has_rest {
+            Some(self.rest_of(base, parameters, arguments)?)
+        } else {
+            None
         };
         let top = base + code.registers as usize;
         if top > self.stack_peak {
@@ -317,16 +318,16 @@ impl<'p> Machine<'p> {
         Err(trap)
     }
 
-    /// Jumps to a step of the current call.
-    pub(super) fn go_to(&mut self, step: u32) {
+    /// Jumps to an op of the current call.
+    pub(super) fn go_to(&mut self, op: u32) {
         let origins = &self.frame.code.origins;
-        let counted = origins[step as usize].start;
+        let counted = origins[op as usize].start;
         self.meter.switch(self.frame.counted(), counted);
-        self.frame.next = step;
+        self.frame.next = op;
         self.frame.within = 0;
     }
 
-    /// Returns the function of the current call, its closure and the instruction of its last step.
+    /// Returns the function of the current call, its closure and the instruction of its last op.
     pub fn current_call(&self) -> (FunctionIndex, Slot, u32) {
         let closure = match self.frame.captured {
             Captured::Node(id) => Slot::Node(id),
@@ -346,9 +347,10 @@ impl<'p> Machine<'p> {
 
     /// Returns a variable slot of the current call.
     pub fn register(&self, at: usize) -> Slot {
-        match at < usize::from(self.frame.code.slots) {
-            true => self.stack[self.frame.base as usize + at].into(),
-            false => Slot::Undefined,
+        if at < usize::from(self.frame.code.slots) {
+            self.stack[self.frame.base as usize + at].into()
+        } else {
+            Slot::Undefined
         }
     }
 
@@ -357,7 +359,7 @@ impl<'p> Machine<'p> {
         let innermost = (self.frame.code, self.frame.next, self.frame.within);
         let callers = self.frames.iter().rev();
         let callers = callers.map(|frame| (frame.code, frame.next, 0));
-        let site = |(code, next, within): (&Steps, u32, u32)| {
+        let site = |(code, next, within): (&Ops, u32, u32)| {
             let origin = code.origins.get(next.saturating_sub(1) as usize)?;
             Some((code.index, origin.site.wrapping_add(within)))
         };
@@ -366,7 +368,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Iterates over the closures of the active calls of a standard program, innermost first.
-    pub fn running_closures(&self) -> impl Iterator<Item = crate::data::value::NodeId> {
+    pub fn running_closures(&self) -> impl Iterator<Item = crate::data::value::HeapId> {
         let callers = self.frames.iter().rev().map(|frame| &frame.captured);
         let open = std::iter::once(&self.frame.captured).chain(callers);
         open.take(STACK_FRAMES_MAX)

@@ -10,6 +10,7 @@ use crate::error::Trap;
 use crate::legacy_messages::revised;
 use crate::machine::Machine;
 use crate::semantics;
+use crate::semantics::Semantics;
 use crate::text::Text;
 
 /// An invalid use of a build-stage value, such as a command or a ref.
@@ -160,7 +161,7 @@ impl<'p> Host<'p> for NoHost {
 }
 
 /// The host for functions that run outside a turn, such as `key`, under a semantics version.
-pub struct PureHost(pub u32);
+pub struct PureHost(pub Semantics);
 
 impl<'p> Host<'p> for PureHost {
     fn now_ms(&self) -> Result<f64, Trap> {

@@ -14,18 +14,17 @@ impl<'p> Machine<'p> {
     /// Returns whether a string of this length is shared instead of copied.
     #[inline]
     pub(crate) fn shares_text(&self, units: usize) -> bool {
-        units >= SHARED_UNITS_MIN
-            && self.is_standard()
-            && crate::semantics::appends_in_place(self.semantics)
+        units >= SHARED_UNITS_MIN && self.is_standard() && self.semantics.appends_in_place()
     }
 
     /// Concatenates without copying the longer string. Only the start of a builder or buffer pays for that part.
     #[cold]
     pub(super) fn append_text(&mut self, left: &Text, right: &Text) -> Result<Value<'p>, Trap> {
         let units = left.len() + right.len();
-        let (long, short, end) = match left.len() >= right.len() {
-            true => (left, right, End::Back),
-            false => (right, left, End::Front),
+        let (long, short, end) = if left.len() >= right.len() {
+            (left, right, End::Back)
+        } else {
+            (right, left, End::Front)
         };
         if short.is_empty() {
             return Ok(self.text(long.clone()));
@@ -33,7 +32,7 @@ impl<'p> Machine<'p> {
         if units > TEXT_UNITS_MAX {
             return Err(self.range_error("Invalid string length"));
         }
-        let has_buffers = crate::semantics::shares_strings(self.semantics);
+        let has_buffers = self.semantics.shares_strings();
         let owner = self.heap.nodes.owner.get_or_insert_default();
         let (text, paid) = match long.extend(short, end, owner) {
             Some(text) => (text, short.len()),

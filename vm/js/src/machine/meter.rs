@@ -3,7 +3,7 @@
 //! The exact count is derived on demand from the position within the current function. The limit is checked at jumps,
 //! calls and returns, so it can be exceeded by at most the length of one function.
 
-use crate::bytecode::steps::Target;
+use crate::bytecode::ops::Target;
 use crate::limits::Limits;
 
 /// The instructions executed, minus the offset within the current function, so straight-line code needs no update. A

@@ -14,15 +14,12 @@ mod fast_path;
 mod frames;
 pub mod freeze;
 pub mod host;
-mod iteration;
 mod long_texts;
 pub mod memory;
 mod meter;
 pub mod natives;
-mod objects;
 mod patterns;
-mod properties;
-mod regexp_properties;
+mod restricted;
 mod run;
 mod scans;
 mod stack;
@@ -38,6 +35,7 @@ use crate::data::{Data, PropertyTable};
 use crate::error::Trap;
 use crate::heap::{Heap, HeapObject};
 use crate::limits::{Limit, Limits};
+use crate::semantics::Semantics;
 use crate::text::Text;
 use host::Host;
 use memory::{Buffers, Memory};
@@ -70,7 +68,7 @@ pub struct Machine<'p> {
     /// The resource limits.
     pub limits: &'p Limits,
     /// The semantics version, which selects the wording of errors.
-    pub semantics: u32,
+    pub semantics: Semantics,
     /// The arena that values borrow from.
     memory: &'p Memory,
     /// The box that the reusable buffers came in, kept so that returning them to `memory` needs no allocation.
@@ -117,7 +115,7 @@ impl<'p> Machine<'p> {
         host: &'p dyn Host<'p>,
         limits: &'p Limits,
         memory: &'p Memory,
-        semantics: u32,
+        semantics: Semantics,
     ) -> Machine<'p> {
         let mut buffers = memory.take_buffers();
         // Most turns find buffers, and should not pay for creating and dropping empty ones.
@@ -173,9 +171,10 @@ impl<'p> Machine<'p> {
     /// Counts instructions against the turn's limit. Traps if the limit is exceeded.
     #[inline]
     pub fn spend(&mut self, instructions: u64) -> Result<(), Trap> {
-        match self.meter.add(instructions) {
-            true => Ok(()),
-            false => Err(self.out_of_instructions()),
+        if self.meter.add(instructions) {
+            Ok(())
+        } else {
+            Err(self.out_of_instructions())
         }
     }
 

@@ -12,7 +12,6 @@ use crate::data::value::Value;
 use crate::error::Trap;
 use crate::limits::Limit;
 use crate::regex::{Budget, Captures, Exhausted, Flags, RegExpData, SearchStart, search};
-use crate::semantics;
 use crate::text::Text;
 
 /// The nonzero `lastIndex` values of frozen regular expressions, by pattern and flags.
@@ -65,8 +64,7 @@ impl<'p> Machine<'p> {
 
     /// Records that the turn creates or uses a regular expression, which it may then store.
     pub(crate) fn note_pattern(&mut self) {
-        self.heap.nodes.bounds_patterns_closely =
-            semantics::bounds_patterns_closely(self.semantics);
+        self.heap.nodes.bounds_patterns_closely = self.semantics.bounds_patterns_closely();
     }
 
     /// Returns the first match at or after a position, or only at that position if the search is anchored.

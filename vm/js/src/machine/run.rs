@@ -1,15 +1,15 @@
 //! The entry to the interpreter, and its loop for restricted programs.
 //!
-//! The loop alternates between the fast path and the steps that it leaves: script calls and returns, which the loop
+//! The loop alternates between the fast path and the ops that it leaves: script calls and returns, which the loop
 //! handles itself, and all others, which go to `dispatch`. Standard programs have their own loop, so that neither object
-//! model pays for the other's steps.
+//! model pays for the other's ops.
 
 use super::Machine;
 use super::calls::Flow;
 use super::frames::Frame;
-use super::properties::own_property;
+use super::restricted::properties::own_property;
 use crate::bytecode::Instruction;
-use crate::bytecode::steps::{Register, Step};
+use crate::bytecode::ops::{Op, Register};
 use crate::data::value::Value;
 use crate::error::Trap;
 
@@ -58,9 +58,10 @@ impl<'p> Machine<'p> {
         waiting: Option<u32>,
         floor: usize,
     ) -> Result<Value<'p>, Trap> {
-        match self.is_standard() {
-            true => self.interpret_standard(call, waiting, floor),
-            false => self.interpret(call, waiting, floor),
+        if self.is_standard() {
+            self.interpret_standard(call, waiting, floor)
+        } else {
+            self.interpret(call, waiting, floor)
         }
     }
 
@@ -78,14 +79,14 @@ impl<'p> Machine<'p> {
         let mut call = Frame { ..*call };
         loop {
             let base = call.base as usize;
-            let step = self.run_fast::<false>(&mut call);
-            let counted = match *step {
-                Step::Return { counted, .. }
-                | Step::ReturnAdd { counted, .. }
-                | Step::ReturnSubtract { counted, .. }
-                | Step::ReturnMultiply { counted, .. }
-                | Step::ReturnProperty { counted, .. } => counted,
-                Step::Call {
+            let op = self.run_fast::<false>(&mut call);
+            let counted = match *op {
+                Op::Return { counted, .. }
+                | Op::ReturnAdd { counted, .. }
+                | Op::ReturnSubtract { counted, .. }
+                | Op::ReturnMultiply { counted, .. }
+                | Op::ReturnProperty { counted, .. } => counted,
+                Op::Call {
                     at,
                     arguments,
                     counted,
@@ -98,18 +99,18 @@ impl<'p> Machine<'p> {
                 _ => {
                     self.push_caller(&mut waiting);
                     self.set_current(&call);
-                    if self.step(step, base)? != Flow::Next {
+                    if self.op(op, base)? != Flow::Next {
                         call = self.suspended(0);
                     }
                     continue;
                 }
             };
-            let result = match self.result_of::<false>(step, base) {
+            let result = match self.result_of::<false>(op, base) {
                 Some(result) => result,
                 None => {
                     self.push_caller(&mut waiting);
                     self.set_current(&call);
-                    self.other_result_of(step, base)?
+                    self.other_result_of(op, base)?
                 }
             };
             if !self.meter.is_within_with(counted) {
@@ -160,25 +161,25 @@ impl<'p> Machine<'p> {
         Ok(call)
     }
 
-    /// Fast path for the result of a return step.
+    /// Fast path for the result of a return op.
     #[inline(always)]
     pub(super) fn result_of<const STANDARD: bool>(
         &mut self,
-        step: &Step,
+        op: &Op,
         base: usize,
     ) -> Option<Value<'p>> {
         let value = |register: Register| self.stack[base + usize::from(register)].by_words();
         let number = |register: Register| value(register).as_number();
-        let result = match *step {
-            Step::Return { from, .. } => return Some(value(from)),
+        let result = match *op {
+            Op::Return { from, .. } => return Some(value(from)),
             _ if !self.takes_shortcuts() => return None,
-            Step::ReturnAdd { left, right, .. } => number(left)? + number(right)?,
-            Step::ReturnSubtract { left, right, .. } => number(left)? - number(right)?,
-            Step::ReturnMultiply { left, right, .. } => number(left)? * number(right)?,
-            Step::ReturnProperty { object, key, .. } if STANDARD => {
+            Op::ReturnAdd { left, right, .. } => number(left)? + number(right)?,
+            Op::ReturnSubtract { left, right, .. } => number(left)? - number(right)?,
+            Op::ReturnMultiply { left, right, .. } => number(left)? * number(right)?,
+            Op::ReturnProperty { object, key, .. } if STANDARD => {
                 return self.try_property(value(object), key);
             }
-            Step::ReturnProperty { object, key, .. } => {
+            Op::ReturnProperty { object, key, .. } => {
                 return own_property(value(object), &self.heap, self.code, key);
             }
             _ => return None,
@@ -186,18 +187,18 @@ impl<'p> Machine<'p> {
         Some(Value::number(result))
     }
 
-    /// Slow path for the result of a return step.
+    /// Slow path for the result of a return op.
     #[inline(never)]
-    pub(super) fn other_result_of(&mut self, step: &Step, base: usize) -> Result<Value<'p>, Trap> {
+    pub(super) fn other_result_of(&mut self, op: &Op, base: usize) -> Result<Value<'p>, Trap> {
         let r = |register: Register| base + usize::from(register);
-        let (operator, left, right) = match *step {
-            Step::ReturnProperty { object, key, .. } => {
+        let (operator, left, right) = match *op {
+            Op::ReturnProperty { object, key, .. } => {
                 let object = self.stack[r(object)];
                 return self.property_by_key(&object, key);
             }
-            Step::ReturnAdd { left, right, .. } => (Instruction::Add, left, right),
-            Step::ReturnSubtract { left, right, .. } => (Instruction::Subtract, left, right),
-            Step::ReturnMultiply { left, right, .. } => (Instruction::Multiply, left, right),
+            Op::ReturnAdd { left, right, .. } => (Instruction::Add, left, right),
+            Op::ReturnSubtract { left, right, .. } => (Instruction::Subtract, left, right),
+            Op::ReturnMultiply { left, right, .. } => (Instruction::Multiply, left, right),
             _ => return Ok(Value::Undefined),
         };
         // The function is returning, so the register can be overwritten.

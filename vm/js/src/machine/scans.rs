@@ -6,7 +6,6 @@
 
 use super::Machine;
 use crate::error::Trap;
-use crate::semantics;
 
 /// The steps that are worth an instruction. A step takes about a nanosecond, or up to four if it misses the CPU's cache.
 const STEPS_PER_INSTRUCTION: u64 = 64;
@@ -19,9 +18,10 @@ const FREE_STEPS: u64 = 1 << 16;
 impl Machine<'_> {
     #[inline]
     fn steps_max(&self) -> u64 {
-        let allowed = match semantics::limits_scans_closely(self.semantics) {
-            true => ALLOWED_PER_INSTRUCTION,
-            false => STEPS_PER_INSTRUCTION,
+        let allowed = if self.semantics.limits_scans_closely() {
+            ALLOWED_PER_INSTRUCTION
+        } else {
+            STEPS_PER_INSTRUCTION
         };
         (self.limits.turn_instructions.saturating_add(1)).saturating_mul(allowed)
     }
@@ -32,18 +32,18 @@ impl Machine<'_> {
     pub fn scan(&self, steps: usize) -> bool {
         let total = self.scanned.get().saturating_add(steps as u64);
         self.scanned.set(total);
-        total < self.steps_max() || !semantics::meters_all_work(self.semantics)
+        total < self.steps_max() || !self.semantics.meters_all_work()
     }
 
     /// Like `scan`, for copies and comparisons of values, which earlier semantics versions did not count.
     #[inline]
     pub fn scan_copy(&self, steps: usize) -> bool {
-        !semantics::meters_copies(self.semantics) || self.scan(steps)
+        !self.semantics.meters_copies() || self.scan(steps)
     }
 
     /// Returns the number of steps beyond which `scan_copy` returns false.
     pub(super) fn copy_steps_left(&self) -> usize {
-        if !semantics::meters_copies(self.semantics) {
+        if !self.semantics.meters_copies() {
             return usize::MAX;
         }
         usize::try_from(self.steps_max().saturating_sub(self.scanned.get())).unwrap_or(usize::MAX)
@@ -52,7 +52,7 @@ impl Machine<'_> {
     /// Charges steps as instructions, for code that does not check the limit of steps. The next call checks the limit.
     #[cold]
     pub(super) fn spend_on_copy(&mut self, steps: usize) {
-        if semantics::meters_copies(self.semantics) {
+        if self.semantics.meters_copies() {
             self.meter.add(steps as u64 / STEPS_PER_INSTRUCTION);
         }
     }
@@ -70,7 +70,7 @@ impl Machine<'_> {
     /// Returns the instructions used, plus those that the steps are worth.
     #[inline]
     pub fn cost(&self) -> u64 {
-        let steps = if semantics::meters_all_work(self.semantics) {
+        let steps = if self.semantics.meters_all_work() {
             self.scanned.get().saturating_sub(FREE_STEPS)
         } else {
             0

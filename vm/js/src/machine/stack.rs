@@ -8,7 +8,7 @@
 
 use std::ops::{Index, IndexMut};
 
-use crate::bytecode::steps::{Comparison, Register};
+use crate::bytecode::ops::{Comparison, Register};
 use crate::data::value::Value;
 use crate::heap::emptied;
 

@@ -6,7 +6,7 @@
 use super::Machine;
 use super::frames::Captured;
 use super::stack::Window;
-use crate::bytecode::steps::Register;
+use crate::bytecode::ops::Register;
 use crate::bytecode::{CaptureSource, Code};
 use crate::codes;
 use crate::data::value::Value;
@@ -163,9 +163,10 @@ impl<'p> Machine<'p> {
     }
 
     pub(super) fn init_cell(&mut self, slot: u16, value: Value<'p>) -> Result<(), Trap> {
-        match self.set_shared(self.slot(slot), value) {
-            true => Ok(()),
-            false => self.make_cell(slot, value),
+        if self.set_shared(self.slot(slot), value) {
+            Ok(())
+        } else {
+            self.make_cell(slot, value)
         }
     }
 
@@ -233,7 +234,7 @@ impl<'p> Machine<'p> {
         }
         let captures = captures.collect();
         Ok(Value::Closure(self.heap.add_closure(Closure {
-            steps: &code.links.steps[index as usize],
+            ops: &code.links.ops[index as usize],
             captures,
         })))
     }

@@ -21,6 +21,7 @@ use oxc_allocator::Allocator;
 use thiserror::Error;
 
 use crate::semantics;
+use crate::semantics::Semantics;
 use crate::text::Text;
 
 pub(crate) use matcher::{Budget, Captures, Exhausted, Scratch, SearchStart, search};
@@ -182,13 +183,13 @@ impl RegExpData {
     }
 
     /// Returns the program, compiling it on first use.
-    pub(crate) fn program(&self, semantics: u32) -> Result<&Arc<Program>, &PatternError> {
+    pub(crate) fn program(&self, semantics: Semantics) -> Result<&Arc<Program>, &PatternError> {
         let rewritten = self.with_controls.get_or_init(|| {
             let source = parse::without_controls(&self.source, self.flags)?;
             Some(Box::new(RegExpData::new(source, self.flags)))
         });
         let pattern = match rewritten {
-            Some(rewritten) if semantics::reads_controls_in_classes(semantics) => rewritten,
+            Some(rewritten) if semantics.reads_controls_in_classes() => rewritten,
             _ => self,
         };
         let made = pattern

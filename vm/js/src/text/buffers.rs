@@ -45,9 +45,10 @@ impl Buffered {
 
     #[inline]
     pub(super) fn units(&self) -> Units<'_> {
-        match self.is_wide {
-            true => Units::Wide(bytemuck::cast_slice(self.bytes.as_bytes())),
-            false => Units::Ascii(self.bytes.as_bytes()),
+        if self.is_wide {
+            Units::Wide(bytemuck::cast_slice(self.bytes.as_bytes()))
+        } else {
+            Units::Ascii(self.bytes.as_bytes())
         }
     }
 

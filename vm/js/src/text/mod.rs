@@ -466,9 +466,10 @@ impl Text {
             return None;
         }
         let ascii = self.as_ascii_bytes()?;
-        match ascii.first()?.is_ascii_digit() && ascii.len() <= 10 {
-            true => index_of_digits(ascii),
-            false => None,
+        if ascii.first()?.is_ascii_digit() && ascii.len() <= 10 {
+            index_of_digits(ascii)
+        } else {
+            None
         }
     }
 

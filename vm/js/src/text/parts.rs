@@ -235,9 +235,10 @@ impl Text {
                 None => return (None, length),
             }
         }
-        let role = match start > 0 || self.is_cut_by(owner) {
-            true => Role::Cut(owner.clone()),
-            false => Role::Plain,
+        let role = if start > 0 || self.is_cut_by(owner) {
+            Role::Cut(owner.clone())
+        } else {
+            Role::Plain
         };
         (
             Some(text_of(self.source_of(start, length), length, role)),

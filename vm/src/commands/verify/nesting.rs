@@ -128,9 +128,10 @@ impl Checker<'_> {
     fn at_beginning(&self) -> Result<(), ControlError> {
         let before = self.at.checked_sub(1);
         let before = before.map(|before| &self.code.instructions[before as usize]);
-        match before.is_none_or(Instruction::is_declaration) {
-            true => Ok(()),
-            false => Err(self.error("a declaration follows a command")),
+        if before.is_none_or(Instruction::is_declaration) {
+            Ok(())
+        } else {
+            Err(self.error("a declaration follows a command"))
         }
     }
 

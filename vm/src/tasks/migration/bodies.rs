@@ -267,9 +267,10 @@ impl Reader<'_> {
     }
 
     fn slot(&self, slot: u16) -> Rc<Term> {
-        let kind = match slot < self.function.parameters {
-            true => Kind::Parameter(slot),
-            false => Kind::Other,
+        let kind = if slot < self.function.parameters {
+            Kind::Parameter(slot)
+        } else {
+            Kind::Other
         };
         match (
             variable_at(self.details, slot, self.at),
@@ -295,14 +296,15 @@ impl Reader<'_> {
     }
 
     fn element(&self, holder: &Rc<Term>, key: &Rc<Term>) -> Rc<Term> {
-        match key.label.starts_with('#') {
-            true => self.member(holder, &key.label),
-            false => self.term(
+        if key.label.starts_with('#') {
+            self.member(holder, &key.label)
+        } else {
+            self.term(
                 format!("{}[…]", holder.label),
                 "[]",
                 &[Rc::clone(holder), Rc::clone(key)],
                 Kind::Other,
-            ),
+            )
         }
     }
 

@@ -3,7 +3,7 @@
 use super::bodies::{Renames, key};
 use super::plan::{ClassMove, Field, Link};
 use super::script::Script;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::image::{Intrinsic, Key};
 
 /// The maximum number of parents of a class that are examined.
@@ -18,10 +18,10 @@ struct Layout {
 }
 
 impl Layout {
-    fn of(script: &Script<'_>, class: NodeId) -> Layout {
+    fn of(script: &Script<'_>, class: HeapId) -> Layout {
         let unit = script.unit;
         let chain = std::iter::successors(Some(class), |class| unit.node(*class)?.prototype);
-        let chain: Vec<NodeId> = chain.take(PARENTS_MAX).collect();
+        let chain: Vec<HeapId> = chain.take(PARENTS_MAX).collect();
         let mut layout = Layout::default();
         for class in chain.into_iter().rev() {
             layout.add_fields(script, class);
@@ -39,7 +39,7 @@ impl Layout {
         layout
     }
 
-    fn add_fields(&mut self, script: &Script<'_>, class: NodeId) -> Option<()> {
+    fn add_fields(&mut self, script: &Script<'_>, class: HeapId) -> Option<()> {
         let unit = script.unit;
         let initialiser = unit
             .node(class)?
@@ -95,10 +95,10 @@ pub(super) fn plan(
     new: &Script<'_>,
     links: &[Link],
     renames: &Renames,
-    converted: Option<NodeId>,
+    converted: Option<HeapId>,
 ) -> Vec<ClassMove> {
-    let link = |id: NodeId| links.get(id.index() as usize)?.target();
-    let plan_class = |class: NodeId| {
+    let link = |id: HeapId| links.get(id.index() as usize)?.target();
+    let plan_class = |class: HeapId| {
         let (function, _) = old
             .unit
             .function(old.unit.function_of(class)?)
@@ -136,9 +136,10 @@ pub(super) fn plan(
         });
         let assigned = assigned.map(|field| field.name.clone()).collect();
         let has_changed = !removed.is_empty() || fields.iter().any(|field| field.is_new);
-        let name = match function.name.is_empty() {
-            true => old.worker.name.clone(),
-            false => function.name.to_string(),
+        let name = if function.name.is_empty() {
+            old.worker.name.clone()
+        } else {
+            function.name.to_string()
         };
         (has_changed || converted == Some(class)).then_some(ClassMove {
             prototype,
@@ -149,6 +150,6 @@ pub(super) fn plan(
         })
     };
     (0..links.len() as u32)
-        .filter_map(|index| plan_class(NodeId::new(index, true)))
+        .filter_map(|index| plan_class(HeapId::new(index, true)))
         .collect()
 }

@@ -14,10 +14,10 @@ use crate::protocol::{RunCore, TurnContext, Used};
 use crate::tasks::table::State;
 use js::bytecode::CaptureSource;
 use js::data::Symbolic;
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::error::Trap;
 use js::image::layout::coroutine;
-use js::image::{Attributes, Class, Intrinsic, Key, Node, Slot};
+use js::image::{Attributes, Class, HeapNode, Intrinsic, Key, Slot};
 use js::machine::Machine;
 use js::machine::host::Host;
 use js::machine::host::PureHost;
@@ -223,7 +223,7 @@ impl<'p> Completer<'_, 'p> {
     /// Gives a suspended call its new variables. Closures come last, because they copy the others.
     fn frame(
         &mut self,
-        call: NodeId,
+        call: HeapId,
         frame: &FrameMove,
         states: &mut Vec<State>,
     ) -> Result<(), Failure> {
@@ -281,7 +281,7 @@ impl<'p> Completer<'_, 'p> {
     }
 
     /// Creates a closure as the suspended call would have.
-    fn closure(&mut self, call: NodeId, function: u32) -> Result<Slot, Failure> {
+    fn closure(&mut self, call: HeapId, function: u32) -> Result<Slot, Failure> {
         let call = self.machine.node(call);
         let outer = call
             .slot(coroutine::FUNCTION)
@@ -309,7 +309,7 @@ impl<'p> Completer<'_, 'p> {
         Ok(self.machine.new_closure(function, captures)?.into())
     }
 
-    fn has(&self, object: NodeId, field: &Field) -> bool {
+    fn has(&self, object: HeapId, field: &Field) -> bool {
         self.machine
             .node(object)
             .properties
@@ -317,7 +317,7 @@ impl<'p> Completer<'_, 'p> {
             .is_some()
     }
 
-    fn define(&mut self, object: NodeId, field: &Field, value: Slot) -> Result<(), Trap> {
+    fn define(&mut self, object: HeapId, field: &Field, value: Slot) -> Result<(), Trap> {
         let attributes = field
             .private_name
             .map_or(Attributes::ALL, |_| Attributes::WRITABLE);
@@ -325,7 +325,7 @@ impl<'p> Completer<'_, 'p> {
             .insert(object, key_of(field), value, attributes)
     }
 
-    fn initialise(&mut self, object: NodeId, field: &Field) -> Result<(), Trap> {
+    fn initialise(&mut self, object: HeapId, field: &Field) -> Result<(), Trap> {
         let Some(initialiser) = field.initialiser.filter(|_| !self.has(object, field)) else {
             return Ok(());
         };
@@ -367,9 +367,9 @@ impl<'p> Completer<'_, 'p> {
     fn call_migrate(
         &mut self,
         migrate: Value<'p>,
-        old: NodeId,
+        old: HeapId,
         version: u32,
-    ) -> Result<Node, Failure> {
+    ) -> Result<HeapNode, Failure> {
         let result = self.machine.call(
             &migrate,
             &[Value::Node(old), Value::number(f64::from(version))],
@@ -386,12 +386,12 @@ impl<'p> Completer<'_, 'p> {
     /// Moves the fields of an object to a plain one.
     fn take_fields(
         &mut self,
-        object: NodeId,
+        object: HeapId,
         class: &ClassMove,
         removed: &[(&str, Slot)],
-    ) -> Result<NodeId, Trap> {
+    ) -> Result<HeapId, Trap> {
         let private = || class.private_fields();
-        let mut old = Node::new(Class::Object, Some(Intrinsic::ObjectPrototype.id()));
+        let mut old = HeapNode::new(Class::Object, Some(Intrinsic::ObjectPrototype.id()));
         let properties = &mut self.machine.node_mut(object).properties;
         properties.retain(|entry| {
             let field = private().find(|field| *key_of(field).slot() == entry.key);
@@ -421,7 +421,7 @@ impl<'p> Completer<'_, 'p> {
             class,
             removed,
         }: &Instance<'_>,
-        migrate: NodeId,
+        migrate: HeapId,
         version: u32,
     ) -> Result<(), Failure> {
         let private = || class.private_fields();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::program::WorkerDefinition;
 use crate::protocol::migration::Blocker;
 use crate::tasks::Tasks;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::image::layout::{coroutine, promise, scope, wait};
 
 /// The maximum number of nested scopes that are searched for a handler.
@@ -30,8 +30,8 @@ pub(super) fn check_concurrency(tasks: &Tasks, new: &WorkerDefinition) -> Result
 /// Returns a copy without the work of the running handlers. It only serves to predict whether the run can migrate once
 /// they have finished.
 pub(crate) fn without_handlers(tasks: &Tasks) -> Tasks {
-    let field = |id: NodeId, at: usize| tasks.node(id)?.slot(at).as_node();
-    let is_outside = |inner: Option<NodeId>| {
+    let field = |id: HeapId, at: usize| tasks.node(id)?.slot(at).as_node();
+    let is_outside = |inner: Option<HeapId>| {
         let mut scopes =
             std::iter::successors(inner, |id| field(*id, scope::PARENT)).take(SCOPES_MAX);
         !scopes.any(|id| {
@@ -42,7 +42,7 @@ pub(crate) fn without_handlers(tasks: &Tasks) -> Tasks {
                 .any(|handler| handler.scope == id)
         })
     };
-    let scope_of = |promise: NodeId| field(field(promise, promise::WAIT)?, wait::SCOPE);
+    let scope_of = |promise: HeapId| field(field(promise, promise::WAIT)?, wait::SCOPE);
     let mut table = tasks.table().clone();
     table.handlers.clear();
     table.doubts.clear();

@@ -11,8 +11,8 @@ use super::plan::Link;
 use super::script::Unit;
 use crate::tasks::inspect::module_of;
 use js::bytecode::standard::Statement;
-use js::data::value::NodeId;
-use js::image::{Class, Intrinsic, Node, Slot};
+use js::data::value::HeapId;
+use js::image::{Class, HeapNode, Intrinsic, Slot};
 
 type VariableKey<'a> = (&'a str, String);
 
@@ -81,7 +81,7 @@ fn unchanged_statements(old: Unit<'_>, new: Unit<'_>) -> Vec<bool> {
 }
 
 /// Returns the counterpart of each old node. `roots` are the worker's function or class in both programs.
-pub(super) fn plan(old: Unit<'_>, new: Unit<'_>, roots: Option<(NodeId, NodeId)>) -> Vec<Link> {
+pub(super) fn plan(old: Unit<'_>, new: Unit<'_>, roots: Option<(HeapId, HeapId)>) -> Vec<Link> {
     let is_unchanged = unchanged_statements(old, new);
     let origins = old
         .base
@@ -155,14 +155,14 @@ struct Linker<'a> {
     links: Vec<Link>,
     taken: BTreeSet<u32>,
     /// The pairs whose references have not been followed.
-    open: VecDeque<(NodeId, NodeId)>,
+    open: VecDeque<(HeapId, HeapId)>,
     /// The pairs that different statements have created. After `const CURRENT = A` becomes `const CURRENT = B`, a
     /// reference to `A` must still find `A`, so these are tried last.
-    postponed: VecDeque<(NodeId, NodeId)>,
+    postponed: VecDeque<(HeapId, HeapId)>,
 }
 
 impl Linker<'_> {
-    fn link(&mut self, from: NodeId, to: NodeId) {
+    fn link(&mut self, from: HeapId, to: HeapId) {
         let Some((before, after)) = self.old.node(from).zip(self.new.node(to)) else {
             return;
         };
@@ -180,8 +180,8 @@ impl Linker<'_> {
     }
 
     /// Returns whether two nodes were created by statements that declare the same variables.
-    fn have_same_origin(&self, from: NodeId, to: NodeId) -> bool {
-        fn origin(unit: Unit<'_>, id: NodeId) -> Option<(&str, Option<VariableKey<'_>>)> {
+    fn have_same_origin(&self, from: HeapId, to: HeapId) -> bool {
+        fn origin(unit: Unit<'_>, id: HeapId) -> Option<(&str, Option<VariableKey<'_>>)> {
             let at = unit
                 .base
                 .origins
@@ -214,7 +214,7 @@ impl Linker<'_> {
 
     /// Returns a key as the new base has it.
     fn key(&self, key: &Slot) -> Option<Slot> {
-        let linked = |id: &NodeId| self.links.get(id.index() as usize)?.target();
+        let linked = |id: &HeapId| self.links.get(id.index() as usize)?.target();
         match key {
             Slot::Symbol(id) => linked(id).map(Slot::Symbol),
             Slot::Node(id) => linked(id).map(Slot::Node),
@@ -222,7 +222,7 @@ impl Linker<'_> {
         }
     }
 
-    fn expand(&mut self, from: NodeId, to: NodeId) {
+    fn expand(&mut self, from: HeapId, to: HeapId) {
         let Some((before, after)) = self.old.node(from).zip(self.new.node(to)) else {
             return;
         };
@@ -267,7 +267,7 @@ impl Linker<'_> {
 
     /// Follows a position. Changed code may have filled an unchanged collection, so the element must be unchanged too.
     fn follow_position(&mut self, from: &Slot, to: &Slot) {
-        let digest = |unit: Unit<'_>, id: NodeId| {
+        let digest = |unit: Unit<'_>, id: HeapId| {
             let origin = unit.base.origins.get(id.index() as usize)?;
             Some(
                 unit.standard
@@ -284,7 +284,7 @@ impl Linker<'_> {
         }
     }
 
-    fn expand_slots(&mut self, before: &Node, after: &Node) {
+    fn expand_slots(&mut self, before: &HeapNode, after: &HeapNode) {
         for (from, to) in before.slots.iter().zip(after.slots.iter()) {
             match before.class {
                 Class::Array => self.follow_position(from, to),
@@ -293,8 +293,8 @@ impl Linker<'_> {
         }
     }
 
-    fn expand_captures(&mut self, before: &Node, after: &Node) {
-        let names = |unit: Unit<'_>, closure: &Node| -> Vec<String> {
+    fn expand_captures(&mut self, before: &HeapNode, after: &HeapNode) {
+        let names = |unit: Unit<'_>, closure: &HeapNode| -> Vec<String> {
             let captures = unit
                 .function(closure.word)
                 .into_iter()

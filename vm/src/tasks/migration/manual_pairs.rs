@@ -21,9 +21,10 @@ impl ManualPair {
                 .map(|(_, span)| span)
                 .chain([&function.span])
         });
-        match self.pairs_lines() {
-            true => spans.any(|span| is_at(&Location::Offset(span.start).line(program), &self.old)),
-            false => code.keys.iter().any(|key| *key == *self.old),
+        if self.pairs_lines() {
+            spans.any(|span| is_at(&Location::Offset(span.start).line(program), &self.old))
+        } else {
+            code.keys.iter().any(|key| *key == *self.old)
         }
     }
 }

@@ -41,7 +41,7 @@ use crate::tasks::Tasks;
 use bodies::Renames;
 use frames::FramePlanner;
 use functions::Outline;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use plan::{Checks, FunctionMove, Shapes};
 use replayed::Replayed;
 use script::{Script, Unit};
@@ -155,7 +155,7 @@ fn plan_conversion(
     plan: &mut TaskPlan,
     old: &WorkerDefinition,
     new: &WorkerDefinition,
-    migrate: Option<NodeId>,
+    migrate: Option<HeapId>,
 ) {
     let accepted = plan.accepted;
     if let Some((was, is)) = old.class().zip(new.class()) {

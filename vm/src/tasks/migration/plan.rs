@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::protocol::migration::{AcceptedRisks, Blocker};
 use js::data::Data;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 
 /// The hidden field that marks the objects that have a class's private methods.
 pub(super) const BRAND: &str = "#instance brand";
@@ -29,7 +29,7 @@ pub(crate) struct TaskPlan {
     /// The old function of the worker, if only the runtime calls it. A run then has one call of it.
     pub(super) main: Option<u32>,
     /// The `migrate` function of the worker's class and the old version, if the instance must be converted.
-    pub(super) conversion: Option<(NodeId, u32)>,
+    pub(super) conversion: Option<(HeapId, u32)>,
     /// `None` in plans from before semantics version 5, which apply to every run. It is encoded after the plan.
     #[serde(skip)]
     pub(crate) checks: Option<Checks>,
@@ -82,13 +82,13 @@ pub(super) struct Member {
 pub(super) enum Link {
     Missing,
     /// Unchanged code has created the node, so an instance keeps its changes to it.
-    Kept(NodeId),
+    Kept(HeapId),
     /// The node has the same name, but is initialised again.
-    Renewed(NodeId),
+    Renewed(HeapId),
 }
 
 impl Link {
-    pub(super) fn target(self) -> Option<NodeId> {
+    pub(super) fn target(self) -> Option<HeapId> {
         match self {
             Link::Missing => None,
             Link::Kept(id) | Link::Renewed(id) => Some(id),
@@ -189,12 +189,12 @@ pub(super) struct Shift {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct ClassMove {
     /// The prototype in the old base.
-    pub(super) prototype: NodeId,
+    pub(super) prototype: HeapId,
     pub(super) name: String,
     /// The fields in the new program, in the order of their initialisation.
     pub(super) fields: Vec<Field>,
     /// The old fields that the new class does not have, each with its private name in the old base.
-    pub(super) removed: Vec<(String, Option<NodeId>)>,
+    pub(super) removed: Vec<(String, Option<HeapId>)>,
     /// The properties that only the new constructor assigns.
     pub(super) assigned: Vec<String>,
 }
@@ -202,9 +202,9 @@ pub(super) struct ClassMove {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Field {
     pub(super) name: String,
-    pub(super) private_name: Option<NodeId>,
+    pub(super) private_name: Option<HeapId>,
     /// The function that initialises it when called with its name.
-    pub(super) initialiser: Option<NodeId>,
+    pub(super) initialiser: Option<HeapId>,
     pub(super) is_new: bool,
     /// The removed field whose value it takes.
     pub(super) renames: Option<String>,
@@ -225,7 +225,7 @@ pub(super) struct StateMove {
 pub(super) enum Converter {
     /// A function without captures.
     Function(u32),
-    Node(NodeId),
+    Node(HeapId),
 }
 
 impl ClassMove {
@@ -262,7 +262,7 @@ impl TaskPlan {
         self.conversion.is_some() || !(self.states.is_empty() || tasks.table().states.is_empty())
     }
 
-    pub(super) fn link(&self, id: NodeId) -> Link {
+    pub(super) fn link(&self, id: HeapId) -> Link {
         let link = self.links.get(id.index() as usize);
         link.copied().unwrap_or(Link::Missing)
     }
@@ -293,9 +293,10 @@ pub(super) fn check_order(shifts: &[&Shift]) -> Result<(), Blocker> {
     };
     if let Some((old, _)) = crossings().find(|(old, new)| old.key == new.key) {
         let step = format!("{} at {}", old.step, old.at);
-        return Err(match old.is_before {
-            true => Blocker::Repeated(step),
-            false => Blocker::Skipped(step),
+        return Err(if old.is_before {
+            Blocker::Repeated(step)
+        } else {
+            Blocker::Skipped(step)
         });
     }
     match crossings().find(|(old, new)| old.is_wait && new.is_wait) {

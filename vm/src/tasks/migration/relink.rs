@@ -17,9 +17,9 @@ use crate::tasks::table::Location;
 use crate::tasks::{Table, Tasks};
 use js::bytecode::Instruction;
 use js::bytecode::standard::FileOrigin;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::image::layout::{coroutine, cursor};
-use js::image::{Class, Image, Node, Slot};
+use js::image::{Class, HeapNode, Image, Slot};
 
 /// The maximum length of a prototype chain that is searched for a class.
 const PROTOTYPES_MAX: usize = 64;
@@ -28,12 +28,12 @@ const PROTOTYPES_MAX: usize = 64;
 pub(super) struct Heap<'p> {
     pub(super) image: Image,
     pub(super) table: Table,
-    pub(super) root: NodeId,
+    pub(super) root: HeapId,
     /// The suspended calls that have new variables.
-    pub(super) frames: Vec<(NodeId, &'p FrameMove)>,
+    pub(super) frames: Vec<(HeapId, &'p FrameMove)>,
     /// The closures that take a capture from the call of the worker's function: the capture, and the slot there.
-    pub(super) captures: Vec<(NodeId, usize, u16)>,
-    pub(super) main: Option<NodeId>,
+    pub(super) captures: Vec<(HeapId, usize, u16)>,
+    pub(super) main: Option<HeapId>,
     pub(super) instances: Vec<Instance<'p>>,
     /// The changed states, by their position in the table.
     pub(super) states: Vec<(usize, &'p StateMove)>,
@@ -45,7 +45,7 @@ pub(super) struct Heap<'p> {
 
 /// An object whose class has other fields now.
 pub(super) struct Instance<'p> {
-    pub(super) object: NodeId,
+    pub(super) object: HeapId,
     pub(super) class: &'p ClassMove,
     /// The fields that were taken from it.
     pub(super) removed: Vec<(&'p str, Slot)>,
@@ -98,7 +98,7 @@ pub(super) fn relink<'p>(
     };
     let mut nodes = Vec::with_capacity(image.node_count());
     for (index, node) in (old.base.nodes.len() as u32..).zip(image.nodes()) {
-        nodes.push(match relinker.node(NodeId::new(index, false), node) {
+        nodes.push(match relinker.node(HeapId::new(index, false), node) {
             Ok(node) => node,
             Err(blocker) if node.class == Class::AsyncCall => return Err(blocker),
             Err(blocker) => relinker.placeholder(blocker),
@@ -132,36 +132,36 @@ struct Relinker<'a, 'p> {
     image: &'a Image,
     heap: Heap<'p>,
     /// The nodes that follow the run's own.
-    added: Vec<Node>,
+    added: Vec<HeapNode>,
     /// The placeholder for each old base node that has no counterpart.
-    placeholders: BTreeMap<u32, NodeId>,
+    placeholders: BTreeMap<u32, HeapId>,
     shifts: Vec<&'p Shift>,
 }
 
 impl<'a, 'p> Relinker<'a, 'p> {
-    fn old_node(&self, id: NodeId) -> Option<&'a Node> {
+    fn old_node(&self, id: HeapId) -> Option<&'a HeapNode> {
         self.image.node(self.old.base, id)
     }
 
-    fn is_own(&self, id: NodeId) -> bool {
+    fn is_own(&self, id: HeapId) -> bool {
         id.index() as usize >= self.old.base.nodes.len()
     }
 
-    fn add(&mut self, node: Node, is_marked: bool) -> NodeId {
+    fn add(&mut self, node: HeapNode, is_marked: bool) -> HeapId {
         let index = self.new.base.nodes.len() + self.image.node_count() + self.added.len();
         self.added.push(node);
-        NodeId::new(index as u32, is_marked)
+        HeapId::new(index as u32, is_marked)
     }
 
-    fn placeholder(&mut self, blocker: Blocker) -> Node {
+    fn placeholder(&mut self, blocker: Blocker) -> HeapNode {
         self.heap.blockers.push(blocker);
-        Node::internal(Class::Proxy, [Slot::Null, Slot::Null])
+        HeapNode::internal(Class::Proxy, [Slot::Null, Slot::Null])
             .with_word(self.heap.blockers.len() as u32)
     }
 
-    fn id(&mut self, id: NodeId) -> NodeId {
+    fn id(&mut self, id: HeapId) -> HeapId {
         if let Some(own) = id.index().checked_sub(self.old.base.nodes.len() as u32) {
-            return NodeId::new(self.new.base.nodes.len() as u32 + own, id.is_marked());
+            return HeapId::new(self.new.base.nodes.len() as u32 + own, id.is_marked());
         }
         if let Some(known) = self
             .plan
@@ -186,7 +186,7 @@ impl<'a, 'p> Relinker<'a, 'p> {
         }
     }
 
-    fn relocated(&mut self, node: &Node) -> Node {
+    fn relocated(&mut self, node: &HeapNode) -> HeapNode {
         let mut node = node.clone();
         node.relocate(|id| self.id(id));
         node
@@ -200,7 +200,7 @@ impl<'a, 'p> Relinker<'a, 'p> {
         }
     }
 
-    fn node(&mut self, id: NodeId, node: &'a Node) -> Result<Node, Blocker> {
+    fn node(&mut self, id: HeapId, node: &'a HeapNode) -> Result<HeapNode, Blocker> {
         match node.class {
             Class::Closure => return self.closure(id, node),
             Class::AsyncCall | Class::Generator | Class::AsyncGenerator
@@ -238,7 +238,7 @@ impl<'a, 'p> Relinker<'a, 'p> {
     }
 
     /// Returns the changed class of which a node is an instance.
-    fn class_of(&self, node: &Node) -> Option<&'p ClassMove> {
+    fn class_of(&self, node: &HeapNode) -> Option<&'p ClassMove> {
         // The prototype of a subclass that the run has declared inherits from the class too.
         if self.plan.classes.is_empty() || node.properties.get(&"constructor".into()).is_some() {
             return None;
@@ -252,7 +252,7 @@ impl<'a, 'p> Relinker<'a, 'p> {
     }
 
     /// Fails if an iterator is partway through a module's collection that has other elements now.
-    fn check_iteration(&mut self, iterator: &Node) -> Result<(), Blocker> {
+    fn check_iteration(&mut self, iterator: &HeapNode) -> Result<(), Blocker> {
         let Some(id) = iterator
             .slot(cursor::SOURCE)
             .as_node()
@@ -265,12 +265,13 @@ impl<'a, 'p> Relinker<'a, 'p> {
             _ => self.old_node(id),
         };
         let before = before.map(|node| self.relocated(node));
-        match before.as_ref() == self.plan.link(id).target().and_then(|id| self.new.node(id)) {
-            true => Ok(()),
-            false => Err(Blocker::Changed(format!(
+        if before.as_ref() == self.plan.link(id).target().and_then(|id| self.new.node(id)) {
+            Ok(())
+        } else {
+            Err(Blocker::Changed(format!(
                 "a loop over {}",
                 self.old.describe_node(id.index())
-            ))),
+            )))
         }
     }
 
@@ -287,7 +288,7 @@ impl<'a, 'p> Relinker<'a, 'p> {
         }
     }
 
-    fn closure(&mut self, id: NodeId, node: &'a Node) -> Result<Node, Blocker> {
+    fn closure(&mut self, id: HeapId, node: &'a HeapNode) -> Result<HeapNode, Blocker> {
         let (function, captures) = match self.plan.function(node.word) {
             FunctionMove::Missing => return Err(self.unpaired(node.word)),
             FunctionMove::Blocked(blocker) => return Err(Blocker::clone(blocker)),
@@ -319,7 +320,7 @@ impl<'a, 'p> Relinker<'a, 'p> {
         Ok(self.relocated(node).with_word(function).with_slots(slots))
     }
 
-    fn coroutine(&mut self, id: NodeId, node: &'a Node) -> Result<Node, Blocker> {
+    fn coroutine(&mut self, id: HeapId, node: &'a HeapNode) -> Result<HeapNode, Blocker> {
         let closure = node
             .slot(coroutine::FUNCTION)
             .as_node()
@@ -389,7 +390,12 @@ impl<'a, 'p> Relinker<'a, 'p> {
     }
 
     /// Returns one slot of a call that moves to the function `to`. `complete` sets the values of new variables.
-    fn register(&mut self, call: &'a Node, to: u32, register: &Register) -> Result<Slot, Blocker> {
+    fn register(
+        &mut self,
+        call: &'a HeapNode,
+        to: u32,
+        register: &Register,
+    ) -> Result<Slot, Blocker> {
         let old = |slot: u16| call.slot(coroutine::REGISTERS + usize::from(slot));
         let slot = match &register.source {
             Source::Old(slot, Some(name)) if self.value(old(*slot)).is_empty() => {
@@ -408,7 +414,7 @@ impl<'a, 'p> Relinker<'a, 'p> {
         Ok(match (register.is_shared, self.slot(slot)) {
             (true, variable @ Slot::Variable(_)) => variable,
             (true, value) => {
-                Slot::Variable(self.add(Node::internal(Class::Variable, [value]), false))
+                Slot::Variable(self.add(HeapNode::internal(Class::Variable, [value]), false))
             }
             (false, _) => self.slot(self.value(slot)),
         })
@@ -421,10 +427,10 @@ impl<'a, 'p> Relinker<'a, 'p> {
                 .nodes()
                 .filter(|node| node.class == Class::AsyncCall)
         };
-        let holds = |call: &'a Node, slot: usize, object: NodeId| {
+        let holds = |call: &'a HeapNode, slot: usize, object: HeapId| {
             self.value(call.slot(coroutine::REGISTERS + slot)).as_node() == Some(object)
         };
-        let function_of = |call: &Node| {
+        let function_of = |call: &HeapNode| {
             Some(
                 self.old_node(call.slot(coroutine::FUNCTION).as_node()?)?
                     .word,
@@ -462,10 +468,10 @@ impl<'a, 'p> Relinker<'a, 'p> {
     }
 
     /// Returns the instance's copies of new base nodes.
-    fn overlay(&mut self) -> Result<Vec<(u32, Node)>, Blocker> {
+    fn overlay(&mut self) -> Result<Vec<(u32, HeapNode)>, Blocker> {
         let mut copies = Vec::new();
         for (index, modified) in self.image.overlay() {
-            let id = NodeId::new(*index, false);
+            let id = HeapId::new(*index, false);
             let link = self.plan.link(id);
             let Some((original, new)) = self
                 .old

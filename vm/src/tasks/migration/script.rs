@@ -10,10 +10,10 @@ use crate::tasks::Tasks;
 use crate::tasks::table::Location;
 use js::bytecode::standard::{Details, FileOrigin, Standard, Statement};
 use js::bytecode::{Code, Function, Instruction};
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::data::{Capture, Data};
 use js::image::layout::coroutine;
-use js::image::{Base, Class, Node, Slot};
+use js::image::{Base, Class, HeapNode, Slot};
 
 /// A standard program.
 #[derive(Clone, Copy)]
@@ -49,19 +49,19 @@ impl<'a> Unit<'a> {
         (0..).zip(self.code.functions.iter().zip(&self.standard.functions))
     }
 
-    pub(super) fn node(&self, id: NodeId) -> Option<&'a Node> {
+    pub(super) fn node(&self, id: HeapId) -> Option<&'a HeapNode> {
         self.base.nodes.get(id.index() as usize)
     }
 
     /// Returns the function of a closure in the base.
-    pub(super) fn function_of(&self, id: NodeId) -> Option<u32> {
+    pub(super) fn function_of(&self, id: HeapId) -> Option<u32> {
         self.node(id)
             .filter(|node| node.class == Class::Closure)
             .map(|node| node.word)
     }
 
     /// Returns the function and the instruction of a node that is a suspended call of the script's own code.
-    pub(super) fn wait_of(&self, tasks: &Tasks, call: &Node) -> Option<(u32, u32)> {
+    pub(super) fn wait_of(&self, tasks: &Tasks, call: &HeapNode) -> Option<(u32, u32)> {
         let is_call = matches!(
             call.class,
             Class::AsyncCall | Class::Generator | Class::AsyncGenerator
@@ -94,7 +94,7 @@ impl<'a> Unit<'a> {
     }
 
     /// Returns the function that an operand of a worker refers to.
-    pub(super) fn root(&self, worker: &WorkerDefinition, operand: OperandIndex) -> Option<NodeId> {
+    pub(super) fn root(&self, worker: &WorkerDefinition, operand: OperandIndex) -> Option<HeapId> {
         match worker.constant(operand)? {
             Data::Function(function) if let [Capture::Cell(root)] = function.captures[..] => {
                 self.base.roots.get(root as usize)?.as_node()
@@ -104,7 +104,7 @@ impl<'a> Unit<'a> {
     }
 
     /// Returns the function or class of a worker, and its `migrate` function.
-    pub(super) fn roots(&self, worker: &WorkerDefinition) -> (Option<NodeId>, Option<NodeId>) {
+    pub(super) fn roots(&self, worker: &WorkerDefinition) -> (Option<HeapId>, Option<HeapId>) {
         let found = worker
             .code
             .instructions
@@ -146,13 +146,14 @@ impl<'a> Unit<'a> {
         } else {
             "function"
         };
-        match function.name.is_empty() {
-            true => format!("the {kind} at {}", self.line(function.span.start)),
-            false => format!(
+        if function.name.is_empty() {
+            format!("the {kind} at {}", self.line(function.span.start))
+        } else {
+            format!(
                 "the {kind} `{}` at {}",
                 function.name,
                 self.line(function.span.start)
-            ),
+            )
         }
     }
 
@@ -312,7 +313,7 @@ impl<'a> Script<'a> {
             .program
             .workers()
             .filter_map(|worker| self.unit.roots(worker).0);
-        let is_named = |id: NodeId| {
+        let is_named = |id: HeapId| {
             (0..self.unit.base.variables.len() as u32)
                 .any(|at| self.unit.module_value(at) == Some(&Slot::Node(id)))
         };

@@ -17,7 +17,7 @@ use js::bytecode::Instruction;
 use js::bytecode::standard::FileOrigin;
 use js::data::Data;
 use js::image::layout::{coroutine, symbol};
-use js::image::{Class, Intrinsic, Key, Node, Slot};
+use js::image::{Class, HeapNode, Intrinsic, Key, Slot};
 
 /// The number of values of a new instance that are compared.
 const COMPARED_MAX: usize = 1000;
@@ -104,8 +104,9 @@ pub(super) fn changed_members(old: Unit<'_>, new: Unit<'_>, links: &[Link]) -> V
         let Some((before, after)) = pair.filter(|(before, _)| before.class == Class::Object) else {
             continue;
         };
-        let holds =
-            |node: &Node, value: &Slot| node.properties.iter().any(|entry| entry.value == *value);
+        let holds = |node: &HeapNode, value: &Slot| {
+            node.properties.iter().any(|entry| entry.value == *value)
+        };
         members.extend(before.properties.iter().filter_map(|entry| {
             let name = entry
                 .key
@@ -173,12 +174,12 @@ impl Shapes {
     }
 }
 
-fn is_plain(node: &Node) -> bool {
+fn is_plain(node: &HeapNode) -> bool {
     node.class == Class::Object && node.prototype == Some(Intrinsic::ObjectPrototype.id())
 }
 
 /// Iterates over the values that the script has stored in a node.
-fn values(node: &Node) -> impl Iterator<Item = &Slot> {
+fn values(node: &HeapNode) -> impl Iterator<Item = &Slot> {
     let first = match node.class {
         Class::Array | Class::Variable | Class::Closure => 0,
         Class::AsyncCall => coroutine::REGISTERS,

@@ -147,16 +147,18 @@ fn change(
         }
     };
     if was == is {
-        return match old.initial.keys() == new.initial.keys() || accepted.shape {
-            true => Ok(None),
-            false => Err(Blocker::Shape(state)),
+        return if old.initial.keys() == new.initial.keys() || accepted.shape {
+            Ok(None)
+        } else {
+            Err(Blocker::Shape(state))
         };
     }
     let migrate = new.options.and_then(|options| options.property("migrate"));
     let Some(migrate) = migrate.filter(|_| is > was || !accepted.back) else {
-        return match is > was || accepted.shape {
-            true => Ok(Some((is, None))),
-            false => Err(Blocker::LaterVersion(state)),
+        return if is > was || accepted.shape {
+            Ok(Some((is, None)))
+        } else {
+            Err(Blocker::LaterVersion(state))
         };
     };
     let converter = match migrate.kind {

@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 
 use super::Table;
 use crate::protocol::spans::SpanKey;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 
 /// The scope of each traced handler, step, try and undo, and the promise of each traced wait.
 ///
 /// The table names each of these nodes anyway, so an anchor keeps nothing alive. Runs that differ only in their anchors
 /// are equal, because no result depends on them.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Anchors(Vec<(NodeId, SpanKey)>);
+pub(crate) struct Anchors(Vec<(HeapId, SpanKey)>);
 
 impl PartialEq for Anchors {
     fn eq(&self, _: &Anchors) -> bool {
@@ -22,11 +22,11 @@ impl PartialEq for Anchors {
 }
 
 impl Anchors {
-    pub(crate) fn add(&mut self, node: NodeId, span: Option<SpanKey>) {
+    pub(crate) fn add(&mut self, node: HeapId, span: Option<SpanKey>) {
         self.0.extend(span.map(|span| (node, span)));
     }
 
-    pub(crate) fn get(&self, node: NodeId) -> Option<SpanKey> {
+    pub(crate) fn get(&self, node: HeapId) -> Option<SpanKey> {
         Some(self.0.iter().rfind(|(known, _)| *known == node)?.1)
     }
 
@@ -34,12 +34,12 @@ impl Anchors {
         self.0.iter().any(|(_, known)| *known == span)
     }
 
-    pub(crate) fn remove(&mut self, node: NodeId) -> Option<SpanKey> {
+    pub(crate) fn remove(&mut self, node: HeapId) -> Option<SpanKey> {
         let at = self.0.iter().rposition(|(known, _)| *known == node)?;
         Some(self.0.remove(at).1)
     }
 
-    pub(crate) fn nodes(&mut self) -> impl Iterator<Item = &mut NodeId> {
+    pub(crate) fn nodes(&mut self) -> impl Iterator<Item = &mut HeapId> {
         self.0.iter_mut().map(|(node, _)| node)
     }
 }
@@ -58,7 +58,7 @@ enum Role<'t> {
 
 impl Table {
     /// Iterates over the nodes that can have an anchor. Those of one role are in the order in which they began.
-    fn roles(&self) -> impl Iterator<Item = (Role<'_>, NodeId)> {
+    fn roles(&self) -> impl Iterator<Item = (Role<'_>, HeapId)> {
         let handlers = (self.handlers.iter()).map(|it| (Role::Handler(&it.name), it.scope));
         let steps = self.ledger.steps.iter().filter(|step| step.is_running);
         let attempts = self.attempts.iter().filter(|it| it.policy.is_some());

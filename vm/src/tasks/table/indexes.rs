@@ -5,7 +5,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 use super::ledger::{KeySpace, LibraryKey, Link, SentRequest, StepRecord};
 use super::records::{By, Cached, Record, Tag};
 use super::{LoggedKey, RequestHash, SagaTarget, Undo};
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 
 /// Defines the indexes of a type, each as a constant with a function from a record to its tag.
 macro_rules! indexes {
@@ -48,7 +48,7 @@ impl Record for SentRequest {
         self.sequence
     }
 
-    fn nodes(&mut self) -> impl Iterator<Item = &mut NodeId> {
+    fn nodes(&mut self) -> impl Iterator<Item = &mut HeapId> {
         self.scope.iter_mut()
     }
 
@@ -73,7 +73,7 @@ indexes!(StepRecord {
 });
 
 impl Record for StepRecord {
-    fn nodes(&mut self) -> impl Iterator<Item = &mut NodeId> {
+    fn nodes(&mut self) -> impl Iterator<Item = &mut HeapId> {
         let others = [
             &mut self.inputs,
             &mut self.result,
@@ -98,7 +98,7 @@ indexes!(KeySpace {
 });
 
 impl Record for KeySpace {
-    fn nodes(&mut self) -> impl Iterator<Item = &mut NodeId> {
+    fn nodes(&mut self) -> impl Iterator<Item = &mut HeapId> {
         self.scope.iter_mut()
     }
 
@@ -134,7 +134,7 @@ impl LoggedKey {
 }
 
 impl Record for LoggedKey {
-    fn nodes(&mut self) -> impl Iterator<Item = &mut NodeId> {
+    fn nodes(&mut self) -> impl Iterator<Item = &mut HeapId> {
         std::iter::once(&mut self.scope)
     }
 }
@@ -144,7 +144,7 @@ indexes!(Undo {
 });
 
 impl Record for Undo {
-    fn nodes(&mut self) -> impl Iterator<Item = &mut NodeId> {
+    fn nodes(&mut self) -> impl Iterator<Item = &mut HeapId> {
         std::iter::once(&mut self.function)
     }
 }

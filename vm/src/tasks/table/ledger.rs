@@ -12,7 +12,7 @@ use super::records::{Cached, RecordId, Records, Tag};
 use super::{Location, RECORD_BYTES, RequestHash};
 use crate::protocol::{CallId, Cause, FailedMessage, KeyOrigin, Row, Rows, StepKey};
 use js::data::Data;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Ledger {
@@ -25,7 +25,7 @@ pub(crate) struct Ledger {
     pub(crate) causes: Vec<CauseRange>,
     pub(crate) library_keys: Records<LibraryKey>,
     /// The messages of the running handlers that have no caller, by scope.
-    pub(crate) messages: Vec<(NodeId, FailedMessage)>,
+    pub(crate) messages: Vec<(HeapId, FailedMessage)>,
     /// The calls that were cancelled before their handler started, oldest first.
     pub(crate) cancelled_calls: VecDeque<CallId>,
     /// The last turn in which `receive` accepted a message while the ledger had requests.
@@ -38,7 +38,7 @@ pub(crate) struct Ledger {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct KeySpace {
     /// The scope of a handler, of a step with `key`, or of a step's undo.
-    pub(crate) scope: Option<NodeId>,
+    pub(crate) scope: Option<HeapId>,
     pub(crate) cause: Cause,
     /// How often all counts were reset.
     pub(crate) epoch: u64,
@@ -59,7 +59,7 @@ pub(crate) struct KeySpace {
 }
 
 impl KeySpace {
-    pub(crate) fn new(scope: Option<NodeId>, cause: Cause) -> KeySpace {
+    pub(crate) fn new(scope: Option<HeapId>, cause: Cause) -> KeySpace {
         KeySpace {
             scope,
             cause,
@@ -131,7 +131,7 @@ pub(crate) struct SentRequest {
     pub(crate) explicit: Option<StepKey>,
     pub(crate) fingerprint: Fingerprint,
     pub(crate) target: Arc<str>,
-    pub(crate) scope: Option<NodeId>,
+    pub(crate) scope: Option<HeapId>,
     pub(crate) at: Location,
     /// The turn and the time of its latest call.
     pub(crate) turn: u64,
@@ -220,7 +220,7 @@ pub(crate) enum RequestOutcome {
 /// One execution of `step`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct StepRecord {
-    pub(crate) scope: NodeId,
+    pub(crate) scope: HeapId,
     pub(crate) name: Arc<str>,
     /// The hash of its name and key, and those of the enclosing steps.
     pub(crate) path: u64,
@@ -229,7 +229,7 @@ pub(crate) struct StepRecord {
     /// The key of its first request that may have an effect.
     pub(crate) first_key: Option<StepKey>,
     /// A record of the values that its function has captured, if a retry may reach the step again.
-    pub(crate) inputs: Option<NodeId>,
+    pub(crate) inputs: Option<HeapId>,
     /// The hash of the objects that the inputs refer to, when it began or, later, when it ended.
     pub(crate) state: u64,
     /// The hash of the variables that its callers had captured when it began, such as a counter outside an `attempt`.
@@ -237,14 +237,14 @@ pub(crate) struct StepRecord {
     /// Whether the objects of its inputs changed while it ran.
     pub(crate) has_outputs: bool,
     /// An array that holds its result, and the hash of that result when it was returned.
-    pub(crate) result: Option<NodeId>,
+    pub(crate) result: Option<HeapId>,
     pub(crate) result_hash: u64,
     pub(crate) clock: StepClock,
     /// Whether no HTTP request of its undo has succeeded. `None` before the first reply.
     pub(crate) is_undo_refused: Option<bool>,
     /// The function that its saga holds.
-    pub(crate) undo: Option<NodeId>,
-    pub(crate) undo_scope: Option<NodeId>,
+    pub(crate) undo: Option<HeapId>,
+    pub(crate) undo_scope: Option<HeapId>,
     /// The seed of its random values, and how many its current try has drawn from `Math.random` and `crypto`.
     pub(crate) seed: Option<[u8; 16]>,
     pub(crate) draws: [u64; 2],
@@ -281,7 +281,7 @@ impl Signature {
 }
 
 impl StepRecord {
-    pub(crate) fn new(scope: NodeId, name: &str, path: u64) -> StepRecord {
+    pub(crate) fn new(scope: HeapId, name: &str, path: u64) -> StepRecord {
         StepRecord {
             scope,
             name: name.into(),
@@ -388,13 +388,13 @@ impl Ledger {
         }
     }
 
-    pub(crate) fn step_at(&self, scope: NodeId) -> Option<RecordId> {
+    pub(crate) fn step_at(&self, scope: HeapId) -> Option<RecordId> {
         self.steps
             .find_sorted(scope.index(), |step| step.scope.index())
     }
 
     /// Returns the first step that is not older than a scope.
-    pub(crate) fn first_step_from(&self, scope: NodeId) -> RecordId {
+    pub(crate) fn first_step_from(&self, scope: HeapId) -> RecordId {
         self.steps
             .lower_bound(scope.index(), |step| step.scope.index())
     }
@@ -405,7 +405,7 @@ impl Ledger {
     }
 
     /// Returns whether a scope is that of a step or of its undo.
-    pub(crate) fn belongs_to_step(&self, scope: NodeId) -> bool {
+    pub(crate) fn belongs_to_step(&self, scope: HeapId) -> bool {
         let mut undone = self
             .steps
             .tagged(StepRecord::BY_UNDO_SCOPE, Tag::of_node(Some(scope)));
@@ -420,12 +420,12 @@ impl Ledger {
         step
     }
 
-    pub(crate) fn set_undo_scope(&mut self, step: RecordId, scope: Option<NodeId>) {
+    pub(crate) fn set_undo_scope(&mut self, step: RecordId, scope: Option<HeapId>) {
         let earlier = std::mem::replace(&mut self.steps[step].undo_scope, scope);
         self.release_space(earlier);
     }
 
-    fn release_space(&mut self, scope: Option<NodeId>) {
+    fn release_space(&mut self, scope: Option<HeapId>) {
         if scope.is_some() {
             for id in self.spaces.ids(KeySpace::BY_SCOPE, Tag::of_node(scope)) {
                 self.spaces.cache_mut(id).has_step.0 = false;
@@ -436,13 +436,13 @@ impl Ledger {
     /// Iterates over the key spaces of exactly this scope.
     pub(crate) fn spaces_of(
         &self,
-        scope: Option<NodeId>,
+        scope: Option<HeapId>,
     ) -> impl Iterator<Item = (RecordId, &KeySpace)> {
         self.spaces.tagged(KeySpace::BY_SCOPE, Tag::of_node(scope))
     }
 
     /// Adds the nodes that the ledger names; see [`super::Table::roots_from`].
-    pub(super) fn add_roots<'a>(&'a mut self, roots: &mut Vec<&'a mut NodeId>, first: u32) {
+    pub(super) fn add_roots<'a>(&'a mut self, roots: &mut Vec<&'a mut HeapId>, first: u32) {
         roots.extend(self.messages.iter_mut().map(|(scope, _)| scope));
         self.spaces.add_roots(roots, first);
         self.requests.add_roots(roots, first);

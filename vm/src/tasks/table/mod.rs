@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::commands::instruction::Retry;
 use crate::program::Program;
 use crate::protocol::{CallId, PendingExit, RequestOptions, Row, Rows, StepKey, Target};
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::data::{Address, Data};
 
 pub(crate) use anchors::Anchors;
@@ -41,7 +41,7 @@ pub(crate) struct Table {
     pub(crate) calls: Rows<Call>,
     pub(crate) timers: Vec<Timer>,
     /// The async calls that are suspended at an `await`. A cancellation reaches them even if nothing else does.
-    pub(crate) suspended: Vec<NodeId>,
+    pub(crate) suspended: Vec<HeapId>,
     pub(crate) states: Vec<State>,
     /// The handlers whose promise has not settled.
     pub(crate) handlers: Vec<Handler>,
@@ -55,7 +55,7 @@ pub(crate) struct Table {
     /// The cancelled children that may have steps to undo and have not ended.
     pub(crate) cancelled_children: Vec<Call>,
     /// The latest rejected promises that have never had a listener.
-    pub(crate) rejected: Vec<NodeId>,
+    pub(crate) rejected: Vec<HeapId>,
     /// How the run ends once its cancellation is complete.
     pub(crate) ending: Option<Box<PendingExit>>,
     /// It is stored separately, because earlier snapshot formats do not have it.
@@ -92,7 +92,7 @@ impl Location {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct OpenWait {
-    pub(crate) promise: NodeId,
+    pub(crate) promise: HeapId,
     /// One of the kinds in [`js::image::layout::wait`].
     pub(crate) kind: u32,
     pub(crate) timer: Option<u64>,
@@ -105,7 +105,7 @@ pub(crate) struct OpenWait {
 pub(crate) struct Call {
     /// Its number within the run, with flags.
     pub(crate) number: u64,
-    pub(crate) promise: NodeId,
+    pub(crate) promise: HeapId,
     pub(crate) to: Target,
     pub(crate) is_child: bool,
     pub(crate) at: Location,
@@ -177,7 +177,7 @@ pub(crate) struct Timer {
     pub(crate) id: u64,
     pub(crate) timer: u64,
     /// Its scope, callback and arguments.
-    pub(crate) terms: NodeId,
+    pub(crate) terms: HeapId,
     pub(crate) period_ms: Option<u64>,
 }
 
@@ -190,15 +190,15 @@ impl Timer {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct State {
     pub(crate) name: Option<String>,
-    pub(crate) object: NodeId,
+    pub(crate) object: HeapId,
     pub(crate) version: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Handler {
     pub(crate) name: String,
-    pub(crate) promise: NodeId,
-    pub(crate) scope: NodeId,
+    pub(crate) promise: HeapId,
+    pub(crate) scope: HeapId,
     pub(crate) caller: Option<Caller>,
     pub(crate) is_exclusive: bool,
 }
@@ -217,21 +217,21 @@ pub(crate) struct Doubt {
     pub(crate) hash: RequestHash,
     pub(crate) key: StepKey,
     /// The scope of the handler that sent it.
-    pub(crate) owner: Option<NodeId>,
+    pub(crate) owner: Option<HeapId>,
     /// The promise of a call that lost a race, or the node at which its result gets lost. A new listener ends the doubt.
-    pub(crate) promise: Option<NodeId>,
+    pub(crate) promise: Option<HeapId>,
 }
 
 /// The keys that a scope has used, so that the next try uses them again.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct KeyLog {
-    pub(crate) scope: NodeId,
+    pub(crate) scope: HeapId,
     pub(crate) current: Try,
     pub(crate) keys: Records<LoggedKey>,
 }
 
 impl KeyLog {
-    pub(crate) fn new(scope: NodeId) -> KeyLog {
+    pub(crate) fn new(scope: HeapId) -> KeyLog {
         KeyLog {
             scope,
             current: Try::default(),
@@ -264,17 +264,17 @@ pub(crate) struct LoggedKey {
     pub(crate) key: StepKey,
     pub(crate) last_use: Try,
     /// The scope that sent the request.
-    pub(crate) scope: NodeId,
+    pub(crate) scope: HeapId,
     /// Whether the script has seen the request succeed.
     pub(crate) has_succeeded: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Attempt {
-    pub(crate) scope: NodeId,
+    pub(crate) scope: HeapId,
     /// `None` without `retry`, or after an undo within the attempt has failed.
     pub(crate) policy: Option<Retry>,
-    pub(crate) unless: Option<NodeId>,
+    pub(crate) unless: Option<HeapId>,
     pub(crate) failures: u32,
     /// Its number in the enclosing saga, and the retries of itself and the attempts within it.
     pub(crate) current: Try,
@@ -282,7 +282,7 @@ pub(crate) struct Attempt {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Saga {
-    pub(crate) scope: NodeId,
+    pub(crate) scope: HeapId,
     pub(crate) undos: Records<Undo>,
     /// The number of attempts that have begun within it.
     pub(crate) attempts: u64,
@@ -290,7 +290,7 @@ pub(crate) struct Saga {
     pub(crate) targets: Records<SagaTarget>,
     pub(crate) in_doubt: Vec<StepInDoubt>,
     /// The scope in which its undos run, once it has failed.
-    pub(crate) undo_scope: Option<NodeId>,
+    pub(crate) undo_scope: Option<HeapId>,
     /// The position of the undo that started last.
     pub(crate) last_undo: Option<Location>,
     /// The [`Undo::next_call`] of that undo.
@@ -322,7 +322,7 @@ pub(crate) struct SagaTarget {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Undo {
-    pub(crate) function: NodeId,
+    pub(crate) function: HeapId,
     pub(crate) at: Location,
     pub(crate) registered_in: Try,
     /// The sequence number of the first call after its registration.
@@ -346,12 +346,12 @@ pub(crate) struct StepInDoubt {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Cancellation {
     /// `None` for the whole run.
-    pub(crate) scope: Option<NodeId>,
-    pub(crate) error: NodeId,
+    pub(crate) scope: Option<HeapId>,
+    pub(crate) error: HeapId,
     /// The promise that resolves when it is complete.
-    pub(crate) promise: NodeId,
+    pub(crate) promise: HeapId,
     /// The calls that must end first, in the order in which they began.
-    pub(crate) suspended: Vec<NodeId>,
+    pub(crate) suspended: Vec<HeapId>,
 }
 
 impl Table {
@@ -388,13 +388,13 @@ impl Table {
     }
 
     /// Returns every node that the table names. The caller may renumber them, so this clears all caches.
-    pub(crate) fn roots(&mut self) -> Vec<&mut NodeId> {
+    pub(crate) fn roots(&mut self) -> Vec<&mut HeapId> {
         self.roots_from(0)
     }
 
     /// Like `roots`, but may omit the nodes before `first`. Unless `first` is 0, it must be the first node of the turn
     /// that cloned the table, and `suspended` must be sorted.
-    pub(crate) fn roots_from(&mut self, first: u32) -> Vec<&mut NodeId> {
+    pub(crate) fn roots_from(&mut self, first: u32) -> Vec<&mut HeapId> {
         if first == 0 {
             self.scopes = Cached::default();
         }

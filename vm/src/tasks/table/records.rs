@@ -14,7 +14,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smallvec::SmallVec;
 
 use super::tree::Tree;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::segments::Output;
 
 /// The number of records up to which a search reads them all.
@@ -62,7 +62,7 @@ impl Tag {
         Tag::of(u128::from_le_bytes(*hash) as u64)
     }
 
-    pub(crate) fn of_node(node: Option<NodeId>) -> Tag {
+    pub(crate) fn of_node(node: Option<HeapId>) -> Tag {
         Tag::of(node.map_or(u64::MAX, |id| id.index().into()))
     }
 }
@@ -83,7 +83,7 @@ pub(crate) trait Record: Clone {
     }
 
     /// Iterates over the nodes that the record names.
-    fn nodes(&mut self) -> impl Iterator<Item = &mut NodeId> {
+    fn nodes(&mut self) -> impl Iterator<Item = &mut HeapId> {
         std::iter::empty()
     }
 
@@ -425,7 +425,7 @@ impl<T: Record> Records<T> {
 
     /// Adds the nodes that the records name. Unless `first` is 0, it must be the first node of the turn that cloned the
     /// list, and earlier nodes may be omitted.
-    pub(super) fn add_roots<'a>(&'a mut self, roots: &mut Vec<&'a mut NodeId>, first: u32) {
+    pub(super) fn add_roots<'a>(&'a mut self, roots: &mut Vec<&'a mut HeapId>, first: u32) {
         if first == 0 {
             return roots.extend(self.iter_mut().flat_map(T::nodes));
         }
@@ -542,7 +542,7 @@ mod tests {
     #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
     struct Item {
         rank: u64,
-        node: NodeId,
+        node: HeapId,
     }
 
     impl Record for Item {
@@ -550,7 +550,7 @@ mod tests {
             self.rank
         }
 
-        fn nodes(&mut self) -> impl Iterator<Item = &mut NodeId> {
+        fn nodes(&mut self) -> impl Iterator<Item = &mut HeapId> {
             [&mut self.node].into_iter()
         }
     }
@@ -596,7 +596,7 @@ mod tests {
         let mut cache = SegmentCache::default();
         for round in 1..900_u32 {
             let before = records.clone();
-            let (node, rank) = (NodeId::new(round, false), u64::from(round * 37 % 101));
+            let (node, rank) = (HeapId::new(round, false), u64::from(round * 37 % 101));
             let at = (round * round) as usize % model.len().max(1);
             let id = records.entries().nth(at).map(|(id, _)| id);
             match (round % 4, id) {
@@ -621,7 +621,7 @@ mod tests {
                 .chain(model.iter_mut().map(|item| &mut item.node))
             {
                 if *root == node {
-                    *root = NodeId::new(round - 1, false);
+                    *root = HeapId::new(round - 1, false);
                 }
             }
             drop(before);

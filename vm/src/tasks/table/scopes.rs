@@ -3,7 +3,7 @@
 //! It is derived from the heap on demand and reads each node once, until a collection renumbers the nodes.
 
 use super::tree::Tree;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::image::layout::scope;
 use js::image::{Class, Nodes};
 
@@ -20,7 +20,7 @@ impl ScopeIndex {
     /// Extends the index to the nodes from `start` to `end`.
     pub(crate) fn cover(&mut self, nodes: &Nodes<'_>, start: u32, end: u32) {
         for index in self.end.max(start)..end {
-            let node = nodes.get(NodeId::new(index, false));
+            let node = nodes.get(HeapId::new(index, false));
             if node.class == Class::Scope
                 && let Some(parent) = node.slot(scope::PARENT).as_node()
                 && parent.index() < index
@@ -31,9 +31,9 @@ impl ScopeIndex {
         self.end = end;
     }
 
-    pub(crate) fn children(&self, parent: NodeId) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn children(&self, parent: HeapId) -> impl Iterator<Item = HeapId> {
         let edges = self.edges.iter_from((parent.index(), 0));
         let own = edges.take_while(move |((known, _), ())| *known == parent.index());
-        own.map(|((_, child), ())| NodeId::new(*child, false))
+        own.map(|((_, child), ())| HeapId::new(*child, false))
     }
 }

@@ -2,7 +2,7 @@
 
 use super::Scheduler;
 use crate::tasks::table::{Attempt, KeyLog, Try};
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::error::Trap;
 use js::image::layout::scope;
 use js::image::{Flags, Slot, data_property};
@@ -39,7 +39,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Returns the positions of the attempts that enclose a scope, innermost first.
-    pub(super) fn attempts_around(&self, scope: Option<NodeId>) -> Vec<usize> {
+    pub(super) fn attempts_around(&self, scope: Option<HeapId>) -> Vec<usize> {
         let attempts = &self.changes.table.attempts;
         self.records_of(self.scopes_from(scope), attempts.iter(), |attempt| {
             Some(attempt.scope)
@@ -91,7 +91,7 @@ impl<'p> Scheduler<'_, 'p> {
         Ok(Value::number(policy.backoff.delay_ms(failures) as f64))
     }
 
-    fn is_final(&mut self, error: &Value<'p>, unless: Option<NodeId>) -> Result<bool, Trap> {
+    fn is_final(&mut self, error: &Value<'p>, unless: Option<HeapId>) -> Result<bool, Trap> {
         if self.machine.is_own_cancellation(error)? || self.machine.is_engine_error(error) {
             return Ok(true);
         }

@@ -1,13 +1,13 @@
 //! Starts and withdraws `call` and `spawn`. The end of an awaited child is the reply to a call.
 
 use super::Scheduler;
-use super::keys::RequestKey;
-use super::requests::{Label, Outgoing, Repeat};
+use super::keys::{Outgoing, Repeat, RequestKey};
+use super::requests::Label;
 use crate::commands::instruction::Retry;
 use crate::commands::options::{DEFAULT_BACKOFF, DEFAULT_CALL_TIMEOUT_MS};
 use crate::protocol::{CallId, Effect, Intent, NEVER, RequestOptions, Target, child_key};
 use crate::tasks::table::{Call, Link, Location, Request, RequestOutcome, Retries};
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::data::{Address, Data};
 use js::error::Trap;
 use js::image::layout::{promise, wait};
@@ -75,8 +75,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     fn retries(&self, (policy, timeout_ms): (Retry, u64), message: &Data) -> Box<Retries> {
-        let is_dropped = policy.attempts == 1
-            && js::semantics::drops_unrepeated_messages(self.machine.semantics);
+        let is_dropped = policy.attempts == 1 && self.machine.semantics.drops_unrepeated_messages();
         Box::new(Retries {
             policy,
             timeout_ms,
@@ -219,7 +218,7 @@ impl<'p> Scheduler<'_, 'p> {
         Effect::Send {
             to: call.to.clone(),
             message,
-            intent: request.map_or(Intent::Ask(id), |request| {
+            intent: request.map_or(Intent::Call(id), |request| {
                 Intent::Request(id, request.options)
             }),
         }
@@ -339,11 +338,11 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Returns the position of the open call that a promise stands for.
-    pub(super) fn call_of(&self, promise: NodeId) -> Option<usize> {
+    pub(super) fn call_of(&self, promise: HeapId) -> Option<usize> {
         self.find_call(self.term(promise, wait::SEQUENCE).as_number()? as u64)
     }
 
-    pub(super) fn scope_of(&self, promise: NodeId) -> Option<NodeId> {
+    pub(super) fn scope_of(&self, promise: HeapId) -> Option<HeapId> {
         self.term(promise, wait::SCOPE).as_node()
     }
 
@@ -372,7 +371,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Stops waiting for a call or child, and returns its promise.
-    pub(super) fn withdraw(&mut self, at: usize, reason: &str) -> NodeId {
+    pub(super) fn withdraw(&mut self, at: usize, reason: &str) -> HeapId {
         // The run waits for the undos of a child, whose reply ends the span.
         if !self.may_undo(&self.changes.table.calls[at]) {
             self.end_request_span(at, false);

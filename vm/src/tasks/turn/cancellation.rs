@@ -8,7 +8,7 @@ use super::{Scheduler, Step};
 use crate::protocol::PendingExit;
 use crate::tasks::table::Cancellation;
 use js::codes::CANCELLED;
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::error::{ScriptError, Trap};
 use js::image::Class;
 use js::image::layout::{coroutine, scope, wait};
@@ -30,7 +30,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Requests a cancellation, and returns the promise of its completion.
-    pub(super) fn cancel_scope(&mut self, scope: Option<NodeId>) -> Result<NodeId, Trap> {
+    pub(super) fn cancel_scope(&mut self, scope: Option<HeapId>) -> Result<HeapId, Trap> {
         let mut cancellations = self.changes.table.cancellations.iter();
         self.machine.scan(cancellations.len());
         if let Some(known) = cancellations.find(|known| known.scope == scope) {
@@ -57,7 +57,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Returns the error with which the current scope or one around it has been cancelled.
-    pub(super) fn current_cancellation(&self) -> Option<NodeId> {
+    pub(super) fn current_cancellation(&self) -> Option<HeapId> {
         let mut scopes = self.scopes_from(self.machine.state.scope);
         let own = scopes.find_map(|id| self.machine.node(id).slot(scope::CANCELLATION).as_node());
         let mut cancellations = self.changes.table.cancellations.iter();
@@ -65,7 +65,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Returns whether the cancellation of `outer` interrupts work in `inner`.
-    pub(super) fn interrupts(&self, outer: Option<NodeId>, inner: Option<NodeId>) -> bool {
+    pub(super) fn interrupts(&self, outer: Option<HeapId>, inner: Option<HeapId>) -> bool {
         let cancellations = &self.changes.table.cancellations;
         let mut between = self.scopes_from(inner).take_while(|id| Some(*id) != outer);
         self.is_within(inner, outer)
@@ -78,7 +78,7 @@ impl<'p> Scheduler<'_, 'p> {
             })
     }
 
-    pub(super) fn start_cancellation(&mut self, error: NodeId) -> Result<(), Trap> {
+    pub(super) fn start_cancellation(&mut self, error: HeapId) -> Result<(), Trap> {
         let cancellations = &self.changes.table.cancellations;
         let Some(at) = cancellations.iter().rposition(|known| known.error == error) else {
             return Ok(());
@@ -92,7 +92,7 @@ impl<'p> Scheduler<'_, 'p> {
         let table = &self.changes.table;
         self.machine
             .spend((table.wait_count() + table.suspended.len()) as u64 / 4)?;
-        let scope_of = |scheduler: &Self, call: NodeId| {
+        let scope_of = |scheduler: &Self, call: HeapId| {
             scheduler
                 .machine
                 .node(call)
@@ -100,7 +100,7 @@ impl<'p> Scheduler<'_, 'p> {
                 .as_node()
         };
         let mut suspended = self.calls_to_examine(scope);
-        if js::semantics::meters_scope_walks(self.machine.semantics) {
+        if self.machine.semantics.meters_scope_walks() {
             self.machine.spend_on_scan(16 * suspended.len())?;
         }
         suspended.retain(|call| {
@@ -118,13 +118,13 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Returns the calls that may be suspended within a scope. It forgets those of them that have ended, so that
     /// the scopes of a recursion do not each examine all the calls inside them.
-    fn calls_to_examine(&mut self, scope: Option<NodeId>) -> Vec<NodeId> {
+    fn calls_to_examine(&mut self, scope: Option<HeapId>) -> Vec<HeapId> {
         let (machine, changes) = (&*self.machine, &mut *self.changes);
         let calls = &mut changes.table.suspended;
-        let is_generator = |call: &NodeId| machine.node(*call).class == Class::AsyncGenerator;
+        let is_generator = |call: &HeapId| machine.node(*call).class == Class::AsyncGenerator;
         // A generator works for whichever scope asks it. Any other call is younger than its scope.
         let Some(scope) = scope.filter(|_| {
-            js::semantics::meters_all_work(machine.semantics)
+            machine.semantics.meters_all_work()
                 && !*changes
                     .has_generator
                     .get_or_insert_with(|| calls.iter().any(is_generator))
@@ -153,7 +153,7 @@ impl<'p> Scheduler<'_, 'p> {
         younger
     }
 
-    fn withdraw_waits(&mut self, scope: Option<NodeId>, error: Value<'p>) -> Result<(), Trap> {
+    fn withdraw_waits(&mut self, scope: Option<HeapId>, error: Value<'p>) -> Result<(), Trap> {
         for at in (0..self.changes.table.waits.len()).rev() {
             if self.interrupts(scope, self.scope_of(self.changes.table.waits[at].promise)) {
                 let promise = self.close_wait(at, crate::spans::Ending::Cancelled);
@@ -190,7 +190,7 @@ impl<'p> Scheduler<'_, 'p> {
         // Inner scopes are younger. They come first, so that an outer cancellation never finds them stuck.
         let cancellations = &mut self.changes.table.cancellations;
         self.machine.spend_on_scan(4 * cancellations.len())?;
-        cancellations.sort_by_key(|known| known.scope.map(NodeId::index));
+        cancellations.sort_by_key(|known| known.scope.map(HeapId::index));
         for at in (0..cancellations.len()).rev() {
             if let Some(step) = self.continue_cancellation(at)? {
                 return Ok(Some(step));
@@ -220,7 +220,7 @@ impl<'p> Scheduler<'_, 'p> {
         {
             return Ok(None);
         }
-        let is_detached = |call: &&NodeId| {
+        let is_detached = |call: &&HeapId| {
             self.is_suspended(**call)
                 && self
                     .machine
@@ -252,7 +252,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Returns whether an input can still continue work within a scope.
-    fn has_waits(&self, scope: Option<NodeId>) -> bool {
+    fn has_waits(&self, scope: Option<HeapId>) -> bool {
         let table = &self.changes.table;
         let waits = table.waits.iter();
         let waits = waits

@@ -11,10 +11,10 @@ use super::{Abort, Scheduler, Setting, Step};
 use crate::protocol::{End, Input};
 use crate::tasks::table::Timer;
 use js::data::Data;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::error::Trap;
 use js::image::layout::{continuation, wait};
-use js::image::{Class, Flags, Node, Payload, Slot};
+use js::image::{Class, Flags, HeapNode, Payload, Slot};
 use js::limits::Limits;
 
 /// The number of turns after which jobs that keep causing others count as an endless loop.
@@ -37,7 +37,7 @@ pub(super) struct Backlog {
     /// Whether the turn has taken over a continuation, during which messages may have been deferred.
     pub(super) is_resumed: bool,
     /// The inputs that wait for the jobs, oldest first.
-    held: VecDeque<NodeId>,
+    held: VecDeque<HeapId>,
     /// The number of earlier turns since the job queue was last empty.
     turns: u32,
 }
@@ -56,7 +56,7 @@ impl Backlog {
     pub(super) fn of(setting: &Setting<'_>, input: &Input) -> Option<Box<Backlog>> {
         let tasks = setting.tasks?;
         let root = tasks.node(tasks.root)?;
-        let divides = js::semantics::divides_turns(setting.context.semantics);
+        let divides = setting.context.semantics.divides_turns();
         let has_streamed = root.has(Flags::HAS_STREAMED) || divides && has_chunks(input);
         let is_message = matches!(input, Input::Message { .. });
         let has_large_data = divides
@@ -107,7 +107,7 @@ impl<'p> Scheduler<'_, 'p> {
         self.changes.table.timers.remove(0);
         self.cancel_timer((input != own).then_some(timer));
         let mut held = self.resume_jobs(terms)?;
-        let is_progress = |id: &NodeId| self.machine.node(*id).word == IS_PROGRESS;
+        let is_progress = |id: &HeapId| self.machine.node(*id).word == IS_PROGRESS;
         let is_next = match input {
             Input::Message { .. } if self.machine.has_jobs() || !held.iter().all(is_progress) => {
                 return Err(Abort::Deferred);
@@ -120,10 +120,12 @@ impl<'p> Scheduler<'_, 'p> {
                 false
             }
         };
-        let next = match is_next {
-            true => Some(input),
-            false if self.machine.has_jobs() => None,
-            false => held.pop_front().and_then(|id| self.held_input(id)),
+        let next = if is_next {
+            Some(input)
+        } else if self.machine.has_jobs() {
+            None
+        } else {
+            held.pop_front().and_then(|id| self.held_input(id))
         };
         self.backlog().held = held;
         next.map_or(Ok(Step::Continue), |input| self.deliver(input))
@@ -134,7 +136,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Queues the jobs of a continuation, and returns its held inputs.
-    fn resume_jobs(&mut self, terms: NodeId) -> Result<VecDeque<NodeId>, Trap> {
+    fn resume_jobs(&mut self, terms: HeapId) -> Result<VecDeque<HeapId>, Trap> {
         let terms = self.machine.node(terms);
         let turns = terms
             .slot(continuation::TURNS)
@@ -143,7 +145,7 @@ impl<'p> Scheduler<'_, 'p> {
         let is_timer_turn = *terms.slot(continuation::IS_TIMER_TURN) == Slot::Boolean(true);
         let jobs = terms.slot(continuation::JOBS).as_node();
         let held = terms.slots.iter().skip(continuation::HELD);
-        let held: VecDeque<NodeId> = held.filter_map(Slot::as_node).collect();
+        let held: VecDeque<HeapId> = held.filter_map(Slot::as_node).collect();
         self.machine.spend(held.len() as u64)?;
         if let Some(jobs) = jobs {
             self.machine.restore_jobs(jobs)?;
@@ -154,18 +156,18 @@ impl<'p> Scheduler<'_, 'p> {
         Ok(held)
     }
 
-    fn hold(&mut self, input: &Input) -> Result<NodeId, Trap> {
+    fn hold(&mut self, input: &Input) -> Result<HeapId, Trap> {
         let bytes = postcard::to_allocvec(input).expect("an input is always encodable");
         self.machine.spend(bytes.len() as u64 / 16)?;
         self.machine.charge(bytes.len())?;
         let is_progress = matches!(input, Input::Progress { .. });
-        let node = Node::internal(Class::ArrayBuffer, [])
+        let node = HeapNode::internal(Class::ArrayBuffer, [])
             .with_word(if is_progress { IS_PROGRESS } else { 0 })
             .with_payload(Payload::Bytes(Box::new(bytes.into())));
         self.machine.allocate(node)
     }
 
-    fn held_input(&self, id: NodeId) -> Option<Input> {
+    fn held_input(&self, id: HeapId) -> Option<Input> {
         let bytes: Vec<u8> = self.machine.node(id).bytes()?.iter().copied().collect();
         postcard::from_bytes(&bytes).ok()
     }
@@ -198,7 +200,7 @@ impl<'p> Scheduler<'_, 'p> {
             return Ok(());
         }
         self.update_waits()?;
-        let mut terms = Node::internal(Class::Wait, []).with_word(wait::TIMER);
+        let mut terms = HeapNode::internal(Class::Wait, []).with_word(wait::TIMER);
         terms.set_slot(continuation::JOBS, self.machine.store_jobs()?);
         terms.set_slot(continuation::TURNS, f64::from(turns));
         terms.set_slot(

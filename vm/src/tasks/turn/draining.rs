@@ -7,7 +7,7 @@
 use super::Scheduler;
 use crate::protocol::{Effect, Intent, Target};
 use crate::tasks::table::{Call, Link, SentRequest, StepRecord, Tag};
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::data::{Address, Data};
 use js::error::Trap;
 use js::image::layout::scope;
@@ -26,7 +26,7 @@ impl Scheduler<'_, '_> {
     pub(super) fn detach_call(&mut self, at: usize) -> bool {
         let call = self.changes.table.calls[at].clone();
         let link = self.request_of(&call).map(|sent| sent.link);
-        if !self.edition().never_guesses_keys() || call.is_child || call.request.is_some() {
+        if !self.matches_worker_calls() || call.is_child || call.request.is_some() {
             return false;
         }
         // Without a timer, its time as a detached call is over.
@@ -53,7 +53,7 @@ impl Scheduler<'_, '_> {
     }
 
     /// Lets the cancellation of a scope wait for a call. Returns false if the call must be withdrawn instead.
-    pub(super) fn drains_call(&mut self, at: usize, cancelled: Option<NodeId>) -> bool {
+    pub(super) fn drains_call(&mut self, at: usize, cancelled: Option<HeapId>) -> bool {
         let table = &self.changes.table;
         let call = &table.calls[at];
         let sent = self
@@ -130,7 +130,7 @@ impl Scheduler<'_, '_> {
         }
     }
 
-    pub(super) fn is_draining(&self, scope: Option<NodeId>) -> bool {
+    pub(super) fn is_draining(&self, scope: Option<HeapId>) -> bool {
         let requests = &self.ledger().requests;
         let mut draining = requests.tagged(SentRequest::DRAINING, Tag::SET).peekable();
         draining.peek().is_some()
@@ -145,7 +145,7 @@ impl Scheduler<'_, '_> {
     }
 
     /// Returns the calls that a running step with an undo waits for, each with the scopes of those steps.
-    fn calls_of_steps(&self) -> Vec<(usize, NodeId)> {
+    fn calls_of_steps(&self) -> Vec<(usize, HeapId)> {
         let ledger = self.ledger();
         let is_open = |step: &&StepRecord| step.is_running && step.undo.is_some();
         if !self.running_steps().any(|step| is_open(&step)) {
@@ -164,7 +164,7 @@ impl Scheduler<'_, '_> {
     }
 
     /// Exempts the steps that have calls in flight from a cancellation.
-    pub(super) fn shield_steps(&mut self, cancelled: Option<NodeId>) {
+    pub(super) fn shield_steps(&mut self, cancelled: Option<HeapId>) {
         for (_, step) in self.calls_of_steps() {
             if Some(step) != cancelled && self.interrupts(cancelled, Some(step)) {
                 self.machine.node_mut(step).word = scope::SHIELDED;
@@ -177,7 +177,7 @@ impl Scheduler<'_, '_> {
         self.machine
             .spend_on_scan(self.unless_indexed(8 * self.ledger().steps.len()))?;
         let steps = self.running_steps();
-        let mut idle: Vec<NodeId> = steps.map(|step| step.scope).collect();
+        let mut idle: Vec<HeapId> = steps.map(|step| step.scope).collect();
         idle.retain(|step| self.machine.node(*step).word == scope::SHIELDED);
         if idle.is_empty() {
             return Ok(false);

@@ -2,14 +2,14 @@
 
 use super::Scheduler;
 use js::codes;
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::data::{Data, ErrorData, ErrorKind, PropertyTable};
 use js::error::Trap;
 use js::image::Attributes;
 use js::text::Text;
 
 impl<'p> Scheduler<'_, 'p> {
-    pub(super) fn coded(&mut self, code: &str, message: &str) -> NodeId {
+    pub(super) fn coded(&mut self, code: &str, message: &str) -> HeapId {
         let error = self.machine.new_error(ErrorKind::Error, message);
         self.machine.set_error_code(error, code);
         error
@@ -17,7 +17,7 @@ impl<'p> Scheduler<'_, 'p> {
 
     pub(super) fn set_property(
         &mut self,
-        error: NodeId,
+        error: HeapId,
         name: impl Into<Text>,
         value: &Data,
     ) -> Result<(), Trap> {
@@ -31,7 +31,7 @@ impl<'p> Scheduler<'_, 'p> {
         )
     }
 
-    pub(super) fn timeout_error(&mut self, awaited: &str) -> Result<NodeId, Trap> {
+    pub(super) fn timeout_error(&mut self, awaited: &str) -> Result<HeapId, Trap> {
         let error = self.coded(
             codes::TIMED_OUT.code,
             &format!("timed out waiting for {awaited}"),
@@ -41,13 +41,13 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Rejects a wait with an error whose stack shows the calls that await it.
-    pub(super) fn reject(&mut self, promise: NodeId, error: NodeId) -> Result<(), Trap> {
+    pub(super) fn reject(&mut self, promise: HeapId, error: HeapId) -> Result<(), Trap> {
         self.machine.capture_awaiters(error, promise);
         self.machine.settle(promise, Err(Value::Node(error)))
     }
 
     /// Creates the error for the failure of a service, handler or child. Uncaught, it fails the run under `code`.
-    pub(super) fn remote_error(&mut self, failure: &ErrorData, code: &str) -> Result<NodeId, Trap> {
+    pub(super) fn remote_error(&mut self, failure: &ErrorData, code: &str) -> Result<HeapId, Trap> {
         let error = self.coded(code, "the request failed");
         let thrown = match failure
             .properties()

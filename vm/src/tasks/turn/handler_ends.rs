@@ -5,11 +5,10 @@ use super::{Abort, Scheduler, Step};
 use crate::protocol::{CallId, FailedMessage, HandlerFailure, Note};
 use crate::tasks::table::Caller;
 use js::codes::CANCELLED;
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::data::{Address, Data};
 use js::error::Trap;
 use js::image::layout::scope;
-use js::semantics;
 
 impl<'p> Scheduler<'_, 'p> {
     /// Returns the note for a handler's error, unless the handler was cancelled.
@@ -21,7 +20,7 @@ impl<'p> Scheduler<'_, 'p> {
     ) -> Option<Note> {
         let error = self.machine.uncaught(error);
         let is_reported =
-            error.code != CANCELLED && semantics::reports_failures(self.setting.context.semantics);
+            error.code != CANCELLED && self.setting.context.semantics.reports_failures();
         is_reported.then(|| {
             Note::HandlerFailed(Box::new(HandlerFailure {
                 handler: name.to_owned(),
@@ -32,9 +31,9 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Keeps the message of a handler that continues in a later turn and has no caller.
-    pub(super) fn keep_message(&mut self, scope: NodeId, sender: Option<Address>, body: Data) {
+    pub(super) fn keep_message(&mut self, scope: HeapId, sender: Option<Address>, body: Data) {
         let context = self.setting.context;
-        if semantics::reports_failures(context.semantics) {
+        if context.semantics.reports_failures() {
             let (id, cause) = (context.input.unwrap_or_default(), self.message_cause());
             let message = FailedMessage {
                 id,
@@ -47,7 +46,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Removes the message of a handler that has ended. If it is delivered again, only undone steps get new keys.
-    pub(super) fn take_message(&mut self, scope: NodeId) -> Option<FailedMessage> {
+    pub(super) fn take_message(&mut self, scope: HeapId) -> Option<FailedMessage> {
         let ledger = self.ledger_mut();
         let at = ledger.messages.iter().position(|(own, _)| *own == scope)?;
         let (_, mut message) = ledger.messages.remove(at);

@@ -6,7 +6,7 @@ use crate::protocol::{CallId, End};
 use crate::spans::{Operation, type_of};
 use crate::tasks::table::{Caller, Handler};
 use js::codes;
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::data::{Address, Data};
 use js::error::Trap;
 use js::image::layout::scope;
@@ -19,9 +19,9 @@ type Outcome<'p> = Result<Value<'p>, Value<'p>>;
 /// A call of a handler that is about to start.
 pub(super) struct Invocation<'p> {
     name: Text,
-    instance: NodeId,
+    instance: HeapId,
     arguments: smallvec::SmallVec<[Value<'p>; 4]>,
-    scope: NodeId,
+    scope: HeapId,
     caller: Option<Caller>,
     /// The sender and the message, if there is no caller.
     message: Option<(Option<Address>, Data)>,
@@ -114,9 +114,10 @@ impl<'p> Scheduler<'_, 'p> {
         let guess = guess
             .map(|guess| format!("did you mean `{guess}`? "))
             .unwrap_or_default();
-        let known = match class.handlers.is_empty() {
-            true => "it has no public methods".to_owned(),
-            false => format!("its handlers are `{}`", class.handlers.join("`, `")),
+        let known = if class.handlers.is_empty() {
+            "it has no public methods".to_owned()
+        } else {
+            format!("its handlers are `{}`", class.handlers.join("`, `"))
         };
         let error = self.coded(
             codes::NO_HANDLER.code,
@@ -194,7 +195,7 @@ impl<'p> Scheduler<'_, 'p> {
         self.answer(&name, scope, caller, outcome)
     }
 
-    pub(super) fn finish_handler(&mut self, promise: NodeId) -> Result<(), Abort> {
+    pub(super) fn finish_handler(&mut self, promise: HeapId) -> Result<(), Abort> {
         let handlers = &mut self.changes.table.handlers;
         let found = handlers
             .iter()
@@ -210,7 +211,7 @@ impl<'p> Scheduler<'_, 'p> {
     fn answer(
         &mut self,
         name: &dyn ToString,
-        scope: NodeId,
+        scope: HeapId,
         caller: Option<Caller>,
         outcome: Outcome<'p>,
     ) -> Result<(), Abort> {

@@ -169,7 +169,7 @@ impl<'p> Host<'p> for TaskHost<'_> {
     }
 
     fn draw(&self, machine: &Machine<'p>, bytes: &mut [u8], is_secure: bool) {
-        if js::semantics::derives_keys_from_causes(self.setting.context.semantics)
+        if self.setting.context.semantics.derives_keys_from_causes()
             && let Ok(mut changes) = self.changes.try_borrow_mut()
         {
             changes.draw(machine, bytes, is_secure, || {

@@ -5,14 +5,14 @@
 use std::sync::Arc;
 
 use super::Scheduler;
-use super::requests::Outgoing;
+use super::keys::Outgoing;
 use crate::protocol::{CallId, Effect, Intent, Target, is_outbox_of};
 use crate::tasks::table::Caller;
 use js::codes;
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::data::{Address, Data};
 use js::error::Trap;
-use js::image::{Attributes, Class, Intrinsic, Key, Node, Payload, Slot};
+use js::image::{Attributes, Class, HeapNode, Intrinsic, Key, Payload, Slot};
 use js::limits::{Limit, WAITS_MAX};
 use js::machine::Machine;
 use js::machine::freeze::Purpose;
@@ -25,7 +25,7 @@ impl CallId {
     }
 
     /// Returns the call in the record of a received message.
-    pub(crate) fn of_record(record: &Node) -> Option<CallId> {
+    pub(crate) fn of_record(record: &HeapNode) -> Option<CallId> {
         let bytes: Vec<u8> = record.bytes()?.iter().copied().collect();
         let (run, number) = bytes.split_first_chunk()?;
         Some(CallId {
@@ -41,13 +41,13 @@ pub(super) fn reply_effect(caller: Caller, message: Data) -> Effect {
         Caller::Worker(call, to) => Effect::Send {
             to: Target::Address(to),
             message,
-            intent: Intent::Answer(call),
+            intent: Intent::Reply(call),
         },
     }
 }
 
 /// Returns the record of a received message.
-fn record<'p>(machine: &mut Machine<'p>, name: &str, message: &Value<'p>) -> Result<NodeId, Trap> {
+fn record<'p>(machine: &mut Machine<'p>, name: &str, message: &Value<'p>) -> Result<HeapId, Trap> {
     let key = Key::symbol(Intrinsic::Sender.id());
     let entry = message
         .as_node()
@@ -92,7 +92,7 @@ impl<'p> Scheduler<'_, 'p> {
             return Ok(());
         };
         let sender = sender.map(|sender| Slot::Address(Arc::new(sender.clone())));
-        let record = Node::internal(Class::Record, Vec::from_iter(sender));
+        let record = HeapNode::internal(Class::Record, Vec::from_iter(sender));
         let record = self
             .machine
             .allocate(record.with_payload(call.map_or(Payload::None, CallId::to_payload)))?;
@@ -134,7 +134,7 @@ impl<'p> Scheduler<'_, 'p> {
             (Slot::Address(sender), None) => Effect::Send {
                 to: Target::Address(Address::clone(sender)),
                 message,
-                intent: Intent::Tell,
+                intent: Intent::Send,
             },
             (_, Some(call)) => match call.client_message() {
                 Some(client) => reply_effect(Caller::Client(client), message),
@@ -172,7 +172,7 @@ impl<'p> Scheduler<'_, 'p> {
         let intent = match prepared.key {
             Some(key) if key.may_repeat => Intent::Repeat(key.key),
             Some(key) => Intent::Step(key.key),
-            None => Intent::Tell,
+            None => Intent::Send,
         };
         let is_one_way = self.edition().discards_one_way_answers() && to != Target::Outbox;
         let intent = if is_one_way { intent.one_way() } else { intent };
@@ -222,9 +222,10 @@ impl<'p> Scheduler<'_, 'p> {
     pub(super) fn target(&mut self, name: &str, value: &Value<'p>) -> Result<Target, Trap> {
         let (address, core) = (self.address(name, value)?, self.setting.core);
         Ok(
-            match core.outbox.is_none() && is_outbox_of(&address, &core.identity.address) {
-                true => Target::Outbox,
-                false => Target::Address(address),
+            if core.outbox.is_none() && is_outbox_of(&address, &core.identity.address) {
+                Target::Outbox
+            } else {
+                Target::Address(address)
             },
         )
     }

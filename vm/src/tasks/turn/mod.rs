@@ -7,7 +7,6 @@ mod attempts;
 mod bugs;
 mod calls;
 mod cancellation;
-mod causes;
 mod continuations;
 mod draining;
 mod errors;
@@ -50,7 +49,7 @@ use crate::spans::Recorder;
 use crate::tasks::table::{Caller, ScopeIndex};
 use crate::tasks::{Kind, Table, Tasks};
 use js::data::Data;
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::error::{ScriptError, Trap};
 use js::image::{Flags, Image, Intrinsic};
 use js::legacy_messages::Corruption;
@@ -64,8 +63,8 @@ use host::TaskHost;
 use scheduler::Scheduler;
 use states::Inheritance;
 
+pub(crate) use keys::is_key_header;
 pub(crate) use queries::{apply_to_state, read_getter};
-pub(crate) use requests::is_key_header;
 pub(crate) use tracer::Tracer;
 
 /// The size of an image whose collection is covered by the fixed cost of a turn.
@@ -107,7 +106,7 @@ struct Changes {
     table: Table,
     /// The indexes of the stored scopes, and of those that this turn has created.
     scopes: RefCell<[ScopeIndex; 2]>,
-    root: NodeId,
+    root: HeapId,
     spawns: u64,
     timers: u64,
     calls: u64,
@@ -119,7 +118,7 @@ struct Changes {
     /// The cause of the turn of an async function, unless it is that of the run.
     cause: Option<Cause>,
     /// `new_handler`, until it has a key space.
-    handler_without_space: Option<NodeId>,
+    handler_without_space: Option<HeapId>,
     renewals: Option<Arc<Vec<crate::protocol::Renewal>>>,
     draws: Option<Box<randomness::Draws>>,
     /// Whether records of the ledger may have become unnecessary.
@@ -130,15 +129,15 @@ struct Changes {
     /// The states of the previous run that this one has not taken yet.
     inheritance: Option<Box<Inheritance>>,
     /// The promises of waits whose listeners have changed since `update_waits`.
-    changed_waits: Vec<NodeId>,
+    changed_waits: Vec<HeapId>,
     /// The promises that this turn has rejected before they had a listener.
-    rejected: Vec<NodeId>,
+    rejected: Vec<HeapId>,
     /// The number of suspended calls at the start of the table's list that are from earlier turns.
     earlier_calls: usize,
     /// Whether that list has an async generator, if known.
     has_generator: Option<bool>,
     /// The scope of the handler that this turn's message has started.
-    new_handler: Option<NodeId>,
+    new_handler: Option<HeapId>,
     has_finished_handler: bool,
     /// The work of the collector. It counts towards the worker's share, but not towards the limit of the turn.
     collector_instructions: u64,
@@ -262,13 +261,13 @@ enum Step<'p> {
     Callback {
         function: Value<'p>,
         arguments: Vec<Value<'p>>,
-        scope: Option<NodeId>,
+        scope: Option<HeapId>,
     },
     Handle(handlers::Invocation<'p>),
     /// Throw an error into a suspended call.
     Interrupt {
-        call: NodeId,
-        error: NodeId,
+        call: HeapId,
+        error: HeapId,
     },
     End(End),
 }
@@ -277,7 +276,7 @@ enum Step<'p> {
 struct Committed {
     end: End,
     image: Image,
-    root: NodeId,
+    root: HeapId,
 }
 
 /// Runs one turn. Without `tasks`, it starts the worker's function or class. If it traps, nothing is changed.
@@ -309,9 +308,9 @@ pub(crate) fn run_tasks(
         let code = program.code();
         let (limits, semantics) = (raised.as_ref().unwrap_or(context.limits), context.semantics);
         let mut machine = Machine::with(code.built_ins(), code, &host, limits, &memory, semantics);
-        let image = setting.tasks.map_or(&NO_IMAGE, |tasks| &tasks.image);
-        machine.load_image(image);
+        machine.load_image(setting.tasks.map_or(&NO_IMAGE, |tasks| &tasks.image));
         let end = match drive(&mut machine, &host, input) {
+            // A run that kills itself unwinds with a trap, but its turn counts.
             Err(_) if host.changes.borrow().is_killed => Ok(End::KilledSelf),
             end => end,
         };
@@ -355,6 +354,7 @@ pub(crate) fn run_tasks(
 fn undone(core: &mut RunCore, abort: Abort, on_bug: OnBug, context: &TurnContext<'_>) -> Turn {
     let suspends = on_bug == OnBug::Suspend && matches!(abort, Abort::Error(_));
     let error = match abort {
+        // The handler's changes are undone, but its caller must still get the error.
         Abort::Refusal(refusal) => {
             core.step += 1;
             return Turn {
@@ -416,6 +416,7 @@ fn drive<'p>(machine: &mut Machine<'p>, host: &TaskHost<'_>, input: Input) -> Re
             Err(trap) => machine.caught(Err(trap))?,
         };
         step = host.schedule(machine, |scheduler| match ran {
+            // Jobs are left only if the budget has run low. Another turn continues them.
             Ok(()) if scheduler.machine.has_jobs() => Ok(Step::End(End::Waiting)),
             Ok(()) => scheduler.next_step(),
             Err(thrown) => scheduler.fail(&thrown),
@@ -510,20 +511,21 @@ fn commit(
     let mut root = changes.root;
     let nodes = mem::take(&mut machine.heap.nodes);
     let first = nodes.first_created();
-    let (mut image, is_due) = match changes.table.is_empty() {
-        true => nodes.commit_uncollected(&mut [&mut root], bytes_max),
-        false => {
-            changes.table.scopes.0 = mem::take(&mut changes.scopes.get_mut()[0]);
-            let mut roots = changes.table.roots_from(first);
-            roots.push(&mut root);
-            let committed = nodes.commit_uncollected(&mut roots, bytes_max);
-            changes.table.reindex();
-            committed
-        }
+    // The commit drops and renumbers the new nodes, so each id that outlives it must be among its roots.
+    let (mut image, is_due) = if changes.table.is_empty() {
+        nodes.commit_uncollected(&mut [&mut root], bytes_max)
+    } else {
+        changes.table.scopes.0 = mem::take(&mut changes.scopes.get_mut()[0]);
+        let mut roots = changes.table.roots_from(first);
+        roots.push(&mut root);
+        let committed = nodes.commit_uncollected(&mut roots, bytes_max);
+        changes.table.reindex();
+        committed
     };
-    let collects_when_idle = js::semantics::collects_when_idle(context.semantics);
+    let collects_when_idle = context.semantics.collects_when_idle();
+    // A run that ends or sleeps may be stored for long, so it must not keep its garbage.
     if is_due || end != End::Waiting || image.was_busy() && changes.is_idle(context.now_ms) {
-        if js::semantics::meters_copies(context.semantics) {
+        if context.semantics.meters_copies() {
             let bytes = image.stored_bytes().saturating_sub(FREE_COLLECTED_BYTES);
             changes.collector_instructions = bytes / COLLECTED_BYTES_PER_INSTRUCTION;
         } else {
@@ -536,6 +538,7 @@ fn commit(
             image.mark_busy();
         }
     }
+    // Garbage must not fail a run, so the limit applies only after the collection.
     if image.stored_bytes() > bytes_max {
         return Err(too_large(&host.setting, &image, root, &mut changes.table).into());
     }
@@ -543,14 +546,14 @@ fn commit(
 }
 
 #[cold]
-fn too_large(setting: &Setting<'_>, image: &Image, root: NodeId, table: &mut Table) -> ScriptError {
+fn too_large(setting: &Setting<'_>, image: &Image, root: HeapId, table: &mut Table) -> ScriptError {
     let TurnContext {
         limits, semantics, ..
     } = *setting.context;
     let mut error = ScriptError::limit(Limit::StateBytes, limits, semantics);
-    if js::semantics::names_largest_value(semantics) {
+    if semantics.names_largest_value() {
         let (heap, instance) = ((setting.program, image), setting.class.map(|_| root));
-        let roots: Vec<NodeId> = table
+        let roots: Vec<HeapId> = table
             .roots()
             .into_iter()
             .map(|id| *id)
@@ -586,6 +589,7 @@ fn store(
             .notes
             .extend(label.context.map(|context| Note::Call { effect, context }));
     }
+    // Nothing can fail from here on, so the run changes completely or not at all.
     let table = (!changes.table.is_empty()).then(|| Arc::new(mem::take(&mut changes.table)));
     let tasks = match tasks {
         Some(tasks) => {

@@ -8,7 +8,7 @@ use crate::commands::options::{
     Backoff, DEFAULT_ATTEMPTS, DEFAULT_BACKOFF, DURATION_FORMS, duration_ms_under,
 };
 use js::codes;
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::error::Trap;
 use js::image::Slot;
 use js::limits::DELAY_MAX_MS;
@@ -116,7 +116,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Checks that a value is a function that is not async.
-    pub(super) fn predicate(&mut self, owner: &str, value: Value<'p>) -> Result<NodeId, Trap> {
+    pub(super) fn predicate(&mut self, owner: &str, value: Value<'p>) -> Result<HeapId, Trap> {
         let Some(function) = value.as_node().filter(|_| value.is_function()) else {
             return Err(self.bad_argument(owner, "a predicate function", &value));
         };
@@ -161,7 +161,7 @@ impl<'p> Scheduler<'_, 'p> {
     pub(super) fn retry(
         &mut self,
         options: &Options<'p>,
-    ) -> Result<(Option<Retry>, Option<NodeId>), Trap> {
+    ) -> Result<(Option<Retry>, Option<HeapId>), Trap> {
         const ATTEMPTS_MAX: u32 = 1_000_000;
         let Some(retry) = options.get("retry") else {
             return Ok((None, None));

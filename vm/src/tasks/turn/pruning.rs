@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Scheduler;
 use crate::protocol::{StepKey, Unresolved, UnresolvedKind};
 use crate::tasks::table::{KeySpace, Link, RequestOutcome, SentRequest, StepRecord, Tag};
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::image::layout::scope;
 
 /// The open work that encloses a scope.
@@ -27,7 +27,7 @@ struct HolderSearch {
 }
 
 impl HolderSearch {
-    fn holders_of(&mut self, scheduler: &Scheduler<'_, '_>, scope: Option<NodeId>) -> Holders {
+    fn holders_of(&mut self, scheduler: &Scheduler<'_, '_>, scope: Option<HeapId>) -> Holders {
         let table = &scheduler.changes.table;
         if table.key_logs.is_empty() && table.sagas.is_empty() {
             return Holders::default();
@@ -62,20 +62,19 @@ impl HolderSearch {
 
 impl Scheduler<'_, '_> {
     /// Returns whether a retry can repeat the work of a scope.
-    pub(super) fn is_retried(&self, scope: Option<NodeId>) -> bool {
+    pub(super) fn is_retried(&self, scope: Option<HeapId>) -> bool {
         let logs = &self.changes.table.key_logs;
         !self
             .records_of(self.scopes_from(scope), logs.iter(), |log| Some(log.scope))
             .is_empty()
     }
 
-    fn is_in_saga(&self, scope: Option<NodeId>) -> bool {
+    fn is_in_saga(&self, scope: Option<HeapId>) -> bool {
         self.scopes_from(scope).any(|id| self.is_saga_or_undo(id))
     }
 
     fn does_saga_need(&self, sent: &SentRequest) -> bool {
-        (sent.own_keys().next().is_some() || sent.is_in_doubt())
-            && self.edition().never_guesses_keys()
+        (sent.own_keys().next().is_some() || sent.is_in_doubt()) && self.reports_from_ledger()
     }
 
     /// Returns whether a record is needed, other than for a doubt.
@@ -93,7 +92,7 @@ impl Scheduler<'_, '_> {
     }
 
     /// Lets the next pruning examine the records within an attempt or saga that has ended.
-    pub(super) fn release_records(&mut self, scope: Option<NodeId>) {
+    pub(super) fn release_records(&mut self, scope: Option<HeapId>) {
         let Some(scope) = scope.filter(|_| self.has_indexes() && !self.is_retried(scope)) else {
             return;
         };
@@ -188,7 +187,7 @@ impl Scheduler<'_, '_> {
 
     /// Drops the key spaces that belong to a scope but to no step, unless they stay. `stays` gets the scope, and
     /// whether it is that of a handler.
-    pub(super) fn prune_spaces(&mut self, stays: impl Fn(NodeId, bool) -> bool) {
+    pub(super) fn prune_spaces(&mut self, stays: impl Fn(HeapId, bool) -> bool) {
         let ledger = &mut self.changes.table.ledger;
         for id in ledger.spaces.ids(KeySpace::UNCHECKED, Tag::SET) {
             let Some(scope) = ledger.spaces[id].scope else {

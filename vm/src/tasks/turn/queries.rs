@@ -10,6 +10,7 @@ use js::machine::Machine;
 use js::machine::freeze::Purpose;
 use js::machine::host::PureHost;
 use js::semantics::LATEST;
+use js::semantics::Semantics;
 
 pub(crate) fn read_getter(
     program: &Program,
@@ -37,7 +38,7 @@ pub(crate) fn apply_to_state(
     program: &Program,
     tasks: &Tasks,
     function: &Data,
-    (limits, semantics): (&Limits, u32),
+    (limits, semantics): (&Limits, Semantics),
     instructions: &mut u64,
 ) -> Option<Data> {
     let (_, state) = tasks.states().next()?;

@@ -7,7 +7,7 @@ use crate::tasks::inspect::module_of;
 use crate::tasks::table::{KeySpace, Tag};
 use js::bytecode::standard::FileOrigin;
 use js::data::FunctionIndex;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::machine::Machine;
 use js::source::Lookup;
 use xxhash_rust::xxh3::xxh3_64;
@@ -29,14 +29,14 @@ pub(super) struct Draw {
     /// The hash of the name of the package that the script had called.
     pub(super) package: Option<u64>,
     /// The scope of the innermost step.
-    pub(super) step: Option<NodeId>,
+    pub(super) step: Option<HeapId>,
 }
 
 #[derive(Default)]
 pub(super) struct Draws {
     all: Vec<Draw>,
     /// The ends of the UUIDs that later turns may send, each with the scope that generated it.
-    uuids: Vec<(u64, Option<NodeId>)>,
+    uuids: Vec<(u64, Option<HeapId>)>,
     /// The 16 hexadecimal digits of each draw, and only the first of each, as `Math.random() * 16` gives. Both are
     /// filled in on demand.
     digits: String,

@@ -81,9 +81,10 @@ impl<'p> Scheduler<'_, 'p> {
             let has_succeeded = !matches!(reply, Data::Error(_));
             let mut doubts = self.changes.table.doubts.iter();
             // The script cannot have registered an undo because of a reply that it has not seen.
-            match has_succeeded && doubts.any(|doubt| doubt.key == key) {
-                true => self.report_in_doubt(call, super::sagas::UNREAD),
-                false => self.resolve_step(key, has_succeeded),
+            if has_succeeded && doubts.any(|doubt| doubt.key == key) {
+                self.report_in_doubt(call, super::sagas::UNREAD);
+            } else {
+                self.resolve_step(key, has_succeeded);
             }
         }
         is_unknown
@@ -248,9 +249,10 @@ impl<'p> Scheduler<'_, 'p> {
             return Ok(self.time_out(call.promise, "the child to end")?);
         }
         let waits_for_undos = self.may_undo(call);
-        let awaited = match call.is_child {
-            true => "the child to end".to_owned(),
-            false => format!("a reply from {}", call.target_name()),
+        let awaited = if call.is_child {
+            "the child to end".to_owned()
+        } else {
+            format!("a reply from {}", call.target_name())
         };
         let promise = self.withdraw(at, "timed out");
         if !waits_for_undos {

@@ -1,7 +1,7 @@
 //! The records behind `saga`, whose control flow is in the runtime's `tasks.ts`, and the reports of unresolved steps.
 //!
-//! A step that was undone needs a new key if it runs again. A step in doubt that was not undone must keep its key. In
-//! edition 1, [`is_undone`] infers which undo belongs to which step from their targets. For edition 2, see `steps`.
+//! A step that was undone needs a new key if it runs again. A step in doubt that was not undone must keep its key.
+//! Edition 2 knows which undo belongs to a step (see `steps`). Otherwise [`is_undone`] infers that from their targets.
 //! Without evidence, a step keeps its key and is reported, because a new key could charge twice unnoticed.
 //!
 //! # Example
@@ -35,7 +35,7 @@ use crate::tasks::table::{
 };
 use js::codes;
 use js::data::Data;
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::error::Trap;
 use js::image::layout::scope;
 use js::machine::standard::Completion;
@@ -103,7 +103,7 @@ impl<'p> Scheduler<'_, 'p> {
         Ok(Value::Node(scope))
     }
 
-    fn find_saga(&self, scope: Option<NodeId>) -> Option<usize> {
+    fn find_saga(&self, scope: Option<HeapId>) -> Option<usize> {
         self.changes
             .table
             .sagas
@@ -112,7 +112,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Returns the position of the innermost saga whose steps include a scope.
-    pub(super) fn saga_of(&self, scope: Option<NodeId>) -> Option<usize> {
+    pub(super) fn saga_of(&self, scope: Option<HeapId>) -> Option<usize> {
         let scopes = self.scopes_from(scope);
         let steps = scopes.take_while(|id| self.machine.node(*id).word != scope::UNDO);
         let sagas = self.records_of(steps, self.changes.table.sagas.iter(), |saga| {
@@ -166,16 +166,8 @@ impl<'p> Scheduler<'_, 'p> {
             return Ok(());
         }
         let target = self.saga_target(&target_of(to, message)).unwrap_or(target);
-        if self.edition().never_guesses_keys() {
-            // The undo of a step without requests reverses others, such as that of a promise from outside the step.
-            if self.has_own_undo()
-                || self
-                    .undone_step()
-                    .is_some_and(|step| step.first_key.is_some())
-            {
-                return Ok(());
-            }
-            self.note_bare_undo(&target);
+        if !self.is_counted_by_saga(&target) {
+            return Ok(());
         }
         let (mut targets, mut in_doubt) = (0, 0);
         if let Some(at) = self.saga_of(scope)
@@ -185,7 +177,7 @@ impl<'p> Scheduler<'_, 'p> {
             count_step(saga, &target, self.changes.calls);
             targets += saga.targets.len();
         }
-        let scopes: Vec<NodeId> = self.scopes_from(scope).collect();
+        let scopes: Vec<HeapId> = self.scopes_from(scope).collect();
         let is_new = key.is_none_or(|key| key.hash.is_none() || !key.may_repeat);
         self.machine
             .spend_on_scan(3 * self.changes.table.sagas.len())?;
@@ -213,7 +205,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Lets a saga count the request of a bare undo, even if it has sent no step to that target.
-    fn note_bare_undo(&mut self, target: &str) {
+    pub(super) fn note_bare_undo(&mut self, target: &str) {
         let mut sagas = self.changes.table.sagas.iter();
         let undoing = sagas.rposition(|saga| {
             saga.undo_scope.is_some() && self.is_within(self.machine.state.scope, saga.undo_scope)
@@ -311,7 +303,7 @@ impl<'p> Scheduler<'_, 'p> {
             .map(|at| at.line(self.setting.program))
             .unwrap_or_default();
         let error = self.machine.uncaught(&error);
-        if js::semantics::meters_copies(self.setting.context.semantics) {
+        if self.setting.context.semantics.meters_copies() {
             self.machine.charge(error.message.len())?;
         }
         self.changes.notes.push(Note::Console(format!(
@@ -334,17 +326,8 @@ impl<'p> Scheduler<'_, 'p> {
             return Ok(());
         };
         let saga = self.changes.table.sagas.remove(at);
-        if self.has_ledger() {
-            self.changes.must_prune = true;
-            let at = self.space_of(self.handler_of(Some(saga.scope)));
-            let is_strict = self.edition().never_guesses_keys();
-            let space = &mut self.ledger_mut().spaces[at];
-            space.has_committed |= is_strict && saga.undo_scope.is_none() && !saga.undos.is_empty();
-            space.has_undone |= saga.last_undo.is_some();
-            if is_strict {
-                self.close_saga(&saga);
-            }
-        }
+        // This reads the saga's records, which the next line lets the pruning drop.
+        self.end_saga_keys(&saga);
         self.release_records(Some(saga.scope));
         if saga.undo_scope.is_none() {
             return Ok(());
@@ -367,6 +350,7 @@ impl<'p> Scheduler<'_, 'p> {
         for step in open.iter().chain(overtaken) {
             self.report(step.unresolved(self.setting.program));
         }
+        // Without an undo nothing was reversed, so a retry must find all its keys again.
         if has_undone {
             let has_key =
                 |steps: &[&StepInDoubt], key| steps.iter().any(|step| step.key == Some(key));
@@ -400,11 +384,6 @@ impl<'p> Scheduler<'_, 'p> {
         }
     }
 
-    /// Returns false for the requests of edition 1, and for those from before semantics version 5.
-    fn is_decided_by_steps(&self, key: StepKey) -> bool {
-        self.edition().never_guesses_keys() && self.ledger().request_with_key(key).is_some()
-    }
-
     pub(super) fn report_pending_undos(&mut self, saga: &Saga) {
         let undos = saga.undos.latest().map(|undo| {
             let detail = "the run ended before the undo".to_owned();
@@ -422,7 +401,7 @@ impl<'p> Scheduler<'_, 'p> {
     /// Records that a call has ended without a definite reply. Outside a saga, only a cancelled run reports it.
     pub(super) fn report_in_doubt(&mut self, call: &Call, reason: &str) {
         let sent = self.request_of(call);
-        if sent.is_some() && self.edition().never_guesses_keys() {
+        if sent.is_some() && self.reports_from_ledger() {
             return;
         }
         let target = sent.and_then(|sent| self.saga_target(&sent.target));

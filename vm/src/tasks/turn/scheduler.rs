@@ -14,11 +14,11 @@ use crate::tasks::{Table, describe_reason};
 use js::codes;
 use js::codes::CANCELLED;
 use js::data::Data;
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::edition::Edition;
 use js::error::{ScriptError, Trap};
 use js::image::layout::{coroutine, promise, scope, wait};
-use js::image::{Class, Flags, Node};
+use js::image::{Class, Flags, HeapNode};
 use js::machine::Machine;
 use js::machine::standard::Event;
 
@@ -47,11 +47,6 @@ impl<'s, 'p> Scheduler<'s, 'p> {
 
     pub(super) fn edition(&self) -> Edition {
         self.setting.program.edition()
-    }
-
-    /// Returns whether requests are recorded in the ledger.
-    pub(super) fn has_ledger(&self) -> bool {
-        js::semantics::derives_keys_from_causes(self.setting.context.semantics)
     }
 
     pub(super) fn ledger(&self) -> &Ledger {
@@ -192,7 +187,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     }
 
     /// Creates the error for a promise that nothing can settle, with the stack of the innermost call that waits.
-    pub(super) fn stuck_error(&mut self, mut promise: NodeId) -> Value<'p> {
+    pub(super) fn stuck_error(&mut self, mut promise: HeapId) -> Value<'p> {
         for call in &self.changes.table.suspended {
             let call = self.machine.node(*call);
             if call.slot(coroutine::RESULT).as_node() == Some(promise) {
@@ -221,6 +216,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         }
         let error = self.machine.uncaught(thrown);
         if self.changes.table.ending.is_some() {
+            // The first reason to end stands, and the remaining undos must still run.
             let line = format!("an error occurred while the run was ending: {error}");
             return self.note(Note::Console(line));
         }
@@ -239,13 +235,12 @@ impl<'s, 'p> Scheduler<'s, 'p> {
                 context.semantics,
             );
         self.report_committed_saga(None);
-        match restarts {
-            true => Err(Abort::Failure(error.into())),
-            false => {
-                self.expect_failure_span(thrown);
-                let error = self.failure_for_parent(error, thrown)?;
-                self.conclude(PendingExit::Failure(None, error))
-            }
+        if restarts {
+            Err(Abort::Failure(error.into()))
+        } else {
+            self.expect_failure_span(thrown);
+            let error = self.failure_for_parent(error, thrown)?;
+            self.conclude(PendingExit::Failure(None, error))
         }
     }
 
@@ -280,6 +275,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     }
 
     fn finish_ledger(&mut self, has_ended: bool) {
+        // This adds to a key space, so it must precede the removal of the spaces that nothing needs.
         self.store_uuids();
         if self.setting.class.is_some() {
             self.store_handler_cause();
@@ -291,6 +287,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
             if self.changes.must_prune || has_ended {
                 self.prune_requests(has_ended);
             }
+            // Pruning has reported the requests that it dropped. These are the ones that stay.
             self.report_old_doubts();
         }
         if self.changes.must_prune {
@@ -366,7 +363,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
 
     fn note_rejections(&mut self) {
         let machine = &*self.machine;
-        let is_unhandled = |id: &NodeId| {
+        let is_unhandled = |id: &HeapId| {
             let reason = machine.node_of(&machine.field(*id, promise::RESULT), Class::Error);
             let is_cancellation = reason.is_some_and(|error| machine.node(error).slots.len() > 1);
             !machine.node(*id).has(Flags::HANDLED) && !is_cancellation
@@ -386,7 +383,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         remembered.drain(..remembered.len().saturating_sub(REJECTIONS_MAX));
     }
 
-    pub(super) fn is_suspended(&self, call: NodeId) -> bool {
+    pub(super) fn is_suspended(&self, call: HeapId) -> bool {
         matches!(
             self.machine.coroutine_state(call),
             coroutine::AWAITING | coroutine::RETURNING
@@ -394,20 +391,20 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     }
 
     /// Returns the terms of the wait that a promise stands for.
-    pub(super) fn terms(&self, promise: NodeId) -> Option<&Node> {
+    pub(super) fn terms(&self, promise: HeapId) -> Option<&HeapNode> {
         let terms = self.machine.node(promise).slot(promise::WAIT).as_node()?;
         Some(self.machine.node(terms))
     }
 
     /// Returns one of the terms of a wait.
-    pub(super) fn term(&self, promise: NodeId, at: usize) -> Value<'p> {
+    pub(super) fn term(&self, promise: HeapId, at: usize) -> Value<'p> {
         self.terms(promise)
             .map_or(Value::Undefined, |terms| self.machine.load(terms.slot(at)))
     }
 
     /// Creates a scope inside the current one.
-    pub(super) fn new_scope(&mut self, kind: u32) -> Result<NodeId, Trap> {
-        let mut node = Node::new(Class::Scope, None).with_word(kind);
+    pub(super) fn new_scope(&mut self, kind: u32) -> Result<HeapId, Trap> {
+        let mut node = HeapNode::new(Class::Scope, None).with_word(kind);
         if let Some(parent) = self.machine.state.scope {
             node.set_slot(scope::PARENT, parent);
         }
@@ -415,16 +412,16 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     }
 
     /// Returns a scope and the scopes that enclose it, innermost first.
-    pub(super) fn scopes_from(&self, first: Option<NodeId>) -> impl Iterator<Item = NodeId> {
+    pub(super) fn scopes_from(&self, first: Option<HeapId>) -> impl Iterator<Item = HeapId> {
         self.machine.scopes_from(first)
     }
 
-    pub(super) fn is_within(&self, inner: Option<NodeId>, outer: Option<NodeId>) -> bool {
+    pub(super) fn is_within(&self, inner: Option<HeapId>, outer: Option<HeapId>) -> bool {
         let Some(outer) = outer else { return true };
         // Parents are older, so the search can stop at the first scope that is not younger.
         let mut scopes = self.scopes_from(inner);
         // Callers test the scopes of many records, each of which they reach through several nodes.
-        let is_weighted = js::semantics::meters_scope_walks(self.machine.semantics);
+        let is_weighted = self.machine.semantics.meters_scope_walks();
         self.machine.scan(if is_weighted { 96 } else { 4 });
         scopes.find(|id| id.index() <= outer.index()) == Some(outer)
     }
@@ -432,9 +429,9 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     /// Returns the positions of the records that belong to `scopes`, which are innermost first, in that order.
     pub(super) fn records_of<T>(
         &self,
-        scopes: impl Iterator<Item = NodeId>,
+        scopes: impl Iterator<Item = HeapId>,
         records: impl ExactSizeIterator<Item = T>,
-        scope_of: impl Fn(T) -> Option<NodeId>,
+        scope_of: impl Fn(T) -> Option<HeapId>,
     ) -> Vec<usize> {
         if records.len() == 0 || !self.machine.scan(records.len()) {
             return Vec::new();
@@ -445,7 +442,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
             return Vec::new();
         };
         for (at, record) in records.enumerate() {
-            if let Some(index) = scope_of(record).map(NodeId::index)
+            if let Some(index) = scope_of(record).map(HeapId::index)
                 && oldest <= index
                 && index <= youngest
                 && self.machine.scan(4 + 2 * found.len().ilog2() as usize)

@@ -10,14 +10,14 @@ use crate::protocol::StepKey;
 use crate::tasks::table::{
     By, Record, RecordId, Records, SentRequest, StepRecord, Tag, UNINDEXED_MAX,
 };
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 
 /// The scan steps for one search of an index.
 pub(super) const LOOKUP_STEPS: usize = 128;
 
 impl Scheduler<'_, '_> {
     pub(super) fn has_indexes(&self) -> bool {
-        js::semantics::indexes_ledger(self.setting.context.semantics)
+        self.setting.context.semantics.indexes_ledger()
     }
 
     /// Counts searches of an index. Returns false if the turn has exceeded its limit.
@@ -31,7 +31,7 @@ impl Scheduler<'_, '_> {
     }
 
     /// Returns a scope and all scopes inside it, or `None` if there are more than `count_max`.
-    fn scopes_within(&self, scope: NodeId, count_max: usize) -> Option<Vec<NodeId>> {
+    fn scopes_within(&self, scope: HeapId, count_max: usize) -> Option<Vec<HeapId>> {
         let nodes = &self.machine.heap.nodes;
         let [stored, created] = &mut *self.changes.scopes.borrow_mut();
         stored.cover(
@@ -55,7 +55,7 @@ impl Scheduler<'_, '_> {
         &self,
         records: &'r Records<T>,
         by: &By<T>,
-        scope: Option<NodeId>,
+        scope: Option<HeapId>,
     ) -> Vec<(RecordId, &'r T)> {
         if self.has_indexes() && !self.machine.scan(0) {
             return Vec::new();
@@ -75,7 +75,7 @@ impl Scheduler<'_, '_> {
     /// Iterates over candidates for the requests within a scope.
     pub(super) fn requests_near(
         &self,
-        scope: Option<NodeId>,
+        scope: Option<HeapId>,
     ) -> impl Iterator<Item = &SentRequest> {
         let found = self.candidates_within(&self.ledger().requests, SentRequest::BY_SCOPE, scope);
         found.into_iter().map(|(_, sent)| sent)
@@ -84,7 +84,7 @@ impl Scheduler<'_, '_> {
     /// Iterates over candidates for the steps within a scope.
     pub(super) fn steps_near(
         &self,
-        scope: NodeId,
+        scope: HeapId,
     ) -> impl Iterator<Item = (RecordId, &StepRecord)> {
         let steps = &self.ledger().steps;
         self.candidates_within(steps, StepRecord::BY_SCOPE, Some(scope))
@@ -92,7 +92,7 @@ impl Scheduler<'_, '_> {
     }
 
     /// Returns the youngest step whose undo includes a scope.
-    pub(super) fn step_undone_in(&self, scope: Option<NodeId>) -> Option<RecordId> {
+    pub(super) fn step_undone_in(&self, scope: Option<HeapId>) -> Option<RecordId> {
         let steps = &self.ledger().steps;
         if !self.has_indexes() {
             let mut undone = steps.latest().filter(|step| step.undo_scope.is_some());

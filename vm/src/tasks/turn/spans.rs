@@ -11,7 +11,7 @@ use crate::protocol::spans::{CAUSE_SEPARATOR, SpanKey};
 use crate::spans::{Ending, Operation, Recorder, SpanContext, SpanError, Wait, WaitKind};
 use js::bytecode::standard::FileOrigin;
 use js::data::FunctionIndex;
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::image::layout::{scope, wait};
 use js::image::{Class, Key, Slot, view};
 use js::machine::Machine;
@@ -33,12 +33,12 @@ const ACTIVE: &str = "troupeActiveSpan";
 const STARTED: &str = "troupeStartedSpan";
 const ENDED: &str = "troupeEndedSpan";
 
-fn own_property<'m>(machine: &'m Machine<'_>, object: NodeId, name: &str) -> Option<&'m Slot> {
+fn own_property<'m>(machine: &'m Machine<'_>, object: HeapId, name: &str) -> Option<&'m Slot> {
     let key = Key::from(name);
     Some(&machine.node(object).properties.get(key.slot())?.value)
 }
 
-fn key_in(machine: &Machine<'_>, object: NodeId, name: &str) -> Option<SpanKey> {
+fn key_in(machine: &Machine<'_>, object: HeapId, name: &str) -> Option<SpanKey> {
     Some(SpanKey(
         own_property(machine, object, name)?.as_number()? as u64
     ))
@@ -49,7 +49,7 @@ fn span_around(
     machine: &Machine<'_>,
     changes: &Changes,
     recorder: &Recorder,
-    scope: Option<NodeId>,
+    scope: Option<HeapId>,
 ) -> Option<SpanKey> {
     let scopes = std::iter::successors(scope, |id| machine.node(*id).slot(scope::PARENT).as_node());
     let mut keys = scopes.take(DEPTH_MAX).filter_map(|id| {
@@ -123,7 +123,7 @@ pub(super) fn observe_context(
     machine: &Machine<'_>,
     changes: &Changes,
     recorder: &mut Recorder,
-    context: NodeId,
+    context: HeapId,
 ) -> Option<()> {
     if let Some(record) = own_property(machine, context, ENDED).and_then(Slot::as_node) {
         let ending = own_property(machine, record, "isCancelled")
@@ -153,7 +153,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
 
     /// Begins the span that a scope stands for.
     #[inline]
-    pub(super) fn begin_span(&mut self, scope: NodeId, operation: impl FnOnce() -> Operation) {
+    pub(super) fn begin_span(&mut self, scope: HeapId, operation: impl FnOnce() -> Operation) {
         if let Some(mut recorder) = self.recorder() {
             let around = span_around(self.machine, self.changes, &recorder, Some(scope));
             self.changes
@@ -166,7 +166,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     #[inline]
     pub(super) fn begin_handler_span(
         &mut self,
-        scope: NodeId,
+        scope: HeapId,
         operation: impl FnOnce() -> Operation,
     ) {
         if let Some(mut recorder) = self.recorder() {
@@ -194,7 +194,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
 
     /// Ends the span that a scope stands for, if it has one.
     #[inline]
-    pub(super) fn end_span(&mut self, scope: Option<NodeId>, thrown: Option<&Value<'p>>) {
+    pub(super) fn end_span(&mut self, scope: Option<HeapId>, thrown: Option<&Value<'p>>) {
         if let Some(mut recorder) = self.recorder()
             && let Some(key) = scope.and_then(|scope| self.changes.table.anchors.remove(scope))
         {
@@ -216,7 +216,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     /// Reports the failure of a step, if it began while too many spans were open.
     pub(super) fn report_left_out_step(
         &self,
-        scope: Option<NodeId>,
+        scope: Option<HeapId>,
         thrown: &Value<'p>,
         name: &str,
     ) {
@@ -229,7 +229,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     }
 
     /// Leaves out the span of a step or an undo that does not run.
-    pub(super) fn discard_span(&mut self, scope: Option<NodeId>) {
+    pub(super) fn discard_span(&mut self, scope: Option<HeapId>) {
         if let Some(mut recorder) = self.recorder()
             && let Some(key) = scope.and_then(|scope| self.changes.table.anchors.remove(scope))
         {
@@ -252,7 +252,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     }
 
     /// Notes the purpose of a new sleep if the runtime has made it, which it does only for backoffs and steps' timeouts.
-    pub(super) fn classify_sleep_span(&mut self, promise: NodeId) {
+    pub(super) fn classify_sleep_span(&mut self, promise: HeapId) {
         if let Some(mut recorder) = self.recorder()
             && let Some(caller) = self.machine.running_functions().next()
             && (self.machine.code.details(caller))
@@ -278,7 +278,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     #[inline]
     pub(super) fn begin_request_span(
         &mut self,
-        scope: Option<NodeId>,
+        scope: Option<HeapId>,
         effect: &Effect,
     ) -> Option<SpanContext> {
         let mut recorder = self.recorder()?;
@@ -296,7 +296,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         }
     }
 
-    pub(super) fn begin_wait_span(&mut self, promise: NodeId, kind: u32) {
+    pub(super) fn begin_wait_span(&mut self, promise: HeapId, kind: u32) {
         let Some(mut recorder) = self.recorder() else {
             return;
         };
@@ -332,7 +332,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
     #[inline]
     pub(super) fn end_wait_span(
         &mut self,
-        promise: NodeId,
+        promise: HeapId,
         ending: Ending,
         received: impl FnOnce() -> Option<String>,
     ) {
@@ -343,7 +343,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         }
     }
 
-    pub(super) fn fail_wait_span(&self, error: NodeId) {
+    pub(super) fn fail_wait_span(&self, error: HeapId) {
         if let Some(mut recorder) = self.recorder() {
             recorder.fail_wait(error_of(self.machine, &Value::Node(error)));
         }

@@ -15,7 +15,7 @@ use crate::tasks::names::private_names;
 use crate::tasks::table::State;
 use js::codes;
 use js::data::Data;
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::error::Trap;
 use js::image::Key;
 use js::machine::Machine;
@@ -63,14 +63,14 @@ impl Inheritance {
 
 /// The object that the new run has initialised for a state, with the state's options.
 struct Initial<'p> {
-    object: NodeId,
+    object: HeapId,
     version: u32,
     migrate: Option<Value<'p>>,
 }
 
 impl<'p> Scheduler<'_, 'p> {
     /// Prepares the first turn. `root` stands in until the function has returned its promise.
-    pub(super) fn begin(&mut self, input: Input, root: NodeId) {
+    pub(super) fn begin(&mut self, input: Input, root: HeapId) {
         self.changes.root = root;
         self.changes.is_input_final = matches!(input, Input::Start { .. } | Input::Restart { .. });
         if let Input::Restart { states, .. } = input {
@@ -174,7 +174,7 @@ impl<'p> Scheduler<'_, 'p> {
         &mut self,
         (at, kept): (usize, KeptState),
         initial: &Initial<'p>,
-    ) -> Result<NodeId, Trap> {
+    ) -> Result<HeapId, Trap> {
         let Some(inheritance) = self.changes.inheritance.as_deref_mut() else {
             return Ok(initial.object);
         };
@@ -254,15 +254,15 @@ fn refusal_for(missing: &Missing) -> Trap {
 }
 
 /// Iterates over an object and its prototypes.
-fn chain(machine: &Machine<'_>, first: Option<NodeId>) -> impl Iterator<Item = NodeId> {
+fn chain(machine: &Machine<'_>, first: Option<HeapId>) -> impl Iterator<Item = HeapId> {
     std::iter::successors(first, |id| machine.node(*id).prototype).take(CHAIN_MAX)
 }
 
 /// Returns the private names that the objects with a prototype have, starting with those of the most derived class.
 fn declared_private_names(
     machine: &Machine<'_>,
-    prototype: Option<NodeId>,
-) -> Vec<(String, NodeId)> {
+    prototype: Option<HeapId>,
+) -> Vec<(String, HeapId)> {
     let key = Key::from("constructor");
     let classes = chain(machine, prototype)
         .filter_map(|id| machine.node(id).properties.get(key.slot())?.value.as_node());

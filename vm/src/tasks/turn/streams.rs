@@ -31,7 +31,7 @@ impl<'p> Scheduler<'_, 'p> {
         };
         let to = self.changes.table.calls[at].to.clone();
         let message = self.message_for(&to, &message)?;
-        let intent = Intent::Tell;
+        let intent = Intent::Send;
         self.emit(Effect::Send {
             to,
             message,

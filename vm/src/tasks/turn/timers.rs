@@ -5,7 +5,7 @@ use crate::protocol::{Effect, Note};
 use crate::tasks::table::Timer;
 use js::data::value::Value;
 use js::image::layout::wait;
-use js::image::{Class, Node, Slot};
+use js::image::{Class, HeapNode, Slot};
 use js::limits::DELAY_MAX_MS;
 use js::machine::standard::Completion;
 
@@ -51,7 +51,7 @@ impl<'p> Scheduler<'_, 'p> {
         slots.extend(arguments.iter().skip(2).copied().map(Slot::from));
         let terms = self
             .machine
-            .allocate(Node::internal(Class::Wait, slots).with_word(wait::TIMER))?;
+            .allocate(HeapNode::internal(Class::Wait, slots).with_word(wait::TIMER))?;
         let period_ms = (name == "setInterval").then_some(delay_ms.max(1));
         let timer = self.set_timer(period_ms.unwrap_or(delay_ms));
         let id = timer + 1;

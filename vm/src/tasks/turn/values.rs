@@ -32,9 +32,7 @@ impl<'p> Scheduler<'_, 'p> {
             message.shape().byte_count,
             self.machine.limits.message_bytes,
         );
-        if u64::from(bytes) > bytes_max
-            && js::semantics::measures_requests_in_utf8(self.machine.semantics)
-        {
+        if u64::from(bytes) > bytes_max && self.machine.semantics.measures_requests_in_utf8() {
             let sent_bytes = message.encode_compact().len();
             if sent_bytes as u64 <= bytes_max {
                 return self.machine.charge(sent_bytes).map(|()| message);

@@ -13,11 +13,11 @@ use crate::reactive::{Source, SourceUpdate, SourceValue, source_failure, subscri
 use crate::spans::{Ending, type_of};
 use crate::tasks::table::OpenWait;
 use js::codes;
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::data::{Address, Data};
 use js::error::{ScriptError, Trap};
 use js::image::layout::{promise, wait};
-use js::image::{Class, Node, Slot};
+use js::image::{Class, HeapNode, Slot};
 use js::limits::WAITS_MAX;
 use js::machine::is_truthy;
 use js::machine::standard::Completion;
@@ -120,9 +120,9 @@ impl<'p> Scheduler<'_, 'p> {
         &mut self,
         kind: u32,
         options: &Options<'p>,
-        predicate: Option<NodeId>,
+        predicate: Option<HeapId>,
         detail: Slot,
-    ) -> Result<NodeId, Trap> {
+    ) -> Result<HeapId, Trap> {
         let deadline = match self.timeout(options)? {
             Some(timeout_ms) => Slot::Number((self.setting.context.now_ms + timeout_ms) as f64),
             None => Slot::Undefined,
@@ -150,12 +150,12 @@ impl<'p> Scheduler<'_, 'p> {
         &mut self,
         kind: u32,
         terms: [Slot; N],
-    ) -> Result<NodeId, Trap> {
+    ) -> Result<HeapId, Trap> {
         let scope = Slot::from(self.machine.state.scope);
         let slots: Vec<Slot> = std::iter::once(scope).chain(terms).collect();
         let terms = self
             .machine
-            .allocate(Node::internal(Class::Wait, slots).with_word(kind))?;
+            .allocate(HeapNode::internal(Class::Wait, slots).with_word(kind))?;
         let promise = self.machine.new_promise()?;
         self.machine.set_field(promise, promise::WAIT, terms);
         Ok(promise)
@@ -194,7 +194,7 @@ impl<'p> Scheduler<'_, 'p> {
         Ok(())
     }
 
-    fn open_wait(&mut self, promise: NodeId) -> Result<OpenWait, Trap> {
+    fn open_wait(&mut self, promise: HeapId) -> Result<OpenWait, Trap> {
         self.check_wait_count()?;
         let kind = self.terms(promise).map_or(wait::SLEEP, |terms| terms.word);
         self.begin_wait_span(promise, kind);
@@ -222,7 +222,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Removes a wait from the table, and returns its promise.
-    pub(super) fn close_wait(&mut self, at: usize, ending: Ending) -> NodeId {
+    pub(super) fn close_wait(&mut self, at: usize, ending: Ending) -> HeapId {
         let open = self.changes.table.waits.remove(at);
         self.end_wait_span(open.promise, ending, || None);
         self.cancel_timer(open.timer);
@@ -245,7 +245,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Settles a wait whose time is over with the value of `otherwise`, or with an error.
-    pub(super) fn time_out(&mut self, promise: NodeId, awaited: &str) -> Result<(), Trap> {
+    pub(super) fn time_out(&mut self, promise: HeapId, awaited: &str) -> Result<(), Trap> {
         match self.term(promise, wait::OTHERWISE) {
             Value::Uninitialised => {
                 let error = self.timeout_error(awaited)?;

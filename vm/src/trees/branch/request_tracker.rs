@@ -129,10 +129,7 @@ impl RequestTracker {
     ) -> Option<Wait> {
         let held = self.state.as_ref()?.held.as_ref()?;
         let goes_back = held.progress == prune_attempts || frames.contains(&held.progress);
-        match goes_back {
-            true => None,
-            false => self.held(),
-        }
+        if goes_back { None } else { self.held() }
     }
 
     /// Derives the idempotency key of a request, and counts the request so that an identical one gets another key.

@@ -46,12 +46,11 @@ pub(crate) fn migrate(
         old,
         before,
         after: definition,
-        shares_undos: js::semantics::guards_migrations(context.semantics),
+        shares_undos: context.semantics.guards_migrations(),
         unconverted: unconverted.map_or(&[], |tree| tree.branches.as_slice()),
     };
     // Older replicas ignore a plan's per-run conditions, so check them only from semantics version 4.
-    let loses_keys =
-        js::semantics::guards_migrations(context.semantics) && migrator.check_guards(core, tree)?;
+    let loses_keys = context.semantics.guards_migrations() && migrator.check_guards(core, tree)?;
     let (branches, unsettled) = migrator.branches(tree)?;
     let is_converted = unsettled.iter().any(|state| state.version.is_some());
     let mut core = RunCore {
@@ -62,7 +61,7 @@ pub(crate) fn migrate(
         branches,
         step_ids: step_ids::compose(&plan.steps, &tree.step_ids, context.semantics),
     };
-    if js::semantics::guards_migrations(context.semantics) && outlives_deadline(&tree, definition) {
+    if context.semantics.guards_migrations() && outlives_deadline(&tree, definition) {
         return Err(Blocker::Deadline);
     }
     if loses_keys {
@@ -317,12 +316,13 @@ impl Migrator<'_> {
             let position = block_values
                 .iter()
                 .position(|(old, _)| Some(*old) == origin.old());
-            Some(
-                match position.is_some_and(|position| undo.is_stale(position)) {
-                    true if code.reads(block, handle) => Err(Blocker::Undo),
-                    is_stale => Ok(is_stale),
-                },
-            )
+            let is_stale = position.is_some_and(|position| undo.is_stale(position));
+            let is_blocked = is_stale && code.reads(block, handle);
+            Some(if is_blocked {
+                Err(Blocker::Undo)
+            } else {
+                Ok(is_stale)
+            })
         });
         values.collect()
     }

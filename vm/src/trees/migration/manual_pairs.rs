@@ -68,13 +68,14 @@ fn one(found: &[usize], description: &str) -> Result<usize, PlanError> {
 
 /// Returns the commands on a line, or the states with a name.
 fn find((program, worker): Side<'_>, commands: &[Command], description: &str) -> Vec<usize> {
-    let is_match = |command: &Command| match is_line(description) {
-        true => {
+    let is_match = |command: &Command| {
+        if is_line(description) {
             let has_position = matches!(command.kind, Kind::Parallel | Kind::Items | Kind::Attempt);
             let is_pairable = command.kind.is_step() || has_position;
             is_pairable && is_at(&program.line_of(worker, command.at), description)
+        } else {
+            command.kind == Kind::State && command.name.as_deref() == Some(description)
         }
-        false => command.kind == Kind::State && command.name.as_deref() == Some(description),
     };
     let found = commands.iter().enumerate();
     let found = found.filter(|(_, command)| is_match(command));

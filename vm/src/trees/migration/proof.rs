@@ -31,9 +31,10 @@ pub(super) fn check(
     if !accepted.undo {
         undos::check(comparison, &matching)?;
     }
-    let mut rules = match accepted.keys {
-        true => Vec::new(),
-        false => retries::check(comparison, &matching)?,
+    let mut rules = if accepted.keys {
+        Vec::new()
+    } else {
+        retries::check(comparison, &matching)?
     };
     if retries::loses_keys(comparison, &matching) {
         rules.push(Rule::LosesKeys);

@@ -10,6 +10,7 @@ use super::commands::{Command, Kind};
 use crate::commands::instruction::Instruction;
 use crate::program::WorkerDefinition;
 use crate::trees::step_id_of;
+use js::semantics::Semantics;
 
 /// The bit that marks the id of a step that exists only in the new program.
 const NEW: u32 = 1 << 31;
@@ -43,13 +44,16 @@ pub(super) fn find(
 }
 
 /// Combines a plan's step ids with the step ids that the run has from earlier migrations.
-pub(super) fn compose(steps: &StepIds, before: &StepIds, semantics: u32) -> StepIds {
+pub(super) fn compose(steps: &StepIds, before: &StepIds, semantics: Semantics) -> StepIds {
     let known = |instruction: u32| step_id_of(before, instruction);
     // A step that an earlier migration added may already have this id.
     let mut taken: BTreeSet<u32> = before.iter().map(|(_, number)| *number).collect();
-    let mut unused = |number: u32| match js::semantics::guards_migrations(semantics) {
-        true => (number..u32::MAX).find(|number| taken.insert(*number)),
-        false => None,
+    let mut unused = |number: u32| {
+        if semantics.guards_migrations() {
+            (number..u32::MAX).find(|number| taken.insert(*number))
+        } else {
+            None
+        }
     };
     let all = steps.iter().map(|(instruction, was)| match was & NEW {
         0 => (*instruction, known(*was)),

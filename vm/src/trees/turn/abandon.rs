@@ -32,7 +32,7 @@ impl Run<'_> {
     /// Returns whether abandoning the descendants of the branch `owner` would require undoing saga steps. The sagas of
     /// the current branch and its ancestors do not count.
     pub(super) fn abandons_undos(&self, owner: usize) -> bool {
-        if !js::semantics::undoes_abandoned_branches(self.semantics) {
+        if !self.semantics.undoes_abandoned_branches() {
             return false;
         }
         let leaving = self.chain();
@@ -182,7 +182,7 @@ impl Run<'_> {
 
     /// Cancels the run after undoing its open sagas. Has no effect if the run is already ending.
     pub(super) fn cancel(&mut self) -> Result<Option<End>, ScriptError> {
-        if !js::semantics::undoes_abandoned_branches(self.semantics) {
+        if !self.semantics.undoes_abandoned_branches() {
             return self.cancel_innermost();
         }
         self.switch(0)?;

@@ -48,7 +48,7 @@ impl Run<'_> {
     /// Returns the next call number, flagged with whether the call has `retry` and whether the script handles errors.
     /// Without a handler, a call outlasts a failure of the callee, since an operator may fix it and resend the request.
     fn number_of_call(&self, timeout: Option<Timeout>, retry: Option<Retry>) -> u64 {
-        if !js::semantics::deduplicates_calls(self.semantics) {
+        if !self.semantics.deduplicates_calls() {
             return self.next.calls;
         }
         let has_otherwise = timeout.is_some_and(|timeout| timeout.otherwise.is_some());
@@ -68,7 +68,7 @@ impl Run<'_> {
             run: self.identity.run,
             number,
         };
-        let intent = terms.map_or(Intent::Ask(call), |terms| Intent::Request(call, terms));
+        let intent = terms.map_or(Intent::Call(call), |terms| Intent::Request(call, terms));
         self.effects.push(Effect::Send {
             to,
             message,
@@ -94,7 +94,7 @@ impl Run<'_> {
                 ..
             }) => (
                 Target::Address(Address::clone(sender)),
-                call.map_or(Intent::Tell, |call| Intent::Answer(call.original())),
+                call.map_or(Intent::Send, |call| Intent::Reply(call.original())),
             ),
             Some(Slot::Message {
                 call: Some(CallId::CLIENT),
@@ -122,8 +122,8 @@ impl Run<'_> {
 
     /// Marks a request as replied to, so that the caller is not notified of a missing reply.
     fn mark_replied(&mut self, position: usize, intent: Intent) -> Result<(), ScriptError> {
-        let is_reply = js::semantics::reports_missing_replies(self.semantics)
-            && matches!(intent, Intent::Answer(_));
+        let is_reply =
+            self.semantics.reports_missing_replies() && matches!(intent, Intent::Reply(_));
         if is_reply && let Some(Slot::Message { call, .. }) = self.slot_mut(position)? {
             *call = call.map(CallId::answered);
         }

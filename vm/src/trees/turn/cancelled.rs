@@ -46,9 +46,10 @@ impl Run<'_> {
             within_ms: None,
         });
         // If an ancestor spawned the child, only the current branch waits, so that its siblings can continue.
-        let waiter = match self.chain().contains(&branch) {
-            true => self.current,
-            false => branch,
+        let waiter = if self.chain().contains(&branch) {
+            self.current
+        } else {
+            branch
         };
         self.next.branches.to_mut()[waiter]
             .cancelled

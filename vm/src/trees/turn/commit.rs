@@ -52,8 +52,7 @@ pub(crate) fn run_commands(
     }
     if let End::Failed(error) = &end {
         // Before semantics version 3, a cancelled run did not withdraw its pending calls.
-        let is_over =
-            js::semantics::undoes_abandoned_branches(context.semantics) && error.code == CANCELLED;
+        let is_over = context.semantics.undoes_abandoned_branches() && error.code == CANCELLED;
         let restarts = definition.options.restart.policy == RestartPolicy::OnFailure && !is_over;
         let withdrawn = effects.extract_if(.., |effect| is_over && effect.withdraws());
         let withdrawn: Vec<Effect> = withdrawn.collect();

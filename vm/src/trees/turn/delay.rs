@@ -11,6 +11,7 @@ use js::codes;
 use js::error::ScriptError;
 use js::legacy_messages::{Corruption, revised};
 use js::limits::DELAY_MAX_MS;
+use js::semantics::Semantics;
 
 impl Run<'_> {
     /// Sets a timer and waits for it.
@@ -122,7 +123,7 @@ impl Run<'_> {
     }
 }
 
-fn message_timeout(semantics: u32) -> String {
+fn message_timeout(semantics: Semantics) -> String {
     revised!(
         semantics,
         message_timeout(),
@@ -130,7 +131,7 @@ fn message_timeout(semantics: u32) -> String {
     )
 }
 
-fn value_timeout(semantics: u32) -> String {
+fn value_timeout(semantics: Semantics) -> String {
     revised!(
         semantics,
         value_timeout(),
@@ -138,7 +139,7 @@ fn value_timeout(semantics: u32) -> String {
     )
 }
 
-fn child_timeout(semantics: u32) -> String {
+fn child_timeout(semantics: Semantics) -> String {
     revised!(
         semantics,
         child_timeout(),

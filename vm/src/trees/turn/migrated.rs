@@ -141,7 +141,7 @@ impl Run<'_> {
         let to = self.target(&target, "call")?;
         let message = self.evaluate(message)?;
         let message = self.normalise(&message)?;
-        let intent = Intent::Tell;
+        let intent = Intent::Send;
         self.effects.push(Effect::Send {
             to,
             message,

@@ -49,6 +49,7 @@ use js::error::ScriptError;
 use js::legacy_messages::Corruption;
 use js::limits::Limit;
 use js::machine::memory::Memory;
+use js::semantics::Semantics;
 
 pub(crate) use commit::run_commands;
 pub(crate) use migrated::PendingBlock;
@@ -70,7 +71,7 @@ pub(crate) struct Run<'a> {
     pub(crate) now_ms: u64,
     /// The id of this turn's input, from which idempotency keys derive. `None` under semantics version 1.
     pub(crate) input: Option<[u8; 16]>,
-    pub(crate) semantics: u32,
+    pub(crate) semantics: Semantics,
     /// Maps instruction indices to the ids used in idempotency keys, if a migration has made the two differ.
     pub(crate) step_ids: &'a [(u32, u32)],
     pub(crate) functions: Functions<'a>,

@@ -141,9 +141,12 @@ impl<'a> Run<'a> {
         let host = self.functions.host();
         host.begin_reading(Reading::of(state));
         let outcome = self.call(&function, &arguments);
-        let outcome = outcome.and_then(|value| match value.is_undefined() {
-            true => Ok(Data::Undefined),
-            false => self.normalise_result(&value),
+        let outcome = outcome.and_then(|value| {
+            if value.is_undefined() {
+                Ok(Data::Undefined)
+            } else {
+                self.normalise_result(&value)
+            }
         });
         Ok((outcome, host.end_reading()))
     }
@@ -191,7 +194,7 @@ impl<'a> Run<'a> {
                 self.effects.push(Effect::Send {
                     to: Target::Address(service),
                     message: request,
-                    intent: Intent::Ask(CallId { run, number: watch }),
+                    intent: Intent::Call(CallId { run, number: watch }),
                 });
             }
             other => {
@@ -249,7 +252,7 @@ impl<'a> Run<'a> {
             self.effects.push(Effect::Send {
                 to: Target::Outbox,
                 message: state.shown(),
-                intent: Intent::Tell,
+                intent: Intent::Send,
             });
         }
     }

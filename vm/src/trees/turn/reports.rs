@@ -10,7 +10,7 @@ use js::error::ScriptError;
 impl<'a> Run<'a> {
     /// Returns whether the saga rules of semantics version 4 apply.
     pub(super) const fn tracks_sagas(&self) -> bool {
-        js::semantics::tracks_sagas(self.semantics)
+        self.semantics.tracks_sagas()
     }
 
     pub(super) fn position(&self, at: u32) -> Site<'a> {

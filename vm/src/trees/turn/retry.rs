@@ -14,8 +14,9 @@ use crate::trees::{CallRequest, PendingCall, Wait};
 use js::data::{Data, ErrorData};
 use js::error::ScriptError;
 use js::legacy_messages::revised;
+use js::semantics::Semantics;
 
-fn timeout_message(semantics: u32) -> String {
+fn timeout_message(semantics: Semantics) -> String {
     revised!(semantics, reply_timeout(), "timed out waiting for a reply")
 }
 

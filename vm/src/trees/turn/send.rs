@@ -30,7 +30,7 @@ impl<'a> Run<'a> {
         let intent = match key {
             Some(key) if may_repeat => Intent::Repeat(key),
             Some(key) => Intent::Step(key),
-            None => Intent::Tell,
+            None => Intent::Send,
         };
         self.effects.push(Effect::Send {
             to,

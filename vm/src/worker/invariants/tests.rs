@@ -12,10 +12,10 @@ use crate::tasks::table::{
 use crate::tasks::{Kind, Tasks};
 use crate::trees::{Branch, Shared, Tree, Wait};
 use crate::worker::Worker;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::data::{Address, Data};
 use js::image::layout::wait;
-use js::image::{Base, Class, Image, Node};
+use js::image::{Base, Class, HeapNode, Image};
 use js::limits::WAITS_MAX;
 
 const NODES: u32 = 10;
@@ -24,8 +24,8 @@ const CLASS: Kind = Kind::Class {
     has_concurrent_handlers: false,
 };
 
-fn node(index: u32) -> NodeId {
-    NodeId::new(index, false)
+fn node(index: u32) -> HeapId {
+    HeapId::new(index, false)
 }
 
 fn call(number: u64) -> Call {
@@ -151,7 +151,7 @@ fn table() -> Table {
 }
 
 fn run(kind: Kind, table: Table) -> Worker {
-    let nodes = (0..NODES).map(|_| Node::new(Class::Scope, None));
+    let nodes = (0..NODES).map(|_| HeapNode::new(Class::Scope, None));
     let mut root = Shared::<Branch>::default();
     root.wait = Wait::Tasks;
     let identity = Identity {

@@ -206,9 +206,10 @@ fn headers(
 ) -> Result<Headers, HeaderError> {
     let mut headers =
         crate::leadership::program_spans::headers_of(parts, &request.stamp, &request.body)?;
-    let attempt = match request.may_repeat || is_repeat {
-        true => request.attempt.max(2),
-        false => request.attempt,
+    let attempt = if request.may_repeat || is_repeat {
+        request.attempt.max(2)
+    } else {
+        request.attempt
     };
     let key = transport::MessageId(request.key.0).to_string();
     headers.set(IDEMPOTENCY_KEY, key)?;

@@ -104,11 +104,12 @@ pub(crate) fn from_json(payload: &[u8]) -> Result<Body, String> {
 fn checked_body(data: Data) -> Result<Body, String> {
     let body = Body::from_data(data);
     let bytes = body.bytes().len();
-    match bytes > BODY_BYTES_MAX {
-        true => Err(format!(
+    if bytes > BODY_BYTES_MAX {
+        Err(format!(
             "the service's reply has {bytes} bytes, which exceeds the message limit of {BODY_BYTES_MAX} bytes"
-        )),
-        false => Ok(body),
+        ))
+    } else {
+        Ok(body)
     }
 }
 

@@ -71,9 +71,10 @@ fn split(body: &Data) -> (String, String) {
     let rest: vm::data::PropertyTable<Data> = rest
         .map(|(key, value)| (key.clone(), value.clone()))
         .collect();
-    let record = match rest.is_empty() {
-        true => String::new(),
-        false => Data::object(rest).unwrap_or_default().to_json(),
+    let record = if rest.is_empty() {
+        String::new()
+    } else {
+        Data::object(rest).unwrap_or_default().to_json()
     };
     (message.unwrap_or_default(), record)
 }

@@ -10,9 +10,10 @@ fn reference(number: u64) -> Reference {
 
 /// Returns an entry that refers to the payload of its index if `names` is set, or else has inline commands.
 fn entry(index: u64, names: bool) -> Vec<u8> {
-    let data = match names {
-        true => reference(index).entry(b"stamp"),
-        false => Bytes::from_static(b"\x02commands of its own, longer than any reference is"),
+    let data = if names {
+        reference(index).entry(b"stamp")
+    } else {
+        Bytes::from_static(b"\x02commands of its own, longer than any reference is")
     };
     let leader_id = LeaderId {
         term: 1,

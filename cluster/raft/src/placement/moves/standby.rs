@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 
 use transport::NodeId;
-use vm::semantics::swaps_voters;
 
 use super::{LocalAssignment, has_quorum, is_current};
 use crate::errors::GroupError;
@@ -23,7 +22,7 @@ pub(super) fn is_needed(group: &Group, known: LocalAssignment<'_>, added: Replic
     // A node that has just joined may get a replica before it has recorded its zone.
     let is_unknown =
         !state.zones.0.is_empty() && !state.zones.0.contains_key(&NodeId(added.node()));
-    swaps_voters(state.semantics)
+    state.semantics.swaps_voters()
         && known.assignment.replicas.len() >= state.settings.replicas as usize
         && was_safe
         && (is_unknown || !state.zones.keeps_quorum(&voters))
@@ -33,7 +32,7 @@ pub(super) fn is_needed(group: &Group, known: LocalAssignment<'_>, added: Replic
 pub(super) fn of(group: &Group, known: LocalAssignment<'_>) -> BTreeSet<ReplicaId> {
     let (voters, mut replicas) = group.replicas();
     replicas.retain(|one| {
-        swaps_voters(known.state.semantics)
+        known.state.semantics.swaps_voters()
             && !voters.contains(one)
             && known.assignment.replicas.contains(&NodeId(one.node()))
             && *one == known.replica(one.node())

@@ -7,10 +7,14 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use bytes::Bytes;
 use cluster::Body;
 use cluster::engine::model::{Do, ModelEngine};
-use cluster::engine::{Context, Engine, Input, Program, Run, TurnResult, WorkerFacts};
-use cluster::record::{Failure, KeptState, LabelsRecord};
+use cluster::engine::{
+    Context, Engine, Migration, Program, Run, RunView, Thrown, TurnResult, WorkerFacts,
+};
+use cluster::record::{Failure, KeptState, LabelsRecord, TurnInput};
 use transport::Address;
-use vm::CallId;
+use vm::Limits;
+use vm::Semantics;
+use vm::spans::{EndedSpan, Ending, SpanError};
 
 /// The amount to add wrongly to the count of the next worker that handles a message, or 0 for no fault.
 #[derive(Clone, Default)]
@@ -45,6 +49,10 @@ impl Engine for Faulty {
         let fault = self.0.clone();
         Ok(Arc::new(FaultyProgram { inner, fault }))
     }
+
+    fn loaded(&self, _: cluster::ProgramId) -> Option<Arc<dyn Program>> {
+        None
+    }
 }
 
 struct FaultyProgram {
@@ -64,6 +72,32 @@ impl Program for FaultyProgram {
         self.inner.worker(name)
     }
 
+    fn is_standard(&self) -> bool {
+        self.inner.is_standard()
+    }
+
+    fn edition(&self) -> vm::Edition {
+        self.inner.edition()
+    }
+
+    fn is_fatal(
+        &self,
+        worker: &str,
+        thrown: &Thrown,
+        limits: &Limits,
+        semantics: Semantics,
+    ) -> bool {
+        self.inner.is_fatal(worker, thrown, limits, semantics)
+    }
+
+    fn is_limited(&self, worker: &str) -> bool {
+        self.inner.is_limited(worker)
+    }
+
+    fn migration(&self, plan: &[u8]) -> Result<Box<dyn Migration>, String> {
+        self.inner.migration(plan)
+    }
+
     fn exported(&self) -> Vec<String> {
         self.inner.exported()
     }
@@ -72,10 +106,11 @@ impl Program for FaultyProgram {
         &self,
         worker: &str,
         body: &Body,
-        limits: &vm::limits::Limits,
-        semantics: u32,
+        limits: &Limits,
+        semantics: Semantics,
+        spent: &mut u64,
     ) -> Result<String, Failure> {
-        self.inner.key_of(worker, body, limits, semantics)
+        self.inner.key_of(worker, body, limits, semantics, spent)
     }
 
     fn backoff_after_ms(&self, worker: &str, failures: u32) -> Option<u64> {
@@ -102,16 +137,16 @@ struct FaultyRun {
 }
 
 impl Run for FaultyRun {
-    fn turn(&mut self, input: Input<'_>, context: &Context<'_>) -> TurnResult {
+    fn turn(&mut self, input: &TurnInput, context: &Context<'_>) -> TurnResult {
         let amount = self.fault.take();
         if amount != 0 {
             let body = Do::body(&[Do::Add(amount)]);
-            let wrong = Input::Message {
-                body: &body,
+            let wrong = TurnInput::Message {
+                body,
                 from: None,
                 call: None,
             };
-            self.inner.turn(wrong, context);
+            self.inner.turn(&wrong, context);
         }
         self.inner.turn(input, context)
     }
@@ -120,8 +155,26 @@ impl Run for FaultyRun {
         self.inner.accepts_messages()
     }
 
-    fn awaits(&self, call: CallId) -> bool {
-        self.inner.awaits(call)
+    fn view(&self) -> RunView<'_> {
+        self.inner.view()
+    }
+
+    fn end_spans(
+        &mut self,
+        now_ms: u64,
+        ending: Ending,
+        error: Option<&SpanError>,
+    ) -> Vec<EndedSpan> {
+        self.inner.end_spans(now_ms, ending, error)
+    }
+
+    fn read_part(
+        &self,
+        part: &vm::reactive::Part,
+        limits: &Limits,
+        semantics: Semantics,
+    ) -> Option<Body> {
+        self.inner.read_part(part, limits, semantics)
     }
 
     fn snapshot(&self) -> Bytes {
@@ -143,8 +196,13 @@ impl Run for FaultyRun {
         self.inner.kept_states()
     }
 
-    fn labels(&mut self, limits: &vm::limits::Limits, semantics: u32) -> Option<LabelsRecord> {
-        self.inner.labels(limits, semantics)
+    fn labels(
+        &mut self,
+        limits: &Limits,
+        semantics: Semantics,
+        spent: &mut u64,
+    ) -> Option<LabelsRecord> {
+        self.inner.labels(limits, semantics, spent)
     }
 
     fn as_any(&self) -> &dyn Any {

@@ -178,7 +178,7 @@ fn unused_programs_are_evicted_and_reloaded() {
         });
         bench.send("Worker0/a", &[Do::Add(1)]);
     }
-    let loaded = bench.shard.workers.outbox.programs.loaded();
+    let loaded = bench.shard.workers.routing.programs.loaded();
     assert!(loaded <= 65, "{loaded} programs are decoded");
     bench.send("Worker7/a", &[Do::Add(1)]);
     assert_eq!(

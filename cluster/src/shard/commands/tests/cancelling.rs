@@ -4,6 +4,7 @@ use super::next_runs::{emitted, replays, version_2_bench as bench};
 use super::scripts::send_json;
 use super::*;
 use crate::entries::outcome::Outcome;
+use vm::Semantics;
 
 const TRIP: &str = "
 export const Trip = act((self, { outbox }) => waitFor(m => m.go, () => saga(() => sequence(() => [
@@ -96,7 +97,7 @@ fn cancelling_a_run_abandons_its_service_requests() {
 export const Order = act((self, { complete }) => waitFor(m => m.go, () => call(Bank, { pay: 1 }, complete)), { key: m => 'a' });
 ";
     let mut bench = bench(script);
-    bench.one(Command::SetSemantics(3));
+    bench.one(Command::SetSemantics(Semantics::new(3)));
     send_json(&mut bench, "Order", r#"{ "go": 1 }"#);
     let is_request = |action: &Action| matches!(action, Action::Dispatch(_));
     assert!(bench.last.actions.iter().any(is_request));

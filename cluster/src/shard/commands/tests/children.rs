@@ -73,9 +73,10 @@ fn a_child_is_cancelled_when_its_parent_is_killed_or_cancelled() {
         send_json(&mut bench, "Trip/a", r#"{ "go": 1 }"#);
         let (gateway, target) = (bench.gateway(), address("Trip/a"));
         let request = KillRequest { gateway, target };
-        receipt(bench.one(match undo {
-            false => Command::Kill(request),
-            true => Command::Cancel(request),
+        receipt(bench.one(if undo {
+            Command::Cancel(request)
+        } else {
+            Command::Kill(request)
         }));
         assert_eq!(bench.status("Trip/a"), "killed");
         assert_eq!(emitted(&bench, "Trip/a"), [r#""no hotel""#]);

@@ -6,6 +6,7 @@ use crate::engine::script::ScriptEngine;
 use crate::entries::command::DeadLetterRequest;
 use crate::message::error_fields;
 use crate::replay::Replay;
+use vm::Semantics;
 
 const COUNTER: &str = "
 export const Counter = act(class {
@@ -46,15 +47,15 @@ fn a_standard_program_needs_semantics_4() {
         &vm::BuildLimits::default(),
     );
     let program = bytes::Bytes::from(compiled.unwrap().program.encode());
-    let inspected = crate::program::inspect(&program, 3);
+    let inspected = crate::program::inspect(&program, Semantics::new(3));
     assert_eq!(inspected.err().unwrap().code, "E-semantics");
-    assert!(crate::program::inspect(&program, 4).is_ok());
+    assert!(crate::program::inspect(&program, Semantics::new(4)).is_ok());
 
     let mut bench = bench(&[]);
     let install = Command::Install(Install { program });
-    bench.one(Command::SetSemantics(3));
+    bench.one(Command::SetSemantics(Semantics::new(3)));
     assert_eq!(rejection(bench.one(install.clone())).code, "E-semantics");
-    bench.one(Command::SetSemantics(4));
+    bench.one(Command::SetSemantics(Semantics::new(4)));
     assert_eq!(bench.one(install), Outcome::Done);
 }
 

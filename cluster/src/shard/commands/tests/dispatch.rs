@@ -12,6 +12,7 @@ use crate::engine::script::ScriptEngine;
 use crate::entries::command::{EffectDone, EffectResult};
 use crate::entries::dispatch::{Dispatch, RequestEvent, ServiceError, ServiceReport};
 use crate::keys;
+use vm::Semantics;
 
 pub(super) const CALLER: &str = "
 export const Caller = act((self, { outbox, complete }) => waitFor(m => m.item, m =>
@@ -28,7 +29,7 @@ export const Sender = act(self => whileLoop(() => waitFor(m => m.n, m => send(Ti
 
 pub(super) fn with_scripts(source: &str) -> Bench {
     let mut bench = bench(&[("a.js", source)]);
-    bench.one(Command::SetSemantics(2));
+    bench.one(Command::SetSemantics(Semantics::new(2)));
     bench
 }
 
@@ -186,7 +187,7 @@ fn work_in_progress_is_not_retried_before_its_deadline() {
 #[test]
 fn a_repeated_late_reply_is_distinguished_from_a_different_one() {
     let mut bench = with_scripts(CALLER);
-    bench.one(Command::SetSemantics(3));
+    bench.one(Command::SetSemantics(Semantics::new(3)));
     let request = call(&mut bench, "Patient/a");
     report(
         &mut bench,
@@ -211,7 +212,7 @@ export const Order = act((self, { complete }) => attempt(
   { retry: { attempts: 2, backoff: 10 } }));
 ";
     let mut bench = with_scripts(ORDER);
-    bench.one(Command::SetSemantics(3));
+    bench.one(Command::SetSemantics(Semantics::new(3)));
     let first = call(&mut bench, "Order/a");
     bench.advance(1000);
     bench.advance(10);
@@ -463,7 +464,7 @@ fn queued_messages_survive_the_upgrade_to_version_2() {
             &format!("{{ \"from\": \"a\", \"n\": {n} }}"),
         );
     }
-    bench.one(Command::SetSemantics(2));
+    bench.one(Command::SetSemantics(Semantics::new(2)));
     let first = bench.dispatched();
     assert_eq!(first.len(), 1);
     // A result in the format of semantics version 1 is still accepted after the upgrade.

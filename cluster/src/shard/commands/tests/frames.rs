@@ -7,6 +7,7 @@ use crate::keys;
 use crate::limits::{FRAME_EVERY, ShardLimits};
 use crate::record::{KeptState, TurnInput};
 use crate::replay::Replay;
+use vm::Semantics;
 
 const PURSE: &str = "
 export const Purse = act(() => withState(() => ({ coins: 0, names: [] }), purse => whileLoop(() =>
@@ -16,7 +17,7 @@ export const Purse = act(() => withState(() => ({ coins: 0, names: [] }), purse 
 
 fn purse(steps: u64) -> Bench {
     let mut bench = bench(&[("purse.js", PURSE)]);
-    bench.one(Command::SetSemantics(2));
+    bench.one(Command::SetSemantics(Semantics::new(2)));
     for n in 1..steps {
         send_json(&mut bench, "Purse", &format!("{{ \"n\": {n} }}"));
     }

@@ -13,6 +13,7 @@ use crate::query::listing::{self, Filter, Order, Position, Search};
 use crate::query::{InstanceView, LetterFilter, overview};
 use crate::record::{Activity, CountProgress, DisplayStatus};
 use crate::store::StateRead;
+use vm::Semantics;
 
 const ORDERS: &str = "
 const body = (self, { complete, fail }) => withState(() => ({}), last => whileLoop(() => waitFor(m => true, m => sequence([
@@ -232,7 +233,9 @@ fn change(bench: &mut Bench, random: &mut Random, keys: u64) {
 fn existing_instances_are_indexed_while_they_change() {
     for_seeds(3, |seed| {
         let (mut bench, mut random) = (bench(&[("orders.js", ORDERS)]), Random(seed));
-        bench.one(Command::SetSemantics([1, 3, 3][seed as usize % 3]));
+        bench.one(Command::SetSemantics(Semantics::new(
+            [1, 3, 3][seed as usize % 3],
+        )));
         if seed % 3 == 2 {
             // A store that reached the latest version before it had indexes.
             bench.force_latest_semantics();

@@ -12,6 +12,7 @@ use crate::entries::command::{
 use crate::entries::outcome::Controlled;
 use crate::message::{Message, Parcel};
 use crate::record::{Allowance, DisplayStatus, Quota};
+use vm::Semantics;
 
 const SCRIPT: &str = "
 export const Loop = act(self => whileLoop(() => waitFor(() => true, m => send(self, m))), { key: m => m.key });
@@ -133,7 +134,7 @@ fn delivery(bench: &mut Bench, source: u32, n: u32) -> Command {
         program: None,
         hops: 1,
         body: body(&format!(r#"{{"n":{n}}}"#)),
-        intent: vm::Intent::Tell,
+        intent: vm::Intent::Send,
     });
     Command::Deliver(Deliver {
         source: ShardId(source),
@@ -260,7 +261,7 @@ fn before_version_4_a_loop_revives_its_instance() {
     let mut limits = bench.shard.limits().clone();
     limits.command_instructions = SHARE;
     bench.apply(vec![
-        Command::SetSemantics(3),
+        Command::SetSemantics(Semantics::new(3)),
         Command::Configure(Box::new(limits)),
     ]);
     send_json(&mut bench, "Loop", r#"{"key":"a"}"#);

@@ -5,6 +5,7 @@ use super::*;
 use crate::engine::script::{self, ScriptEngine};
 use crate::entries::command::PauseRequest;
 use crate::keys;
+use vm::Semantics;
 
 /// The items of a large state, which take about 100 bytes each.
 const ITEMS: u32 = 4000;
@@ -35,7 +36,7 @@ fn class(fill: &str, change: &str) -> String {
 struct Replicas([Bench; 2]);
 
 impl Replicas {
-    fn new(semantics: u32, script: &str) -> Replicas {
+    fn new(semantics: Semantics, script: &str) -> Replicas {
         Replicas([usize::MAX, 0].map(|cache_bytes| {
             let mut bench = Bench::empty();
             let store = MemoryStores::new(FlushMode::OnDemand).open(GroupId(1));
@@ -145,7 +146,7 @@ fn a_small_change_to_the_large_state_of_a_class_writes_little() {
 #[test]
 fn one_large_instance_stays_cached_beyond_the_budget_while_it_is_in_use() {
     const BUDGET: usize = 1 << 20;
-    let Replicas([mut bench, _]) = Replicas::new(4, &class("'x'.repeat(n)", "{}"));
+    let Replicas([mut bench, _]) = Replicas::new(Semantics::new(4), &class("'x'.repeat(n)", "{}"));
     bench.shard.set_cache_budget(BUDGET);
     let mut fill = |key: &str, bytes: usize| {
         let message = format!(r#"{{ "type": "set", "n": {bytes} }}"#);
@@ -177,12 +178,12 @@ fn a_large_config_is_written_once() {
 
 #[test]
 fn a_record_is_segmented_only_while_it_is_large_and_from_semantics_4() {
-    let mut replicas = Replicas::new(3, &tree("list(n, text)", "data"));
+    let mut replicas = Replicas::new(Semantics::new(3), &tree("list(n, text)", "data"));
     replicas.send("n", ITEMS);
     assert!(replicas.send("i", 1) > 300_000);
     assert_eq!(replicas.segment_counts(), [0, 0]);
 
-    replicas.step(|bench| drop(bench.one(Command::SetSemantics(4))));
+    replicas.step(|bench| drop(bench.one(Command::SetSemantics(Semantics::new(4)))));
     replicas.send("i", 2);
     assert!(replicas.send("i", 3) < 4000);
     replicas.send("n", 10);

@@ -5,11 +5,12 @@ use crate::codes;
 use crate::entries::action::ServiceCall;
 use crate::entries::command::{EffectDone, EffectResult};
 use crate::record::MessageFate;
+use vm::Semantics;
 
 /// Returns a shard in semantics version 1.
 fn earlier() -> Bench {
     let mut bench = Bench::empty();
-    bench.shard.workers.outbox.records.semantics = 1;
+    bench.shard.workers.routing.records.semantics = Semantics::new(1);
     bench.deploy(&program());
     bench
 }
@@ -169,7 +170,7 @@ fn a_deployed_worker_receives_the_queue_of_its_name() {
 /// Returns shard 0 of 64, to which no built-in service's name hashes.
 fn of_many() -> Bench {
     let mut bench = Bench::of(64);
-    bench.shard.workers.outbox.records.semantics = 1;
+    bench.shard.workers.routing.records.semantics = Semantics::new(1);
     bench.deploy(&program());
     bench
 }
@@ -180,7 +181,7 @@ fn local(bench: &Bench) -> String {
         bench
             .shard
             .workers
-            .outbox
+            .routing
             .records
             .shard_of(&address(&format!("Counter/{key}")))
             == ShardId(0)
@@ -195,7 +196,7 @@ fn a_built_in_service_is_performed_by_the_shard_of_its_sender() {
         let mut bench = of_many();
         let sender = local(&bench);
         assert_ne!(
-            bench.shard.workers.outbox.records.shard_of(&address(name)),
+            bench.shard.workers.routing.records.shard_of(&address(name)),
             ShardId(0),
             "{name}"
         );

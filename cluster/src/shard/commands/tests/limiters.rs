@@ -8,6 +8,7 @@ use super::scripts::{body, deploy, send_json};
 use super::*;
 use crate::entries::command::{ChannelAcked, Handshake};
 use crate::keys;
+use vm::Semantics;
 
 const JOB: &str = "
 export const Job = act((self, { outbox, fail }) => waitFor(m => true, m => sequence(() => [
@@ -211,7 +212,7 @@ const PACED: &str =
 /// Returns the start times of runs if one arrives at 0 and six at 900. The shard switches to `version` at 800.
 fn start_times(first_version: u32, version: u32) -> Vec<u64> {
     let mut bench = bench(PACED);
-    bench.one(Command::SetSemantics(first_version));
+    bench.one(Command::SetSemantics(Semantics::new(first_version)));
     let all = [
         "Job/0", "Job/1", "Job/2", "Job/3", "Job/4", "Job/5", "Job/6",
     ];
@@ -219,7 +220,7 @@ fn start_times(first_version: u32, version: u32) -> Vec<u64> {
     for time_ms in (0..=3000).step_by(100) {
         match time_ms {
             0 => drop(send_json(&mut bench, all[0], "1")),
-            800 => drop(bench.one(Command::SetSemantics(version))),
+            800 => drop(bench.one(Command::SetSemantics(Semantics::new(version)))),
             900 => all[1..]
                 .iter()
                 .for_each(|job| drop(send_json(&mut bench, job, "1"))),

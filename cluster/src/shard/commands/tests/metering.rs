@@ -7,10 +7,11 @@ use crate::entries::command::{PauseRequest, ResumeRequest};
 use crate::record::{DisplayStatus, TurnOutcome};
 use crate::replay::Replay;
 use crate::shard::TurnMonitor;
+use vm::Semantics;
 
 const ADD: &str = r#"{ "type": "add", "args": [] }"#;
 
-fn under(semantics: u32, source: &str) -> Bench {
+fn under(semantics: Semantics, source: &str) -> Bench {
     let mut bench = bench(&[]);
     bench.one(Command::SetSemantics(semantics));
     deploy(&mut bench, "w.js", source);
@@ -38,7 +39,7 @@ fn searches_are_limited_from_version_5() {
       await down(500);
     });";
     for (semantics, is_limited) in [(4, false), (5, true)] {
-        let mut bench = under(semantics, source);
+        let mut bench = under(Semantics::new(semantics), source);
         let turn = vm::Limits {
             turn_instructions: 200_000,
             ..Default::default()
@@ -63,7 +64,7 @@ fn labels_cost_what_they_read() {
             "export const W = act(class {{ rows = Array(5000).fill(1); big = 7n; n = 0; add() {{ this.n++; }} }},
                {{ labels: s => ({labels}) }});"
         );
-        let mut bench = under(5, &source);
+        let mut bench = under(Semantics::new(5), &source);
         send_json(&mut bench, "W/a", ADD);
         send_json(&mut bench, "W/a", ADD);
         let found = query::labels(bench.shard.store(), &address("W/a")).unwrap();
@@ -82,7 +83,7 @@ fn a_quarantined_turn_holds_its_instance_until_it_is_resumed() {
     let tree = "export const W = act(() => withState(() => ({ n: 0 }), s =>
       whileLoop(() => waitFor(m => true, () => modifyState(s, s => ({ n: s.n + 1 }))))), { daemon: true });";
     for source in [class, tree] {
-        let (mut bench, target) = (under(5, source), address("W/a"));
+        let (mut bench, target) = (under(Semantics::new(5), source), address("W/a"));
         send_json(&mut bench, "W/a", ADD);
         bench.shard.set_monitor(Arc::new(Quarantine(true)));
         send_json(&mut bench, "W/a", ADD);
@@ -115,7 +116,7 @@ fn a_quarantined_turn_holds_its_instance_until_it_is_resumed() {
 #[test]
 fn before_version_5_a_quarantined_turn_leaves_a_dead_letter_and_a_pause() {
     let mut bench = under(
-        4,
+        Semantics::new(4),
         "export const W = act(class { n = 0; add() { this.n++; } });",
     );
     send_json(&mut bench, "W/a", ADD);

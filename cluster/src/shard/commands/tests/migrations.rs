@@ -1,6 +1,7 @@
 //! Tests of migrating running instances to a new program.
 
 use bytes::Bytes;
+use vm::Semantics;
 
 use super::next_runs::{emitted, replays, version_2_bench as bench};
 use super::scripts::{deploy, send_json, states};
@@ -91,7 +92,7 @@ fn instances_keep_their_state_and_run_the_new_script() {
 #[test]
 fn the_last_deploy_decides_which_program_instances_have() {
     let mut bench = bench(COUNTER);
-    bench.one(Command::SetSemantics(3));
+    bench.one(Command::SetSemantics(Semantics::new(3)));
     send_json(&mut bench, "Counter", r#"{ "key": "a", "add": 3 }"#);
     let first = bench.view("Counter/a").unwrap().program;
     let twice = COUNTER.replace("n + m.add", "n + 2 * m.add");
@@ -112,7 +113,7 @@ const Counter = act(() => waitFor(m => m.end));
 export const Parent = act(() => sequence(() => [spawn(Counter), waitFor(m => m.end)]), { daemon: true });
 ";
     let mut bench = bench(parent);
-    bench.one(Command::SetSemantics(3));
+    bench.one(Command::SetSemantics(Semantics::new(3)));
     let to = query::active_program(bench.shard.store(), &Namespace::default(), "Parent");
     deploy(&mut bench, "other.js", COUNTER);
     let moved = bench.one(Command::Migrate(Migrate {

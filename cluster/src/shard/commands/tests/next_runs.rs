@@ -8,6 +8,7 @@ use crate::entries::command::RestartRequest;
 use crate::message::Body;
 use crate::record::TurnInput;
 use crate::replay::Replay;
+use vm::Semantics;
 
 const PURSE: &str = "
 export const Purse = act(self => withState(() => 0, total => whileLoop(() => waitFor(m => true, m =>
@@ -40,7 +41,10 @@ pub(super) fn version_2_bench(script: &str) -> Bench {
 }
 
 pub(super) fn use_version_2(bench: &mut Bench) {
-    assert_eq!(bench.one(Command::SetSemantics(2)), Outcome::Done);
+    assert_eq!(
+        bench.one(Command::SetSemantics(Semantics::new(2))),
+        Outcome::Done
+    );
 }
 
 pub(super) fn restart(bench: &mut Bench, target: &str) -> Outcome {
@@ -127,7 +131,7 @@ export const Hurried = act((self, { fail }) => call(Price, {}, price => fail('to
   { restart: { from: 'start', attempts: 3 } });
 ";
     let mut bench = bench(&[("price.js", source)]);
-    bench.one(Command::SetSemantics(3));
+    bench.one(Command::SetSemantics(Semantics::new(3)));
     send_json(&mut bench, "Hurried/a", "{}");
     for _ in 0..20 {
         bench.advance(60_000);
@@ -155,7 +159,7 @@ export const Hasty = act((self, { complete }) => sequence(() => [call(Till, { pa
 export const Slow = act((self, { outbox }) => sequence(() => [delay(100), send(outbox, 'done')]), { daemon: true, key: m => m.id });
 ";
     let mut bench = bench(&[("till.js", source)]);
-    bench.one(Command::SetSemantics(3));
+    bench.one(Command::SetSemantics(Semantics::new(3)));
     for name in ["Hasty", "Slow"] {
         send_json(&mut bench, name, r#"{ "id": 1 }"#);
     }
@@ -174,7 +178,7 @@ export const Slow = act((self, { outbox }) => sequence(() => [delay(100), send(o
     assert!(
         letters
             .iter()
-            .all(|(_, letter)| letter.message.intent == vm::Intent::Tell)
+            .all(|(_, letter)| letter.message.intent == vm::Intent::Send)
     );
 }
 
@@ -372,7 +376,7 @@ fn a_restart_takes_the_new_script_and_keeps_state_and_mailbox() {
 fn a_restart_brings_back_the_state_of_a_run_that_was_killed() {
     for version in [2, 3] {
         let mut bench = bench(&[("purse.js", PURSE)]);
-        bench.one(Command::SetSemantics(version));
+        bench.one(Command::SetSemantics(Semantics::new(version)));
         send_json(&mut bench, "Purse/ann", r#"{ "amount": { "cents": 500 } }"#);
         bench.kill("Purse/ann");
         receipt(restart(&mut bench, "Purse/ann"));

@@ -3,6 +3,7 @@
 use super::*;
 use crate::codes;
 use crate::entries::command::PauseRequest;
+use vm::Semantics;
 
 pub(super) fn pause(bench: &mut Bench, target: &str, paused: bool) -> Outcome {
     let gateway = bench.gateway();
@@ -127,7 +128,7 @@ export const Buy = act((self, { complete }) => call(Till, { pay: 1 }, complete, 
 ";
     for version in [2, 3] {
         let mut bench = super::scripts::bench(&[("shop.js", SHOP)]);
-        bench.one(Command::SetSemantics(version));
+        bench.one(Command::SetSemantics(Semantics::new(version)));
         super::scripts::send_json(&mut bench, "Buy/a", "{}");
         pause(&mut bench, "Buy/a", true);
         bench.advance(100);

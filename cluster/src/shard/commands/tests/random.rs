@@ -336,7 +336,7 @@ impl Generator {
                     program: None,
                     hops: 1,
                     body: Do::body(&body),
-                    intent: vm::Intent::Tell,
+                    intent: vm::Intent::Send,
                 }),
             };
             parcel.encode().unwrap()

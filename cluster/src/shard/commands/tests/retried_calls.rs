@@ -3,6 +3,7 @@
 use super::next_runs::emitted;
 use super::scripts::{bench, send_json, states};
 use super::*;
+use vm::Semantics;
 
 const TILL: &str = "
 export const Till = act((self, { outbox }) => withState(() => 0, paid => whileLoop(() => waitFor(m => m.pay, m =>
@@ -14,7 +15,7 @@ export const Buy = act((self, { complete }) => call(Till, { pay: 100 }, complete
 fn shop(work: &str, answer: &str) -> Bench {
     let source = TILL.replace("WORK", work).replace("ANSWER", answer);
     let mut bench = bench(&[("till.js", &source)]);
-    bench.one(Command::SetSemantics(3));
+    bench.one(Command::SetSemantics(Semantics::new(3)));
     bench
 }
 
@@ -65,7 +66,7 @@ export const Ask = act((self, { complete }) => waitFor(m => m.slow, m => call(Jo
   { timeout: 100, otherwise: complete('none'), retry: { attempts: 4, backoff: 50 } })), { key: m => m.slow });
 ";
     let mut bench = bench(&[("job.js", source)]);
-    bench.one(Command::SetSemantics(3));
+    bench.one(Command::SetSemantics(Semantics::new(3)));
     let mut started = 0;
     for (slow, runs) in [(10, 4), (270, 1)] {
         send_json(&mut bench, "Ask", &format!(r#"{{ "slow": {slow} }}"#));

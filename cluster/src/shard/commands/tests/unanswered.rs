@@ -6,6 +6,7 @@ use super::scripts::{bench, deploy, send_json};
 use super::waits::output;
 use super::*;
 use crate::entries::command::{DeadLetterRequest, RestartRequest};
+use vm::Semantics;
 
 /// A worker that handles calls in several ways, and one that calls it.
 const SHOP: &str = "
@@ -32,7 +33,7 @@ fn request(way: &str, till: &str) -> String {
 
 fn shop() -> Bench {
     let mut bench = bench(&[("shop.js", SHOP)]);
-    bench.one(Command::SetSemantics(3));
+    bench.one(Command::SetSemantics(Semantics::new(3)));
     bench
 }
 
@@ -69,7 +70,7 @@ fn a_running_worker_may_choose_not_to_answer() {
 #[test]
 fn a_plain_call_fails_only_on_a_failure_without_a_dead_letter() {
     let mut bench = bench(&[("shop.js", SHOP), ("plain.js", PLAIN)]);
-    bench.one(Command::SetSemantics(3));
+    bench.one(Command::SetSemantics(Semantics::new(3)));
     for (way, status) in [
         ("fails", "failed"),
         ("throws", "running"),
@@ -140,7 +141,7 @@ export const Trip = act((self, { outbox }) => saga(sequence([
 #[test]
 fn a_plain_call_waits_until_the_worker_is_fixed() {
     let mut bench = bench(&[("ways.js", &WAYS.replace("MENDED", "m.no.such"))]);
-    bench.one(Command::SetSemantics(3));
+    bench.one(Command::SetSemantics(Semantics::new(3)));
     for name in ["Waits/a", "Again/a", "Tries/a", "Trip/a"] {
         send_json(&mut bench, name, "{}");
     }

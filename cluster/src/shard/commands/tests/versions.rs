@@ -11,6 +11,7 @@ use crate::entries::command::{EffectDone, EffectResult};
 use crate::limits::ShardLimits;
 use crate::record::{HistoryRecord, TurnInput, TurnOutcome};
 use crate::replay::Replay;
+use vm::Semantics;
 
 #[test]
 fn a_call_is_answered_by_a_shard_in_an_earlier_version() {
@@ -22,7 +23,7 @@ fn a_call_is_answered_by_a_shard_in_an_earlier_version() {
            call({service}, m, r => complete(r))));"
     );
     let mut pair = Pair::new(&[("asker.js", &source)]);
-    pair.0[1].shard.workers.outbox.records.semantics = 1;
+    pair.0[1].shard.workers.routing.records.semantics = Semantics::new(1);
     let key = Pair::key_in("Asker", 0);
     let answers = [
         (EffectResult::Acknowledged, "null"),
@@ -67,7 +68,7 @@ export const Stubborn = act((self, { complete, fail }) => waitFor(m => m.go, m =
     bench.advance(1000);
     bench.advance(1000);
     assert_eq!(timers(&bench), 2, "version 1 tried again");
-    bench.one(Command::SetSemantics(2));
+    bench.one(Command::SetSemantics(Semantics::new(2)));
     send_json(&mut bench, "Stubborn/a", r#"{ "go": true }"#);
     assert_eq!(timers(&bench), 2, "version 2 did not");
     assert_eq!(result(&bench, "Stubborn/a"), "\"given up\"");
@@ -91,7 +92,7 @@ export const Trip = act((self, { outbox }) => sequence(() => [
 ]));
 ";
     let mut bench = bench(&[("trip.js", TRIP)]);
-    bench.one(Command::SetSemantics(2));
+    bench.one(Command::SetSemantics(Semantics::new(2)));
     let ends = [
         (r#""hotel" "over""#, "Trip/before"),
         (r#""hotel" "no hotel" "over""#, "Trip/since"),
@@ -102,7 +103,7 @@ export const Trip = act((self, { outbox }) => sequence(() => [
         bench.advance(50);
         assert_eq!(bench.status(trip), "completed");
         assert_eq!(emitted(&bench, trip).join(" "), expected);
-        bench.one(Command::SetSemantics(3));
+        bench.one(Command::SetSemantics(Semantics::new(3)));
     }
     for trip in ["Trip/before", "Trip/since"] {
         let replayed = replay(&bench, trip, "trip.js", TRIP);
@@ -113,7 +114,7 @@ export const Trip = act((self, { outbox }) => sequence(() => [
 #[test]
 fn instances_of_earlier_versions_are_counted_as_well() {
     let mut bench = Bench::new();
-    bench.shard.workers.outbox.records.semantics = 2;
+    bench.shard.workers.routing.records.semantics = Semantics::new(2);
     for number in 0..700 {
         let step = [Do::Add(1), Do::Fail][usize::from(number % 50 == 0)].clone();
         bench.send(&format!("Task/{number}"), &[step]);
@@ -123,7 +124,7 @@ fn instances_of_earlier_versions_are_counted_as_well() {
         ..ShardLimits::default()
     };
     bench.one(Command::Configure(Box::new(limits)));
-    bench.one(Command::SetSemantics(3));
+    bench.one(Command::SetSemantics(Semantics::new(3)));
     assert_eq!(check_counts(&bench.shard), 0, "not all are counted yet");
     bench.send("Task/first", &[Do::Fail]);
     bench.one(Command::Continue);
@@ -145,7 +146,7 @@ export const Busy = act(() => withState(() => 0, n => whileLoop(() => waitFor(m 
         limits.turn.turn_instructions = instructions;
         Command::Configure(Box::new(limits))
     };
-    bench.one(Command::SetSemantics(3));
+    bench.one(Command::SetSemantics(Semantics::new(3)));
     for instructions in [5_000, 5_000_000] {
         bench.now_ms += 1000;
         bench.one(limited(instructions));
@@ -173,7 +174,7 @@ export const Busy = act(() => withState(() => 0, n => whileLoop(() => waitFor(m 
 #[test]
 fn the_program_that_served_a_name_is_known_for_any_time() {
     let mut bench = bench(&[]);
-    bench.one(Command::SetSemantics(3));
+    bench.one(Command::SetSemantics(Semantics::new(3)));
     let name = address("Worker");
     let mut seen = Vec::new();
     for reply in ["1", "2"] {
@@ -181,7 +182,7 @@ fn the_program_that_served_a_name_is_known_for_any_time() {
             format!("export const Worker = act(() => waitFor(m => true, m => reply(m, {reply})));");
         super::scripts::deploy(&mut bench, "worker.js", &script);
         let program = query::active_program(bench.shard.store(), name.namespace(), name.name());
-        seen.push((bench.shard.workers.outbox.records.tick(), program.unwrap()));
+        seen.push((bench.shard.workers.routing.records.tick(), program.unwrap()));
         bench.now_ms += 1000;
     }
     let served = |at| query::served_at(bench.shard.store(), &name, at).unwrap();
@@ -195,12 +196,12 @@ fn the_program_that_served_a_name_is_known_for_any_time() {
 #[test]
 fn stored_messages_change_their_text_with_version_4() {
     let mut bench = Bench::new();
-    bench.shard.workers.outbox.records.semantics = 3;
+    bench.shard.workers.routing.records.semantics = Semantics::new(3);
     let (gateway, target) = (bench.gateway(), address("Task/a"));
     let kill = Command::Kill(KillRequest { gateway, target });
     let old = rejection(bench.one(kill.clone()));
     assert_eq!(old.message, "Task/a is no instance");
-    bench.one(Command::SetSemantics(4));
+    bench.one(Command::SetSemantics(Semantics::new(4)));
     assert_eq!(
         rejection(bench.one(kill)),
         old,

@@ -7,18 +7,18 @@ use transport::MessageId;
 
 use crate::keys::{self, decode, step};
 use crate::record::{InstanceRecord, TurnInput};
-use crate::shard::{Outbox, Records, ShardError};
+use crate::shard::{Records, Routing, ShardError};
 
 /// On average, one in this many replies triggers the removal of its instance's expired replies from the index.
 const SWEEP_EVERY: u64 = 64;
 
-impl Outbox {
+impl Routing {
     /// Returns whether the replies of an instance are removed with its runs.
     pub(super) fn has_own_retention(
         &mut self,
         record: &InstanceRecord,
     ) -> Result<bool, ShardError> {
-        if !vm::semantics::prunes_replies(self.records.semantics) {
+        if !self.records.semantics.prunes_replies() {
             return Ok(false);
         }
         let program = self.installed(record.program)?.ok();

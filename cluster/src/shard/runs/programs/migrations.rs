@@ -20,7 +20,7 @@ use crate::query;
 use crate::record::{InstanceRecord, InstanceStatus, LabelsRecord, TurnInput, TurnOutcome};
 use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::turns::facts::FactLog;
-use crate::shard::turns::turn::TurnTrigger;
+use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{Records, ShardError, Workers};
 use crate::store::{prefix_end, successor};
 
@@ -49,7 +49,7 @@ impl Workers {
         to: ProgramId,
         plans: &[(ProgramId, Bytes)],
     ) -> Result<Result<Migrations, String>, ShardError> {
-        let program = self.outbox.installed(to)?.map_err(|cause| cause.message);
+        let program = self.routing.installed(to)?.map_err(|cause| cause.message);
         Ok(program.and_then(|program| {
             plans
                 .iter()
@@ -73,9 +73,9 @@ impl Workers {
         let from = migrate.after.as_ref();
         let from = from.map_or_else(|| prefix.clone(), |after| successor(&keys::instance(after)));
         let until = prefix_end(&prefix);
-        let records = &self.outbox.records;
-        let rows = records.page_rows(MIGRATION_PAGE);
-        let instructions_max = records.slice.unwrap_or(MIGRATION_INSTRUCTIONS);
+        let records = &self.routing.records;
+        let rows = records.budget.page_rows(MIGRATION_PAGE);
+        let instructions_max = records.budget.slice.unwrap_or(MIGRATION_INSTRUCTIONS);
         let page = records.store.scan(&from, until.as_deref(), rows)?;
         let is_last = page.len() < rows;
         let (mut moved, mut instructions, mut is_postponed) = (0, 0, false);
@@ -84,7 +84,7 @@ impl Workers {
             if instructions > instructions_max {
                 return Ok(Ok(Migrated { moved, next: last }));
             }
-            let bytes = large::assemble(&*self.outbox.records.store, &key, bytes)?;
+            let bytes = large::assemble(&*self.routing.records.store, &key, bytes)?;
             let stored: InstanceRecord = decode(&key, &bytes)?;
             let migration = migrations.iter().find(|(from, _)| *from == stored.program);
             if let Some((_, migration)) = migration
@@ -97,7 +97,7 @@ impl Workers {
                     }
                     Attempt::InHandler if !is_postponed => {
                         is_postponed = true;
-                        self.outbox.records.postpone_migration(migrate);
+                        self.routing.records.postpone_migration(migrate);
                     }
                     Attempt::InHandler | Attempt::Blocked => {}
                 }
@@ -117,10 +117,10 @@ impl Workers {
             Ok(migrations) => migrations,
             Err(reason) => return Ok(Err(reason)),
         };
-        let records = &self.outbox.records;
+        let records = &self.routing.records;
         let (rows, instructions_max) = (
-            records.page_rows(MIGRATION_PAGE),
-            records.slice.unwrap_or(MIGRATION_INSTRUCTIONS),
+            records.budget.page_rows(MIGRATION_PAGE),
+            records.budget.slice.unwrap_or(MIGRATION_INSTRUCTIONS),
         );
         let (mut results, mut instructions) = (Vec::new(), 0);
         for run in checked.runs.iter().take(rows) {
@@ -163,14 +163,14 @@ impl Workers {
         name: &transport::Address,
         to: ProgramId,
     ) -> Result<bool, ShardError> {
-        let serves = self.outbox.programs.active(name);
-        if !vm::semantics::skips_superseded_migrations(self.outbox.records.semantics)
+        let serves = self.routing.programs.active(name);
+        if !self.routing.records.semantics.skips_superseded_migrations()
             || serves.is_none_or(|serves| serves == to)
         {
             return Ok(false);
         }
         // An unexported child may share its name with another script's worker, whose deploy does not supersede it.
-        let program = self.outbox.installed(to)?.ok();
+        let program = self.routing.installed(to)?.ok();
         let worker = program.and_then(|program| program.worker(name.name()));
         Ok(worker.is_some_and(|worker| worker.exported))
     }
@@ -196,12 +196,12 @@ impl Workers {
         &mut self,
         record: &InstanceRecord,
     ) -> Result<Option<Postponed>, ShardError> {
-        let serves = self.outbox.programs.active(&record.address);
+        let serves = self.routing.programs.active(&record.address);
         if record.status != InstanceStatus::Running || serves == Some(record.program) {
             return Ok(None);
         }
         let key = keys::pending_migration(record.address.namespace(), record.address.name());
-        let Some(bytes) = self.outbox.records.store.get(&key)? else {
+        let Some(bytes) = self.routing.records.store.get(&key)? else {
             return Ok(None);
         };
         let migrate: Migrate = decode(&key, &bytes)?;
@@ -215,7 +215,7 @@ impl Workers {
         if self.is_superseded(&migrate.name, migrate.to)? {
             return Ok(None);
         }
-        let program = self.outbox.installed(migrate.to)?.ok();
+        let program = self.routing.installed(migrate.to)?.ok();
         let migration = program.and_then(|program| program.migration(plan).ok());
         Ok(migration.map(|migration| (migrate.to, migration)))
     }
@@ -228,25 +228,24 @@ impl Workers {
         migration: &dyn Migration,
         verdict: Option<&[u8]>,
     ) -> Result<Attempt, ShardError> {
-        self.outbox.load_run(&mut instance)?;
+        self.routing.load_run(&mut instance)?;
         let facts = self
-            .outbox
+            .routing
             .program_of(&instance)?
             .worker(&instance.record.worker);
         // Skip an instance that will restart from the beginning after its backoff: it has no position to migrate.
         let restarts_from_start = instance.record.backoff_until_ms.is_some()
             && !instance.record.is_suspended()
             && facts.is_some_and(|facts| facts.restarts_from_start);
-        let moved = match restarts_from_start {
-            true => None,
-            false => self
-                .outbox
+        let moved = if restarts_from_start {
+            None
+        } else {
+            self.routing
                 .records
-                .migrate_run(&instance, to, migration, verdict)?,
+                .migrate_run(&instance, to, migration, verdict)?
         };
         let Some(moved) = moved else {
-            let run = instance.run.as_deref();
-            let is_in_handler = run.is_some_and(|run| run.has_running_handler());
+            let is_in_handler = instance.view().has_running_handler();
             self.cache.put(handle, instance);
             return Ok(if is_in_handler {
                 Attempt::InHandler
@@ -266,25 +265,22 @@ impl Workers {
         program: ProgramId,
         moved: MigratedRun,
     ) -> Result<(), ShardError> {
-        let stamp = self.outbox.records.own_stamp(Some(&instance.record.cause));
-        let snapshot: Bytes = moved.run.snapshot();
-        let input = TurnInput::Migrated {
-            program,
-            snapshot: Some(snapshot),
-        };
+        let stamp = self.routing.records.own_stamp(Some(&instance.record.cause));
+        let snapshot = Some(moved.run.snapshot());
+        let input = TurnInput::Migrated { program, snapshot };
         let trigger = TurnTrigger::input(stamp, input);
         if moved.is_converted {
-            self.outbox.records.store_unconverted(&instance);
+            self.routing.records.store_unconverted(&instance);
         }
-        let facts = self.outbox.installed(program)?.ok();
+        let facts = self.routing.installed(program)?.ok();
         let facts = facts.and_then(|program| program.worker(&instance.record.worker));
-        let records = &self.outbox.records;
+        let records = &self.routing.records;
         let calls = records.service_calls(instance.run.as_deref());
         let dropped = records.dropped_calls(calls, Some(&*moved.run));
-        self.outbox.send_withdrawals(&instance.record, dropped)?;
+        self.routing.send_withdrawals(&instance.record, dropped)?;
         // A run that is undoing its sagas after an uncaught error must still fail with that error.
-        let previous = self.outbox.program_of(&instance)?;
-        let postponed = self.outbox.records.postponed_error(&previous, &instance);
+        let previous = self.routing.program_of(&instance)?;
+        let postponed = self.routing.records.postponed_error(&previous, &instance);
         let record = &mut *instance.record;
         record.step += 1;
         record.program = program;
@@ -296,13 +292,13 @@ impl Workers {
         if !record.is_suspended() {
             record.backoff_until_ms = None;
         }
-        self.outbox.records.remove_handler_errors(record)?;
-        self.outbox.records.export_spans(record, moved.spans);
+        self.routing.records.remove_handler_errors(record)?;
+        self.routing.records.export_spans(record, moved.spans);
         *instance.run = Some(moved.run);
         self.start_idle_timer(&mut instance, &facts.unwrap_or_default());
         let mut done = self.perform(&mut instance, &trigger, moved.effects, FactLog::default())?;
         let outcome = TurnOutcome::Waiting;
-        self.outbox.records.note_turn(
+        self.routing.records.note_turn(
             &mut instance,
             &trigger,
             [0; 16],
@@ -311,20 +307,22 @@ impl Workers {
             Vec::new(),
         )?;
         if let Some(run) = &mut *instance.run {
-            let records = &mut self.outbox.records;
-            match facts.is_some_and(|facts| facts.labelled) {
+            let records = &mut self.routing.records;
+            if facts.is_some_and(|facts| facts.labelled) {
                 // A run that has left its `withState` block has no state to compute labels from, so it keeps its
                 // labels.
-                true => records.label(&instance.record, &mut **run)?,
-                false => records.set_labels(&instance.record, &LabelsRecord::default())?,
+                records.label(&instance.record, &mut **run)?;
+            } else {
+                records.set_labels(&instance.record, &LabelsRecord::default())?;
             }
         }
         if let Some(run) = &*instance.run {
             self.notify_readers(&instance, &**run, &trigger.stamp, trigger.hops)?;
         }
-        match instance.record.is_paused {
-            true => self.cache.put(handle, instance),
-            false => self.resume(handle, instance)?,
+        if instance.record.is_paused {
+            self.cache.put(handle, instance);
+        } else {
+            self.resume(handle, instance)?;
         }
         Ok(())
     }

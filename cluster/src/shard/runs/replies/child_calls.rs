@@ -11,7 +11,7 @@ use crate::message::{ChildCall, Message, Parcel};
 use crate::record::{Failure, InstanceStatus, MessageFate};
 use crate::shard::runs::new_records::StartedBy;
 use crate::shard::turns::scheduled_runs::is_schedule_call;
-use crate::shard::{Outbox, Records, ShardError, Workers};
+use crate::shard::{Records, Routing, ShardError, Workers};
 
 impl Workers {
     /// Starts a child whose result is the reply to a call.
@@ -19,12 +19,12 @@ impl Workers {
         let child = &called.spawn.child;
         if is_schedule_call(called.call) && self.is_running(child)?.is_some() {
             let cause = Failure::new(codes::RUNNING, format!("{child} was started before"));
-            return self.outbox.fail_child_call(called, &cause);
+            return self.routing.fail_child_call(called, &cause);
         }
         let started = self.start_run(called.spawn.clone(), StartedBy::Call(called.call))?;
         match started {
             Ok(()) => Ok(()),
-            Err(cause) => self.outbox.fail_child_call(called, &cause),
+            Err(cause) => self.routing.fail_child_call(called, &cause),
         }
     }
 
@@ -34,34 +34,34 @@ impl Workers {
         call: CallId,
         message: Message,
     ) -> Result<(), ShardError> {
-        let home = self.outbox.records.shard_of(&message.to);
-        if home != self.outbox.records.identity.shard {
-            return self.outbox.send_to(home, Parcel::Message(message));
+        let home = self.routing.records.shard_of(&message.to);
+        if home != self.routing.records.identity.shard {
+            return self.routing.send_to(home, Parcel::Message(message));
         }
         let Some((handle, mut instance)) = self.take(&message.to)? else {
-            self.outbox
+            self.routing
                 .records
                 .note_message(&message, MessageFate::Late);
             return Ok(());
         };
         let record = &mut instance.record;
         let is_called = record.status == InstanceStatus::Running
-            && self.outbox.records.caller(record.slot)? == Some(call);
+            && self.routing.records.caller(record.slot)? == Some(call);
         if !is_called {
             self.cache.put(handle, instance);
-            self.outbox
+            self.routing
                 .records
                 .note_message(&message, MessageFate::Late);
             return Ok(());
         }
-        self.outbox.records.take_caller(record.slot)?;
+        self.routing.records.take_caller(record.slot)?;
         record.watcher = None;
         self.cache.put(handle, instance);
         self.cancel(&message.to, (message.stamp, message.from))
     }
 }
 
-impl Outbox {
+impl Routing {
     /// Replies to a parent that its child could not start.
     pub(crate) fn fail_child_call(
         &mut self,
@@ -81,7 +81,7 @@ impl Outbox {
             program: None,
             hops: 0,
             body: exit::failure_reply(child, Some(&thrown)),
-            intent: Intent::Answer(called.call),
+            intent: Intent::Reply(called.call),
         }))
     }
 }

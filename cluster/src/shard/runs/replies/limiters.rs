@@ -12,42 +12,44 @@ use crate::message::{Body, Message, Parcel};
 use crate::record::limiter::{LimitRule, Limiter, QueuedRun, RecentStarts, SlotRequest};
 use crate::record::{Failure, InstanceRecord, InstanceStatus, MessageFate};
 use crate::shard::state::timers::TimerKind;
-use crate::shard::{Outbox, Records, ShardError, Workers};
+use crate::shard::{Records, Routing, ShardError, Workers};
 
 impl Workers {
     /// Handles a request for a slot, a change of the limit, or the release of a slot.
     pub(crate) fn deliver_to_limiter(&mut self, message: Message) -> Result<(), ShardError> {
-        let home = self.outbox.records.shard_of(&message.to);
-        if home != self.outbox.records.identity.shard {
-            return self.outbox.send_to(home, Parcel::Message(message));
+        let home = self.routing.records.shard_of(&message.to);
+        if home != self.routing.records.identity.shard {
+            return self.routing.send_to(home, Parcel::Message(message));
         }
         let rule = LimitRule::read(&message.body);
         let group = rule.group(message.from.as_ref().unwrap_or(&message.to));
         let at = (message.to.clone(), group);
-        let mut limiter = self.outbox.records.limiter(&at)?;
+        let mut limiter = self.routing.records.limiter(&at)?;
         match (message.intent, &message.from) {
-            (Intent::Ask(call), Some(from)) => {
+            (Intent::Call(call), Some(from)) => {
                 self.apply_rule(&at, &mut limiter, rule);
                 let waiting = QueuedRun {
                     from: from.clone(),
                     call,
                     stamp: message.stamp.clone(),
                 };
-                self.outbox.records.enqueue_run(&at, &mut limiter, &waiting);
-                self.outbox
+                self.routing
+                    .records
+                    .enqueue_run(&at, &mut limiter, &waiting);
+                self.routing
                     .records
                     .note_message(&message, MessageFate::Waiting);
-                self.outbox.notify_schedule(from, &message.stamp)?;
+                self.routing.notify_schedule(from, &message.stamp)?;
             }
             // The run is already queued, and its worker now has a different limit.
-            (Intent::Tell, Some(_)) => self.apply_rule(&at, &mut limiter, rule),
+            (Intent::Send, Some(_)) => self.apply_rule(&at, &mut limiter, rule),
             (Intent::Withdraw(call), _) => {
-                self.outbox.records.remove_run(&at, &mut limiter, call)?;
+                self.routing.records.remove_run(&at, &mut limiter, call)?;
             }
             _ => {
                 let reason = format!("{} takes no messages", message.to);
                 let cause = Failure::new(codes::UNKNOWN_INSTANCE, reason);
-                return self.outbox.records.dead_letter(message, cause, None);
+                return self.routing.records.dead_letter(message, cause, None);
             }
         }
         self.admit_runs(&at, limiter)
@@ -68,7 +70,7 @@ impl Workers {
         }
         let name = crate::hash::key(address.namespace(), address.name());
         let ends = |every_ms: u64| limiter.since_ms.saturating_add(every_ms);
-        let store = &mut *self.outbox.records.store;
+        let store = &mut *self.routing.records.store;
         if let Some(due_ms) = before.map(ends) {
             self.timers
                 .cancel(store, TimerKind::Limiter, name, *group, due_ms);
@@ -89,10 +91,10 @@ impl Workers {
         group: u64,
     ) -> Result<(), ShardError> {
         let at = (address, group);
-        let mut limiter = self.outbox.records.limiter(&at)?;
+        let mut limiter = self.routing.records.limiter(&at)?;
         limiter.started = 0;
         if let Some((_, every_ms)) = limiter.rule.starts {
-            limiter.recent.expire(self.outbox.records.now_ms, every_ms);
+            limiter.recent.expire(self.routing.records.now_ms, every_ms);
             if let Some(oldest_ms) = limiter.recent.oldest_ms() {
                 limiter.started = limiter.recent.count();
                 self.count_from(&at, &mut limiter, oldest_ms, every_ms);
@@ -111,7 +113,7 @@ impl Workers {
     ) {
         limiter.since_ms = since_ms;
         self.timers.set(
-            &mut *self.outbox.records.store,
+            &mut *self.routing.records.store,
             TimerKind::Limiter,
             crate::hash::key(address.namespace(), address.name()),
             *group,
@@ -124,15 +126,15 @@ impl Workers {
     fn admit_runs(&mut self, at: &(Address, u64), mut limiter: Limiter) -> Result<(), ShardError> {
         let mut is_waiting = true;
         while limiter.has_capacity() {
-            let Some(waiting) = self.outbox.records.dequeue_run(at)? else {
+            let Some(waiting) = self.routing.records.dequeue_run(at)? else {
                 is_waiting = false;
                 break;
             };
             self.admit(at, &mut limiter, waiting)?;
         }
-        self.outbox.records.store_starts(at, &limiter);
+        self.routing.records.store_starts(at, &limiter);
         let is_idle = !is_waiting && limiter.holders.is_empty() && limiter.started == 0;
-        self.outbox
+        self.routing
             .records
             .store_limiter(at, (!is_idle).then_some(&limiter));
         Ok(())
@@ -145,13 +147,13 @@ impl Workers {
         limiter: &mut Limiter,
         waiting: QueuedRun,
     ) -> Result<(), ShardError> {
-        let (address, now_ms) = (&at.0, self.outbox.records.now_ms);
+        let (address, now_ms) = (&at.0, self.routing.records.now_ms);
         if limiter.rule.runs.is_some() {
-            let records = &mut self.outbox.records;
+            let records = &mut self.routing.records;
             limiter
                 .holders
                 .push((records.shard_of(&waiting.from), waiting.call.run));
-            if vm::semantics::tracks_slot_holders(records.semantics) {
+            if records.semantics.tracks_slot_holders() {
                 let holder = keys::encode_record(&waiting.from);
                 records
                     .store
@@ -163,26 +165,26 @@ impl Workers {
                 self.count_from(at, limiter, now_ms, every_ms);
             }
             limiter.started += 1;
-            if vm::semantics::slides_rate_windows(self.outbox.records.semantics) {
+            if self.routing.records.semantics.slides_rate_windows() {
                 limiter.recent.add(now_ms, every_ms);
             }
         }
-        let stamp = self.outbox.records.own_stamp(Some(&waiting.stamp));
+        let stamp = self.routing.records.own_stamp(Some(&waiting.stamp));
         let fate = MessageFate::Acknowledged {
             answer: Some(stamp.id),
         };
         let from = Some(waiting.from.clone());
-        self.outbox
+        self.routing
             .records
             .note(&waiting.stamp, from, address, fate);
-        self.outbox.send(Parcel::Message(Message {
+        self.routing.send(Parcel::Message(Message {
             stamp,
             from: Some(address.clone()),
             to: waiting.from,
             program: None,
             hops: 0,
             body: limiter.rule.release_body(),
-            intent: Intent::Answer(waiting.call),
+            intent: Intent::Reply(waiting.call),
         }))
     }
 
@@ -192,21 +194,21 @@ impl Workers {
         &mut self,
         of: Option<ShardId>,
     ) -> Result<(), ShardError> {
-        let here = self.outbox.records.identity.shard;
-        for (key, bytes) in crate::shard::scan_all(&*self.outbox.records.store, keys::LIMITER)? {
+        let here = self.routing.records.identity.shard;
+        for (key, bytes) in crate::shard::scan_all(&*self.routing.records.store, keys::LIMITER)? {
             let (at, _): ((Address, u64), Limiter) = decode(&key, &bytes)?;
-            let mut limiter = self.outbox.records.limiter(&at)?;
+            let mut limiter = self.routing.records.limiter(&at)?;
             let is_lost = |(shard, _): &mut (ShardId, [u8; 16])| match of {
                 Some(recovered) => *shard == recovered,
                 None => *shard != here,
             };
             for (_, run) in limiter.holders.extract_if(.., is_lost) {
-                self.outbox.records.remove_holder(&run);
+                self.routing.records.remove_holder(&run);
             }
             self.admit_runs(&at, limiter)?;
         }
         // The recovery may also have lost a limiter's notification that a schedule is waiting for.
-        self.outbox.resume_due_runs()
+        self.routing.resume_due_runs()
     }
 
     /// Resends slot requests to the limiters in shard `of`, or in all other shards, because a recovery may have lost a
@@ -215,12 +217,13 @@ impl Workers {
         &mut self,
         of: Option<ShardId>,
     ) -> Result<(), ShardError> {
-        let here = self.outbox.records.identity.shard;
-        for (key, bytes) in crate::shard::scan_all(&*self.outbox.records.store, keys::SLOT_REQUEST)?
+        let here = self.routing.records.identity.shard;
+        for (key, bytes) in
+            crate::shard::scan_all(&*self.routing.records.store, keys::SLOT_REQUEST)?
         {
             let request: SlotRequest = decode(&key, &bytes)?;
             let (limiter, _, requester, call) = &request;
-            let home = self.outbox.records.shard_of(limiter);
+            let home = self.routing.records.shard_of(limiter);
             // A limiter in this shard was recovered together with the run, so nothing was lost between them.
             if home == here || of.is_some_and(|shard| shard != home) {
                 continue;
@@ -229,13 +232,13 @@ impl Workers {
                 continue;
             };
             if instance.record.status == InstanceStatus::Running {
-                self.outbox.load_run(&mut instance)?;
+                self.routing.load_run(&mut instance)?;
             }
-            let is_waiting = instance.run.as_ref().is_some_and(|run| run.awaits(*call));
+            let is_waiting = instance.view().awaits(*call);
             let cause = instance.record.cause.clone();
             self.cache.put(handle, instance);
             if is_waiting {
-                self.outbox.repeat_slot_request(&cause, &request)?;
+                self.routing.repeat_slot_request(&cause, &request)?;
             }
         }
         Ok(())
@@ -257,14 +260,14 @@ impl Workers {
     }
 }
 
-impl Outbox {
+impl Routing {
     /// Withdraws a slot request and resends it, so that the run counts once even if the limiter had the request.
     fn repeat_slot_request(
         &mut self,
         cause: &Stamp,
         (limiter, body, requester, call): &SlotRequest,
     ) -> Result<(), ShardError> {
-        for intent in [Intent::Withdraw(*call), Intent::Ask(*call)] {
+        for intent in [Intent::Withdraw(*call), Intent::Call(*call)] {
             let stamp = self.records.own_stamp(Some(cause));
             self.send(Parcel::Message(Message {
                 stamp,
@@ -344,7 +347,7 @@ impl Records {
             return Ok(Limiter::default());
         };
         let (_, mut limiter): ((Address, u64), Limiter) = decode(&key, &bytes)?;
-        if vm::semantics::slides_rate_windows(self.semantics) && limiter.started > 0 {
+        if self.semantics.slides_rate_windows() && limiter.started > 0 {
             let key = keys::limiter_starts(address, *group);
             let recent = self.store.get(&key)?.map(|bytes| decode(&key, &bytes));
             let mut recent: RecentStarts = recent.transpose()?.unwrap_or_default();
@@ -356,7 +359,7 @@ impl Records {
     }
 
     fn remove_holder(&mut self, run: &[u8; 16]) {
-        if vm::semantics::tracks_slot_holders(self.semantics) {
+        if self.semantics.tracks_slot_holders() {
             self.store.delete(&keys::slot_holder(run));
         }
     }

@@ -27,7 +27,7 @@ impl Workers {
         message: &Message,
     ) -> Result<bool, ShardError> {
         let (to, id) = (&message.to, message.stamp.id);
-        let is_duplicate_call = match self.outbox.records.call_receipt(call, to)? {
+        let is_duplicate_call = match self.routing.records.call_receipt(call, to)? {
             None => false,
             Some(call_receipt) if call_receipt.message == id => return Ok(false),
             Some(call_receipt) => {
@@ -36,7 +36,7 @@ impl Workers {
             }
         };
         if !is_duplicate_call {
-            let records = &mut self.outbox.records;
+            let records = &mut self.routing.records;
             records.store_call_receipt(call, to, id, Progress::Queued)?;
         }
         Ok(is_duplicate_call)
@@ -53,15 +53,15 @@ impl Workers {
         };
         let is_running = instance.record.status == InstanceStatus::Running;
         if is_running {
-            self.outbox.load_run(&mut instance)?;
+            self.routing.load_run(&mut instance)?;
         }
-        let retries = is_running && instance.run.as_ref().is_some_and(|run| run.awaits(call));
+        let retries = is_running && instance.view().awaits(call);
         self.cache.put(handle, instance);
         let Some(callee) = reply.from.filter(|_| retries) else {
             return Ok(());
         };
-        let stamp = self.outbox.records.own_stamp(Some(&reply.stamp));
-        self.outbox.send(Parcel::Message(Message {
+        let stamp = self.routing.records.own_stamp(Some(&reply.stamp));
+        self.routing.send(Parcel::Message(Message {
             stamp,
             from: Some(reply.to),
             to: callee,
@@ -79,7 +79,7 @@ impl Workers {
         to: &Address,
         request: MessageId,
     ) -> Result<bool, ShardError> {
-        let earlier = query::message(&*self.outbox.records.store, request)?;
+        let earlier = query::message(&*self.routing.records.store, request)?;
         match earlier.map(|earlier| earlier.fate) {
             Some(MessageFate::Waiting) => Ok(true),
             Some(MessageFate::Applied { .. }) => self.holds(call, to),
@@ -93,10 +93,9 @@ impl Workers {
         };
         let is_running = instance.record.status == InstanceStatus::Running;
         if is_running {
-            self.outbox.load_run(&mut instance)?;
+            self.routing.load_run(&mut instance)?;
         }
-        let run = instance.run.as_ref().filter(|_| is_running);
-        let holds = run.is_some_and(|run| run.holds(call));
+        let holds = is_running && instance.view().holds(call);
         self.cache.put(handle, instance);
         Ok(holds)
     }
@@ -106,7 +105,7 @@ impl Records {
     /// Returns whether a reply is a worker's error for a call that has `retry`.
     pub(super) fn is_retryable_failure(&self, call: CallId, reply: &Message) -> bool {
         call.is_retried()
-            && vm::semantics::retries_failed_handlers(self.semantics)
+            && self.semantics.retries_failed_handlers()
             && reply.from.as_ref().is_some_and(|from| from.key().is_some())
             && matches!(reply.body.data(), Ok(Data::Error(_)))
     }
@@ -132,7 +131,7 @@ impl Records {
         by: &Address,
     ) -> Result<(), ShardError> {
         match intent {
-            Intent::Answer(call) if call.is_retried() => match self.call_receipt(call, by)? {
+            Intent::Reply(call) if call.is_retried() => match self.call_receipt(call, by)? {
                 Some(call_receipt) => {
                     self.store_call_receipt(call, by, call_receipt.message, Progress::Forwarded)
                 }

@@ -12,11 +12,11 @@ use crate::message::{Message, Parcel};
 use crate::record::{Failure, InstanceStatus, TurnInput};
 use crate::shard::state::cache::Instance;
 use crate::shard::turns::effects::resolve;
-use crate::shard::turns::turn::TurnTrigger;
-use crate::shard::{Outbox, Records, ShardError, Workers};
+use crate::shard::turns::trigger::TurnTrigger;
+use crate::shard::{Records, Routing, ShardError, Workers};
 
 /// An accepted call and its caller.
-pub(in crate::shard) type HeldCall = (CallId, Address);
+type HeldCall = (CallId, Address);
 
 /// The calls that a turn may leave unanswered, and the error to send them.
 pub(in crate::shard) struct UnansweredCalls {
@@ -28,9 +28,10 @@ pub(in crate::shard) struct UnansweredCalls {
 impl Records {
     /// Returns the calls that a run has accepted but not yet answered.
     pub(in crate::shard) fn held_calls(&self, instance: &Instance) -> Vec<HeldCall> {
-        match vm::semantics::reports_missing_replies(self.semantics) {
-            true => calls_held_by(instance),
-            false => Vec::new(),
+        if self.semantics.reports_missing_replies() {
+            calls_held_by(instance)
+        } else {
+            Vec::new()
         }
     }
 
@@ -43,7 +44,7 @@ impl Records {
         trigger: &TurnTrigger,
         ran: &TurnResult,
     ) -> Option<UnansweredCalls> {
-        if !vm::semantics::reports_missing_replies(self.semantics) {
+        if !self.semantics.reports_missing_replies() {
             return None;
         }
         let (held_calls, error) = match &ran.end {
@@ -53,7 +54,7 @@ impl Records {
                 unanswered_at_end(before, trigger, ran),
                 Failure::new(codes::ENDED, "it completed without a `reply`").into(),
             ),
-            End::Waiting | End::Deferred => return None,
+            End::Waiting | End::Suspended(_) | End::Deferred => return None,
         };
         Some(UnansweredCalls {
             held_calls,
@@ -79,7 +80,7 @@ impl Records {
     }
 
     pub(in crate::shard) fn fail_dead_letter_call(&mut self, letter: &Message, cause: &Failure) {
-        if let (Intent::Ask(call), Some(from)) = (letter.intent, &letter.from)
+        if let (Intent::Call(call), Some(from)) = (letter.intent, &letter.from)
             && call.handles_errors()
         {
             let error = cause.clone().into();
@@ -99,19 +100,19 @@ impl Records {
             program: None,
             hops,
             body: exit::no_reply(from, error, self.wording()),
-            intent: Intent::Answer(call),
+            intent: Intent::Reply(call),
         });
     }
 }
 
-impl Outbox {
+impl Routing {
     /// Sends errors for all of a run's unanswered calls when it ends without a turn, such as by a kill.
     pub(in crate::shard) fn fail_held_calls(
         &mut self,
         instance: &mut Instance,
         reason: &str,
     ) -> Result<(), ShardError> {
-        let reports = vm::semantics::reports_missing_replies(self.records.semantics);
+        let reports = self.records.semantics.reports_missing_replies();
         if !reports || instance.record.status != InstanceStatus::Running {
             return Ok(());
         }
@@ -128,9 +129,9 @@ impl Outbox {
 impl Workers {
     /// Sends the command's error replies, and runs the resulting jobs within its budget.
     pub(in crate::shard) fn send_error_replies(&mut self) -> Result<(), ShardError> {
-        while !self.outbox.records.error_replies.is_empty() {
-            for message in std::mem::take(&mut self.outbox.records.error_replies) {
-                self.outbox.send(Parcel::Message(message))?;
+        while !self.routing.records.error_replies.is_empty() {
+            for message in std::mem::take(&mut self.routing.records.error_replies) {
+                self.routing.send(Parcel::Message(message))?;
             }
             self.run_queue()?;
         }
@@ -152,7 +153,7 @@ fn unanswered_at_end(
     {
         held_calls.push((*call, from.clone()));
     }
-    let answers = |effect: &Effect, held: CallId| matches!(effect, Effect::Send { intent: Intent::Answer(call), .. } if *call == held);
+    let answers = |effect: &Effect, held: CallId| matches!(effect, Effect::Send { intent: Intent::Reply(call), .. } if *call == held);
     held_calls.retain(|(call, _)| {
         call.handles_errors() && !ran.effects.iter().any(|effect| answers(effect, *call))
     });
@@ -165,12 +166,8 @@ fn killed(reason: &str) -> Thrown {
 
 /// Returns the calls from other workers that a run has accepted but not yet answered.
 fn calls_held_by(instance: &Instance) -> Vec<HeldCall> {
-    let held_calls = instance.run.as_deref().map(|run| run.unanswered());
-    let Some(held_calls) = held_calls.filter(|calls| !calls.is_empty()) else {
-        return Vec::new();
-    };
     // `resolve` cannot fail here, because every caller has a valid address.
-    let resolved = held_calls
+    let resolved = (instance.view().unanswered())
         .into_iter()
         .filter_map(|(call, from)| Some((call, resolve(&instance.record, &from).ok()?)));
     resolved.collect()

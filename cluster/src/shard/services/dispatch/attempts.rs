@@ -67,8 +67,7 @@ impl RequestRecord {
 impl Workers {
     /// Returns whether an attempt of this request that ends without a result counts as failed.
     pub(super) fn counts_lost_attempt(&self, request: &RequestRecord) -> bool {
-        vm::semantics::counts_lost_attempts(self.outbox.records.semantics)
-            && request.retried_call().is_some()
+        self.routing.records.semantics.counts_lost_attempts() && request.retried_call().is_some()
     }
 
     /// Handles an attempt of a call with `retry` to which the service has not responded at all.
@@ -84,7 +83,7 @@ impl Workers {
         // Without a timeout, one lost message would hold the call for a day.
         let gives_up = is_default_deadline(final_ms, &request.message.stamp, options.attempts)
             && (request.has_attempts_left() || call.aborts_attempts());
-        if gives_up || due_ms <= self.outbox.records.now_ms {
+        if gives_up || due_ms <= self.routing.records.now_ms {
             return self.lose_attempt(request, reason);
         }
         if due_ms < final_ms {
@@ -100,7 +99,7 @@ impl Workers {
         request: RequestRecord,
         reason: &str,
     ) -> Result<(), ShardError> {
-        let records = &mut self.outbox.records;
+        let records = &mut self.routing.records;
         let has_timed_out = request.expires_ms <= records.now_ms;
         let reason = if has_timed_out {
             records.wording().attempt_timed_out()

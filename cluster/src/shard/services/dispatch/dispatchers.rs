@@ -227,11 +227,11 @@ impl Workers {
     /// Returns the dispatcher of a service, creating it if necessary.
     pub(super) fn dispatcher(&mut self, service: &Address) -> &mut Dispatcher {
         if !self.dispatchers.all.contains_key(service) {
-            self.outbox.records.meta.slots += 1;
+            self.routing.records.meta.slots += 1;
         }
         let (slot, capacity) = (
-            self.outbox.records.meta.slots,
-            self.outbox.records.limits.service_window,
+            self.routing.records.meta.slots,
+            self.routing.records.limits.service_window,
         );
         let create = || {
             let record = DispatcherRecord {

@@ -34,7 +34,7 @@ struct StreamRecord {
 impl Workers {
     /// Applies a host's report. Returns `Accepted` with the message that carries chunks to the caller, or else `Wanted`.
     pub(crate) fn apply_host_report(&mut self, report: &HostReport) -> Result<Outcome, ShardError> {
-        let records = &mut self.outbox.records;
+        let records = &mut self.routing.records;
         let request = records.open_request(report.request)?;
         let mut current = None;
         if let Some(request) = &request {
@@ -60,7 +60,7 @@ impl Workers {
             (HostEvent::FinalError(error), Some(request), _) => {
                 self.widen(&report.service);
                 self.remove_request(&request)?;
-                self.outbox.reject_request(&request.message, error)?;
+                self.routing.reject_request(&request.message, error)?;
                 Ok(Outcome::Wanted(true))
             }
             (
@@ -113,7 +113,7 @@ impl Workers {
             return Ok(Outcome::Wanted(false));
         };
         let sent =
-            self.outbox
+            self.routing
                 .notify_sender(message, Body::from_data(report), Intent::Progress(call))?;
         let Some(last) = sent else {
             return Ok(Outcome::Wanted(true));
@@ -124,7 +124,7 @@ impl Workers {
             next: next + count,
             last,
         });
-        let records = &mut self.outbox.records;
+        let records = &mut self.routing.records;
         records.meta.link(keys::REQUEST, &record);
         records.store.put(&keys::call_stream(&call), record);
         Ok(carried_by(last))

@@ -42,9 +42,7 @@ impl Records {
     /// Creates the webhook secret on the first `Http` request. It derives from the entry's entropy, which the leader
     /// takes from the operating system and no worker sees.
     pub(super) fn ensure_webhook_secret(&mut self, service: &str) {
-        if BuiltIn::of(service) != Some(BuiltIn::Http)
-            || !vm::semantics::accepts_posted_replies(self.semantics)
-        {
+        if BuiltIn::of(service) != Some(BuiltIn::Http) || !self.semantics.accepts_posted_replies() {
             return;
         }
         let WebhookSecrets { legacy, current } = &mut self.webhook_secrets;
@@ -63,8 +61,7 @@ impl Records {
 
     /// Records the request's id under its step key, so that a webhook reply can be matched to it.
     pub(super) fn note_webhook(&mut self, request: &RequestRecord) -> Result<(), ShardError> {
-        if !vm::semantics::accepts_posted_replies(self.semantics) || !has_webhook(&request.message)
-        {
+        if !self.semantics.accepts_posted_replies() || !has_webhook(&request.message) {
             return Ok(());
         }
         let step = step_of(&request.message);
@@ -87,7 +84,7 @@ impl Records {
     ) -> Result<(), ShardError> {
         let is_late =
             matches!(request.state, RequestState::Accepted(_)) || has_webhook(&request.message);
-        if !vm::semantics::accepts_posted_replies(self.semantics) || !is_late {
+        if !self.semantics.accepts_posted_replies() || !is_late {
             return Ok(());
         }
         let id = request.message.stamp.id;

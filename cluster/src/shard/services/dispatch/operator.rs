@@ -17,7 +17,7 @@ const NOT_FOUND: &str = "E-not-found";
 impl Workers {
     /// Resends a call's request now, even if it is backing off or the service is still working on it.
     pub(crate) fn retry_call(&mut self, call: CallId) -> Result<Option<Rejection>, ShardError> {
-        let Some(mut request) = self.outbox.records.request_of_call(&call)? else {
+        let Some(mut request) = self.routing.records.request_of_call(&call)? else {
             let reason = "the call has no open request to retry: it has ended, a worker serves it, \
                        or the script's `unless` decides when it is repeated";
             return Ok(Some(Rejection::new(NOT_FOUND, reason)));
@@ -39,7 +39,7 @@ impl Workers {
             }
         }
         let line = Body::from_data(Data::text("retried by an operator"));
-        self.outbox.notify_sender(&message, line, Intent::Report)?;
+        self.routing.notify_sender(&message, line, Intent::Report)?;
         Ok(None)
     }
 
@@ -66,8 +66,8 @@ impl Workers {
         };
         let line = Body::from_data(Data::text(line));
         self.deliver_report(message(cause.clone(), line, Intent::Report))?;
-        let stamp = self.outbox.records.own_stamp(Some(cause));
-        self.deliver_reply(call, message(stamp, reply, Intent::Answer(call)))?;
+        let stamp = self.routing.records.own_stamp(Some(cause));
+        self.deliver_reply(call, message(stamp, reply, Intent::Reply(call)))?;
         Ok(None)
     }
 
@@ -82,17 +82,17 @@ impl Workers {
         };
         // A paused instance keeps the replies that it has not processed yet.
         let mut kept = instance.record.retry_replies.iter();
-        let is_answered = kept.any(|reply| reply.intent == Intent::Answer(call));
+        let is_answered = kept.any(|reply| reply.intent == Intent::Reply(call));
         let mut calls = Vec::new();
         if instance.record.status == InstanceStatus::Running && !is_answered {
-            self.outbox.load_run(&mut instance)?;
-            calls = self.outbox.records.service_calls(instance.run.as_deref());
+            self.routing.load_run(&mut instance)?;
+            calls = self.routing.records.service_calls(instance.run.as_deref());
             calls.retain(|(open, _)| *open == call);
         }
         let service = calls.first().and_then(|(_, service)| {
             Address::bare(caller.namespace().clone(), service.name.as_str()).ok()
         });
-        self.outbox.send_withdrawals(&instance.record, calls)?;
+        self.routing.send_withdrawals(&instance.record, calls)?;
         self.cache.put(handle, instance);
         Ok(service)
     }

@@ -16,7 +16,7 @@ use crate::record::{RequestRecord, RequestState};
 impl Workers {
     /// Queues a new request behind its sender's earlier ones. If the store is known to have none of its keys, `is_new`
     /// keeps a request that ends soon off the disk.
-    pub(super) fn enter_request(
+    pub(crate) fn enter_request(
         &mut self,
         request: RequestRecord,
         is_new: bool,
@@ -25,7 +25,7 @@ impl Workers {
         let id = request.message.stamp.id;
         if let Some(call) = request.message.intent.call_id() {
             let key = keys::request_of_call(&call);
-            self.outbox
+            self.routing
                 .records
                 .put_request_key(&key, keys::encode_record(&id), is_new);
         }
@@ -35,18 +35,18 @@ impl Workers {
         let slot = dispatcher.record.slot;
         if let Some(sender) = ordered_sender(&request.message) {
             let holder = keys::request_holder(slot, &sender);
-            if self.outbox.records.store.get(&holder)?.is_some() {
+            if self.routing.records.store.get(&holder)?.is_some() {
                 return self.hold_request(request, slot, &sender);
             }
             if is_blocking(&request.message) {
-                self.outbox
+                self.routing
                     .records
                     .store
                     .put(&holder, keys::encode_record(&id));
             }
         }
         let request = self.index_as_ready(request);
-        self.outbox.records.write_request(&request, is_new);
+        self.routing.records.write_request(&request, is_new);
         self.send_ready_with(&service, Some(&request))
     }
 
@@ -58,11 +58,11 @@ impl Workers {
     ) -> Result<(), ShardError> {
         let number = self.next_request_number(&request.message);
         let id = keys::encode_record(&request.message.stamp.id);
-        self.outbox
+        self.routing
             .records
             .store
             .put(&keys::request_held(slot, sender, number), id);
-        self.outbox.records.store_request(&RequestRecord {
+        self.routing.records.store_request(&RequestRecord {
             state: RequestState::Held,
             number,
             ..request
@@ -78,26 +78,26 @@ impl Workers {
         let slot = self.dispatchers.slot(&message.to.without_key());
         let holder = keys::request_holder(slot, &sender);
         let id = keys::encode_record(&message.stamp.id);
-        if self.outbox.records.store.get(&holder)?.as_ref() != Some(&id) {
+        if self.routing.records.store.get(&holder)?.as_ref() != Some(&id) {
             return Ok(());
         }
-        self.outbox.records.store.delete(&holder);
+        self.routing.records.store.delete(&holder);
         let from = keys::requests_held(slot, &sender);
         let until = keys::request_held(slot, &sender, u64::MAX);
         while let Some((key, bytes)) = self
-            .outbox
+            .routing
             .records
             .store
             .scan(&from, Some(&until), 1)?
             .pop()
         {
-            self.outbox.records.store.delete(&key);
-            let Some(request) = self.outbox.records.open_request(decode(&key, &bytes)?)? else {
+            self.routing.records.store.delete(&key);
+            let Some(request) = self.routing.records.open_request(decode(&key, &bytes)?)? else {
                 continue;
             };
             let holds = is_blocking(&request.message);
             if holds {
-                self.outbox.records.store.put(&holder, bytes);
+                self.routing.records.store.put(&holder, bytes);
             }
             self.ready_request(request)?;
             if holds {

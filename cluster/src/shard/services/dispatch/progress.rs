@@ -3,8 +3,9 @@
 //! Progress causes a turn, and a failed attempt adds a line to history. Later attempts are reported at growing
 //! intervals, so that a long outage does not fill a history.
 
-use crate::shard::{Outbox, Records, Workers};
+use crate::shard::{Records, Routing, Workers};
 use transport::MessageId;
+use vm::Semantics;
 use vm::{Data, Intent};
 
 use super::ShardError;
@@ -15,7 +16,7 @@ use crate::message::{Body, Message, Parcel};
 use crate::record::{
     AttemptError, InstanceStatus, MessageFate, RequestRecord, TurnInput, TurnOutcome,
 };
-use crate::shard::turns::turn::TurnTrigger;
+use crate::shard::turns::trigger::TurnTrigger;
 
 /// The first this many failed attempts are all reported; later ones only if their number is a power of two.
 const ATTEMPTS_REPORTED: u32 = 4;
@@ -48,7 +49,7 @@ impl Records {
     }
 }
 
-impl Outbox {
+impl Routing {
     /// Sends a service's progress report to the caller.
     pub(super) fn report_progress(
         &mut self,
@@ -119,21 +120,21 @@ impl Workers {
         };
         let runs = instance.record.status == InstanceStatus::Running;
         let holds_inputs = instance.record.holds_inputs();
-        if runs && (!holds_inputs || self.outbox.records.tracks_calls()) {
-            self.outbox.load_run(&mut instance)?;
+        if runs && (!holds_inputs || self.routing.records.tracks_calls()) {
+            self.routing.load_run(&mut instance)?;
             // A calling worker reports its cancellation in the same way, so that it bypasses the mailbox.
             let is_from_caller = message
                 .from
                 .as_ref()
                 .is_some_and(|from| from.key().is_some());
-            let awaits = instance.run.as_ref().is_some_and(|run| run.awaits(call))
-                || (is_from_caller && self.outbox.cancels_only_handlers(&instance)?);
+            let awaits = instance.view().awaits(call)
+                || (is_from_caller && self.routing.cancels_only_handlers(&instance)?);
             if awaits && !holds_inputs {
                 return self.turn(handle, instance, &TurnTrigger::message(message));
             }
             if awaits {
                 let kept = &mut instance.record.retry_replies;
-                let records = &mut self.outbox.records;
+                let records = &mut self.routing.records;
                 if let Some(older) = replaced_report(kept, &message, records.semantics) {
                     records.note_message(&kept.remove(older), MessageFate::Late);
                 }
@@ -144,7 +145,7 @@ impl Workers {
             }
         }
         self.cache.put(handle, instance);
-        self.outbox
+        self.routing
             .records
             .note_message(&message, MessageFate::Late);
         Ok(())
@@ -169,7 +170,7 @@ impl Workers {
                 .unwrap_or_default(),
         };
         let trigger = TurnTrigger::input(message.stamp, input);
-        self.outbox
+        self.routing
             .records
             .note_without_turn(&mut instance, &trigger, &TurnOutcome::Waiting)?;
         self.cache.put(handle, instance);
@@ -179,9 +180,9 @@ impl Workers {
 
 /// Returns the position of the held report that `report` replaces. A suspended instance holds only the newest progress
 /// of a call, but all of its chunks.
-fn replaced_report(held: &[Message], report: &Message, semantics: u32) -> Option<usize> {
+fn replaced_report(held: &[Message], report: &Message, semantics: Semantics) -> Option<usize> {
     let of_call = || (0..held.len()).filter(|at| held[*at].intent == report.intent);
-    if !vm::semantics::streams_chunks(semantics) || of_call().count() >= REPORTS_HELD_MAX {
+    if !semantics.streams_chunks() || of_call().count() >= REPORTS_HELD_MAX {
         return of_call().next();
     }
     let has_chunks = |body: Data| body.property("type") == Some(&Data::text(CHUNKS_TYPE));

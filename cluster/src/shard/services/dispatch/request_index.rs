@@ -17,7 +17,7 @@ impl Workers {
     /// Marks a request as ready to send.
     pub(super) fn ready_request(&mut self, request: RequestRecord) -> Result<(), ShardError> {
         let request = self.index_as_ready(request);
-        self.outbox.records.store_request(&request);
+        self.routing.records.store_request(&request);
         Ok(())
     }
 
@@ -28,13 +28,13 @@ impl Workers {
         dispatcher.add(number, request.message.stamp.id);
         let slot = dispatcher.record.slot;
         let id = keys::encode_record(&request.message.stamp.id);
-        self.outbox
+        self.routing
             .records
             .store
             .put_new(&keys::request_ready(slot, number), id);
         RequestRecord {
             state: RequestState::Ready,
-            expires_ms: request.attempt_expiry_ms(self.outbox.records.now_ms),
+            expires_ms: request.attempt_expiry_ms(self.routing.records.now_ms),
             number,
             ..request
         }
@@ -52,19 +52,19 @@ impl Workers {
         let number = self.next_request_number(&request.message);
         let slot = self.dispatchers.slot(&service);
         let id = keys::encode_record(&request.message.stamp.id);
-        self.outbox
+        self.routing
             .records
             .store
             .put(&keys::request_timed(slot, due_ms, number), id);
         self.timers.set(
-            &mut *self.outbox.records.store,
+            &mut *self.routing.records.store,
             TimerKind::Service,
             slot,
             number,
             due_ms,
             &service,
         );
-        self.outbox.records.store_request(&RequestRecord {
+        self.routing.records.store_request(&RequestRecord {
             state,
             number,
             ..request
@@ -76,17 +76,17 @@ impl Workers {
     pub(crate) fn process_due_requests(&mut self, service: &Address) -> Result<(), ShardError> {
         let slot = self.dispatchers.slot(service);
         let from = keys::requests(slot, keys::RequestSection::Timed);
-        let until = keys::request_timed(slot, self.outbox.records.now_ms.saturating_add(1), 0);
+        let until = keys::request_timed(slot, self.routing.records.now_ms.saturating_add(1), 0);
         if slot == 0 {
             return Ok(());
         }
-        for (key, bytes) in crate::shard::scan_range(&*self.outbox.records.store, from, &until)? {
+        for (key, bytes) in crate::shard::scan_range(&*self.routing.records.store, from, &until)? {
             let id: MessageId = decode(&key, &bytes)?;
-            let Some(mut request) = self.outbox.records.open_request(id)? else {
+            let Some(mut request) = self.routing.records.open_request(id)? else {
                 continue;
             };
-            if request.final_expiry_ms() <= self.outbox.records.now_ms {
-                let reason = self.outbox.records.wording().request_expired();
+            if request.final_expiry_ms() <= self.routing.records.now_ms {
+                let reason = self.routing.records.wording().request_expired();
                 self.abandon_request(&request, reason)?;
                 continue;
             }
@@ -97,7 +97,7 @@ impl Workers {
                     continue;
                 }
                 request.attempts += 1;
-                self.outbox.records.note_no_response(&request, reason);
+                self.routing.records.note_no_response(&request, reason);
             }
             self.unindex_request(&request);
             self.ready_request(request)?;
@@ -112,24 +112,24 @@ impl Workers {
         let number = request.number;
         match request.state {
             RequestState::Ready => {
-                self.outbox
+                self.routing
                     .records
                     .store
                     .delete(&keys::request_ready(slot, number));
                 self.dispatcher(&service).remove(number);
             }
             RequestState::BackingOff(due_ms) | RequestState::Accepted(due_ms) => {
-                self.outbox
+                self.routing
                     .records
                     .store
                     .delete(&keys::request_timed(slot, due_ms, number));
-                let store = &mut *self.outbox.records.store;
+                let store = &mut *self.routing.records.store;
                 self.timers
                     .cancel(store, TimerKind::Service, slot, number, due_ms);
             }
             RequestState::Held => {
                 if let Some(sender) = ordered_sender(&request.message) {
-                    self.outbox
+                    self.routing
                         .records
                         .store
                         .delete(&keys::request_held(slot, &sender, number));
@@ -142,7 +142,7 @@ impl Workers {
     pub(super) fn remove_request(&mut self, request: &RequestRecord) -> Result<(), ShardError> {
         let service = request.message.to.without_key();
         self.unindex_request(request);
-        self.outbox.records.delete_request(request);
+        self.routing.records.delete_request(request);
         let dispatcher = self.dispatcher(&service);
         dispatcher.record.waiting = dispatcher.record.waiting.saturating_sub(1);
         dispatcher.changed = true;
@@ -170,7 +170,7 @@ impl Records {
             if self.tracks_calls() {
                 self.store.delete(&keys::call_error(&call));
             }
-            if vm::semantics::streams_chunks(self.semantics) {
+            if self.semantics.streams_chunks() {
                 self.store.delete(&keys::call_stream(&call));
             }
         }

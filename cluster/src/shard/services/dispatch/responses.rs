@@ -2,7 +2,7 @@
 //!
 //! The first reply or permanent error to any attempt ends the request. Later responses change nothing.
 
-use crate::shard::{Outbox, Records, Workers};
+use crate::shard::{Records, Routing, Workers};
 use transport::Address;
 use vm::{Data, Intent};
 
@@ -18,17 +18,18 @@ impl Workers {
     /// Applies a report on a request. Returns false if the request is no longer open, unless the report repeats the
     /// accepted reply.
     pub(crate) fn apply_report(&mut self, report: &ServiceReport) -> Result<bool, ShardError> {
-        let Some(request) = self.outbox.records.open_request(report.request)? else {
-            return self.outbox.records.is_repeated_reply(report);
+        let Some(request) = self.routing.records.open_request(report.request)? else {
+            return self.routing.records.is_repeated_reply(report);
         };
         let service = request.message.to.without_key();
         match &report.event {
             RequestEvent::Answer(body) => {
-                let records = &mut self.outbox.records;
+                let records = &mut self.routing.records;
                 records.note_late_answer(&request, body.as_ref())?;
                 self.widen(&service);
                 self.remove_request(&request)?;
-                self.outbox.answer_request(&request.message, body.clone())?;
+                self.routing
+                    .answer_request(&request.message, body.clone())?;
             }
             RequestEvent::Error(error) if !error.is_transient(true) => {
                 self.fail_request(request, error)?;
@@ -38,7 +39,7 @@ impl Workers {
             RequestEvent::Progress { for_ms, body } => {
                 let original = request.message.clone();
                 self.mark_accepted(request, *for_ms)?;
-                self.outbox.report_progress(&original, body.clone())?;
+                self.routing.report_progress(&original, body.clone())?;
             }
             RequestEvent::Error(error) => self.fail_request(request, error)?,
             RequestEvent::NoResponse { attempt, reason } => {
@@ -57,11 +58,12 @@ impl Workers {
         request: RequestRecord,
         for_ms: u64,
     ) -> Result<(), ShardError> {
-        let until_ms = self.outbox.records.now_ms.saturating_add(for_ms);
+        let until_ms = self.routing.records.now_ms.saturating_add(for_ms);
         // Accepted work extends the request's expiry, unless the call has its own timeout.
-        let expires_ms = match has_own_timeout(&request.message) {
-            true => request.expires_ms,
-            false => until_ms.saturating_add(self.outbox.records.limits.service_time_to_live_ms),
+        let expires_ms = if has_own_timeout(&request.message) {
+            request.expires_ms
+        } else {
+            until_ms.saturating_add(self.routing.records.limits.service_time_to_live_ms)
         };
         let due_ms = until_ms.min(expires_ms);
         if !matches!(request.state, RequestState::Accepted(_)) {
@@ -102,18 +104,18 @@ impl Workers {
         let may_pass = error.is_transient(is_repeat(&request));
         request.attempts += 1;
         let backoff_ms = self
-            .outbox
+            .routing
             .records
             .request_backoff_ms(&request.message, request.attempts)
             .max(error.retry_after_ms.unwrap_or(0));
-        let due_ms = self.outbox.records.now_ms.saturating_add(backoff_ms);
+        let due_ms = self.routing.records.now_ms.saturating_add(backoff_ms);
         let may_retry = attempts_of(&request.message).is_none_or(|max| request.attempts < max);
         if may_pass && may_retry && due_ms < request.expires_ms {
-            self.outbox
+            self.routing
                 .records
                 .note_still_waiting(&request.message, request.attempts)?;
-            self.outbox.records.note_error(&request, error);
-            self.outbox
+            self.routing.records.note_error(&request, error);
+            self.routing
                 .report_attempt(&request, &describe(error), backoff_ms)?;
             return self.delay_request(request, RequestState::BackingOff(due_ms), due_ms);
         }
@@ -123,11 +125,11 @@ impl Workers {
             Some(answer) => {
                 let is_in_progress = may_pass
                     && error.status == Some(409)
-                    && vm::semantics::derives_keys_from_causes(self.outbox.records.semantics);
+                    && self.routing.records.semantics.derives_keys_from_causes();
                 let marked = is_in_progress
                     .then(|| marked_as_transient(answer))
                     .flatten();
-                self.outbox
+                self.routing
                     .answer_request(&request.message, marked.or_else(|| Some(answer.clone())))
             }
             None => {
@@ -135,7 +137,7 @@ impl Workers {
                     passing: may_pass,
                     ..error.clone()
                 };
-                self.outbox.reject_request(&request.message, &error)
+                self.routing.reject_request(&request.message, &error)
             }
         }
     }
@@ -147,7 +149,7 @@ impl Workers {
         mut request: RequestRecord,
         reason: &str,
     ) -> Result<(), ShardError> {
-        if request.final_expiry_ms() <= self.outbox.records.now_ms {
+        if request.final_expiry_ms() <= self.routing.records.now_ms {
             return self.abandon_request(&request, reason);
         }
         if self.counts_lost_attempt(&request) {
@@ -157,11 +159,11 @@ impl Workers {
             return Ok(());
         }
         request.attempts += 1;
-        self.outbox
+        self.routing
             .records
             .note_still_waiting(&request.message, request.attempts)?;
-        self.outbox.records.note_no_response(&request, reason);
-        self.outbox.report_attempt(&request, reason, 0)?;
+        self.routing.records.note_no_response(&request, reason);
+        self.routing.report_attempt(&request, reason, 0)?;
         let service = request.message.to.without_key();
         self.unindex_request(&request);
         self.ready_request(request)?;
@@ -181,13 +183,13 @@ impl Workers {
             return Ok(());
         }
         request.attempts += 1;
-        self.outbox
+        self.routing
             .records
             .note_still_waiting(&request.message, request.attempts)?;
-        let reason = self.outbox.records.wording().attempt_timed_out();
-        self.outbox.records.note_no_response(&request, reason);
-        self.outbox.report_attempt(&request, reason, 0)?;
-        self.outbox.records.store_request(&request);
+        let reason = self.routing.records.wording().attempt_timed_out();
+        self.routing.records.note_no_response(&request, reason);
+        self.routing.report_attempt(&request, reason, 0)?;
+        self.routing.records.store_request(&request);
         self.resend(&request)
     }
 
@@ -196,8 +198,8 @@ impl Workers {
         let service = request.message.to.without_key();
         let dispatcher = self.dispatcher(&service);
         if dispatcher.window.contains_key(&request.number) {
-            let action = send_action(&self.outbox.records, request, true)?;
-            self.outbox.records.actions.extend(action);
+            let action = send_action(&self.routing.records, request, true)?;
+            self.routing.records.actions.extend(action);
         }
         Ok(())
     }
@@ -212,20 +214,20 @@ impl Workers {
             request.message.to.without_key(),
             request.attempts + 1,
         );
-        self.outbox
+        self.routing
             .records
             .actions
             .push(Action::AbandonRequest(request.message.stamp.id));
         self.remove_request(request)?;
         if has_own_timeout(&request.message) {
             // The worker handles the call's timeout itself.
-            self.outbox
+            self.routing
                 .records
                 .note_message(&request.message, MessageFate::Late);
             return Ok(());
         }
         let error = ServiceError::new(codes::SERVICE_SILENT, message, true);
-        self.outbox.reject_request(&request.message, &error)
+        self.routing.reject_request(&request.message, &error)
     }
 }
 
@@ -256,7 +258,7 @@ impl Records {
     }
 }
 
-impl Outbox {
+impl Routing {
     /// Forwards a service's reply to the sender. For a call, an empty reply becomes `null`.
     fn answer_request(&mut self, original: &Message, body: Option<Body>) -> Result<(), ShardError> {
         if original.intent.is_one_way() {
@@ -281,7 +283,7 @@ impl Outbox {
         match (original.intent.call_id(), original.from.clone()) {
             (Some(_), Some(to)) => {
                 // Before version 3 the worker did not receive the service's retry delay.
-                let is_exposed = vm::semantics::exposes_retry_hints(self.records.semantics);
+                let is_exposed = self.records.semantics.exposes_retry_hints();
                 let error = ServiceError {
                     retry_after_ms: error.retry_after_ms.filter(|_| is_exposed),
                     ..error.clone()
@@ -314,7 +316,7 @@ impl Outbox {
             intent: original
                 .intent
                 .call_id()
-                .map_or(Intent::Tell, Intent::Answer),
+                .map_or(Intent::Send, Intent::Reply),
         }))
     }
 }

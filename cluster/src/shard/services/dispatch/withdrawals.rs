@@ -15,7 +15,7 @@ use crate::keys;
 use crate::message::{Body, Message, Parcel};
 use crate::record::{InstanceRecord, MessageFate};
 use crate::shard::state::cache::Instance;
-use crate::shard::{Outbox, Records, ShardError, Workers};
+use crate::shard::{Records, Routing, ShardError, Workers};
 
 /// Calls to services, each with the service's address.
 pub(crate) type ServiceCalls = Vec<(CallId, Target)>;
@@ -23,10 +23,10 @@ pub(crate) type ServiceCalls = Vec<(CallId, Target)>;
 impl Workers {
     /// Removes the request of a call that has ended.
     pub(crate) fn withdraw_request(&mut self, call: &CallId) -> Result<(), ShardError> {
-        let Some(request) = self.outbox.records.request_of_call(call)? else {
+        let Some(request) = self.routing.records.request_of_call(call)? else {
             return Ok(());
         };
-        let records = &mut self.outbox.records;
+        let records = &mut self.routing.records;
         records
             .actions
             .push(Action::AbandonRequest(request.message.stamp.id));
@@ -35,14 +35,13 @@ impl Workers {
     }
 }
 
-impl Outbox {
+impl Routing {
     /// Withdraws the service calls and child calls of a run that has ended.
     pub(crate) fn withdraw_calls(&mut self, instance: &mut Instance) -> Result<(), ShardError> {
         if instance.record.snapshot.is_some() {
             self.load_run(instance)?;
         }
-        let requests = instance.run.as_ref().map(|run| run.requests());
-        let mut calls = requests.unwrap_or_default();
+        let mut calls = instance.view().requests();
         calls.retain(|(_, callee)| callee.key.is_some() || self.records.uses_dispatchers());
         self.send_withdrawals(&instance.record, calls)
     }
@@ -76,7 +75,7 @@ impl Outbox {
 impl Records {
     /// Returns whether the shard marks withdrawn calls and stores the last error of each open one.
     pub(crate) fn tracks_calls(&self) -> bool {
-        vm::semantics::tracks_calls(self.semantics)
+        self.semantics.tracks_calls()
     }
 
     /// If the message cancels a service call and the semantics version tracks calls, returns that call.
@@ -107,7 +106,7 @@ impl Records {
     /// Returns the open service calls of a run, if the shard tracks calls.
     pub(crate) fn service_calls(&self, run: Option<&dyn Run>) -> ServiceCalls {
         let run = run.filter(|_| self.tracks_calls());
-        let mut calls = run.map(Run::requests).unwrap_or_default();
+        let mut calls = run.map(|run| run.view().requests()).unwrap_or_default();
         calls.retain(|(_, callee)| callee.key.is_none());
         calls
     }

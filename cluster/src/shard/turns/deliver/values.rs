@@ -6,21 +6,21 @@ use crate::entries::dispatch::ServiceError;
 use crate::message::{Message, Parcel};
 use crate::record::{Failure, MessageFate};
 use crate::shard::state::cache::Instance;
-use crate::shard::{Outbox, ShardError};
+use crate::shard::{Routing, ShardError};
 
 /// Returns the error for a message that its receiver cannot get.
 pub(crate) fn refusal(message: &Message, preserves_values: bool) -> Option<ServiceError> {
     let refusal = message.body.tagged()?.refusal(preserves_values)?;
     let reason = format!("cannot deliver the value to {}: {refusal}", message.to);
     // A status tells the caller that its request had no effect, which is not true if only the reply is refused.
-    let status = (!matches!(message.intent, Intent::Answer(_))).then_some(422);
+    let status = (!matches!(message.intent, Intent::Reply(_))).then_some(422);
     Some(ServiceError {
         status,
         ..ServiceError::new(vm::codes::NOT_A_MESSAGE.code, reason, false)
     })
 }
 
-impl Outbox {
+impl Routing {
     /// Like [`refusal`], for a message to a running instance.
     pub(crate) fn refusal_by(
         &mut self,
@@ -64,7 +64,7 @@ impl Outbox {
             program: None,
             hops: message.hops + 1,
             body: error.to_body(),
-            intent: Intent::Answer(call),
+            intent: Intent::Reply(call),
         }))
     }
 }

@@ -43,7 +43,7 @@ impl Records {
         {
             self.actions.push(Action::Missed { first, last, count });
         }
-        if !vm::semantics::records_missed_times(self.semantics) {
+        if !self.semantics.records_missed_times() {
             return Ok(());
         }
         let mut missed = MissedTimes::of(&*self.store, name)?;
@@ -90,9 +90,10 @@ impl Records {
     fn store_missed(&mut self, name: &Address, missed: &[MissedTimes]) {
         let (key, bytes) = (keys::missed_times(name), keys::encode_record(missed));
         self.meta.link(keys::MISSED_TIMES, &bytes);
-        match missed.is_empty() {
-            true => self.store.delete(&key),
-            false => self.store.put(&key, bytes),
+        if missed.is_empty() {
+            self.store.delete(&key);
+        } else {
+            self.store.put(&key, bytes);
         }
     }
 }

@@ -81,9 +81,10 @@ impl Remote {
     async fn get(self: Arc<Self>, directory: &Path, url: &str) -> Result<Discovered, String> {
         let is_known = matches!(*lock(&self.cache), Some((Ok(_), _)));
         let fetching = Arc::clone(&self.fetching);
-        let guard = match is_known {
-            true => fetching.try_lock_owned().ok(),
-            false => Some(fetching.lock_owned().await),
+        let guard = if is_known {
+            fetching.try_lock_owned().ok()
+        } else {
+            Some(fetching.lock_owned().await)
         };
         let due = lock(&self.cache).as_ref().map(|(_, due)| *due);
         if guard.is_some() && due.is_none_or(|due| due <= Instant::now()) {

@@ -90,9 +90,10 @@ impl Keys {
         if needs_fetch {
             let fetching = Arc::clone(&remote.fetching);
             // Once an issuer is known to be down, requests do not wait for its timeout again.
-            let guard = match can_use_stale {
-                true => fetching.try_lock_owned().ok(),
-                false => Some(fetching.lock_owned().await),
+            let guard = if can_use_stale {
+                fetching.try_lock_owned().ok()
+            } else {
+                Some(fetching.lock_owned().await)
             };
             if guard.is_some() && lock(&remote.cache).needs_fetch(id, now) {
                 let (remote, url) = (Arc::clone(&remote), issuer.url.clone());

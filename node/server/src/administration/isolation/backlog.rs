@@ -7,6 +7,7 @@ use cluster::query::Backlog;
 use cluster::record::QuotaRecord;
 use futures::future::try_join_all;
 use transport::Address;
+use vm::Semantics;
 
 use crate::administration::Administration;
 use crate::gateway::queries::Backlogs;
@@ -18,7 +19,7 @@ impl Administration {
     /// # Errors
     /// If a shard cannot be read or an upgrade is in progress.
     pub async fn backlogs(&self) -> Result<Vec<BacklogView>, GatewayError> {
-        if !self.gateway.supports(vm::semantics::schedules_fairly) {
+        if !self.gateway.supports(Semantics::schedules_fairly) {
             return Err(self.gateway.upgrade_in_progress());
         }
         let shards = self.gateway.shards().into_iter();

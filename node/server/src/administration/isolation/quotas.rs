@@ -16,6 +16,7 @@ use futures::future::try_join_all;
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
 use tokio::time::Instant;
 use transport::{Namespace, ShardId};
+use vm::Semantics;
 
 use crate::administration::Administration;
 use crate::gateway::queries::{QuotaUsage, StoredBytes};
@@ -73,7 +74,7 @@ impl Administration {
         namespace: &Namespace,
         limits: QuotaLimits,
     ) -> Result<(), GatewayError> {
-        if !self.gateway.supports(vm::semantics::schedules_fairly) {
+        if !self.gateway.supports(Semantics::schedules_fairly) {
             return Err(self.gateway.upgrade_in_progress());
         }
         let QuotaLimits {
@@ -104,7 +105,7 @@ impl Administration {
 
     /// Returns the usage in each shard, in shard order.
     async fn usages(&self, namespace: &Namespace) -> Result<Vec<Usage>, GatewayError> {
-        if !self.gateway.supports(vm::semantics::schedules_fairly) {
+        if !self.gateway.supports(Semantics::schedules_fairly) {
             return Err(self.gateway.upgrade_in_progress());
         }
         let read = |shard| {

@@ -13,6 +13,7 @@ use cluster::outcome::{Controlled, Outcome};
 use futures::future::try_join_all;
 use tokio::time::Instant;
 use transport::{Address, HybridTime, MessageId, ShardId, Stamp};
+use vm::Semantics;
 
 use crate::administration::Administration;
 use crate::gateway::GatewayError;
@@ -30,7 +31,7 @@ impl Administration {
         name: &Address,
         action: WorkerAction,
     ) -> Result<WorkerActionView, GatewayError> {
-        if !self.gateway.supports(vm::semantics::schedules_fairly) {
+        if !self.gateway.supports(Semantics::schedules_fairly) {
             return Err(self.gateway.upgrade_in_progress());
         }
         self.require_known(name).await?;
@@ -69,7 +70,7 @@ impl Administration {
         names: &[Address],
         to: ProgramId,
     ) -> Result<(), GatewayError> {
-        if !self.gateway.supports(vm::semantics::schedules_fairly) {
+        if !self.gateway.supports(Semantics::schedules_fairly) {
             return Ok(());
         }
         let operation = self.gateway.header(None, None)?.stamp.id;
@@ -96,9 +97,10 @@ impl Administration {
         let is_paused = |view: &api::BacklogView| {
             view.paused && view.name == name.name() && view.namespace == name.namespace().as_str()
         };
-        match self.backlogs().await?.iter().any(is_paused) {
-            true => Ok(()),
-            false => Err(unknown),
+        if self.backlogs().await?.iter().any(is_paused) {
+            Ok(())
+        } else {
+            Err(unknown)
         }
     }
 

@@ -80,10 +80,10 @@ impl CheckedMigration<'_> {
         let moved = self.apply(&instances, batch).await?;
         let mut advanced = Vec::new();
         for (one, has_moved) in instances.into_iter().zip(moved) {
-            match has_moved {
-                true if one.differences.is_empty() => {}
-                true => MigrationPreview::from(one).add_to(&mut all.warnings),
-                false => advanced.push(one),
+            if !has_moved {
+                advanced.push(one);
+            } else if !one.differences.is_empty() {
+                MigrationPreview::from(one).add_to(&mut all.warnings);
             }
         }
         Ok(advanced)

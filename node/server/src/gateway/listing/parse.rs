@@ -96,11 +96,12 @@ fn is_comparison((name, value): &Label) -> bool {
 fn program(text: &str) -> Result<String, GatewayError> {
     let is_hash = (1..=HASH_DIGITS).contains(&text.len())
         && text.bytes().all(|digit| digit.is_ascii_hexdigit());
-    match is_hash {
-        true => Ok(text.to_ascii_lowercase()),
-        false => Err(GatewayError::BadRequest(format!(
+    if is_hash {
+        Ok(text.to_ascii_lowercase())
+    } else {
+        Err(GatewayError::BadRequest(format!(
             "invalid program `{text}`; expected a hash from `troupe versions`, or its first digits"
-        ))),
+        )))
     }
 }
 

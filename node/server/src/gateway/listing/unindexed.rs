@@ -4,6 +4,7 @@ use cluster::limits::PAGE_ROWS_MAX;
 use cluster::query::InstanceView;
 use cluster::query::listing::Filter;
 use transport::{Address, ShardId};
+use vm::Semantics;
 
 use crate::gateway::queries::{Instances, InstancesByStatus, Labelled};
 use crate::gateway::{Consistency, Gateway, GatewayError};
@@ -26,18 +27,15 @@ impl Gateway {
             after,
             limit: PAGE_ROWS_MAX,
         };
-        let (mut found, next) = match filter.labels.is_empty() {
-            true => {
-                let found = self.scan_by_status(shard, filter, of).await?;
-                let last = found.last().filter(|_| found.len() == PAGE_ROWS_MAX);
-                let next = last.map(|instance| instance.address.clone());
-                (found, next)
-            }
-            false => {
-                let labels = filter.labels.clone();
-                self.query_shard(shard, Labelled { labels, of }, Consistency::Linearisable)
-                    .await?
-            }
+        let (mut found, next) = if filter.labels.is_empty() {
+            let found = self.scan_by_status(shard, filter, of).await?;
+            let last = found.last().filter(|_| found.len() == PAGE_ROWS_MAX);
+            let next = last.map(|instance| instance.address.clone());
+            (found, next)
+        } else {
+            let labels = filter.labels.clone();
+            self.query_shard(shard, Labelled { labels, of }, Consistency::Linearisable)
+                .await?
         };
         found.retain(|instance| filter.matches(instance));
         Ok((found, next))
@@ -52,7 +50,7 @@ impl Gateway {
     ) -> Result<Vec<InstanceView>, GatewayError> {
         let consistency = Consistency::Linearisable;
         let status = filter.status.filter(|status| status.is_indexed());
-        if let Some(status) = status.filter(|_| self.supports(vm::semantics::counts_instances)) {
+        if let Some(status) = status.filter(|_| self.supports(Semantics::counts_instances)) {
             let query = InstancesByStatus {
                 status,
                 of: of.clone(),

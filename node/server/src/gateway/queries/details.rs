@@ -1,4 +1,4 @@
-//! Queries for the details of an instance and the versions of a worker. They require `semantics::exposes_details`.
+//! Queries for the details of an instance and the versions of a worker. They require `Semantics::exposes_details`.
 
 use cluster::message::{Body, ProgramId};
 use cluster::query::{self, InstanceLinks, QueryError, QueuedMessage};

@@ -48,11 +48,12 @@ impl StateExpression {
             .filter(|name| *name != "this" && words.contains(name))
             .collect();
         let names = names.join(", ");
-        let function = match words.contains("this") {
-            true => format!(
+        let function = if words.contains("this") {
+            format!(
                 "(function ({{ {names} }}) {{ return (\n{expression}\n); }}).call(c.w.variables.this, c.w.variables)"
-            ),
-            false => format!("(({{ {names} }}) => (\n{expression}\n))(c.w.variables)"),
+            )
+        } else {
+            format!("(({{ {names} }}) => (\n{expression}\n))(c.w.variables)")
         };
         StateExpression::compile(expression, &function)
     }

@@ -9,6 +9,7 @@ use cluster::record::{InstanceStatus, MissedTimes};
 use cluster::store::StateRead;
 use serde::{Deserialize, Serialize};
 use transport::Address;
+use vm::Semantics;
 
 use super::ShardQuery;
 use super::wire::Consistency;
@@ -57,8 +58,7 @@ impl ShardQuery for WaitsFor {
 impl Gateway {
     /// Describes the deadlock that an instance is stuck in. None if there is none, or a shard does not respond in time.
     pub async fn deadlock(&self, view: &InstanceView) -> Option<String> {
-        if view.status != InstanceStatus::Running
-            || !self.supports(vm::semantics::tracks_slot_holders)
+        if view.status != InstanceStatus::Running || !self.supports(Semantics::tracks_slot_holders)
         {
             return None;
         }

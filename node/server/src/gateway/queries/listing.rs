@@ -1,7 +1,7 @@
 //! Queries for lists and overviews.
 //!
-//! Those about instances require `semantics::indexes_instances`, and those about services and dead letters require
-//! `semantics::exposes_backlogs`.
+//! Those about instances require `Semantics::indexes_instances`, and those about services and dead letters require
+//! `Semantics::exposes_backlogs`.
 
 use std::collections::BTreeMap;
 
@@ -215,7 +215,7 @@ impl ShardQuery for BacklogOf {
     }
 }
 
-/// Queries the number of open requests to each service. Requires `semantics::pauses_restores`.
+/// Queries the number of open requests to each service. Requires `Semantics::pauses_restores`.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct RequestCounts;
 

@@ -97,12 +97,11 @@ impl MigrationPreview {
         };
         known.instances += self.instances;
         // `states` describes the first example, so put an instance whose states change at the front.
-        let at = match known.states.is_none() && self.states.is_some() {
-            true => {
-                (known.states, known.differences) = (self.states, self.differences);
-                0
-            }
-            false => known.examples.len(),
+        let at = if known.states.is_none() && self.states.is_some() {
+            (known.states, known.differences) = (self.states, self.differences);
+            0
+        } else {
+            known.examples.len()
         };
         known.examples.splice(at..at, self.examples);
         known.examples.truncate(EXAMPLES);

@@ -616,7 +616,7 @@ impl ShardQuery for CallbackToken {
 }
 
 /// Queries the `interim` field of an open `Http` request, and the time until which it waits for its callback. Requires
-/// `semantics::accepts_interim_callbacks`.
+/// `Semantics::accepts_interim_callbacks`.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct InterimCondition(pub MessageId);
 

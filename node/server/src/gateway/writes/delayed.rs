@@ -4,6 +4,7 @@ use cluster::command::{
     CancelMessageRequest, Command, Due, SendLaterRequest, SendMode, SendRequest,
 };
 use cluster::record::MessageRecord;
+use vm::Semantics;
 
 use crate::gateway::idempotency::idempotency;
 use crate::gateway::{Admitted, Gateway, GatewayError, SendCall};
@@ -14,7 +15,7 @@ impl Gateway {
     /// # Errors
     /// As for [`Gateway::send`].
     pub async fn send_later(&self, call: &SendCall, due: Due) -> Result<Admitted, GatewayError> {
-        if !self.supports(vm::semantics::delays_messages) {
+        if !self.supports(Semantics::delays_messages) {
             return Err(self.upgrade_in_progress());
         }
         let program = self.require_receiver(&call.to).await?;
@@ -49,7 +50,7 @@ impl Gateway {
     /// # Errors
     /// `E-not-delayed` if it has been delivered.
     pub async fn cancel_message(&self, message: &MessageRecord) -> Result<(), GatewayError> {
-        if !self.supports(vm::semantics::delays_messages) {
+        if !self.supports(Semantics::delays_messages) {
             return Err(self.upgrade_in_progress());
         }
         let command = Command::CancelMessage(CancelMessageRequest {

@@ -70,9 +70,10 @@ pub(in crate::http) async fn ready(
             .was_redundant
             .fetch_or(body.ready, Ordering::Relaxed);
     }
-    let status = match body.ready {
-        true => StatusCode::OK,
-        false => StatusCode::SERVICE_UNAVAILABLE,
+    let status = if body.ready {
+        StatusCode::OK
+    } else {
+        StatusCode::SERVICE_UNAVAILABLE
     };
     (status, Json(body))
 }

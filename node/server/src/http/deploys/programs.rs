@@ -107,9 +107,10 @@ pub(in crate::http) async fn rollback(
     caller: Caller,
     body: Body,
 ) -> Result<Json<RollbackResponse>, GatewayError> {
-    let request = match body.is_empty() {
-        true => MigrateRequest::default(),
-        false => body.json()?,
+    let request = if body.is_empty() {
+        MigrateRequest::default()
+    } else {
+        body.json()?
     };
     let gateway = context.gateway()?;
     let name = gateway.address(path.namespace(), path.get("name"), None)?;

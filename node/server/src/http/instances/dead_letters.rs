@@ -225,13 +225,12 @@ async fn letter(
     let (from, limit) = (number, 1);
     let wanted = DeadLetters { from, limit };
     let gateway = context.gateway()?;
-    let found = match gateway.shards().contains(&shard) {
-        true => {
-            gateway
-                .query_shard(shard, wanted, Consistency::Linearisable)
-                .await?
-        }
-        false => Vec::new(),
+    let found = if gateway.shards().contains(&shard) {
+        gateway
+            .query_shard(shard, wanted, Consistency::Linearisable)
+            .await?
+    } else {
+        Vec::new()
     };
     let is_here = |(at, letter): &(u64, DeadLetter)| {
         *at == number && letter.message.to.namespace().as_str() == path.namespace()

@@ -56,9 +56,10 @@ pub(in crate::http) async fn page_or_stream(
     let incarnation = sse::incarnation(&context, shard)?;
     let (from_query, from_header) = (parameters.after.as_deref(), sse::last_id(&headers));
     // A reconnecting stream reuses its original URL, so `Last-Event-ID` takes precedence over `?after=`.
-    let after = match sse::is_requested(&headers) {
-        true => from_header.or(from_query),
-        false => from_query.or(from_header),
+    let after = if sse::is_requested(&headers) {
+        from_header.or(from_query)
+    } else {
+        from_query.or(from_header)
     };
     let from = after.map_or(Ok(0), sse::number_after)?;
     let reader = Reader {

@@ -73,9 +73,10 @@ pub(in crate::http) async fn run(
 
 fn unknown(program: &Program, (worker, query): (&str, &str)) -> GatewayError {
     let known = program.queries(worker);
-    let has = match known.is_empty() {
-        true => "define one with the `query` option of `act`, or as a getter of a class".to_owned(),
-        false => format!("available queries: {}", known.join(", ")),
+    let has = if known.is_empty() {
+        "define one with the `query` option of `act`, or as a getter of a class".to_owned()
+    } else {
+        format!("available queries: {}", known.join(", "))
     };
     GatewayError::NotFound(format!("`{worker}` has no query `{query}`; {has}"))
 }

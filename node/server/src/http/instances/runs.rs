@@ -6,6 +6,7 @@ use axum::extract::State;
 use cluster::query::{InstanceView, QueuedMessage};
 use cluster::record::HistoryRecord;
 use serde::Deserialize;
+use vm::Semantics;
 
 use super::instance_address;
 use crate::gateway::queries::Mailbox;
@@ -64,16 +65,15 @@ fn run_view(
     (first_step, first): &(u64, HistoryRecord),
     (last_step, last): &(u64, HistoryRecord),
 ) -> RunView {
-    let (status, ended_ms, error) = match last.run == instance.run {
-        true => (
+    let (status, ended_ms, error) = if last.run == instance.run {
+        (
             views::status(instance),
             instance.ended_ms,
             instance.error.as_ref(),
-        ),
-        false => {
-            let (status, error) = crate::inspection::ending(last);
-            (status.to_owned(), Some(last.time_ms), error)
-        }
+        )
+    } else {
+        let (status, error) = crate::inspection::ending(last);
+        (status.to_owned(), Some(last.time_ms), error)
     };
     RunView {
         run: last.run.to_string(),
@@ -93,7 +93,7 @@ pub(in crate::http) async fn mailbox(
     Parameters(parameters): Parameters<PageParameters>,
 ) -> Result<Json<MailboxPage>, GatewayError> {
     let (gateway, address) = (context.gateway()?, instance_address(&context, &path).await?);
-    if !gateway.supports(vm::semantics::exposes_details) {
+    if !gateway.supports(Semantics::exposes_details) {
         return Err(gateway.upgrade_in_progress());
     }
     let query = Mailbox {

@@ -48,9 +48,10 @@ pub(in crate::http) async fn post(
     headers: HeaderMap,
     body: Body,
 ) -> AcceptedResult {
-    let request = match body.is_empty() {
-        true => StartRequest::default(),
-        false => body.json()?,
+    let request = if body.is_empty() {
+        StartRequest::default()
+    } else {
+        body.json()?
     };
     let gateway = context.gateway()?;
     let data = |value: Option<&JsonText>| {

@@ -38,9 +38,10 @@ pub(in crate::http) async fn fail(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Json<InstanceView>, GatewayError> {
-    let request: FailCallRequest = match body.is_empty() {
-        true => FailCallRequest::default(),
-        false => body.json()?,
+    let request: FailCallRequest = if body.is_empty() {
+        FailCallRequest::default()
+    } else {
+        body.json()?
     };
     let message = request.message;
     let message = message.unwrap_or_else(|| "an operator ended the call".to_owned());

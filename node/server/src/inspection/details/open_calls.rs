@@ -15,6 +15,7 @@ use cluster::query::InstanceView;
 use cluster::query::calls::RequestStatus;
 use cluster::record::{DisplayStatus, HistoryRecord, InstanceStatus, RequestState, TurnInput};
 use transport::Address;
+use vm::Semantics;
 use vm::{CallId, Data, Worker};
 
 use crate::gateway::queries::{History, RequestBodies, Requests};
@@ -30,7 +31,7 @@ const STEPS_SEARCHED: u64 = 64;
 impl Inspection {
     /// Returns the open calls of a run, ordered by service and then by call number.
     pub(super) async fn open_calls(&self, view: &InstanceView, run: &Worker) -> Vec<CallView> {
-        if !self.gateway.supports(vm::semantics::tracks_calls) {
+        if !self.gateway.supports(Semantics::tracks_calls) {
             return Vec::new();
         }
         let services = calls_by_service(&view.address, run).into_iter();
@@ -98,13 +99,15 @@ impl Inspection {
             .query_shard(shard, query, Consistency::Linearisable)
             .await?;
         let is_pending = |request: &RequestStatus| request.state == RequestState::Ready;
-        let note = match requests.iter().flatten().any(is_pending) {
-            true => self.missing_listener(service).await,
-            false => None,
+        let note = if requests.iter().flatten().any(is_pending) {
+            self.missing_listener(service).await
+        } else {
+            None
         };
-        let steps = match requests.contains(&None) {
-            true => self.latest_steps(view).await?,
-            false => Vec::new(),
+        let steps = if requests.contains(&None) {
+            self.latest_steps(view).await?
+        } else {
+            Vec::new()
         };
         let show = |(call, request): (&CallId, Option<RequestStatus>)| match request {
             Some(request) => CallView {
@@ -153,7 +156,7 @@ impl Inspection {
         action: CallAction,
         delivery: &Delivery,
     ) -> Result<(), GatewayError> {
-        if !self.gateway.supports(vm::semantics::tracks_calls) {
+        if !self.gateway.supports(Semantics::tracks_calls) {
             return Err(self.gateway.upgrade_in_progress());
         }
         let (call, service) = self.find_call(caller, id).await?;

@@ -23,6 +23,7 @@ use super::status::SubscriptionStatus;
 use crate::gateway::Gateway;
 use consumer::{Consumer, ConsumerInfo, StreamError, stream_info};
 use message::{DedupKey, process};
+use vm::Semantics;
 
 /// How often the consumer's status is polled.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
@@ -160,7 +161,7 @@ impl Listener<'_> {
     async fn dedup_key(&self) -> Result<DedupKey, StreamError> {
         if !self
             .gateway
-            .supports(vm::semantics::deduplicates_streams_by_time)
+            .supports(Semantics::deduplicates_streams_by_time)
         {
             return Ok(DedupKey::Number);
         }
@@ -204,11 +205,10 @@ async fn watch(
                 let now = (info.num_ack_pending > 0).then_some(progress.through);
                 let is_stalled = now.is_some() && now == pending_after;
                 pending_after = now;
-                let resolved = match is_stalled {
-                    true => {
-                        stalled::resolve(consumer, status, (name, progress.dedup_key), info).await
-                    }
-                    false => Ok(()),
+                let resolved = if is_stalled {
+                    stalled::resolve(consumer, status, (name, progress.dedup_key), info).await
+                } else {
+                    Ok(())
                 };
                 match resolved {
                     Ok(()) => status.set_healthy(),

@@ -68,9 +68,10 @@ pub(in crate::commands) fn run(arguments: &BackupArguments) -> anyhow::Result<()
                     path.display()
                 );
             }
-            let summary = match recipients.encrypts() {
-                true => to_encrypted_file(&client, &path, &recipients)?,
-                false => resumable::download(&client, &path, arguments)?,
+            let summary = if recipients.encrypts() {
+                to_encrypted_file(&client, &path, &recipients)?
+            } else {
+                resumable::download(&client, &path, arguments)?
             };
             (Some(path.display().to_string()), summary)
         }

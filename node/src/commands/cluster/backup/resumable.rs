@@ -112,9 +112,12 @@ fn request_remainder(
     client: &Client,
     part: &PartialFile,
 ) -> Result<(u64, impl Read + use<>), DownloadError> {
-    let broken = |error: anyhow::Error| match error.is::<Problem>() {
-        true => DownloadError::Fatal(error),
-        false => DownloadError::Interrupted(error),
+    let broken = |error: anyhow::Error| {
+        if error.is::<Problem>() {
+            DownloadError::Fatal(error)
+        } else {
+            DownloadError::Interrupted(error)
+        }
     };
     let resume_point = part
         .resume_point()

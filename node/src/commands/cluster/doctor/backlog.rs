@@ -34,9 +34,10 @@ pub(super) fn at(url: &str) -> Vec<Check> {
 
 fn checks(backlogs: &[BacklogView]) -> Vec<Check> {
     let checks: Vec<Check> = backlogs.iter().filter_map(check).take(NAMED_MAX).collect();
-    match checks.is_empty() {
-        true => vec![Check::good(CHECK, "no worker has a backlog")],
-        false => checks,
+    if checks.is_empty() {
+        vec![Check::good(CHECK, "no worker has a backlog")]
+    } else {
+        checks
     }
 }
 

@@ -111,23 +111,22 @@ fn secrets(url: &str) -> Vec<Check> {
 }
 
 fn of(view: &ClusterView) -> Vec<Check> {
-    match view.removed {
+    if view.removed {
         // A removed node's view of the cluster is stale.
-        true => Vec::new(),
-        false => {
-            let reported = view
-                .nodes
-                .iter()
-                .flat_map(|node| node.problems.iter().map(move |one| problem(node, one)));
-            let checks = [nodes(view), clocks(view), shards(view)];
-            checks
-                .into_iter()
-                .chain(paused(view))
-                .chain(lagging(view))
-                .chain(held_upgrade(view))
-                .chain(reported)
-                .collect()
-        }
+        Vec::new()
+    } else {
+        let reported = view
+            .nodes
+            .iter()
+            .flat_map(|node| node.problems.iter().map(move |one| problem(node, one)));
+        let checks = [nodes(view), clocks(view), shards(view)];
+        checks
+            .into_iter()
+            .chain(paused(view))
+            .chain(lagging(view))
+            .chain(held_upgrade(view))
+            .chain(reported)
+            .collect()
     }
 }
 
@@ -183,9 +182,10 @@ fn problem(node: &NodeView, problem: &NodeProblem) -> Check {
         _ => ("node", "see that node's log"),
     };
     let found = format!("{}: {}", node.name, problem.message);
-    match problem.warning {
-        true => Check::doubtful(what, found, hint),
-        false => Check::bad(what, found, hint),
+    if problem.warning {
+        Check::doubtful(what, found, hint)
+    } else {
+        Check::bad(what, found, hint)
     }
 }
 
@@ -246,9 +246,10 @@ fn obstacle(view: &ClusterView) -> Option<Check> {
 
 /// Returns `hint` for unreachable nodes. If the bus is down, advises checking later, as healthy nodes look dead too.
 fn silence_hint<'a>(view: &ClusterView, hint: &'a str) -> &'a str {
-    match view.off_bus {
-        true => "check again when the bus is reachable",
-        false => hint,
+    if view.off_bus {
+        "check again when the bus is reachable"
+    } else {
+        hint
     }
 }
 
@@ -265,9 +266,10 @@ fn serves(config: &Config, view: &ClusterView) -> Check {
     if let Some(obstacle) = obstacle(view) {
         return obstacle;
     }
-    match view.name == config.cluster {
-        true => Check::good(CHECK, format!("serving cluster {}", view.name)),
-        false => Check::bad(
+    if view.name == config.cluster {
+        Check::good(CHECK, format!("serving cluster {}", view.name))
+    } else {
+        Check::bad(
             CHECK,
             format!(
                 "a node of the cluster `{}` is listening on {}",
@@ -277,7 +279,7 @@ fn serves(config: &Config, view: &ClusterView) -> Check {
                 "these settings are for the cluster `{}`; choose another --http address",
                 config.cluster
             ),
-        ),
+        )
     }
 }
 
@@ -290,9 +292,10 @@ fn nodes(view: &ClusterView) -> Check {
         .map(|node| node.name.as_str())
         .collect();
     let all = view.nodes.len();
-    match silent.is_empty() {
-        true => Check::good(CHECK, format!("all {all} are reachable")),
-        false => Check::bad(
+    if silent.is_empty() {
+        Check::good(CHECK, format!("all {all} are reachable"))
+    } else {
+        Check::bad(
             CHECK,
             format!(
                 "{} of {all} are silent: {}",
@@ -303,7 +306,7 @@ fn nodes(view: &ClusterView) -> Check {
                 view,
                 "start them; if one is permanently lost, use `troupe cluster drain` and `troupe cluster remove`",
             ),
-        ),
+        )
     }
 }
 
@@ -317,13 +320,14 @@ fn clocks(view: &ClusterView) -> Check {
         .collect();
     let furthest = view.nodes.iter().filter_map(|node| node.clock_ahead_ms);
     let furthest = furthest.map(i64::abs).max().unwrap_or(0);
-    match wrong.is_empty() {
-        true => Check::good(CHECK, format!("within {furthest} ms of each other")),
-        false => Check::bad(
+    if wrong.is_empty() {
+        Check::good(CHECK, format!("within {furthest} ms of each other"))
+    } else {
+        Check::bad(
             CHECK,
             format!("out of sync on {}", wrong.join(", ")),
             "synchronize them with NTP; these nodes cannot lead shards until then",
-        ),
+        )
     }
 }
 

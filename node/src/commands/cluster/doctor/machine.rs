@@ -39,12 +39,13 @@ pub(super) fn all(config: &Config) -> Vec<Check> {
 
 /// Returns the data directory or its nearest existing ancestor, which is on the same disk.
 fn existing(data: &Path) -> Option<&Path> {
-    let mut above = data
-        .ancestors()
-        .map(|path| match path.as_os_str().is_empty() {
-            true => Path::new("."),
-            false => path,
-        });
+    let mut above = data.ancestors().map(|path| {
+        if path.as_os_str().is_empty() {
+            Path::new(".")
+        } else {
+            path
+        }
+    });
     above.find(|path| path.is_dir())
 }
 
@@ -106,9 +107,10 @@ fn flush(directory: &Path) -> Check {
     match median_flush(directory) {
         Ok(median) => {
             let found = format!("{:.2} ms (median of {FLUSHES})", median.as_secs_f64() * 1e3);
-            match median > FLUSH_SLOW {
-                true => Check::doubtful(CHECK, found, hint),
-                false => Check::good(CHECK, found),
+            if median > FLUSH_SLOW {
+                Check::doubtful(CHECK, found, hint)
+            } else {
+                Check::good(CHECK, found)
             }
         }
         Err(error) => Check::bad(
@@ -148,16 +150,17 @@ fn clock() -> Check {
     const CHECK: &str = "clock";
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     let seconds = now.map_or(0, |now| now.as_secs());
-    match seconds < CLOCK_LEAST_S {
-        true => Check::bad(
+    if seconds < CLOCK_LEAST_S {
+        Check::bad(
             CHECK,
             format!("{seconds} seconds since 1970"),
             "set the clock and synchronize it with NTP; a node that is off by half a second cannot lead shards",
-        ),
-        false => Check::good(
+        )
+    } else {
+        Check::good(
             CHECK,
             "set; the `clocks` check compares it with other nodes",
-        ),
+        )
     }
 }
 
@@ -263,13 +266,14 @@ fn check_max_payload(endpoint: &str, info: &serde_json::Value) -> Check {
         "NATS {version} at {endpoint}, maximum payload {} KiB",
         limit >> 10
     );
-    match limit < BUS_BYTES_MIN as u64 {
-        true => Check::bad(
+    if limit < BUS_BYTES_MIN as u64 {
+        Check::bad(
             CHECK,
             found,
             "set `max_payload: 1MB` in the server's configuration; log entries are not split across messages",
-        ),
-        false => Check::good(CHECK, found),
+        )
+    } else {
+        Check::good(CHECK, found)
     }
 }
 

@@ -47,9 +47,10 @@ impl Job for MigrationView {
     }
 
     fn print_result(&self) {
-        match self.dry_run || self.migrated.is_empty() {
-            true => migration_report::dry_run(&self.migrated, self.restart),
-            false => migration_report::show(&self.migrated),
+        if self.dry_run || self.migrated.is_empty() {
+            migration_report::dry_run(&self.migrated, self.restart);
+        } else {
+            migration_report::show(&self.migrated);
         }
     }
 
@@ -70,12 +71,13 @@ impl Job for BatchView {
     }
 
     fn progress(&self) -> String {
-        match self.dry_run {
-            true => format!("{} selected", self.selected),
-            false => format!(
+        if self.dry_run {
+            format!("{} selected", self.selected)
+        } else {
+            format!(
                 "{} selected, {} succeeded, {} failed",
                 self.selected, self.succeeded, self.failed
-            ),
+            )
         }
     }
 

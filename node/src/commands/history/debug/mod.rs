@@ -68,9 +68,10 @@ fn parts_of(line: &str) -> Vec<String> {
         .into_iter()
         .map(str::to_owned)
         .collect();
-    match parts.is_empty() {
-        true => vec![String::new()],
-        false => parts,
+    if parts.is_empty() {
+        vec![String::new()]
+    } else {
+        parts
     }
 }
 

@@ -20,9 +20,12 @@ pub(super) fn run(arguments: &ReplayArguments) -> anyhow::Result<()> {
         !single_instance_options.contains(&true),
         "--from, --to, --show and --with require a single instance; use --at with several"
     );
-    let qualified = |name: &String| match name.contains('/') {
-        true => name.clone(),
-        false => format!("{name}/default"),
+    let qualified = |name: &String| {
+        if name.contains('/') {
+            name.clone()
+        } else {
+            format!("{name}/default")
+        }
     };
     let request = MomentRequest {
         instances: arguments.instances.iter().map(qualified).collect(),

@@ -25,9 +25,10 @@ pub(in crate::commands) fn run(arguments: &ReplayArguments) -> anyhow::Result<()
     if !arguments.with.is_empty() {
         let scripts = crate::commands::deploys::deploy::read(&arguments.with, &arguments.project)?;
         let other = read(arguments, instance, Some(&scripts))?;
-        match is_json {
-            true => output::json(&other)?,
-            false => versions::print(&page, &other),
+        if is_json {
+            output::json(&other)?;
+        } else {
+            versions::print(&page, &other);
         }
     } else if is_json {
         output::json(&page)?;

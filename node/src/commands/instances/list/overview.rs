@@ -32,9 +32,10 @@ pub(in crate::commands) fn problems(arguments: &ProblemsArguments) -> anyhow::Re
             output::fitting(group.message.lines().next().unwrap_or_default(), SHOWN),
         ]
     });
-    match page.problems.is_empty() {
-        true => eprintln!("no instance has failed or needs attention"),
-        false => output::table(
+    if page.problems.is_empty() {
+        eprintln!("no instance has failed or needs attention");
+    } else {
+        output::table(
             &[
                 "instances",
                 "status",
@@ -46,7 +47,7 @@ pub(in crate::commands) fn problems(arguments: &ProblemsArguments) -> anyhow::Re
                 "message",
             ],
             rows,
-        ),
+        );
     }
     if page.is_more {
         eprintln!("only the largest groups are shown; name a worker to see more");
@@ -77,9 +78,10 @@ pub(in crate::commands) fn activity(arguments: &ActivityArguments) -> anyhow::Re
             .chain(counts)
             .collect()
     });
-    match page.minutes.is_empty() {
-        true => eprintln!("no turns since {}", timestamps::iso(from_ms)),
-        false => output::table(&["minute", "turns", "starts", "failures"], rows),
+    if page.minutes.is_empty() {
+        eprintln!("no turns since {}", timestamps::iso(from_ms));
+    } else {
+        output::table(&["minute", "turns", "starts", "failures"], rows);
     }
     Ok(())
 }

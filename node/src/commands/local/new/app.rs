@@ -70,9 +70,10 @@ fn package_name(directory: &str) -> String {
         .split(|it: char| !it.is_ascii_alphanumeric())
         .filter(|word| !word.is_empty())
         .collect();
-    match words.is_empty() {
-        true => "app".to_owned(),
-        false => words.join("-").to_ascii_lowercase(),
+    if words.is_empty() {
+        "app".to_owned()
+    } else {
+        words.join("-").to_ascii_lowercase()
     }
 }
 

@@ -450,9 +450,10 @@ impl<'a> Compiler<'a> {
             (None, _) => drop(compiler.emit(Instruction::Undefined)),
         });
         self.set_span(field.span);
-        self.emit(match self.assigns_field(field) {
-            true => Instruction::SetElement,
-            false => Instruction::DefineElement,
+        self.emit(if self.assigns_field(field) {
+            Instruction::SetElement
+        } else {
+            Instruction::DefineElement
         });
         self.emit(Instruction::Pop);
     }

@@ -55,9 +55,10 @@ impl<'a> Compiler<'a> {
         if spec.kind.is_class() {
             self.operation("#requireNew", 1);
         }
-        match uses.new_target || is_derived {
-            true => self.lexical.new_target = Some(self.pop_hidden("new.target")),
-            false => drop(self.emit(Instruction::Pop)),
+        if uses.new_target || is_derived {
+            self.lexical.new_target = Some(self.pop_hidden("new.target"));
+        } else {
+            self.emit(Instruction::Pop);
         }
         if !self.is_strict() {
             let is_given = self.jump(Instruction::JumpIfNotNullishKeep);

@@ -12,7 +12,7 @@ use vm::builtins::standard::REALM;
 use vm::bytecode::Instruction;
 use vm::bytecode::standard::FileOrigin;
 use vm::codes;
-use vm::image::{Intrinsic, Key, Node, data_property};
+use vm::image::{HeapNode, Intrinsic, Key, data_property};
 use vm::source::Span;
 use vm::source::diagnostic::Diagnostic;
 use vm::text::closest;
@@ -23,7 +23,7 @@ use super::super::names::is_shorthand;
 use crate::modules::FileFormat;
 use crate::syntax::{literal_argument, literal_text};
 
-fn built_in(name: &str) -> Option<&'static Node> {
+fn built_in(name: &str) -> Option<&'static HeapNode> {
     let global = REALM.get(Intrinsic::GlobalObject.id().index() as usize)?;
     let entry = global.properties.get(Key::from(name).slot())?;
     Some(

@@ -271,12 +271,13 @@ impl Interface {
                 self.exports
                     .extend(export.specifiers.iter().map(|specifier| {
                         let target =
-                            match export.export_kind.is_type() || specifier.export_kind.is_type() {
-                                true => Target::Type,
-                                false => Target::Imported(
+                            if export.export_kind.is_type() || specifier.export_kind.is_type() {
+                                Target::Type
+                            } else {
+                                Target::Imported(
                                     export.source.value.to_string(),
                                     Some(specifier.local.name().to_string()),
-                                ),
+                                )
                             };
                         (
                             specifier.exported.name().to_string(),

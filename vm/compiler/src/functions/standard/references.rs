@@ -62,9 +62,10 @@ impl<'a> Compiler<'a> {
     /// Emits code that pushes the object and the key of a member, and for `super`, the parent. Returns their number.
     fn member_parts(&mut self, member: &MemberExpression<'a>) -> usize {
         let is_super = member.object().is_super();
-        match is_super {
-            true => self.this(),
-            false => self.expression(member.object()),
+        if is_super {
+            self.this();
+        } else {
+            self.expression(member.object());
         }
         self.key_of_member(member);
         if is_super {

@@ -102,9 +102,10 @@ fn hidden_wait<'a>(
 }
 
 fn lint(combinator: &str, branch: &Expression<'_>, wait: Wait) -> Diagnostic {
-    let label = match wait.is_receive {
-        true => "this still takes a message",
-        false => "this call is not withdrawn",
+    let label = if wait.is_receive {
+        "this still takes a message"
+    } else {
+        "this call is not withdrawn"
     };
     let message = format!("this branch of `Promise.{combinator}` continues after it has lost");
     Diagnostic::lint(codes::LOSER_CONTINUES, branch.span().into(), message)

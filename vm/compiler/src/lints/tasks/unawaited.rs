@@ -60,9 +60,10 @@ fn dropped<'a>(script: &Script<'_, '_, 'a>, call: &'a CallExpression<'a>) -> Opt
         }
         _ => return None,
     };
-    let hint = match script.is_async(caller) {
-        true => format!("add `await`, or {alternative}"),
-        false => format!("make the function async and add `await`, or {alternative}"),
+    let hint = if script.is_async(caller) {
+        format!("add `await`, or {alternative}")
+    } else {
+        format!("make the function async and add `await`, or {alternative}")
     };
     let lint = Diagnostic::lint(
         codes::UNAWAITED,

@@ -110,9 +110,10 @@ fn debounce<'p>(
     }
     let (mut quiet_ms, mut max_ms) = (None, None);
     for (option, value) in arguments.parts("debounce", value, &["quiet", "most"])? {
-        let time = match value.is_undefined() {
-            true => None,
-            false => Some(constant_duration(arguments, &option, &value)?),
+        let time = if value.is_undefined() {
+            None
+        } else {
+            Some(constant_duration(arguments, &option, &value)?)
         };
         match option.as_str() {
             "quiet" => quiet_ms = time,

@@ -19,7 +19,6 @@ use crate::image::{Attributes, Intrinsic, NAMES, Payload, Slot};
 use crate::machine::natives::Family;
 use crate::machine::{Machine, is_truthy};
 use crate::regex::{Flags, RegExpData};
-use crate::semantics;
 use crate::text::Text;
 
 pub(crate) static FAMILIES: [&Family; 2] = [&FAMILY, &methods::FAMILY];
@@ -156,7 +155,7 @@ pub(super) fn compile<'p>(
     };
     let data = RegExpData::new(pattern, known);
     machine.spend(COMPILING.0 + COMPILING.1 * data.source().len() as u64)?;
-    let bytes = if semantics::bounds_patterns_closely(machine.semantics) {
+    let bytes = if machine.semantics.bounds_patterns_closely() {
         data.close_byte_count()
     } else {
         data.byte_count()
@@ -215,10 +214,11 @@ pub(super) fn set_last_index<'p>(
     // Any write to a module's object is stored in the instance, so a write that changes nothing is skipped.
     let key = &NAMES.last_index;
     let current = machine.node(object).properties.get(key.slot());
-    match current.is_some_and(|entry| {
+    if current.is_some_and(|entry| {
         entry.attributes() == Attributes::WRITABLE && entry.value == Slot::from(index)
     }) {
-        true => Ok(()),
-        false => machine.set_by(object, key, index),
+        Ok(())
+    } else {
+        machine.set_by(object, key, index)
     }
 }

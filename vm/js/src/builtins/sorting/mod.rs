@@ -8,7 +8,6 @@ use super::support::argument;
 use crate::data::value::Value;
 use crate::error::Trap;
 use crate::machine::Machine;
-use crate::semantics;
 use crate::text::Text;
 
 /// Returns the optional comparator argument, or throws a `TypeError` if it is not a function.
@@ -58,7 +57,7 @@ pub(crate) fn sorted_with<'p>(
         let order = machine.call_with_receiver(comparator, &Value::Undefined, &[*left, *right])?;
         machine.to_number(&order)
     };
-    if !semantics::sorts_with_timsort(machine.semantics) {
+    if !machine.semantics.sorts_with_timsort() {
         return merge_sort(machine, items, compare);
     }
     let (mut has_been_negative, mut ties) = (false, Vec::new());

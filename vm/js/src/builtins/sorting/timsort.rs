@@ -250,9 +250,10 @@ fn search(
         (passed, distance) = (distance + 1, distance * 2 + 1);
     }
     let reached = distance.min(length);
-    match from_end {
-        true => bisect(length - reached..length - passed, is_before),
-        false => bisect(passed..reached, is_before),
+    if from_end {
+        bisect(length - reached..length - passed, is_before)
+    } else {
+        bisect(passed..reached, is_before)
     }
 }
 
@@ -263,9 +264,10 @@ fn bisect(
 ) -> Result<usize, Trap> {
     while !range.is_empty() {
         let middle = range.start.midpoint(range.end);
-        match is_before(middle)? {
-            true => range.start = middle + 1,
-            false => range.end = middle,
+        if is_before(middle)? {
+            range.start = middle + 1;
+        } else {
+            range.end = middle;
         }
     }
     Ok(range.end)

@@ -2,10 +2,10 @@
 
 use super::Library;
 use crate::builtins::support::{argument, natives};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::layout::symbol;
-use crate::image::{Attributes, Class, Intrinsic, Key, Node, Slot};
+use crate::image::{Attributes, Class, HeapNode, Intrinsic, Key, Slot};
 use crate::machine::natives::Family;
 use crate::machine::standard::{Completion, Descriptor};
 use crate::machine::{Machine, is_truthy};
@@ -35,7 +35,7 @@ fn object<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],
     at: usize,
-) -> Result<NodeId, Trap> {
+) -> Result<HeapId, Trap> {
     machine.require_node(argument(arguments, at), "the prototype of `super`")
 }
 
@@ -60,7 +60,7 @@ fn class<'p>(machine: &mut Machine<'p>, _: &Value<'p>, arguments: &[Value<'p>]) 
             prototype.as_node()
         }
     };
-    let prototype = machine.allocate(Node::new(Class::Object, inherited))?;
+    let prototype = machine.allocate(HeapNode::new(Class::Object, inherited))?;
     machine.materialise(constructor)?;
     machine.insert(prototype, "constructor", constructor, Attributes::METHOD)?;
     machine.insert(constructor, "prototype", prototype, Attributes::NONE)?;
@@ -132,7 +132,7 @@ fn private_name<'p>(
     _: &Value<'p>,
     arguments: &[Value<'p>],
 ) -> Completion<'p> {
-    let node = Node::internal(Class::Symbol, [Slot::from(*argument(arguments, 0))]);
+    let node = HeapNode::internal(Class::Symbol, [Slot::from(*argument(arguments, 0))]);
     machine.allocate_marked(node, true).map(Value::Symbol)
 }
 
@@ -251,8 +251,9 @@ fn set_super<'p>(
         machine.to_property_key(argument(arguments, 1))?,
     );
     let value = *argument(arguments, 3);
-    match machine.try_set(parent, &key, value, *argument(arguments, 0))? {
-        true => Ok(value),
-        false => Err(machine.type_error(format!("cannot set '{key}' through `super`"))),
+    if machine.try_set(parent, &key, value, *argument(arguments, 0))? {
+        Ok(value)
+    } else {
+        Err(machine.type_error(format!("cannot set '{key}' through `super`")))
     }
 }

@@ -3,10 +3,10 @@
 use super::{Library, Realm};
 use crate::builtins::support::{argument, natives};
 use crate::data::ErrorKind;
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::layout::cursor;
-use crate::image::{Attributes, Class, Flags, Intrinsic, Node, Slot};
+use crate::image::{Attributes, Class, Flags, HeapNode, Intrinsic, Slot};
 use crate::machine::natives::Family;
 use crate::machine::standard::{Capability, Completion, Resume};
 use crate::machine::{Machine, is_truthy};
@@ -104,12 +104,11 @@ pub(super) fn from_source<'p>(
     _: &Value<'p>,
     _: &[Value<'p>],
 ) -> Completion<'p> {
-    let message = match crate::semantics::explains_code_generation(machine.semantics) {
-        true => {
-            "a worker cannot compile source text, except with a direct call of `Function`; if a package does this, \
+    let message = if machine.semantics.explains_code_generation() {
+        "a worker cannot compile source text, except with a direct call of `Function`; if a package does this, \
              precompile its input, or move the code that uses it into a service"
-        }
-        false => "a worker cannot compile source text",
+    } else {
+        "a worker cannot compile source text"
     };
     Err(machine.error(ErrorKind::EvalError, message))
 }
@@ -118,7 +117,7 @@ fn internal<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],
     at: usize,
-) -> Result<NodeId, Trap> {
+) -> Result<HeapId, Trap> {
     machine.require_node(argument(arguments, at), "the result of an iterator")
 }
 
@@ -126,7 +125,7 @@ fn internal<'p>(
 fn with_node<'p>(
     machine: &mut Machine<'p>,
     arguments: &[Value<'p>],
-    run: impl FnOnce(&mut Machine<'p>, NodeId, Value<'p>) -> Completion<'p>,
+    run: impl FnOnce(&mut Machine<'p>, HeapId, Value<'p>) -> Completion<'p>,
 ) -> Completion<'p> {
     let id = internal(machine, arguments, 1)?;
     run(machine, id, *argument(arguments, 0))
@@ -145,7 +144,7 @@ fn resume<'p>(
 /// Returns a new promise, which `run` settles, or which is rejected if `run` throws.
 fn promised<'p>(
     machine: &mut Machine<'p>,
-    run: impl FnOnce(&mut Machine<'p>, NodeId) -> Result<(), Trap>,
+    run: impl FnOnce(&mut Machine<'p>, HeapId) -> Result<(), Trap>,
 ) -> Completion<'p> {
     let promise = machine.new_promise()?;
     let result = run(machine, promise);
@@ -294,7 +293,7 @@ fn async_iterator<'p>(
         None => {
             let synchronous = iterator(machine, this, arguments)?;
             let synchronous = machine.require_node(&synchronous, "an iterator")?;
-            let adapter = Node::new(
+            let adapter = HeapNode::new(
                 Class::AsyncFromSyncIterator,
                 Some(Intrinsic::AsyncFromSyncIteratorPrototype.id()),
             );
@@ -324,7 +323,7 @@ fn is_done<'p>(
     Ok(Value::boolean(is_truthy(&machine.get(result, "done")?)))
 }
 
-fn value<'p>(machine: &mut Machine<'p>, id: NodeId, result: Value<'p>) -> Completion<'p> {
+fn value<'p>(machine: &mut Machine<'p>, id: HeapId, result: Value<'p>) -> Completion<'p> {
     let value = machine.get_of(&result, "value")?;
     machine.node_mut(id).set_flag(Flags::DONE, false);
     Ok(value)
@@ -369,7 +368,7 @@ fn delegate<'p>(
 }
 
 /// Closes an iterator that has no `throw` method, and returns the error for that.
-fn missing_throw(machine: &mut Machine<'_>, cursor: NodeId) -> Trap {
+fn missing_throw(machine: &mut Machine<'_>, cursor: HeapId) -> Trap {
     match machine.close_cursor(cursor) {
         Ok(()) => machine.type_error("the iterator has no `throw` method"),
         Err(trap) => trap,
@@ -377,7 +376,7 @@ fn missing_throw(machine: &mut Machine<'_>, cursor: NodeId) -> Trap {
 }
 
 /// Passes on the awaited result of `#delegate`, or continues a return if the iterator had no method for it.
-fn forwarded<'p>(machine: &mut Machine<'p>, id: NodeId, result: Value<'p>) -> Completion<'p> {
+fn forwarded<'p>(machine: &mut Machine<'p>, id: HeapId, result: Value<'p>) -> Completion<'p> {
     if !machine.node(id).has(Flags::DONE) {
         return Ok(result);
     }

@@ -4,7 +4,7 @@ use super::{Library, Realm};
 use crate::builtins::support::{argument, natives};
 use crate::data::value::Value;
 use crate::data::{Data, ErrorKind};
-use crate::image::{Attributes, Class, Entry, Flags, Intrinsic, Key, Node, Slot, Table};
+use crate::image::{Attributes, Class, Entry, Flags, HeapNode, Intrinsic, Key, Slot, Table};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::{Completion, Descriptor, PROPERTY_BYTES};
@@ -94,12 +94,15 @@ fn arguments_object<'p>(
     arguments: &[Value<'p>],
 ) -> Completion<'p> {
     let values = machine.list_of(argument(arguments, 0))?;
-    let object = machine.allocate(Node::new(
+    let object = machine.allocate(HeapNode::new(
         Class::Arguments,
         Some(Intrinsic::ObjectPrototype.id()),
     ))?;
     let thrower = Slot::Node(Intrinsic::ThrowTypeError.id());
-    let callee = machine.allocate(Node::internal(Class::Accessor, [thrower.clone(), thrower]))?;
+    let callee = machine.allocate(HeapNode::internal(
+        Class::Accessor,
+        [thrower.clone(), thrower],
+    ))?;
     let elements = (0u32..).zip(&values);
     let elements = elements
         .map(|(at, value)| Entry::new(f64::from(at).into(), (*value).into(), Attributes::ALL));
@@ -182,7 +185,7 @@ fn abort<'p>(machine: &mut Machine<'p>, _: &Value<'p>, arguments: &[Value<'p>]) 
 /// Creates the object of `import * as`.
 fn namespace<'p>(machine: &mut Machine<'p>, _: &Value<'p>, _: &[Value<'p>]) -> Completion<'p> {
     let object =
-        machine.allocate(Node::new(Class::Object, None).with_flag(Flags::NOT_EXTENSIBLE))?;
+        machine.allocate(HeapNode::new(Class::Object, None).with_flag(Flags::NOT_EXTENSIBLE))?;
     machine.insert(
         object,
         Intrinsic::SymbolToStringTag,

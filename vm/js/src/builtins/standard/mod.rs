@@ -35,7 +35,7 @@ mod web;
 
 use std::sync::LazyLock;
 
-use crate::image::Node;
+use crate::image::HeapNode;
 use crate::machine::natives::{Family, Natives};
 use realm::Realm;
 
@@ -77,7 +77,7 @@ fn families() -> impl Iterator<Item = &'static Family> + Clone {
 pub static NATIVES: LazyLock<Natives> = LazyLock::new(|| Natives::of(families()));
 
 /// The built-in objects, before any module has run.
-pub static REALM: LazyLock<Vec<Node>> = LazyLock::new(|| {
+pub static REALM: LazyLock<Vec<HeapNode>> = LazyLock::new(|| {
     let mut realm = Realm::new(&NATIVES);
     families().for_each(|family| realm.install(family));
     LIBRARIES

@@ -3,9 +3,9 @@
 use super::Library;
 use crate::builtins::support::{argument, natives};
 use crate::data::ErrorKind;
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
-use crate::image::{Attributes, Class, Flags, Intrinsic, Node, Slot};
+use crate::image::{Attributes, Class, Flags, HeapNode, Intrinsic, Slot};
 use crate::machine::natives::Family;
 use crate::machine::standard::{Capability, Completion};
 use crate::machine::{Machine, is_truthy};
@@ -54,7 +54,7 @@ const IS_ANY: usize = 2;
 const RESULTS: usize = 3;
 
 /// Returns a node in the state of the running built-in.
-fn own_node(machine: &mut Machine<'_>, at: usize) -> Result<NodeId, Trap> {
+fn own_node(machine: &mut Machine<'_>, at: usize) -> Result<HeapId, Trap> {
     machine.require_node(
         &machine.field(machine.callee(), at),
         "the state of a built-in",
@@ -69,7 +69,7 @@ fn construct<'p>(
     let executor = argument(arguments, 0);
     machine.require_function(executor)?;
     let prototype = machine.prototype_for(new_target, Intrinsic::PromisePrototype)?;
-    let promise = machine.allocate(Node::new(Class::Promise, Some(prototype)))?;
+    let promise = machine.allocate(HeapNode::new(Class::Promise, Some(prototype)))?;
     let (resolve, reject) = machine.resolving_functions(promise)?;
     let result = machine.call(executor, &[resolve, reject]);
     if let Err(reason) = machine.caught(result)? {
@@ -141,7 +141,7 @@ fn reject<'p>(
 fn with_functions<'p>(
     machine: &mut Machine<'p>,
     constructor: &Value<'p>,
-) -> Result<(NodeId, Value<'p>, Value<'p>), Trap> {
+) -> Result<(HeapId, Value<'p>, Value<'p>), Trap> {
     let Capability { promise, functions } = machine.capability(constructor)?;
     let (resolve, reject) = functions.map_or_else(|| machine.resolving_functions(promise), Ok)?;
     Ok((promise, resolve, reject))
@@ -188,12 +188,15 @@ fn finally<'p>(
         machine.species(promise, Intrinsic::Promise)?,
         *argument(arguments, 0),
     );
-    let mut wrap = |is_rejected: bool| match callback.is_function() {
-        true => machine.new_native(
-            "#finally",
-            [callback.into(), constructor.into(), is_rejected.into()],
-        ),
-        false => Ok(callback),
+    let mut wrap = |is_rejected: bool| {
+        if callback.is_function() {
+            machine.new_native(
+                "#finally",
+                [callback.into(), constructor.into(), is_rejected.into()],
+            )
+        } else {
+            Ok(callback)
+        }
     };
     let callbacks = [wrap(false)?, wrap(true)?];
     machine.invoke(this, "then", &callbacks)
@@ -247,7 +250,7 @@ fn combine<'p>(
     } else {
         resolve
     };
-    let shared = machine.allocate(Node::internal(
+    let shared = machine.allocate(HeapNode::internal(
         Class::Record,
         [1.0.into(), finish.into(), (kind == Combinator::Any).into()],
     ))?;
@@ -285,7 +288,7 @@ fn combine<'p>(
 /// Reserves the next result of a combinator, and returns a callback that stores it for each `status`.
 fn collectors<'p, const N: usize>(
     machine: &mut Machine<'p>,
-    shared: NodeId,
+    shared: HeapId,
     statuses: [&str; N],
 ) -> Result<[Value<'p>; N], Trap> {
     let node = machine.node(shared);
@@ -333,7 +336,7 @@ fn collect<'p>(
 }
 
 /// Counts one result, and settles the combinator after the last.
-fn count_down<'p>(machine: &mut Machine<'p>, shared: NodeId) -> Completion<'p> {
+fn count_down<'p>(machine: &mut Machine<'p>, shared: HeapId) -> Completion<'p> {
     let remaining = machine
         .node(shared)
         .slot(REMAINING)

@@ -1,14 +1,14 @@
 //! Builds the built-in objects from the table of intrinsics and the names of the built-in functions.
 
-use crate::data::value::{NativeIndex, NodeId};
+use crate::data::value::{HeapId, NativeIndex};
 use crate::image::{
-    Attributes, Class, Flags, INTRINSICS_MAX, Intrinsic, IntrinsicKind, Key, Node, Slot,
+    Attributes, Class, Flags, HeapNode, INTRINSICS_MAX, Intrinsic, IntrinsicKind, Key, Slot,
 };
 use crate::machine::natives::{Family, Natives};
 
 /// The built-in objects under construction.
 pub(super) struct Realm {
-    pub(super) nodes: Vec<Node>,
+    pub(super) nodes: Vec<HeapNode>,
     natives: &'static Natives,
 }
 
@@ -16,17 +16,17 @@ impl Realm {
     /// Creates the intrinsics, and links the constructors to their prototypes and to the global object.
     pub(super) fn new(natives: &'static Natives) -> Realm {
         let mut realm = Realm {
-            nodes: vec![Node::new(Class::Record, None); INTRINSICS_MAX],
+            nodes: vec![HeapNode::new(Class::Record, None); INTRINSICS_MAX],
             natives,
         };
         for &intrinsic in Intrinsic::ALL {
             let mut node = match intrinsic.kind() {
                 IntrinsicKind::Symbol | IntrinsicKind::Private => {
-                    Node::internal(Class::Symbol, [intrinsic.name().into()])
+                    HeapNode::internal(Class::Symbol, [intrinsic.name().into()])
                 }
                 _ if intrinsic == Intrinsic::FunctionPrototype => realm.native("#nothing"),
                 _ if intrinsic.id().is_marked() => realm.native(intrinsic.name()),
-                _ => Node::new(Class::Object, None),
+                _ => HeapNode::new(Class::Object, None),
             };
             node.prototype = intrinsic.parent().map(Intrinsic::id);
             *realm.node(intrinsic.id()) = node;
@@ -59,28 +59,28 @@ impl Realm {
     }
 
     /// Returns a node for modification.
-    pub(super) fn node(&mut self, id: NodeId) -> &mut Node {
+    pub(super) fn node(&mut self, id: HeapId) -> &mut HeapNode {
         &mut self.nodes[id.index() as usize]
     }
 
     /// Adds a node. `is_marked` is set for a function.
-    pub(super) fn add(&mut self, node: Node, is_marked: bool) -> NodeId {
+    pub(super) fn add(&mut self, node: HeapNode, is_marked: bool) -> HeapId {
         self.nodes.push(node);
-        NodeId::new(self.nodes.len() as u32 - 1, is_marked)
+        HeapId::new(self.nodes.len() as u32 - 1, is_marked)
     }
 
-    fn native(&self, name: &str) -> Node {
+    fn native(&self, name: &str) -> HeapNode {
         let index = self
             .natives
             .find(name)
             .or_else(|| self.natives.find("#nothing"));
-        let node = Node::new(Class::Native, Some(Intrinsic::FunctionPrototype.id()));
+        let node = HeapNode::new(Class::Native, Some(Intrinsic::FunctionPrototype.id()));
         node.with_word(index.map_or(0, |index| index.0 as u32))
             .with_flag(Flags::LAZY)
     }
 
     /// Creates the function object of a built-in, or returns it if it is an intrinsic.
-    pub(super) fn function(&mut self, name: &str) -> NodeId {
+    pub(super) fn function(&mut self, name: &str) -> HeapId {
         Intrinsic::named(name).map_or_else(|| self.add(self.native(name), true), Intrinsic::id)
     }
 
@@ -98,7 +98,7 @@ impl Realm {
     /// Like `value`, for any node.
     pub(super) fn define(
         &mut self,
-        holder: NodeId,
+        holder: HeapId,
         key: &Key,
         value: Slot,
         attributes: Attributes,
@@ -164,8 +164,8 @@ impl Realm {
                 continue;
             }
             let accessor = self.property(path).as_node();
-            let accessor =
-                accessor.unwrap_or_else(|| self.add(Node::internal(Class::Accessor, []), false));
+            let accessor = accessor
+                .unwrap_or_else(|| self.add(HeapNode::internal(Class::Accessor, []), false));
             self.node(accessor)
                 .set_slot(usize::from(kind == "set"), function);
             self.value(

@@ -294,9 +294,10 @@ fn named_sequence<'p>(
         return Ok((Text::from("$"), 1));
     };
     let name = template.slice(sign + 2, close);
-    let value = match machine.is_standard() {
-        true => machine.get_of(&occurrence.named, name)?,
-        false => machine.property(&occurrence.named, &name)?,
+    let value = if machine.is_standard() {
+        machine.get_of(&occurrence.named, name)?
+    } else {
+        machine.property(&occurrence.named, &name)?
     };
     Ok((text_of(machine, &value)?, close + 1 - sign))
 }

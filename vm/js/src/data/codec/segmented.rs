@@ -22,9 +22,10 @@ impl Data {
 
     /// Appends the same bytes as `Serialize`. The output must be segmented.
     pub fn serialize_segments(&self, out: &mut Output<'_>) {
-        match self.is_segmented() {
-            true => out.length_prefixed(|out| write_data(self, out)),
-            false => out.serialize(self),
+        if self.is_segmented() {
+            out.length_prefixed(|out| write_data(self, out));
+        } else {
+            out.serialize(self);
         }
     }
 }
@@ -129,11 +130,12 @@ fn write_collection<'a, T: Send + Sync + 'static>(
     out.push(tag);
     write_count(count, out);
     let items: Vec<&Data> = items.collect();
-    match items.len() > PART_ITEMS {
-        true => (0..)
+    if items.len() > PART_ITEMS {
+        (0..)
             .zip(items.chunks(PART_ITEMS))
-            .for_each(|(number, run)| write_run(number, run, out)),
-        false => items.iter().for_each(|item| write_data(item, out)),
+            .for_each(|(number, run)| write_run(number, run, out));
+    } else {
+        items.iter().for_each(|item| write_data(item, out));
     }
     let storage_bytes = items.len() * size_of::<Data>();
     out.end_part(whole, Arc::clone(collection), storage_bytes);

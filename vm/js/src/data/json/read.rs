@@ -10,6 +10,7 @@ use crate::data::{Address, Data, PropertyTable};
 use crate::legacy_messages::revised;
 use crate::limits::Limits;
 use crate::semantics;
+use crate::semantics::Semantics;
 use crate::text::Text;
 
 /// Integers with up to this many digits are exact as doubles.
@@ -94,7 +95,7 @@ pub(crate) fn read_json<M: Build>(
     text: &str,
     limits: &Limits,
     builder: M,
-    semantics: u32,
+    semantics: Semantics,
 ) -> Result<M::Value, JsonError> {
     let mut reader = Reader::new(text, limits, builder);
     reader.semantics = semantics;
@@ -112,7 +113,7 @@ pub(super) struct Reader<'a, M> {
     pub(super) rounded: Option<Range<usize>>,
     /// Whether integers that would be rounded become strings instead.
     keeps_digits: bool,
-    semantics: u32,
+    semantics: Semantics,
 }
 
 impl<'a, M: Build> Reader<'a, M> {

@@ -13,9 +13,9 @@ use num_bigint::BigInt;
 
 use super::list::{Item, List};
 use super::table::{Entries, Entry, Table};
-use super::{Base, Class, Flags, INTRINSICS_MAX, Image, Node, Origin, Payload, Slot};
+use super::{Base, Class, Flags, HeapNode, INTRINSICS_MAX, Image, Origin, Payload, Slot};
 use crate::data::codec::{Reader, write_count, write_shared_text};
-use crate::data::value::{HostRef, NodeId};
+use crate::data::value::{HeapId, HostRef};
 use crate::data::{Data, DecodeError};
 use crate::segments::{Output, PART_BYTES_MIN, PartKey};
 use crate::text::Text;
@@ -91,7 +91,7 @@ impl Image {
         let nodes = (0..count)
             .map(|_| decoder.node(None))
             .collect::<Decoded<_>>()?;
-        let mut overlay: Vec<(u32, Node)> = Vec::new();
+        let mut overlay: Vec<(u32, HeapNode)> = Vec::new();
         for _ in 0..decoder.bytes.length()? {
             let index = decoder.bytes.index()?;
             let is_sorted = overlay.last().is_none_or(|(last, _)| *last < index);
@@ -173,7 +173,7 @@ impl Writer<'_, '_> {
         self.out.extend_from_slice(bytes);
     }
 
-    fn id(&mut self, id: NodeId) {
+    fn id(&mut self, id: HeapId) {
         self.count((id.index() as usize) << 1 | usize::from(id.is_marked()));
     }
 
@@ -191,21 +191,23 @@ impl Writer<'_, '_> {
         for chunk in chunks {
             let write_chunk =
                 |this: &mut Self| chunk.items.iter().for_each(|item| write(this, item));
-            match self.out.is_segmented() {
-                true => self.shared(chunk, write_chunk),
-                false => write_chunk(self),
+            if self.out.is_segmented() {
+                self.shared(chunk, write_chunk);
+            } else {
+                write_chunk(self);
             }
         }
     }
 
-    fn own_node(&mut self, node: &Arc<Node>) {
-        match self.out.is_segmented() && Node::stored_bytes(node) >= PART_BYTES_MIN as u64 {
-            true => self.shared(node, |writer| writer.node(node, None)),
-            false => self.node(node, None),
+    fn own_node(&mut self, node: &Arc<HeapNode>) {
+        if self.out.is_segmented() && HeapNode::stored_bytes(node) >= PART_BYTES_MIN as u64 {
+            self.shared(node, |writer| writer.node(node, None));
+        } else {
+            self.node(node, None);
         }
     }
 
-    fn node(&mut self, node: &Node, original: Option<&Node>) {
+    fn node(&mut self, node: &HeapNode, original: Option<&HeapNode>) {
         let has_word = node.word != 0 || node.class == Class::Native;
         let payload = match node.payload {
             Payload::None => 0,
@@ -243,18 +245,18 @@ impl Writer<'_, '_> {
         self.payload(&node.payload, original);
     }
 
-    fn payload(&mut self, payload: &Payload, original: Option<&Node>) {
+    fn payload(&mut self, payload: &Payload, original: Option<&HeapNode>) {
         match payload {
             Payload::None => {}
             Payload::Entries(entries) => {
                 self.count(entries.next_number as usize);
                 let original = original
-                    .and_then(Node::entries)
+                    .and_then(HeapNode::entries)
                     .map(|entries| &entries.table.entries);
                 self.list(&entries.table.entries, original, Writer::entry);
             }
             Payload::Bytes(bytes) => {
-                self.list(bytes, original.and_then(Node::bytes), |writer, byte| {
+                self.list(bytes, original.and_then(HeapNode::bytes), |writer, byte| {
                     writer.out.push(*byte);
                 });
             }
@@ -368,17 +370,18 @@ impl<'a> Decoder<'a> {
         self.bytes.take(count)
     }
 
-    fn id(&mut self) -> Decoded<NodeId> {
+    fn id(&mut self) -> Decoded<HeapId> {
         let word = self.bytes.count()?;
-        match word >> 1 < self.nodes {
-            true => Ok(NodeId::new((word >> 1) as u32, word & 1 == 1)),
-            false => Err(DecodeError::Malformed),
+        if word >> 1 < self.nodes {
+            Ok(HeapId::new((word >> 1) as u32, word & 1 == 1))
+        } else {
+            Err(DecodeError::Malformed)
         }
     }
 
-    fn node(&mut self, original: Option<&Node>) -> Decoded<Node> {
+    fn node(&mut self, original: Option<&HeapNode>) -> Decoded<HeapNode> {
         let class = Class::ALL.get(usize::from(self.bytes.byte()?));
-        let mut node = Node::new(*class.ok_or(DecodeError::Malformed)?, None);
+        let mut node = HeapNode::new(*class.ok_or(DecodeError::Malformed)?, None);
         let parts = self.bytes.byte()?;
         if parts & HAS_FLAGS != 0 {
             let flags = u16::try_from(self.bytes.count()?);
@@ -408,19 +411,19 @@ impl<'a> Decoder<'a> {
         Ok(node)
     }
 
-    fn payload(&mut self, kind: u8, original: Option<&Node>) -> Decoded<Payload> {
+    fn payload(&mut self, kind: u8, original: Option<&HeapNode>) -> Decoded<Payload> {
         Ok(match kind {
             0 => Payload::None,
             1 => {
                 let next_number = self.bytes.count()? as u64;
                 let original = original
-                    .and_then(Node::entries)
+                    .and_then(HeapNode::entries)
                     .map(|entries| &entries.table.entries);
                 let table = Table::of(self.list(original, Decoder::entry)?);
                 Payload::Entries(Box::new(Entries { table, next_number }))
             }
             2 => {
-                let bytes = self.list(original.and_then(Node::bytes), |decoder| {
+                let bytes = self.list(original.and_then(HeapNode::bytes), |decoder| {
                     decoder.bytes.byte()
                 })?;
                 Payload::Bytes(Box::new(bytes))

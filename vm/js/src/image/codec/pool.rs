@@ -30,9 +30,10 @@ impl Writer<'_, '_> {
                     self.slot(&entry.key);
                     self.slot(&Text::default().into());
                     self.count(EXCERPTED);
-                    match self.out.is_segmented() {
-                        true => self.shared(excerpts, |this| this.excerpted(text, excerpts)),
-                        false => self.excerpted(text, excerpts),
+                    if self.out.is_segmented() {
+                        self.shared(excerpts, |this| this.excerpted(text, excerpts));
+                    } else {
+                        self.excerpted(text, excerpts);
                     }
                 }
             }

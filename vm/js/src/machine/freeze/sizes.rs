@@ -60,7 +60,7 @@ impl Machine<'_> {
     /// Creates the trap for a value that exceeds a limit on its size.
     #[cold]
     pub fn too_large(&self, code: ErrorCode, limit: Limit, value: &Data) -> Trap {
-        if !self.is_standard() || !crate::semantics::names_largest_value(self.semantics) {
+        if !self.is_standard() || !self.semantics.names_largest_value() {
             return self.limit_exceeded(code, limit);
         }
         let message = limit.message_for(self.limits, self.semantics);

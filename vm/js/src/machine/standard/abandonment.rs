@@ -5,11 +5,10 @@
 //! the host waits for.
 
 use super::Machine;
-use crate::data::value::NodeId;
+use crate::data::value::HeapId;
 use crate::error::Trap;
 use crate::image::layout::{coroutine, promise, reaction};
 use crate::image::{Class, Flags, Slot};
-use crate::semantics;
 
 /// The maximum number of nodes that one search visits. Beyond it, the work does not count as abandoned.
 const VISITED_MAX: usize = 256;
@@ -17,9 +16,9 @@ const VISITED_MAX: usize = 256;
 impl Machine<'_> {
     /// Flags a node whose result is no longer awaited. A race that another reply has won flags nothing, because pools
     /// of concurrent work are written that way.
-    pub(crate) fn abandon(&mut self, id: NodeId, is_race: bool, is_rejected: bool) {
+    pub(crate) fn abandon(&mut self, id: HeapId, is_race: bool, is_rejected: bool) {
         let is_timeout = is_race && self.state.is_timer_turn;
-        if (is_timeout || is_rejected) && semantics::derives_keys_from_causes(self.semantics) {
+        if (is_timeout || is_rejected) && self.semantics.derives_keys_from_causes() {
             let node = self.heap.nodes.get_mut(id);
             node.set_flag(Flags::ABANDONED, true);
             node.set_flag(Flags::TIMED_OUT, is_timeout);
@@ -28,7 +27,7 @@ impl Machine<'_> {
     }
 
     /// Flags an input of a combinator that has just settled, if the input is pending.
-    pub(super) fn abandon_input(&mut self, input: NodeId, combinator: NodeId) {
+    pub(super) fn abandon_input(&mut self, input: HeapId, combinator: HeapId) {
         let listeners = self.node(input).slots.iter().skip(promise::LISTENERS);
         let mut listeners = listeners.filter_map(Slot::as_node).map(|id| self.node(id));
         let own = listeners.find(|listener| {
@@ -46,21 +45,21 @@ impl Machine<'_> {
 
     /// If the result of a promise or listener is abandoned, returns the flagged node at which it gets lost. `root` and
     /// the promises of handlers are awaited.
-    pub fn abandoned_at(&mut self, start: NodeId, root: NodeId) -> Result<Option<NodeId>, Trap> {
+    pub fn abandoned_at(&mut self, start: HeapId, root: HeapId) -> Result<Option<HeapId>, Trap> {
         self.follow_result(start, root).map(|(lost_at, _)| lost_at)
     }
 
     /// Returns whether the result of a promise or listener is known to reach `root` or a handler.
-    pub fn is_awaited(&mut self, start: NodeId, root: NodeId) -> Result<bool, Trap> {
+    pub fn is_awaited(&mut self, start: HeapId, root: HeapId) -> Result<bool, Trap> {
         self.follow_result(start, root)
             .map(|(_, is_awaited)| is_awaited)
     }
 
     fn follow_result(
         &mut self,
-        start: NodeId,
-        root: NodeId,
-    ) -> Result<(Option<NodeId>, bool), Trap> {
+        start: HeapId,
+        root: HeapId,
+    ) -> Result<(Option<HeapId>, bool), Trap> {
         let (mut visited, mut next, mut found, mut is_awaited) = (vec![start], 0, None, false);
         while let Some(id) = visited.get(next).copied() {
             let node = self.node(id);
@@ -82,7 +81,7 @@ impl Machine<'_> {
     }
 
     /// Iterates over the nodes to which a node can pass a result. A function can call those that it has captured.
-    fn receivers(&self, id: NodeId) -> impl Iterator<Item = NodeId> {
+    fn receivers(&self, id: HeapId) -> impl Iterator<Item = HeapId> {
         let node = self.node(id);
         let (skipped, count) = match node.class {
             Class::Promise => (promise::LISTENERS, VISITED_MAX),

@@ -5,9 +5,9 @@
 
 use super::Machine;
 use super::properties::{Descriptor, Own};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
-use crate::image::{Attributes, Bounds, Class, Element, Flags, Intrinsic, Key, Node, Slot};
+use crate::image::{Attributes, Bounds, Class, Element, Flags, HeapNode, Intrinsic, Key, Slot};
 use crate::text::number::{number_to_text, text_to_number, to_uint32};
 
 /// The number of holes that one write may add beyond the length of a dense array.
@@ -17,9 +17,11 @@ const PREALLOCATED_MAX: usize = 1 << 20;
 
 impl<'p> Machine<'p> {
     /// Creates an array of holes, without allocating them.
-    pub fn array_of_length(&mut self, length: u64, prototype: NodeId) -> Result<NodeId, Trap> {
+    pub fn array_of_length(&mut self, length: u64, prototype: HeapId) -> Result<HeapId, Trap> {
         match u32::try_from(length) {
-            Ok(length) => self.allocate(Node::new(Class::Array, Some(prototype)).with_word(length)),
+            Ok(length) => {
+                self.allocate(HeapNode::new(Class::Array, Some(prototype)).with_word(length))
+            }
             Err(_) => Err(self.range_error("Invalid array length")),
         }
     }
@@ -28,14 +30,14 @@ impl<'p> Machine<'p> {
     pub fn array_of<T: Into<Slot>>(
         &mut self,
         items: impl IntoIterator<Item = T>,
-    ) -> Result<NodeId, Trap> {
+    ) -> Result<HeapId, Trap> {
         let items: Vec<Slot> = items.into_iter().map(Into::into).collect();
-        let array = Node::new(Class::Array, Some(Intrinsic::ArrayPrototype.id()));
+        let array = HeapNode::new(Class::Array, Some(Intrinsic::ArrayPrototype.id()));
         self.allocate(array.with_word(items.len() as u32).with_slots(items))
     }
 
     /// Appends an element to an array that the caller has created and no script has modified.
-    pub fn append(&mut self, array: NodeId, item: impl Into<Slot>) -> Result<(), Trap> {
+    pub fn append(&mut self, array: HeapId, item: impl Into<Slot>) -> Result<(), Trap> {
         self.charge(16)?;
         let node = self.node_mut(array);
         node.slots.push(item.into());
@@ -47,8 +49,8 @@ impl<'p> Machine<'p> {
     /// and changes nothing, if the range has a hole or the work would exceed a limit.
     pub fn try_append_all(
         &mut self,
-        array: NodeId,
-        source: NodeId,
+        array: HeapId,
+        source: HeapId,
         range: std::ops::Range<usize>,
     ) -> bool {
         let node = self.node(source);
@@ -68,7 +70,7 @@ impl<'p> Machine<'p> {
 
     /// Returns whether an object is an extensible array that stores all its positions, some of which may be holes.
     /// Its `slots` and `word` may then be modified directly.
-    pub fn is_dense(&self, object: NodeId) -> bool {
+    pub fn is_dense(&self, object: HeapId) -> bool {
         let node = self.node(object);
         node.class == Class::Array
             && node.slots.len() == node.word as usize
@@ -78,7 +80,7 @@ impl<'p> Machine<'p> {
     }
 
     #[inline]
-    pub(super) fn array_own(&self, array: &Node, key: &Key) -> Option<Own<'p>> {
+    pub(super) fn array_own(&self, array: &HeapNode, key: &Key) -> Option<Own<'p>> {
         if let Some(index) = key.as_index() {
             let element = array
                 .slots
@@ -94,7 +96,7 @@ impl<'p> Machine<'p> {
 
     pub(super) fn store_element(
         &mut self,
-        array: NodeId,
+        array: HeapId,
         index: u32,
         value: Slot,
         attributes: Attributes,
@@ -114,7 +116,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    fn make_sparse(&mut self, array: NodeId) -> Result<(), Trap> {
+    fn make_sparse(&mut self, array: HeapId) -> Result<(), Trap> {
         let node = self.node_mut(array);
         node.set_flag(Flags::SPARSE, true);
         let elements = std::mem::take(&mut node.slots);
@@ -130,7 +132,7 @@ impl<'p> Machine<'p> {
     /// `ArraySetLength`
     pub(super) fn define_length(
         &mut self,
-        array: NodeId,
+        array: HeapId,
         mut descriptor: Descriptor<'p>,
     ) -> Result<bool, Trap> {
         let mut length = None;
@@ -154,7 +156,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Sets the length. Returns false if an element that is not configurable keeps the array longer.
-    fn resize(&mut self, array: NodeId, wanted: u32) -> Result<bool, Trap> {
+    fn resize(&mut self, array: HeapId, wanted: u32) -> Result<bool, Trap> {
         let node = self.node(array);
         let mut length = wanted;
         if node.has(Flags::SPARSE) && wanted < node.word {
@@ -181,12 +183,12 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns the bounds of a typed array or `DataView`, or `None` if its buffer is detached or too short.
-    pub fn bounds(&self, view: NodeId) -> Option<Bounds> {
+    pub fn bounds(&self, view: HeapId) -> Option<Bounds> {
         Bounds::of(|id| Some(self.node(id)), self.node(view))
     }
 
     /// Returns the element of a typed array, or `None` if the key is not numeric.
-    pub(super) fn typed_own(&self, array: &Node, key: &Key) -> Option<Own<'p>> {
+    pub(super) fn typed_own(&self, array: &HeapNode, key: &Key) -> Option<Own<'p>> {
         let Some(index) = key.as_index() else {
             let text = key
                 .slot()
@@ -208,16 +210,17 @@ impl<'p> Machine<'p> {
 
     /// Converts a value to the bits of an element, with `ToBigInt` or `ToNumber`.
     pub fn to_element(&mut self, element: Element, value: &Value<'p>) -> Result<u64, Trap> {
-        Ok(element.encode(&match element.is_big() {
-            true => Slot::BigInt(self.to_bigint(value)?.clone()),
-            false => Slot::Number(self.to_number(value)?),
+        Ok(element.encode(&if element.is_big() {
+            Slot::BigInt(self.to_bigint(value)?.clone())
+        } else {
+            Slot::Number(self.to_number(value)?)
         }))
     }
 
     /// `TypedArraySetElement`
     pub(super) fn set_typed(
         &mut self,
-        array: NodeId,
+        array: HeapId,
         key: &Key,
         value: Value<'p>,
     ) -> Result<(), Trap> {
@@ -234,7 +237,7 @@ impl<'p> Machine<'p> {
 
     pub(super) fn define_typed(
         &mut self,
-        array: NodeId,
+        array: HeapId,
         key: &Key,
         descriptor: Descriptor<'p>,
     ) -> Result<bool, Trap> {

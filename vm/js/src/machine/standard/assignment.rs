@@ -4,7 +4,7 @@ use super::lookup::{key_of, paid};
 use super::properties::Own;
 use super::search::{find, uses_table};
 use super::{Descriptor, Machine};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::layout::symbol;
 use crate::image::{Attributes, Class, Element, Entry, Flags, Key, KeyRef, Slot};
@@ -20,7 +20,7 @@ fn is_assignable(entry: &Entry) -> bool {
 impl<'p> Machine<'p> {
     /// Executes `target.key = value`, whose first operand had stack position `to`.
     #[inline(never)]
-    pub(in crate::machine) fn set_property_step(
+    pub(in crate::machine) fn set_property_op(
         &mut self,
         to: usize,
         target: usize,
@@ -45,9 +45,9 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    /// Like `set_property_step`, for `target[key] = value`.
+    /// Like `set_property_op`, for `target[key] = value`.
     #[inline(never)]
-    pub(in crate::machine) fn set_element_step(
+    pub(in crate::machine) fn set_element_op(
         &mut self,
         to: usize,
         operands: [usize; 3],
@@ -71,7 +71,7 @@ impl<'p> Machine<'p> {
     /// `Set`, which throws if the property cannot be written.
     pub fn set(
         &mut self,
-        object: NodeId,
+        object: HeapId,
         key: impl Into<Key>,
         value: Value<'p>,
     ) -> Result<(), Trap> {
@@ -79,17 +79,18 @@ impl<'p> Machine<'p> {
     }
 
     /// Like `set`, without copying the key.
-    pub fn set_by(&mut self, object: NodeId, key: &Key, value: Value<'p>) -> Result<(), Trap> {
-        match self.try_set(object, key, value, Value::Node(object))? {
-            true => Ok(()),
-            false => Err(self.cannot_modify(object, "set", key)),
+    pub fn set_by(&mut self, object: HeapId, key: &Key, value: Value<'p>) -> Result<(), Trap> {
+        if self.try_set(object, key, value, Value::Node(object))? {
+            Ok(())
+        } else {
+            Err(self.cannot_modify(object, "set", key))
         }
     }
 
     /// `[[Set]]`
     pub fn try_set(
         &mut self,
-        object: NodeId,
+        object: HeapId,
         key: &Key,
         value: Value<'p>,
         receiver: Value<'p>,
@@ -136,7 +137,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Replaces the value of an existing writable property. Returns false if it needs the general path.
-    fn overwrite(&mut self, object: NodeId, key: &Key, value: Value<'p>) -> bool {
+    fn overwrite(&mut self, object: HeapId, key: &Key, value: Value<'p>) -> bool {
         let node = self.node_mut(object);
         let slot = match key.as_index() {
             Some(index) if node.class == Class::Array && !node.has(Flags::SPARSE) => {
@@ -172,7 +173,7 @@ impl<'p> Machine<'p> {
     #[inline(always)]
     fn try_assign(
         &mut self,
-        object: NodeId,
+        object: HeapId,
         key: KeyRef<'_>,
         value: Value<'p>,
     ) -> Result<bool, Trap> {
@@ -185,7 +186,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Assigns a private field. Returns false for a method, an accessor, or an object that does not have it.
-    fn try_assign_field(&mut self, object: NodeId, name: NodeId, value: Value<'p>) -> bool {
+    fn try_assign_field(&mut self, object: HeapId, name: HeapId, value: Value<'p>) -> bool {
         let is_field = self.takes_shortcuts() && self.node(name).word == symbol::IS_FIELD;
         let found = self.node(object).properties.find(KeyRef::Symbol(name));
         let Some((at, _)) = found.filter(|_| is_field) else {
@@ -196,12 +197,12 @@ impl<'p> Machine<'p> {
     }
 
     #[inline(never)]
-    fn assign_short(&mut self, object: NodeId, word: u64, value: Value<'p>) -> Result<bool, Trap> {
+    fn assign_short(&mut self, object: HeapId, word: u64, value: Value<'p>) -> Result<bool, Trap> {
         self.assign(object, KeyRef::Short(word), value)
     }
 
     #[inline(never)]
-    fn assign_index(&mut self, object: NodeId, index: u32, value: Value<'p>) -> Result<bool, Trap> {
+    fn assign_index(&mut self, object: HeapId, index: u32, value: Value<'p>) -> Result<bool, Trap> {
         let node = self.node(object);
         if node.class == Class::TypedArray
             && value.as_number().is_some()
@@ -217,7 +218,7 @@ impl<'p> Machine<'p> {
     #[inline(never)]
     fn assign_other(
         &mut self,
-        object: NodeId,
+        object: HeapId,
         key: KeyRef<'_>,
         value: Value<'p>,
     ) -> Result<bool, Trap> {
@@ -225,7 +226,7 @@ impl<'p> Machine<'p> {
     }
 
     #[inline(always)]
-    fn assign(&mut self, object: NodeId, key: KeyRef<'_>, value: Value<'p>) -> Result<bool, Trap> {
+    fn assign(&mut self, object: HeapId, key: KeyRef<'_>, value: Value<'p>) -> Result<bool, Trap> {
         let node = self.heap.nodes.get(object);
         let element = match key {
             KeyRef::Index(at) if node.class == Class::Array => Some(at),
@@ -264,7 +265,7 @@ impl<'p> Machine<'p> {
 
     /// Charges for the prototypes that an assignment visits, if it then adds a property to the object itself.
     #[inline(always)]
-    fn pay_to_add(&mut self, prototype: Option<NodeId>, key: KeyRef<'_>) -> Option<()> {
+    fn pay_to_add(&mut self, prototype: Option<HeapId>, key: KeyRef<'_>) -> Option<()> {
         let Some(prototype) = prototype else {
             return Some(());
         };
@@ -277,7 +278,7 @@ impl<'p> Machine<'p> {
     #[inline(always)]
     pub(super) fn add_property(
         &mut self,
-        object: NodeId,
+        object: HeapId,
         key: Slot,
         value: Value<'p>,
     ) -> Result<(), Trap> {

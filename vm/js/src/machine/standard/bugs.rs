@@ -7,11 +7,11 @@ use super::Machine;
 use crate::bytecode::Instruction;
 use crate::bytecode::standard::FileOrigin;
 use crate::data::ErrorKind;
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::image::Class;
 
 impl<'p> Machine<'p> {
-    pub(in crate::machine) fn note_engine_error(&mut self, kind: ErrorKind, error: NodeId) {
+    pub(in crate::machine) fn note_engine_error(&mut self, kind: ErrorKind, error: HeapId) {
         // If `response.json()` gets an error page, the server has failed and not the script.
         let function = self
             .running_functions()
@@ -28,7 +28,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    pub(super) fn engine_errors(&self) -> &[(NodeId, bool)] {
+    pub(super) fn engine_errors(&self) -> &[(HeapId, bool)] {
         let rare = self.state.rare.as_ref();
         rare.map_or(&[], |rare| &rare.engine_errors)
     }

@@ -4,35 +4,35 @@
 //! therefore does not use the native stack.
 
 use super::{Completion, Machine};
+use crate::bytecode::ops::Ops;
 use crate::bytecode::standard::FunctionKind;
-use crate::bytecode::steps::Steps;
-use crate::data::value::{NativeIndex, NodeId, Value};
+use crate::data::value::{HeapId, NativeIndex, Value};
 use crate::error::Trap;
-use crate::image::{Class, Flags, Intrinsic, Node};
+use crate::image::{Class, Flags, HeapNode, Intrinsic};
 use crate::machine::calls::{Arguments, Flow};
 use crate::machine::frames::Captured;
 
 impl<'p> Machine<'p> {
     #[inline(always)]
-    pub(in crate::machine) fn closure_of(&self, id: NodeId) -> Option<(&'p Steps, Captured<'p>)> {
-        Some((self.steps_out_of_line(id)?, Captured::Node(id)))
+    pub(in crate::machine) fn closure_of(&self, id: HeapId) -> Option<(&'p Ops, Captured<'p>)> {
+        Some((self.ops_out_of_line(id)?, Captured::Node(id)))
     }
 
     /// Its result fits in a register, so the interpreter loop does not have to keep its frame in memory.
     #[inline(never)]
-    fn steps_out_of_line(&self, id: NodeId) -> Option<&'p Steps> {
-        self.steps_of(id)
+    fn ops_out_of_line(&self, id: HeapId) -> Option<&'p Ops> {
+        self.ops_of(id)
     }
 
     /// Passes `this` and `new.target` to the function that is entered next, if it uses them.
     #[inline]
     pub(in crate::machine) fn pass_receiver(
         &mut self,
-        steps: &Steps,
+        ops: &Ops,
         receiver: Value<'p>,
         new_target: Value<'p>,
     ) {
-        if steps.takes_receiver {
+        if ops.takes_receiver {
             self.state.receiver = (receiver, new_target);
         }
     }
@@ -40,12 +40,12 @@ impl<'p> Machine<'p> {
     /// Calls a function node from native code.
     pub(in crate::machine) fn call_node(
         &mut self,
-        id: NodeId,
+        id: HeapId,
         receiver: Value<'p>,
         arguments: &[Value<'p>],
     ) -> Completion<'p> {
-        if let Some((steps, _)) = self.closure_of(id) {
-            self.pass_receiver(steps, receiver, Value::Undefined);
+        if let Some((ops, _)) = self.closure_of(id) {
+            self.pass_receiver(ops, receiver, Value::Undefined);
             return self.call_closure(Value::Node(id), arguments);
         }
         self.nested(|machine| machine.call_built_in(id, receiver, arguments))
@@ -63,7 +63,7 @@ impl<'p> Machine<'p> {
     /// Calls a node that is not a closure.
     pub(in crate::machine) fn call_built_in(
         &mut self,
-        id: NodeId,
+        id: HeapId,
         receiver: Value<'p>,
         arguments: &[Value<'p>],
     ) -> Completion<'p> {
@@ -88,7 +88,7 @@ impl<'p> Machine<'p> {
     #[inline(never)]
     pub(in crate::machine) fn try_call_native(
         &mut self,
-        (id, receiver): (NodeId, Value<'p>),
+        (id, receiver): (HeapId, Value<'p>),
         to: usize,
         (from, count): (usize, usize),
     ) -> Result<bool, Trap> {
@@ -110,7 +110,7 @@ impl<'p> Machine<'p> {
 
     fn unbind(
         &mut self,
-        bound: NodeId,
+        bound: HeapId,
         arguments: &[Value<'p>],
     ) -> Result<(Value<'p>, Value<'p>, Vec<Value<'p>>), Trap> {
         let mut all = self.fields(bound, 2)?;
@@ -121,7 +121,7 @@ impl<'p> Machine<'p> {
 
     /// Returns whether calling a node only forwards to another function.
     #[inline]
-    pub(in crate::machine) fn forwards(&self, id: NodeId) -> bool {
+    pub(in crate::machine) fn forwards(&self, id: HeapId) -> bool {
         id == Intrinsic::FunctionCall.id()
             || id == Intrinsic::FunctionApply.id()
             || self.node(id).class == Class::Bound
@@ -187,7 +187,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    fn require_constructor(&mut self, value: &Value<'p>) -> Result<NodeId, Trap> {
+    fn require_constructor(&mut self, value: &Value<'p>) -> Result<HeapId, Trap> {
         match value.as_node().filter(|_| self.is_constructor(value)) {
             Some(id) => Ok(id),
             None => Err(self.type_error(format!("{} is not a constructor", self.describe(value)))),
@@ -199,7 +199,7 @@ impl<'p> Machine<'p> {
         &mut self,
         constructor: &Value<'p>,
         arguments: &[Value<'p>],
-    ) -> Result<NodeId, Trap> {
+    ) -> Result<HeapId, Trap> {
         self.construct_for(constructor, arguments, *constructor)
     }
 
@@ -209,11 +209,11 @@ impl<'p> Machine<'p> {
         constructor: &Value<'p>,
         arguments: &[Value<'p>],
         new_target: Value<'p>,
-    ) -> Result<NodeId, Trap> {
+    ) -> Result<HeapId, Trap> {
         let id = self.require_constructor(constructor)?;
-        if let Some((steps, _)) = self.closure_of(id) {
+        if let Some((ops, _)) = self.closure_of(id) {
             let this = self.initial_this(id, &new_target)?;
-            self.pass_receiver(steps, this, new_target);
+            self.pass_receiver(ops, this, new_target);
             let result = self.call_closure(*constructor, arguments)?;
             return self.constructed(this, result);
         }
@@ -241,12 +241,12 @@ impl<'p> Machine<'p> {
     }
 
     /// Creates `this` for a script constructor. A derived class gets it from `super(…)` instead.
-    fn initial_this(&mut self, constructor: NodeId, new_target: &Value<'p>) -> Completion<'p> {
+    fn initial_this(&mut self, constructor: HeapId, new_target: &Value<'p>) -> Completion<'p> {
         if self.function_kind(self.node(constructor)) == Some(FunctionKind::DerivedClass) {
             return Ok(Value::Undefined);
         }
         let prototype = self.prototype_for(new_target, Intrinsic::ObjectPrototype)?;
-        self.allocate(Node::new(Class::Object, Some(prototype)))
+        self.allocate(HeapNode::new(Class::Object, Some(prototype)))
             .map(Value::Node)
     }
 
@@ -255,7 +255,7 @@ impl<'p> Machine<'p> {
         &mut self,
         this: Value<'p>,
         result: Value<'p>,
-    ) -> Result<NodeId, Trap> {
+    ) -> Result<HeapId, Trap> {
         match result.as_node().or(this.as_node()) {
             Some(object) => Ok(object),
             None => Err(self.type_error("this constructor must return an object")),
@@ -267,7 +267,7 @@ impl<'p> Machine<'p> {
         let at = self.stack.len() - count - 2;
         let (constructor, new_target) = (self.stack[at], self.stack[at + 1]);
         let id = self.require_constructor(&constructor)?;
-        let Some((steps, _)) = self.closure_of(id) else {
+        let Some((ops, _)) = self.closure_of(id) else {
             let arguments = self.stack.split_off(at + 2);
             let object = self.construct_for(&constructor, &arguments, new_target)?;
             (self.stack[at], self.stack[at + 1]) = (Value::Undefined, Value::Node(object));
@@ -276,7 +276,7 @@ impl<'p> Machine<'p> {
         let this = self.initial_this(id, &new_target)?;
         (self.stack[at], self.stack[at + 1]) = (this, constructor);
         let flow = self.start_call(at + 1, count, this)?;
-        self.pass_receiver(steps, this, new_target);
+        self.pass_receiver(ops, this, new_target);
         Ok(flow)
     }
 }

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use super::lookup::{FREE_UNITS, Reader, paid};
 use super::{Machine, bigints};
-use crate::bytecode::steps::Comparison;
+use crate::bytecode::ops::Comparison;
 use crate::bytecode::{Code, Instruction};
 use crate::data::Data;
 use crate::data::value::{Value, strict_equal};

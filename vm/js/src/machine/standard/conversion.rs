@@ -3,9 +3,9 @@
 use super::{Completion, Machine};
 use crate::bytecode::Instruction;
 use crate::data::Data;
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
-use crate::image::{Class, Intrinsic, Key, Node, Slot};
+use crate::image::{Class, HeapNode, Intrinsic, Key, Slot};
 use crate::machine::Preferred;
 use crate::machine::arithmetic::apply;
 use crate::machine::host::Misuse;
@@ -22,11 +22,11 @@ impl<'p> Machine<'p> {
         preferred: Preferred,
     ) -> Completion<'p> {
         let Value::Node(object) = *value else {
-            return match value.is_primitive() {
-                true => Ok(*value),
-                false => self
-                    .to_primitive(value, preferred)
-                    .map(|data| self.value(data)),
+            return if value.is_primitive() {
+                Ok(*value)
+            } else {
+                self.to_primitive(value, preferred)
+                    .map(|data| self.value(data))
             };
         };
         let Some(method) = self.method(value, Intrinsic::SymbolToPrimitive)? else {
@@ -46,7 +46,7 @@ impl<'p> Machine<'p> {
     /// `OrdinaryToPrimitive`
     pub fn ordinary_to_primitive(
         &mut self,
-        object: NodeId,
+        object: HeapId,
         preferred: Preferred,
     ) -> Completion<'p> {
         let order = match preferred {
@@ -140,7 +140,7 @@ impl<'p> Machine<'p> {
 
     /// Returns the object in which the properties of a primitive or an address are looked up.
     #[inline]
-    pub(super) fn prototype_of_primitive(value: &Value<'p>) -> Option<NodeId> {
+    pub(super) fn prototype_of_primitive(value: &Value<'p>) -> Option<HeapId> {
         Some(Intrinsic::id(match value {
             Value::Text(_) => Intrinsic::StringPrototype,
             Value::Number(_) => Intrinsic::NumberPrototype,
@@ -153,7 +153,7 @@ impl<'p> Machine<'p> {
     }
 
     /// `ToObject`
-    pub fn to_object(&mut self, value: &Value<'p>) -> Result<NodeId, Trap> {
+    pub fn to_object(&mut self, value: &Value<'p>) -> Result<HeapId, Trap> {
         match (value, Machine::prototype_of_primitive(value)) {
             (Value::Node(id), _) => Ok(*id),
             (Value::Host(host), _) => Err(self.host.misuse(self, *host, Misuse::Spread)),
@@ -161,8 +161,9 @@ impl<'p> Machine<'p> {
                 "cannot convert {} to an object",
                 self.describe(value)
             ))),
-            (_, prototype) => self
-                .allocate(Node::new(Class::Primitive, prototype).with_slots([Slot::from(*value)])),
+            (_, prototype) => self.allocate(
+                HeapNode::new(Class::Primitive, prototype).with_slots([Slot::from(*value)]),
+            ),
         }
     }
 

@@ -1,15 +1,15 @@
 //! Async functions and generators: saving a frame in a node, and resuming it.
 //!
 //! Only one frame is saved at a time, so no built-in is ever suspended. The saved position is a stack instruction, and
-//! the open `try` blocks follow from it, so a stored frame does not depend on the translation to steps.
+//! the open `try` blocks follow from it, so a stored frame does not depend on the translation to ops.
 
 use super::{Completion, Machine};
 use crate::bytecode::standard::FunctionKind;
 use crate::codes;
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::layout::{coroutine, scope};
-use crate::image::{Class, Flags, Intrinsic, Node, Slot};
+use crate::image::{Class, Flags, HeapNode, Intrinsic, Slot};
 use crate::machine::standard::Event;
 
 /// The method through which a generator is resumed. Async generators store it in their queue.
@@ -31,14 +31,14 @@ type Outcome<'p> = Result<Value<'p>, Value<'p>>;
 impl<'p> Machine<'p> {
     /// Returns the state of a coroutine, one of the constants in [`coroutine`].
     #[inline]
-    pub fn coroutine_state(&self, id: NodeId) -> u32 {
+    pub fn coroutine_state(&self, id: HeapId) -> u32 {
         self.node(id)
             .slot(coroutine::STATE)
             .as_number()
             .map_or(coroutine::ENDED, |state| state as u32)
     }
 
-    fn set_coroutine_state(&mut self, id: NodeId, state: u32) {
+    fn set_coroutine_state(&mut self, id: HeapId, state: u32) {
         let node = self.node_mut(id);
         node.set_slot(coroutine::STATE, f64::from(state));
         if state == coroutine::ENDED {
@@ -69,7 +69,7 @@ impl<'p> Machine<'p> {
             Class::Generator => (coroutine::NEW, None),
             Class::AsyncGenerator => (
                 coroutine::NEW,
-                Some(self.allocate(Node::internal(Class::Record, []))?),
+                Some(self.allocate(HeapNode::internal(Class::Record, []))?),
             ),
             _ => (coroutine::RUNNING, Some(self.new_promise()?)),
         };
@@ -81,7 +81,7 @@ impl<'p> Machine<'p> {
             result.into(),
             self.state.scope.into(),
         ]);
-        self.allocate(Node::new(class, prototype).with_slots(slots))
+        self.allocate(HeapNode::new(class, prototype).with_slots(slots))
             .map(Value::Node)
     }
 
@@ -106,7 +106,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Continues a saved frame with a value or by throwing, until it returns or suspends again.
-    fn resume_frame(&mut self, id: NodeId, input: Outcome<'p>) -> Completion<'p> {
+    fn resume_frame(&mut self, id: HeapId, input: Outcome<'p>) -> Completion<'p> {
         let function = self.field(id, coroutine::FUNCTION);
         let node = self.node(id);
         let found = self.script_function(function).and_then(|called| {
@@ -143,8 +143,8 @@ impl<'p> Machine<'p> {
             point
                 .handlers
                 .iter()
-                .for_each(|(register, step)| machine.push_handler(*register, *step));
-            machine.go_to(point.step);
+                .for_each(|(register, op)| machine.push_handler(*register, *op));
+            machine.go_to(point.op);
             let thrown = match input {
                 Ok(value) => {
                     machine.stack[operands + usize::from(point.operands)] = value;
@@ -159,7 +159,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Makes a coroutine listen to a value, and returns the result of its call.
-    pub(crate) fn begin_await(&mut self, id: NodeId, value: Value<'p>) -> Completion<'p> {
+    pub(crate) fn begin_await(&mut self, id: HeapId, value: Value<'p>) -> Completion<'p> {
         self.await_in_state(id, value, coroutine::AWAITING)?;
         if !self.node(id).has(Flags::TRACKED) {
             self.node_mut(id).set_flag(Flags::TRACKED, true);
@@ -168,7 +168,7 @@ impl<'p> Machine<'p> {
         Ok(self.field(id, coroutine::RESULT))
     }
 
-    fn await_in_state(&mut self, id: NodeId, value: Value<'p>, state: u32) -> Result<(), Trap> {
+    fn await_in_state(&mut self, id: HeapId, value: Value<'p>, state: u32) -> Result<(), Trap> {
         let promise = self.promise_of(&Intrinsic::Promise.value(), value)?;
         self.set_coroutine_state(id, state);
         self.set_field(id, coroutine::AWAITED, promise);
@@ -176,7 +176,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Stops a coroutine from listening to the promise that it awaits, so that only `wake` resumes it.
-    pub fn detach(&mut self, id: NodeId) -> Result<(), Trap> {
+    pub fn detach(&mut self, id: HeapId) -> Result<(), Trap> {
         let Some(promise) = self.node(id).slot(coroutine::AWAITED).as_node() else {
             return Ok(());
         };
@@ -186,7 +186,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Resumes a coroutine at its `await`.
-    pub fn wake(&mut self, id: NodeId, outcome: Outcome<'p>) -> Result<(), Trap> {
+    pub fn wake(&mut self, id: HeapId, outcome: Outcome<'p>) -> Result<(), Trap> {
         let outer = self.state.resumed.replace(id);
         let result = self.in_scope(self.node(id).slot(coroutine::SCOPE).as_node(), |machine| {
             match machine.coroutine_state(id) {
@@ -203,13 +203,13 @@ impl<'p> Machine<'p> {
     }
 
     /// Handles `yield`, and returns the result of the generator's `next` method.
-    pub(crate) fn begin_yield(&mut self, id: NodeId, value: Value<'p>) -> Completion<'p> {
+    pub(crate) fn begin_yield(&mut self, id: HeapId, value: Value<'p>) -> Completion<'p> {
         let result = self.iterator_result(value, false)?;
         self.yield_result(id, result)
     }
 
     /// Like `begin_yield`, with an existing iterator result.
-    pub(crate) fn yield_result(&mut self, id: NodeId, result: Value<'p>) -> Completion<'p> {
+    pub(crate) fn yield_result(&mut self, id: HeapId, result: Value<'p>) -> Completion<'p> {
         if self.node(id).class == Class::AsyncGenerator {
             self.answer_request(id, Ok(result))?;
         }
@@ -218,7 +218,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Ends a coroutine whose body has returned or thrown, and returns the result of its call.
-    pub(crate) fn end_coroutine(&mut self, id: NodeId, outcome: Outcome<'p>) -> Completion<'p> {
+    pub(crate) fn end_coroutine(&mut self, id: HeapId, outcome: Outcome<'p>) -> Completion<'p> {
         let outcome = outcome.or_else(|thrown| self.returned_value(&thrown).ok_or(thrown));
         self.set_coroutine_state(id, coroutine::ENDED);
         let result = self.field(id, coroutine::RESULT);
@@ -242,7 +242,7 @@ impl<'p> Machine<'p> {
 
     /// Creates the value that a generator's `return` method throws into it.
     pub(crate) fn return_completion(&mut self, value: Value<'p>) -> Completion<'p> {
-        self.allocate(Node::internal(Class::Return, [value.into()]))
+        self.allocate(HeapNode::internal(Class::Return, [value.into()]))
             .map(Value::Node)
     }
 
@@ -255,7 +255,7 @@ impl<'p> Machine<'p> {
     /// Calls `next`, `throw` or `return` on a generator.
     pub fn resume_generator(
         &mut self,
-        id: NodeId,
+        id: HeapId,
         method: Resume,
         value: Value<'p>,
     ) -> Completion<'p> {
@@ -275,10 +275,10 @@ impl<'p> Machine<'p> {
     /// Queues a call of `next`, `throw` or `return` on an async generator, which settles `promise`.
     pub fn request(
         &mut self,
-        id: NodeId,
+        id: HeapId,
         method: Resume,
         value: Value<'p>,
-        promise: NodeId,
+        promise: HeapId,
     ) -> Result<(), Trap> {
         let queue = self.field(id, coroutine::RESULT);
         let queue = self.require_node(&queue, "a queue")?;
@@ -297,7 +297,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Processes the requests of an async generator until it has to wait.
-    fn serve_requests(&mut self, id: NodeId) -> Result<(), Trap> {
+    fn serve_requests(&mut self, id: HeapId) -> Result<(), Trap> {
         use coroutine::{ENDED, NEW, YIELDED};
         while let Some(queue) = self.node(id).slot(coroutine::RESULT).as_node()
             && let Some(method) = self.node(queue).slot(0).as_number()
@@ -324,7 +324,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Continues a `return` request once its argument has settled.
-    fn finish_return(&mut self, id: NodeId, outcome: Outcome<'p>) -> Result<(), Trap> {
+    fn finish_return(&mut self, id: HeapId, outcome: Outcome<'p>) -> Result<(), Trap> {
         if self.field(id, coroutine::FUNCTION).is_undefined() {
             self.set_coroutine_state(id, coroutine::ENDED);
             return self.answer_done(id, outcome);
@@ -333,7 +333,7 @@ impl<'p> Machine<'p> {
         self.resume_frame(id, Err(thrown)).map(drop)
     }
 
-    fn answer_done(&mut self, id: NodeId, outcome: Outcome<'p>) -> Result<(), Trap> {
+    fn answer_done(&mut self, id: HeapId, outcome: Outcome<'p>) -> Result<(), Trap> {
         let outcome = match outcome {
             Ok(value) => Ok(self.iterator_result(value, true)?),
             rejected => rejected,
@@ -342,7 +342,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Removes the oldest request of an async generator and settles its promise.
-    fn answer_request(&mut self, id: NodeId, outcome: Outcome<'p>) -> Result<(), Trap> {
+    fn answer_request(&mut self, id: HeapId, outcome: Outcome<'p>) -> Result<(), Trap> {
         let Some(queue) = self.node(id).slot(coroutine::RESULT).as_node() else {
             return Ok(());
         };
@@ -367,8 +367,8 @@ impl<'p> Machine<'p> {
     /// the scope of the whole run.
     pub(crate) fn scope_within(
         &mut self,
-        mut inner: Option<NodeId>,
-        outer: Option<NodeId>,
+        mut inner: Option<HeapId>,
+        outer: Option<HeapId>,
     ) -> Result<Option<bool>, Trap> {
         let mut is_shielded = false;
         while inner != outer {

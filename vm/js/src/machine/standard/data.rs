@@ -5,15 +5,17 @@
 
 use super::properties::Own;
 use super::{Completion, Machine};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::data::{Capture, Data, PropertyTable};
 use crate::error::Trap;
-use crate::image::{Attributes, Class, Entries, Flags, Intrinsic, Key, Node, Payload, Slot, Table};
+use crate::image::{
+    Attributes, Class, Entries, Flags, HeapNode, Intrinsic, Key, Payload, Slot, Table,
+};
 use crate::machine::freeze::{Freezing, Purpose};
 use crate::text::Text;
 
 /// Returns the data behind a read-only view.
-pub(super) fn frozen_data(node: &Node) -> Option<&Data> {
+pub(super) fn frozen_data(node: &HeapNode) -> Option<&Data> {
     match &node.payload {
         Payload::Data(data) => Some(data),
         _ => None,
@@ -75,7 +77,7 @@ impl<'p> Machine<'p> {
     }
 
     fn node_from(&mut self, data: &Data, is_frozen: bool) -> Result<Slot, Trap> {
-        let of = |class, prototype: Intrinsic| Node::new(class, Some(prototype.id()));
+        let of = |class, prototype: Intrinsic| HeapNode::new(class, Some(prototype.id()));
         let view = |prototype| {
             of(Class::Frozen, prototype)
                 .with_payload(Payload::Data(Box::new(data.clone())))
@@ -171,7 +173,7 @@ impl<'p> Machine<'p> {
         &mut self,
         error: &crate::data::ErrorData,
         is_frozen: bool,
-    ) -> Result<NodeId, Trap> {
+    ) -> Result<HeapId, Trap> {
         let message = error
             .properties()
             .get(&"message".into())
@@ -207,7 +209,7 @@ impl<'p> Machine<'p> {
         Ok(Payload::Entries(Box::new(entries)))
     }
 
-    pub(super) fn frozen_own(&mut self, view: NodeId, key: &Key) -> Result<Own<'p>, Trap> {
+    pub(super) fn frozen_own(&mut self, view: HeapId, key: &Key) -> Result<Own<'p>, Trap> {
         let node = self.node(view);
         if let Some(cached) = node.properties.get(key.slot()) {
             return Ok(Own::Data(self.load(&cached.value), Attributes::ENUMERABLE));
@@ -243,7 +245,7 @@ impl<'p> Machine<'p> {
         Ok(Own::Data(self.load(&slot), Attributes::ENUMERABLE))
     }
 
-    pub(super) fn frozen_keys(&mut self, view: NodeId) -> Result<Vec<Key>, Trap> {
+    pub(super) fn frozen_keys(&mut self, view: HeapId) -> Result<Vec<Key>, Trap> {
         let keys: Vec<Key> = match frozen_data(self.node(view)) {
             Some(Data::Array(array)) => (0..array.items().len() as u64)
                 .map(Key::from)
@@ -261,7 +263,7 @@ impl<'p> Machine<'p> {
     /// Converts an object to data. A message honours getters and `toJSON`.
     pub(in crate::machine) fn freeze_node(
         &mut self,
-        id: NodeId,
+        id: HeapId,
         freezing: &mut Freezing,
     ) -> Result<Data, Trap> {
         let is_message = freezing.purpose == Purpose::Message;
@@ -292,7 +294,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    fn freeze_contents(&mut self, id: NodeId, freezing: &mut Freezing) -> Result<Data, Trap> {
+    fn freeze_contents(&mut self, id: HeapId, freezing: &mut Freezing) -> Result<Data, Trap> {
         let is_message = freezing.purpose == Purpose::Message;
         let node = self.node(id);
         let count = match node.class {
@@ -330,7 +332,7 @@ impl<'p> Machine<'p> {
     /// Converts the properties of an array other than its elements, such as the `groups` of a match. Messages omit them.
     fn freeze_array_properties(
         &mut self,
-        id: NodeId,
+        id: HeapId,
         freezing: &mut Freezing,
     ) -> Result<PropertyTable<Data>, Trap> {
         let mut named = PropertyTable::default();
@@ -351,7 +353,7 @@ impl<'p> Machine<'p> {
 
     fn freeze_collection(
         &mut self,
-        id: NodeId,
+        id: HeapId,
         freezing: &mut Freezing,
     ) -> Result<Option<Data>, Trap> {
         let entries = self.node(id).entries().into_iter().flat_map(Entries::iter);
@@ -371,7 +373,7 @@ impl<'p> Machine<'p> {
         })
     }
 
-    fn freeze_fields(&mut self, id: NodeId, freezing: &mut Freezing) -> Result<Option<Data>, Trap> {
+    fn freeze_fields(&mut self, id: HeapId, freezing: &mut Freezing) -> Result<Option<Data>, Trap> {
         let is_message = freezing.purpose == Purpose::Message;
         let is_error = self.node(id).class == Class::Error;
         let mut names: Vec<Text> = Vec::new();

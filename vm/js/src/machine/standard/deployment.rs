@@ -3,7 +3,7 @@
 use super::{Completion, Machine};
 use crate::bytecode::Instruction;
 use crate::bytecode::standard::FileOrigin;
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::data::{Capture, Data, FunctionIndex, PropertyTable};
 use crate::error::Trap;
 use crate::heap::HeapObject;
@@ -13,9 +13,10 @@ use crate::machine::freeze::Purpose;
 impl<'p> Machine<'p> {
     /// Evaluates the modules of a program, and the jobs that they queue. Returns the values of the entry file's exports.
     pub fn run_modules(&mut self) -> Result<Vec<Value<'p>>, Trap> {
-        let body = match self.is_standard() {
-            true => self.new_closure(0, Vec::new())?,
-            false => self.value(Data::function(FunctionIndex(0), Vec::new()).unwrap_or_default()),
+        let body = if self.is_standard() {
+            self.new_closure(0, Vec::new())?
+        } else {
+            self.value(Data::function(FunctionIndex(0), Vec::new()).unwrap_or_default())
         };
         let exports = self.call(&body, &[])?;
         while self.run_job()? {}
@@ -142,7 +143,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Keeps a function in the base, and returns the data by which a worker definition refers to it.
-    pub(super) fn add_root(&mut self, function: NodeId) -> Result<Data, Trap> {
+    pub(super) fn add_root(&mut self, function: HeapId) -> Result<Data, Trap> {
         let index = self
             .function_index(&Value::Node(function))
             .unwrap_or(FunctionIndex(0));

@@ -6,11 +6,13 @@
 use super::Machine;
 use crate::bytecode::standard::FileOrigin;
 use crate::codes;
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::data::{Data, ErrorKind, FunctionIndex};
 use crate::error::{CallSites, ScriptError, StackFrame, Trap};
 use crate::image::layout::{coroutine, promise};
-use crate::image::{Attributes, Class, Intrinsic, Key, Node, Slot, counted_view, data_property};
+use crate::image::{
+    Attributes, Class, HeapNode, Intrinsic, Key, Slot, counted_view, data_property,
+};
 use crate::machine::errors::script_stack;
 use crate::text::Text;
 
@@ -22,7 +24,7 @@ const FRAME_PREFIX: &str = "\n    at ";
 
 impl<'p> Machine<'p> {
     /// Creates an error with a stack. It never fails; the next allocation notices an exceeded limit.
-    pub fn new_error(&mut self, kind: ErrorKind, message: impl Into<Text>) -> NodeId {
+    pub fn new_error(&mut self, kind: ErrorKind, message: impl Into<Text>) -> HeapId {
         let prototype = match kind {
             ErrorKind::Error => Intrinsic::ErrorPrototype,
             ErrorKind::TypeError => Intrinsic::TypeErrorPrototype,
@@ -32,7 +34,7 @@ impl<'p> Machine<'p> {
             ErrorKind::EvalError => Intrinsic::EvalErrorPrototype,
             ErrorKind::UriError => Intrinsic::UriErrorPrototype,
         };
-        let mut node = Node::new(Class::Error, Some(prototype.id()));
+        let mut node = HeapNode::new(Class::Error, Some(prototype.id()));
         node.properties.insert(
             &"message".into(),
             Slot::Text(message.into()),
@@ -44,12 +46,12 @@ impl<'p> Machine<'p> {
     }
 
     /// Sets the `stack` property of an object that has an ordinary property table to the current stack.
-    pub fn capture_stack(&mut self, error: NodeId) {
+    pub fn capture_stack(&mut self, error: HeapId) {
         self.capture_callers(error, &Value::Undefined);
     }
 
     /// Like `capture_stack`, but if `function` is running, starts at the caller of its innermost call.
-    pub fn capture_callers(&mut self, error: NodeId, function: &Value<'p>) {
+    pub fn capture_callers(&mut self, error: HeapId, function: &Value<'p>) {
         let mut sites = self.call_sites();
         if let Some(closure) = self.node_of(function, Class::Closure)
             && let Some(at) = sites
@@ -71,20 +73,20 @@ impl<'p> Machine<'p> {
     }
 
     /// Sets the `stack` property of an error to the calls that await a promise.
-    pub fn capture_awaiters(&mut self, error: NodeId, promise: NodeId) {
+    pub fn capture_awaiters(&mut self, error: HeapId, promise: HeapId) {
         self.set_stack(error, &self.awaiting_sites(promise));
     }
 
     /// Returns the position of the first call that awaits a promise, then of the call that awaits that one, and so on.
-    pub(crate) fn awaiting_sites(&self, promise: NodeId) -> CallSites {
-        let awaiter = |promise: NodeId| {
+    pub(crate) fn awaiting_sites(&self, promise: HeapId) -> CallSites {
+        let awaiter = |promise: HeapId| {
             let listener = self.node(self.node(promise).slot(promise::LISTENERS).as_node()?);
             (listener.class == Class::AsyncCall).then_some(listener)
         };
         let calls = std::iter::successors(awaiter(promise), |call| {
             awaiter(call.slot(coroutine::RESULT).as_node()?)
         });
-        let site = |call: &Node| {
+        let site = |call: &HeapNode| {
             Some((
                 FunctionIndex(self.node(call.slot(coroutine::FUNCTION).as_node()?).word),
                 call.word,
@@ -133,7 +135,7 @@ impl<'p> Machine<'p> {
             })
     }
 
-    fn set_stack(&mut self, error: NodeId, sites: &CallSites) {
+    fn set_stack(&mut self, error: HeapId, sites: &CallSites) {
         let is_visible = |function: FunctionIndex| {
             self.code
                 .details(function)
@@ -165,12 +167,12 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns a string property without running script code.
-    pub fn plain_text(&self, object: NodeId, name: &str) -> Option<&Text> {
+    pub fn plain_text(&self, object: HeapId, name: &str) -> Option<&Text> {
         data_property(|id| Some(self.node(id)), object, &Key::from(name))?.as_text()
     }
 
     /// Formats an error as `name: message` without running script code.
-    pub(crate) fn error_summary(&self, error: NodeId) -> String {
+    pub(crate) fn error_summary(&self, error: HeapId) -> String {
         let name = self
             .plain_text(error, "name")
             .map_or_else(|| "Error".to_owned(), Text::to_string_lossy);
@@ -184,7 +186,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Gives an error a `code` property, and makes it fail a run under that code.
-    pub fn set_error_code(&mut self, error: NodeId, code: &str) {
+    pub fn set_error_code(&mut self, error: HeapId, code: &str) {
         let node = self.node_mut(error);
         node.set_slot(0, code);
         node.properties
@@ -205,7 +207,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns the thrown value as an error, if it is one or inherits from `Error.prototype`.
-    pub(crate) fn as_error(&self, value: &Value<'p>) -> Option<NodeId> {
+    pub(crate) fn as_error(&self, value: &Value<'p>) -> Option<HeapId> {
         let id = value.as_node()?;
         let mut chain =
             std::iter::successors(Some(id), |id| self.node(*id).prototype).take(AWAITERS_MAX);

@@ -4,14 +4,14 @@ use super::properties::Own;
 use super::{Completion, Machine};
 use crate::bytecode::standard::FunctionKind;
 use crate::data::FunctionIndex;
-use crate::data::value::{NativeIndex, NodeId, Value};
+use crate::data::value::{HeapId, NativeIndex, Value};
 use crate::error::Trap;
-use crate::image::{Attributes, Class, Flags, Intrinsic, Key, Node, Slot};
+use crate::image::{Attributes, Class, Flags, HeapNode, Intrinsic, Key, Slot};
 use crate::text::Text;
 
 impl<'p> Machine<'p> {
     /// Returns the kind of a script function, or `None` for any other node.
-    pub fn function_kind(&self, function: &Node) -> Option<FunctionKind> {
+    pub fn function_kind(&self, function: &HeapNode) -> Option<FunctionKind> {
         let details = self.code.details(FunctionIndex(function.word));
         details
             .filter(|_| function.class == Class::Closure)
@@ -20,7 +20,7 @@ impl<'p> Machine<'p> {
 
     /// Creates a closure from its captured values and variables.
     pub fn new_closure(&mut self, index: u32, captures: Vec<Slot>) -> Completion<'p> {
-        let node = Node::new(Class::Closure, None).with_word(index);
+        let node = HeapNode::new(Class::Closure, None).with_word(index);
         let prototype = match self.function_kind(&node) {
             Some(FunctionKind::Async) => Intrinsic::AsyncFunctionPrototype,
             Some(FunctionKind::Generator) => Intrinsic::GeneratorFunctionPrototype,
@@ -45,7 +45,7 @@ impl<'p> Machine<'p> {
     ) -> Completion<'p> {
         let native =
             native.ok_or_else(|| Trap::fatal(crate::codes::INTERNAL, "a built-in is missing"))?;
-        let node = Node::new(Class::Native, Some(Intrinsic::FunctionPrototype.id()));
+        let node = HeapNode::new(Class::Native, Some(Intrinsic::FunctionPrototype.id()));
         let node = node
             .with_word(native.0 as u32)
             .with_slots(state)
@@ -54,11 +54,11 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns the function object of the running built-in. Read it before calling any other function.
-    pub fn callee(&self) -> NodeId {
+    pub fn callee(&self) -> HeapId {
         self.state.callee
     }
 
-    pub(super) fn lazy_keys(&self, function: &Node) -> &'static [&'static str] {
+    pub(super) fn lazy_keys(&self, function: &HeapNode) -> &'static [&'static str] {
         match self.function_kind(function) {
             _ if !function.has(Flags::LAZY) => &[],
             Some(FunctionKind::Plain | FunctionKind::Generator | FunctionKind::AsyncGenerator) => {
@@ -68,7 +68,7 @@ impl<'p> Machine<'p> {
         }
     }
 
-    fn length_and_name(&self, function: &Node) -> (f64, Text) {
+    fn length_and_name(&self, function: &HeapNode) -> (f64, Text) {
         if function.class == Class::Native {
             let native = self.natives.get(NativeIndex(u64::from(function.word)));
             return (f64::from(native.length), native.function_name());
@@ -80,7 +80,7 @@ impl<'p> Machine<'p> {
 
     pub(super) fn lazy_own(
         &mut self,
-        function: NodeId,
+        function: HeapId,
         key: &Key,
     ) -> Result<Option<Own<'p>>, Trap> {
         let node = self.node(function);
@@ -98,7 +98,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Moves the lazy properties of a function into its table. Does nothing for other objects.
-    pub fn materialise(&mut self, function: NodeId) -> Result<(), Trap> {
+    pub fn materialise(&mut self, function: HeapId) -> Result<(), Trap> {
         let node = self.node(function);
         if !node.has(Flags::LAZY) {
             return Ok(());
@@ -114,7 +114,7 @@ impl<'p> Machine<'p> {
         self.insert(function, "length", length, Attributes::CONFIGURABLE)?;
         self.insert(function, "name", name, Attributes::CONFIGURABLE)?;
         if let Some(parent) = parent {
-            let prototype = self.allocate(Node::new(Class::Object, Some(parent.id())))?;
+            let prototype = self.allocate(HeapNode::new(Class::Object, Some(parent.id())))?;
             if kind == Some(FunctionKind::Plain) {
                 self.insert(prototype, "constructor", function, Attributes::METHOD)?;
             }
@@ -127,7 +127,7 @@ impl<'p> Machine<'p> {
     /// `SetFunctionName`
     pub fn set_function_name(
         &mut self,
-        function: NodeId,
+        function: HeapId,
         key: &Key,
         prefix: &str,
     ) -> Result<(), Trap> {

@@ -3,7 +3,7 @@
 use super::Machine;
 use super::lookup::Reader;
 use super::search::{CHAIN_MAX, find};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::{Class, Intrinsic, KeyRef, NAMES};
 use crate::machine::calls::NATIVE_INSTRUCTIONS;
@@ -57,7 +57,7 @@ impl<'p> Reader<'_, 'p> {
         self,
         meter: &mut Meter,
         value: Value<'p>,
-        class: Option<NodeId>,
+        class: Option<HeapId>,
     ) -> Option<bool> {
         let class = class
             .filter(|id| id.is_marked() && self.nodes.get_inline(*id).class != Class::Bound)?;

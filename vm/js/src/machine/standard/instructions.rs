@@ -5,14 +5,14 @@ use super::search::find;
 use super::{Completion, Machine};
 use crate::bytecode::Instruction;
 use crate::data::ErrorKind;
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
-use crate::image::{Class, Intrinsic, Key, KeyRef, Node, Slot, Table};
+use crate::image::{Class, HeapNode, Intrinsic, Key, KeyRef, Slot, Table};
 use crate::machine::calls::Flow;
 
 impl<'p> Machine<'p> {
     /// Executes an instruction, or returns `None` if it is the same in both object models.
-    pub(in crate::machine) fn standard_step(
+    pub(in crate::machine) fn standard_op(
         &mut self,
         instruction: Instruction,
     ) -> Result<Option<Flow>, Trap> {
@@ -96,7 +96,7 @@ impl<'p> Machine<'p> {
         Ok(Some(value))
     }
 
-    /// The shortcut of `stack_step`, which pushes and pops nothing. `top` is the first free stack position.
+    /// The shortcut of `stack_op`, which pushes and pops nothing. `top` is the first free stack position.
     #[inline(always)]
     pub(super) fn stack_shortcut(
         &mut self,
@@ -143,7 +143,7 @@ impl<'p> Machine<'p> {
             InitCell(slot) => self.init_cell(slot, self.stack[top - 1])?,
             _ => {
                 self.stack.set_known_top(top);
-                self.stack_step(*instruction)?;
+                self.stack_op(*instruction)?;
             }
         }
         Ok(())
@@ -155,15 +155,16 @@ impl<'p> Machine<'p> {
         target: &Value<'p>,
         key: &Value<'p>,
     ) -> Result<Key, Trap> {
-        match target.is_nullish() && key.as_node().is_some() {
-            true => Ok(Key::from("[object]")),
-            false => self.to_property_key(key),
+        if target.is_nullish() && key.as_node().is_some() {
+            Ok(Key::from("[object]"))
+        } else {
+            self.to_property_key(key)
         }
     }
 
-    fn object_literal(&mut self, instruction: Instruction) -> Result<NodeId, Trap> {
+    fn object_literal(&mut self, instruction: Instruction) -> Result<HeapId, Trap> {
         let code = self.code;
-        let mut node = Node::new(Class::Object, Some(Intrinsic::ObjectPrototype.id()));
+        let mut node = HeapNode::new(Class::Object, Some(Intrinsic::ObjectPrototype.id()));
         if let Instruction::ObjectLiteral(template) = instruction {
             let keys = &code.templates[template as usize];
             let from = self.stack.len() - keys.len();
@@ -203,14 +204,14 @@ impl<'p> Machine<'p> {
         let properties = Table::of_distinct(
             pairs.map(|(key, value)| (names[*key as usize].to_slot(), Slot::from_inline(*value))),
         );
-        let object = self.allocate_inline((0, keys.len()), || Node::object(properties))?;
+        let object = self.allocate_inline((0, keys.len()), || HeapNode::object(properties))?;
         self.stack[from] = Value::Node(object);
         Ok(())
     }
 
     #[inline(never)]
     fn empty_array_step(&mut self, to: usize) -> Result<(), Trap> {
-        let array = || Node::new(Class::Array, Some(Intrinsic::ArrayPrototype.id()));
+        let array = || HeapNode::new(Class::Array, Some(Intrinsic::ArrayPrototype.id()));
         self.stack[to] = Value::Node(self.allocate_inline((0, 0), array)?);
         Ok(())
     }
@@ -245,7 +246,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns the node of a module variable.
-    pub(crate) fn module_variable(&mut self, index: u32) -> Result<NodeId, Trap> {
+    pub(crate) fn module_variable(&mut self, index: u32) -> Result<HeapId, Trap> {
         let variable = self
             .heap
             .nodes

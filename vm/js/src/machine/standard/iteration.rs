@@ -3,27 +3,28 @@
 use super::properties::is_ordinary;
 use super::search::CHAIN_MAX;
 use super::{Completion, Machine};
-use crate::bytecode::steps::Target;
-use crate::data::value::{NodeId, Value};
+use crate::bytecode::ops::Target;
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::layout::cursor;
 use crate::image::{
-    Attributes, Class, Entry, Flags, Intrinsic, Key, Node, Slot, Table, data_property,
+    Attributes, Class, Entry, Flags, HeapNode, Intrinsic, Key, Slot, Table, data_property,
 };
 use crate::machine::host::Misuse;
 use crate::machine::is_truthy;
 
 impl<'p> Machine<'p> {
     /// `GetIterator`. Returns a cursor.
-    pub fn cursor(&mut self, iterable: &Value<'p>) -> Result<NodeId, Trap> {
+    pub fn cursor(&mut self, iterable: &Value<'p>) -> Result<HeapId, Trap> {
         let method = match iterable {
             Value::Host(host) => return Err(self.host.misuse(self, *host, Misuse::Spread)),
             _ if iterable.is_nullish() => Value::Undefined,
             _ => self.get_of(iterable, Intrinsic::SymbolIterator)?,
         };
-        match method.is_function() {
-            true => self.cursor_from(iterable, &method),
-            false => Err(self.not_iterable(iterable)),
+        if method.is_function() {
+            self.cursor_from(iterable, &method)
+        } else {
+            Err(self.not_iterable(iterable))
         }
     }
 
@@ -32,7 +33,7 @@ impl<'p> Machine<'p> {
         &mut self,
         iterable: &Value<'p>,
         method: &Value<'p>,
-    ) -> Result<NodeId, Trap> {
+    ) -> Result<HeapId, Trap> {
         if method.as_node() == Some(Intrinsic::ArrayValues.id())
             && self.node_of(iterable, Class::Array).is_some()
         {
@@ -40,7 +41,7 @@ impl<'p> Machine<'p> {
             let next = data_property(|id| Some(self.node(id)), prototype, &Key::from("next"));
             if next.and_then(Slot::as_node) == Some(Intrinsic::ArrayIteratorNext.id()) {
                 let node =
-                    Node::internal(Class::Cursor, [Slot::from(*iterable), Slot::Number(0.0)]);
+                    HeapNode::internal(Class::Cursor, [Slot::from(*iterable), Slot::Number(0.0)]);
                 return self.allocate(node.with_word(cursor::OF_ARRAY));
             }
         }
@@ -49,17 +50,17 @@ impl<'p> Machine<'p> {
     }
 
     /// `GetIteratorDirect`
-    pub fn cursor_over(&mut self, iterator: &Value<'p>) -> Result<NodeId, Trap> {
+    pub fn cursor_over(&mut self, iterator: &Value<'p>) -> Result<HeapId, Trap> {
         let iterator = self.require_node(iterator, "an iterator")?;
         let next = self.get(iterator, "next")?;
-        self.allocate(Node::internal(
+        self.allocate(HeapNode::internal(
             Class::Cursor,
             [Slot::Node(iterator), next.into()],
         ))
     }
 
     /// Returns a cursor over the enumerable string keys of a value and its prototypes, for `for…in`.
-    pub(super) fn key_cursor(&mut self, value: &Value<'p>) -> Result<NodeId, Trap> {
+    pub(super) fn key_cursor(&mut self, value: &Value<'p>) -> Result<HeapId, Trap> {
         let object = (!value.is_nullish())
             .then(|| self.to_object(value))
             .transpose()?;
@@ -68,11 +69,11 @@ impl<'p> Machine<'p> {
         let mut holder = object;
         let is_alone = object.is_some_and(|object| self.inherits_no_keys(object));
         while let Some(id) = holder {
-            let keys = match is_alone && holder != object {
-                true => self
-                    .pay_for_keys(self.node(id).properties.len())
-                    .map(|()| Vec::new())?,
-                false => self.own_keys(id)?,
+            let keys = if is_alone && holder != object {
+                self.pay_for_keys(self.node(id).properties.len())
+                    .map(|()| Vec::new())?
+            } else {
+                self.own_keys(id)?
             };
             for key in keys.into_iter().filter(|key| key.as_symbol().is_none()) {
                 if (is_alone || seen.insert(key.slot(), Slot::Null, Default::default()))
@@ -84,11 +85,11 @@ impl<'p> Machine<'p> {
             self.spend(1)?;
             holder = self.prototype(id)?;
         }
-        self.allocate(Node::internal(Class::Cursor, slots).with_word(cursor::OF_KEYS))
+        self.allocate(HeapNode::internal(Class::Cursor, slots).with_word(cursor::OF_KEYS))
     }
 
     /// The shortcut of `key_cursor`: returns whether the prototypes of an ordinary object have nothing to enumerate.
-    fn inherits_no_keys(&self, object: NodeId) -> bool {
+    fn inherits_no_keys(&self, object: HeapId) -> bool {
         let prototypes = std::iter::successors(Some(self.node(object)), |node| {
             Some(self.node(node.prototype?))
         });
@@ -102,7 +103,7 @@ impl<'p> Machine<'p> {
     }
 
     /// `IteratorStepValue`. After the end or an error, the cursor is done and is not closed.
-    pub fn next_value(&mut self, id: NodeId) -> Result<Option<Value<'p>>, Trap> {
+    pub fn next_value(&mut self, id: HeapId) -> Result<Option<Value<'p>>, Trap> {
         let node = self.node(id);
         let (Some(source), false) = (node.slot(cursor::SOURCE).as_node(), node.has(Flags::DONE))
         else {
@@ -119,13 +120,13 @@ impl<'p> Machine<'p> {
         next
     }
 
-    fn take_position(&mut self, id: NodeId) -> u64 {
+    fn take_position(&mut self, id: HeapId) -> u64 {
         let position = self.node(id).slot(cursor::NEXT).as_number().unwrap_or(0.0);
         self.set_field(id, cursor::NEXT, position + 1.0);
         u64::from(position as u32)
     }
 
-    fn next_element(&mut self, id: NodeId, array: NodeId) -> Result<Option<Value<'p>>, Trap> {
+    fn next_element(&mut self, id: HeapId, array: HeapId) -> Result<Option<Value<'p>>, Trap> {
         let index = self.take_position(id);
         (index < u64::from(self.node(array).word))
             .then(|| self.get(array, index))
@@ -156,7 +157,7 @@ impl<'p> Machine<'p> {
 
     /// Stores the next value of the cursor in a slot at stack position `to`. Jumps if its presence equals `when`.
     #[inline(never)]
-    pub(super) fn iterate_step(
+    pub(super) fn iterate_op(
         &mut self,
         to: usize,
         slot: u16,
@@ -177,7 +178,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns the next key that has not been deleted since the loop began.
-    fn next_key(&mut self, id: NodeId, object: NodeId) -> Result<Option<Value<'p>>, Trap> {
+    fn next_key(&mut self, id: HeapId, object: HeapId) -> Result<Option<Value<'p>>, Trap> {
         loop {
             let at = cursor::KEYS + self.take_position(id) as usize;
             let Some(key) = self.node(id).slots.get(at).map(Key::of_entry) else {
@@ -192,20 +193,21 @@ impl<'p> Machine<'p> {
 
     fn next_of_iterator(
         &mut self,
-        id: NodeId,
-        iterator: NodeId,
+        id: HeapId,
+        iterator: HeapId,
     ) -> Result<Option<Value<'p>>, Trap> {
         let result =
             self.call_with_receiver(&self.field(id, cursor::NEXT), &Value::Node(iterator), &[])?;
         let result = self.require_node(&result, "the result of an iterator")?;
-        match is_truthy(&self.get(result, "done")?) {
-            true => Ok(None),
-            false => self.get(result, "value").map(Some),
+        if is_truthy(&self.get(result, "done")?) {
+            Ok(None)
+        } else {
+            self.get(result, "value").map(Some)
         }
     }
 
     /// Calls the `return` method of an iterator that is not done. Returns its result if there is such a method.
-    pub fn call_return(&mut self, id: NodeId) -> Result<Option<Value<'p>>, Trap> {
+    pub fn call_return(&mut self, id: HeapId) -> Result<Option<Value<'p>>, Trap> {
         let node = self.node(id);
         if node.word != cursor::OF_ITERATOR || node.has(Flags::DONE) {
             return Ok(None);
@@ -219,7 +221,7 @@ impl<'p> Machine<'p> {
     }
 
     /// `IteratorClose` after a normal completion.
-    pub fn close_cursor(&mut self, id: NodeId) -> Result<(), Trap> {
+    pub fn close_cursor(&mut self, id: HeapId) -> Result<(), Trap> {
         match self.call_return(id)? {
             Some(result) => self
                 .require_node(&result, "the result of an iterator")
@@ -229,7 +231,7 @@ impl<'p> Machine<'p> {
     }
 
     /// `IfAbruptCloseIterator`: closes the iterator if `result` is a thrown value, which then takes precedence.
-    pub fn close_on_error<T>(&mut self, id: NodeId, result: Result<T, Trap>) -> Result<T, Trap> {
+    pub fn close_on_error<T>(&mut self, id: HeapId, result: Result<T, Trap>) -> Result<T, Trap> {
         self.caught(result)?.or_else(|thrown| {
             let closed = self.call_return(id);
             let _ignored = self.caught(closed)?;
@@ -240,7 +242,7 @@ impl<'p> Machine<'p> {
     /// Calls `visit` for each remaining value of a cursor, and closes it if `visit` throws.
     pub fn for_each_value(
         &mut self,
-        id: NodeId,
+        id: HeapId,
         mut visit: impl FnMut(&mut Self, Value<'p>) -> Result<(), Trap>,
     ) -> Result<(), Trap> {
         while let Some(value) = self.next_value(id)? {
@@ -252,20 +254,20 @@ impl<'p> Machine<'p> {
     }
 
     /// Collects the remaining values of a cursor into a new array.
-    pub fn remaining_values(&mut self, id: NodeId) -> Completion<'p> {
+    pub fn remaining_values(&mut self, id: HeapId) -> Completion<'p> {
         let array = self.array_of::<Slot>([])?;
         self.append_remaining(array, id)
             .map(|()| Value::Node(array))
     }
 
     /// Appends the remaining values of a cursor to an array that no script has modified.
-    pub(super) fn append_remaining(&mut self, array: NodeId, id: NodeId) -> Result<(), Trap> {
+    pub(super) fn append_remaining(&mut self, array: HeapId, id: HeapId) -> Result<(), Trap> {
         self.try_append_remaining(array, id);
         self.for_each_value(id, |machine, value| machine.append(array, value))
     }
 
     /// The shortcut of `append_remaining`, for a cursor over an array. Returns the number of values that it has taken.
-    pub fn try_append_remaining(&mut self, array: NodeId, id: NodeId) -> usize {
+    pub fn try_append_remaining(&mut self, array: HeapId, id: HeapId) -> usize {
         let node = self.node(id);
         let source = (node.slot(cursor::SOURCE).as_node())
             .filter(|_| node.word == cursor::OF_ARRAY && !node.has(Flags::DONE));

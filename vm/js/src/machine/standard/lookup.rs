@@ -9,11 +9,11 @@ use super::properties::Own;
 use super::search::{LENGTH, find};
 use super::{Completion, Machine};
 use crate::bytecode::Code;
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::layout::symbol;
 use crate::image::{
-    Attributes, Bounds, Class, Element, Entry, Key, KeyRef, Node, Nodes, RecentView, Slot,
+    Attributes, Bounds, Class, Element, Entry, HeapNode, Key, KeyRef, Nodes, RecentView, Slot,
 };
 use crate::machine::calls::NATIVE_INSTRUCTIONS;
 use crate::machine::memory::Memory;
@@ -48,13 +48,13 @@ impl<'m, 'p> Reader<'m, 'p> {
 
     /// Reads a shared variable.
     #[inline(always)]
-    pub(in crate::machine) fn variable(self, id: NodeId) -> Option<Value<'p>> {
+    pub(in crate::machine) fn variable(self, id: HeapId) -> Option<Value<'p>> {
         self.value(self.nodes.get_inline(id).slots.get(0)?)
     }
 
     /// Reads a capture of a closure.
     #[inline(always)]
-    pub(in crate::machine) fn capture(self, closure: NodeId, at: usize) -> Option<Value<'p>> {
+    pub(in crate::machine) fn capture(self, closure: HeapId, at: usize) -> Option<Value<'p>> {
         match self.nodes.get_inline(closure).slots.get(at)? {
             Slot::Variable(id) => self.variable(*id),
             slot => self.value(slot),
@@ -83,7 +83,7 @@ impl<'m, 'p> Reader<'m, 'p> {
 
     /// `[[Get]]` of a data property. Returns the value and its cost.
     #[inline(always)]
-    fn get(self, object: NodeId, key: KeyRef<'_>) -> Option<(Value<'p>, u32)> {
+    fn get(self, object: HeapId, key: KeyRef<'_>) -> Option<(Value<'p>, u32)> {
         let array = || Some(self.nodes.get(object)).filter(|node| node.class == Class::Array);
         match key {
             KeyRef::Short(LENGTH) if let Some(array) = array() => {
@@ -112,7 +112,7 @@ impl<'m, 'p> Reader<'m, 'p> {
 
     /// Returns the result and the cost of an accessor, if it is the built-in `length` of a typed array.
     #[inline(never)]
-    fn typed_length(self, object: NodeId, entry: &Entry, steps: u32) -> Option<(Value<'p>, u32)> {
+    fn typed_length(self, object: HeapId, entry: &Entry, steps: u32) -> Option<(Value<'p>, u32)> {
         let array = Some(self.nodes.get(object)).filter(|node| node.class == Class::TypedArray)?;
         let accessor = self.nodes.get_inline(entry.value.as_node()?);
         let getter = self.nodes.get_inline(accessor.slot(0).as_node()?);
@@ -132,18 +132,18 @@ impl<'m, 'p> Reader<'m, 'p> {
     }
 
     #[inline(always)]
-    fn recent_view(self, array: NodeId) -> Option<RecentView> {
+    fn recent_view(self, array: HeapId) -> Option<RecentView> {
         (self.nodes.recent_view.get()).filter(|view| view.array == array)
     }
 
     #[inline(always)]
-    fn bounds(self, array: &Node) -> Option<Bounds> {
+    fn bounds(self, array: &HeapNode) -> Option<Bounds> {
         Bounds::of(|id| Some(self.nodes.get_inline(id)), array)
     }
 
     /// Reads a number from a typed array.
     #[inline(never)]
-    fn typed_element(self, array: NodeId, at: usize) -> Option<Value<'p>> {
+    fn typed_element(self, array: HeapId, at: usize) -> Option<Value<'p>> {
         match self.recent_view(array) {
             Some(view) if view.element == Element::Uint8 && at < view.length as usize => {
                 self.byte(view.buffer, view.offset as usize + at)
@@ -153,13 +153,13 @@ impl<'m, 'p> Reader<'m, 'p> {
     }
 
     #[inline(always)]
-    fn byte(self, buffer: NodeId, offset: usize) -> Option<Value<'p>> {
+    fn byte(self, buffer: HeapId, offset: usize) -> Option<Value<'p>> {
         let bytes = self.nodes.get_inline(buffer).bytes()?;
         Some(Value::number(f64::from(*bytes.get_inline(offset)?)))
     }
 
     #[inline(never)]
-    fn other_element(self, array: NodeId, at: usize) -> Option<Value<'p>> {
+    fn other_element(self, array: HeapId, at: usize) -> Option<Value<'p>> {
         let bounds = self.bounds(self.nodes.get(array))?;
         let offset = bounds.offset_of(at)?;
         if bounds.element == Element::Uint8 {
@@ -226,7 +226,7 @@ impl<'m, 'p> Reader<'m, 'p> {
     pub(in crate::machine) fn element(
         self,
         meter: &mut Meter,
-        object: NodeId,
+        object: HeapId,
         key: Value<'p>,
     ) -> Option<Value<'p>> {
         if let Some(at) = key.as_index() {
@@ -253,7 +253,7 @@ impl<'m, 'p> Reader<'m, 'p> {
     }
 
     #[inline(never)]
-    fn member(self, meter: &mut Meter, object: NodeId, key: Value<'p>) -> Option<Value<'p>> {
+    fn member(self, meter: &mut Meter, object: HeapId, key: Value<'p>) -> Option<Value<'p>> {
         match key_of(key)? {
             KeyRef::Symbol(name) if name.is_marked() => self.private_member(object, name),
             key => paid(meter, self.get(object, key)?),
@@ -261,7 +261,7 @@ impl<'m, 'p> Reader<'m, 'p> {
     }
 
     /// Reads a private field or method.
-    fn private_member(self, object: NodeId, name: NodeId) -> Option<Value<'p>> {
+    fn private_member(self, object: HeapId, name: HeapId) -> Option<Value<'p>> {
         let (member, own) = (
             self.nodes.get_inline(name),
             &self.nodes.get(object).properties,
@@ -322,20 +322,20 @@ impl<'p> Machine<'p> {
 
     /// `Get`
     #[inline]
-    pub fn get(&mut self, object: NodeId, key: impl Into<Key>) -> Completion<'p> {
+    pub fn get(&mut self, object: HeapId, key: impl Into<Key>) -> Completion<'p> {
         self.get_by(object, &key.into())
     }
 
     /// Like `get`, without copying the key.
     #[inline]
-    pub fn get_by(&mut self, object: NodeId, key: &Key) -> Completion<'p> {
+    pub fn get_by(&mut self, object: HeapId, key: &Key) -> Completion<'p> {
         self.get_for(object, key, Value::Node(object))
     }
 
     /// `[[Get]]`
     pub fn get_for(
         &mut self,
-        mut object: NodeId,
+        mut object: HeapId,
         key: &Key,
         receiver: Value<'p>,
     ) -> Completion<'p> {
@@ -365,7 +365,7 @@ impl<'p> Machine<'p> {
 
     /// The shortcut of `get_for`.
     #[inline(always)]
-    fn try_get(&mut self, object: NodeId, key: &Key) -> Option<Value<'p>> {
+    fn try_get(&mut self, object: HeapId, key: &Key) -> Option<Value<'p>> {
         if !self.takes_shortcuts() {
             return None;
         }
@@ -387,7 +387,7 @@ impl<'p> Machine<'p> {
     }
 
     /// `HasProperty`
-    pub fn has(&mut self, mut object: NodeId, key: impl Into<Key>) -> Result<bool, Trap> {
+    pub fn has(&mut self, mut object: HeapId, key: impl Into<Key>) -> Result<bool, Trap> {
         let key = &key.into();
         loop {
             if self.node(object).class == Class::Proxy {

@@ -1,7 +1,7 @@
 //! The object model of standard JavaScript, which programs of format 4 use.
 //!
 //! The interpreter loop, frames, meter and arithmetic are the same for all programs. In a standard program every object
-//! is a [`Node`], and the steps that involve objects come here. Functions are named after the operations of ECMAScript.
+//! is a [`HeapNode`], and the steps that involve objects come here. Functions are named after the operations of ECMAScript.
 
 mod abandonment;
 mod arrays;
@@ -35,9 +35,9 @@ use std::collections::{BTreeSet, VecDeque};
 use super::Machine;
 use crate::bytecode::standard::FileOrigin;
 use crate::data::Data;
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::{CallSites, Trap, TrapKind};
-use crate::image::{Class, Flags, Image, Intrinsic, Node, Nodes, Slot};
+use crate::image::{Class, Flags, HeapNode, Image, Intrinsic, Nodes, Slot};
 
 pub use bigints::{BIGINT_BITS_MAX, bigint_to_number, parse_bigint};
 pub use coroutines::Resume;
@@ -62,19 +62,19 @@ pub struct State<'p> {
     /// `this` and `new.target` of the call being entered. Its first instruction takes them.
     receiver: (Value<'p>, Value<'p>),
     /// The built-in function that was called last.
-    callee: NodeId,
+    callee: HeapId,
     /// The innermost unit of cancellation, or `None` for the run itself.
-    pub scope: Option<NodeId>,
+    pub scope: Option<HeapId>,
     /// The coroutine that the current job has resumed.
-    resumed: Option<NodeId>,
+    resumed: Option<HeapId>,
     /// The reaction or coroutine that the current job has notified, or the callback of the turn's timer.
-    pub listener: Option<NodeId>,
+    pub listener: Option<HeapId>,
     /// Whether the input of this turn is a timer.
     pub is_timer_turn: bool,
     /// Whether this turn has flagged a node as [`Flags::ABANDONED`].
     pub has_abandoned: bool,
     /// The promise of the combinator that is adding a reaction.
-    pub(crate) combinator: Option<NodeId>,
+    pub(crate) combinator: Option<HeapId>,
     jobs: VecDeque<promises::Job>,
     /// Changes that the run's scheduler has not seen yet.
     pub events: Vec<Event>,
@@ -87,7 +87,7 @@ pub struct State<'p> {
 #[derive(Debug, Default)]
 struct Rare {
     /// The errors that the engine has thrown, oldest first, and whether each is pending.
-    engine_errors: Vec<(NodeId, bool)>,
+    engine_errors: Vec<(HeapId, bool)>,
     /// The last thrown value that is not an error, and so has no stack of its own.
     thrown: Option<(Slot, CallSites)>,
     /// The location of the first write that `protects_modules` forbids.
@@ -131,7 +131,7 @@ impl<'p> State<'p> {
     }
 
     /// Records a change at the front of an array, and returns whether it is the first in this turn.
-    pub(crate) fn note_queue(&mut self, array: NodeId) -> bool {
+    pub(crate) fn note_queue(&mut self, array: HeapId) -> bool {
         self.rare().queues.insert(array.index())
     }
 }
@@ -147,21 +147,20 @@ impl<'p> Machine<'p> {
     #[inline]
     pub fn load_image(&mut self, image: &'p Image) {
         self.heap.nodes = Nodes::new(self.code.shared_base(), image);
-        self.heap.nodes.shares_strings = crate::semantics::shares_strings(self.semantics);
+        self.heap.nodes.shares_strings = self.semantics.shares_strings();
         let getter = self.natives.typed_length.map(|native| native.0 as u32);
-        self.heap.nodes.typed_length =
-            getter.filter(|_| crate::semantics::inlines_typed_length(self.semantics));
+        self.heap.nodes.typed_length = getter.filter(|_| self.semantics.inlines_typed_length());
     }
 
     /// Returns a node.
     #[inline]
-    pub fn node(&self, id: NodeId) -> &Node {
+    pub fn node(&self, id: HeapId) -> &HeapNode {
         self.heap.nodes.get(id)
     }
 
     /// Returns a node for modification. The caller charges for any growth.
     #[inline]
-    pub fn node_mut(&mut self, id: NodeId) -> &mut Node {
+    pub fn node_mut(&mut self, id: HeapId) -> &mut HeapNode {
         if self.state.protects_modules {
             self.check_module_write(id);
         }
@@ -171,7 +170,7 @@ impl<'p> Machine<'p> {
     /// Records a write to a module object by the script's own code. Built-ins write to regular expressions and lazy
     /// functions when a script merely reads them.
     #[cold]
-    fn check_module_write(&mut self, id: NodeId) {
+    fn check_module_write(&mut self, id: HeapId) {
         let node = self.node(id);
         let is_shared = (id.index() as usize) < self.heap.nodes.base().nodes.len()
             && node.class != Class::RegExp
@@ -185,7 +184,7 @@ impl<'p> Machine<'p> {
 
     /// Returns the node of a value if it is an object of this class.
     #[inline]
-    pub fn node_of(&self, value: &Value<'p>, class: Class) -> Option<NodeId> {
+    pub fn node_of(&self, value: &Value<'p>, class: Class) -> Option<HeapId> {
         value.as_node().filter(|id| self.node(*id).class == class)
     }
 
@@ -211,18 +210,18 @@ impl<'p> Machine<'p> {
 
     /// Returns the value in a slot of a node.
     #[inline]
-    pub fn field(&self, id: NodeId, at: usize) -> Value<'p> {
+    pub fn field(&self, id: HeapId, at: usize) -> Value<'p> {
         self.load(self.node(id).slot(at))
     }
 
     /// Sets a slot of a node.
     #[inline]
-    pub fn set_field(&mut self, id: NodeId, at: usize, value: impl Into<Slot>) {
+    pub fn set_field(&mut self, id: HeapId, at: usize, value: impl Into<Slot>) {
         self.node_mut(id).set_slot(at, value);
     }
 
     /// Returns the values in the slots of a node from position `from`, and charges for them.
-    pub fn fields(&mut self, id: NodeId, from: usize) -> Result<Vec<Value<'p>>, Trap> {
+    pub fn fields(&mut self, id: HeapId, from: usize) -> Result<Vec<Value<'p>>, Trap> {
         self.charge(self.node(id).slots.len() * 16)?;
         Ok(self
             .node(id)
@@ -235,13 +234,13 @@ impl<'p> Machine<'p> {
 
     /// Adds a node that is not a function, and charges for it, its slots and its properties, but not its payload.
     #[inline]
-    pub fn allocate(&mut self, node: Node) -> Result<NodeId, Trap> {
+    pub fn allocate(&mut self, node: HeapNode) -> Result<HeapId, Trap> {
         self.allocate_marked(node, false)
     }
 
     /// Like `allocate`. `is_marked` is set for a callable object or a private name.
     #[inline]
-    pub fn allocate_marked(&mut self, node: Node, is_marked: bool) -> Result<NodeId, Trap> {
+    pub fn allocate_marked(&mut self, node: HeapNode, is_marked: bool) -> Result<HeapId, Trap> {
         self.charge(node_bytes(node.slots.len(), node.properties.len()))?;
         Ok(self.heap.nodes.add(node, is_marked))
     }
@@ -251,16 +250,16 @@ impl<'p> Machine<'p> {
     fn allocate_inline(
         &mut self,
         (slots, properties): (usize, usize),
-        node: impl FnOnce() -> Node,
-    ) -> Result<NodeId, Trap> {
+        node: impl FnOnce() -> HeapNode,
+    ) -> Result<HeapId, Trap> {
         self.charge(node_bytes(slots, properties))?;
         Ok(self.heap.nodes.add_with(node, false))
     }
 
     /// Creates a variable that closures share.
-    pub(in crate::machine) fn new_variable(&mut self, value: Value<'p>) -> Result<NodeId, Trap> {
+    pub(in crate::machine) fn new_variable(&mut self, value: Value<'p>) -> Result<HeapId, Trap> {
         let slots = vec![Slot::from_inline(value)];
-        self.allocate_inline((1, 0), || Node::internal(Class::Variable, slots))
+        self.allocate_inline((1, 0), || HeapNode::internal(Class::Variable, slots))
     }
 
     /// Returns the value that was thrown last. At the start of a `finally` block, that is the value on its way out.

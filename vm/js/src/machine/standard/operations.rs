@@ -3,10 +3,10 @@
 use super::properties::Own;
 use super::search::find;
 use super::{Completion, Descriptor, Machine};
-use crate::data::value::{NativeIndex, NodeId, Value};
+use crate::data::value::{HeapId, NativeIndex, Value};
 use crate::error::Trap;
 use crate::image::{
-    Attributes, Class, Entries, Entry, Flags, Intrinsic, Key, KeyRef, NAMES, Node, Slot, Table,
+    Attributes, Class, Entries, Entry, Flags, HeapNode, Intrinsic, Key, KeyRef, NAMES, Slot, Table,
 };
 use crate::machine::calls::NATIVE_INSTRUCTIONS;
 use crate::machine::host::Misuse;
@@ -18,8 +18,8 @@ impl<'p> Machine<'p> {
     pub fn object_of<'k>(
         &mut self,
         properties: impl IntoIterator<Item = (&'k str, Value<'p>)>,
-    ) -> Result<NodeId, Trap> {
-        let mut node = Node::new(Class::Object, Some(Intrinsic::ObjectPrototype.id()));
+    ) -> Result<HeapId, Trap> {
+        let mut node = HeapNode::new(Class::Object, Some(Intrinsic::ObjectPrototype.id()));
         let properties = properties.into_iter();
         node.properties = Table::of_distinct(
             properties.map(|(key, value)| (Key::from(key).slot().clone(), value.into())),
@@ -34,8 +34,8 @@ impl<'p> Machine<'p> {
     }
 
     /// Creates a symbol.
-    pub fn new_symbol(&mut self, description: Option<Text>) -> Result<NodeId, Trap> {
-        self.allocate(Node::internal(
+    pub fn new_symbol(&mut self, description: Option<Text>) -> Result<HeapId, Trap> {
+        self.allocate(HeapNode::internal(
             Class::Symbol,
             [description.map_or(Slot::Undefined, Slot::Text)],
         ))
@@ -107,9 +107,10 @@ impl<'p> Machine<'p> {
         key: impl Into<Key>,
     ) -> Result<Option<Value<'p>>, Trap> {
         let method = self.get_of(value, key)?;
-        match method.is_nullish() {
-            true => Ok(None),
-            false => self.require_function(&method).map(|()| Some(method)),
+        if method.is_nullish() {
+            Ok(None)
+        } else {
+            self.require_function(&method).map(|()| Some(method))
         }
     }
 
@@ -125,7 +126,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns the node of a value, or throws a `TypeError` that names the value's `role` if it is not an object.
-    pub fn require_node(&mut self, value: &Value<'p>, role: &str) -> Result<NodeId, Trap> {
+    pub fn require_node(&mut self, value: &Value<'p>, role: &str) -> Result<HeapId, Trap> {
         value.as_node().ok_or_else(|| {
             self.type_error(format!(
                 "{role} must be an object, got {}",
@@ -140,7 +141,7 @@ impl<'p> Machine<'p> {
         receiver: &Value<'p>,
         class: Class,
         method: &str,
-    ) -> Result<NodeId, Trap> {
+    ) -> Result<HeapId, Trap> {
         self.node_of(receiver, class).ok_or_else(|| {
             self.type_error(format!(
                 "`{method}` cannot be called on {}",
@@ -150,7 +151,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns the entries of a map or set for modification. Throws if it belongs to a command tree's frozen data.
-    pub fn entries_mut(&mut self, collection: NodeId) -> Result<&mut Entries, Trap> {
+    pub fn entries_mut(&mut self, collection: HeapId) -> Result<&mut Entries, Trap> {
         let node = self.node(collection);
         if node.has(Flags::FROZEN) || node.entries().is_none() {
             return Err(self.frozen_error(
@@ -165,7 +166,7 @@ impl<'p> Machine<'p> {
     }
 
     /// `LengthOfArrayLike`
-    pub fn length_of(&mut self, object: NodeId) -> Result<u64, Trap> {
+    pub fn length_of(&mut self, object: HeapId) -> Result<u64, Trap> {
         match self.node(object) {
             array if array.class == Class::Array => Ok(u64::from(array.word)),
             _ => self
@@ -203,7 +204,7 @@ impl<'p> Machine<'p> {
         &mut self,
         new_target: &Value<'p>,
         default: Intrinsic,
-    ) -> Result<NodeId, Trap> {
+    ) -> Result<HeapId, Trap> {
         let prototype = new_target
             .as_node()
             .map(|target| self.get_by(target, &NAMES.prototype))
@@ -216,7 +217,7 @@ impl<'p> Machine<'p> {
     }
 
     /// `SpeciesConstructor`
-    pub fn species(&mut self, object: NodeId, default: Intrinsic) -> Completion<'p> {
+    pub fn species(&mut self, object: HeapId, default: Intrinsic) -> Completion<'p> {
         let constructor = self.get_by(object, &NAMES.constructor)?;
         if constructor.is_undefined() {
             return Ok(default.value());
@@ -230,7 +231,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns whether an object has an enumerable own property.
-    pub fn is_enumerable(&mut self, object: NodeId, key: &Key) -> Result<bool, Trap> {
+    pub fn is_enumerable(&mut self, object: HeapId, key: &Key) -> Result<bool, Trap> {
         Ok(self
             .own_descriptor(object, key)?
             .is_some_and(|own| own.enumerable == Some(true)))
@@ -239,7 +240,7 @@ impl<'p> Machine<'p> {
     /// `CopyDataProperties`
     pub(super) fn copy_data_properties(
         &mut self,
-        target: NodeId,
+        target: HeapId,
         source: &Value<'p>,
         excluded: &[Key],
     ) -> Result<(), Trap> {
@@ -260,7 +261,7 @@ impl<'p> Machine<'p> {
     }
 
     /// The shortcut of `copy_data_properties`, from a plain object with names and values to an empty one.
-    fn try_copy_properties(&mut self, target: NodeId, source: NodeId, excluded: &[Key]) -> bool {
+    fn try_copy_properties(&mut self, target: HeapId, source: HeapId, excluded: &[Key]) -> bool {
         let (node, own) = (self.node(source), &self.node(target).properties);
         let is_plain = |entry: &Entry| {
             entry.attributes() == Attributes::ALL
@@ -287,7 +288,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Reads `Symbol.species` of a constructor.
-    pub fn species_of(&mut self, constructor: NodeId) -> Completion<'p> {
+    pub fn species_of(&mut self, constructor: HeapId) -> Completion<'p> {
         match self.try_species(constructor) {
             Some(()) => Ok(Value::Node(constructor)),
             None => self.get(constructor, Intrinsic::SymbolSpecies),
@@ -295,7 +296,7 @@ impl<'p> Machine<'p> {
     }
 
     /// The shortcut of `species_of`, if the property is a built-in getter, all of which return their receiver.
-    fn try_species(&mut self, constructor: NodeId) -> Option<()> {
+    fn try_species(&mut self, constructor: HeapId) -> Option<()> {
         if !self.takes_shortcuts() || self.native_depth >= self.limits.native_depth {
             return None;
         }
@@ -331,10 +332,11 @@ impl<'p> Machine<'p> {
             get: field("get")?,
             set: field("set")?,
         };
-        match descriptor.is_accessor() && descriptor.is_data() {
-            true => Err(self
-                .type_error("a property cannot have both an accessor and `value` or `writable`")),
-            false => Ok(descriptor),
+        if descriptor.is_accessor() && descriptor.is_data() {
+            Err(self
+                .type_error("a property cannot have both an accessor and `value` or `writable`"))
+        } else {
+            Ok(descriptor)
         }
     }
 

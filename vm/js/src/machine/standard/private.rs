@@ -4,14 +4,14 @@
 //! an instance holds only its class's *brand*. Instances therefore do not refer to code, which a migration can replace.
 
 use super::{Completion, Machine};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::layout::symbol;
 use crate::image::{Attributes, Slot};
 
 impl<'p> Machine<'p> {
     /// Returns the entry that shows that an object has a private member.
-    fn private_entry(&self, object: &Value<'p>, name: NodeId) -> Option<&Slot> {
+    fn private_entry(&self, object: &Value<'p>, name: HeapId) -> Option<&Slot> {
         let own = Slot::Symbol(name);
         let key = match self.node(name) {
             node if node.word == symbol::IS_FIELD => &own,
@@ -23,11 +23,11 @@ impl<'p> Machine<'p> {
             .map(|entry| &entry.value)
     }
 
-    pub(super) fn has_private(&self, object: &Value<'p>, name: NodeId) -> bool {
+    pub(super) fn has_private(&self, object: &Value<'p>, name: HeapId) -> bool {
         self.private_entry(object, name).is_some()
     }
 
-    pub(super) fn get_private(&mut self, object: &Value<'p>, name: NodeId) -> Completion<'p> {
+    pub(super) fn get_private(&mut self, object: &Value<'p>, name: HeapId) -> Completion<'p> {
         let Some(stored) = self.private_entry(object, name) else {
             return Err(self.private_error(name, "read", "the object's class does not declare it"));
         };
@@ -42,7 +42,7 @@ impl<'p> Machine<'p> {
     pub(super) fn set_private(
         &mut self,
         object: &Value<'p>,
-        name: NodeId,
+        name: HeapId,
         value: Value<'p>,
     ) -> Result<(), Trap> {
         let Some(id) = object.as_node().filter(|_| self.has_private(object, name)) else {
@@ -68,8 +68,8 @@ impl<'p> Machine<'p> {
 
     pub(super) fn define_private(
         &mut self,
-        object: NodeId,
-        name: NodeId,
+        object: HeapId,
+        name: HeapId,
         value: Value<'p>,
     ) -> Result<(), Trap> {
         if self.has_private(&Value::Node(object), name) {
@@ -84,7 +84,7 @@ impl<'p> Machine<'p> {
     }
 
     #[cold]
-    fn private_error(&mut self, name: NodeId, verb: &str, reason: &str) -> Trap {
+    fn private_error(&mut self, name: HeapId, verb: &str, reason: &str) -> Trap {
         let name = self
             .node(name)
             .slot(symbol::DESCRIPTION)

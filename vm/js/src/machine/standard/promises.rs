@@ -4,31 +4,31 @@
 //! through [`Event`]s: a wait is active only while its promise has a listener.
 
 use super::{Completion, Machine};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::layout::{promise, reaction, scope};
-use crate::image::{Class, Flags, Intrinsic, Node, Slot};
+use crate::image::{Class, Flags, HeapNode, Intrinsic, Slot};
 
 #[derive(Debug)]
 pub(super) enum Job {
     /// Notifies a reaction or a coroutine that a promise has settled.
-    Notify { listener: NodeId, promise: NodeId },
+    Notify { listener: HeapId, promise: HeapId },
     /// Makes a promise follow a thenable.
     Follow {
-        promise: NodeId,
-        thenable: NodeId,
-        then: NodeId,
-        scope: Option<NodeId>,
+        promise: HeapId,
+        thenable: HeapId,
+        then: HeapId,
+        scope: Option<HeapId>,
     },
     /// Runs the callback of `queueMicrotask`.
     Call {
-        function: NodeId,
-        scope: Option<NodeId>,
+        function: HeapId,
+        scope: Option<HeapId>,
     },
 }
 
 /// The stored form of a job: its promise, its listener or thenable, its function and its scope.
-type JobNodes = [Option<NodeId>; 4];
+type JobNodes = [Option<HeapId>; 4];
 
 impl Job {
     fn into_nodes(self) -> JobNodes {
@@ -63,22 +63,22 @@ impl Job {
 #[derive(Clone, Copy, Debug)]
 pub enum Event {
     /// The promise of a wait has gained or lost a listener.
-    Listeners(NodeId),
+    Listeners(HeapId),
     /// A coroutine that is not tracked yet has reached an `await`.
-    Suspended(NodeId),
+    Suspended(HeapId),
     /// A promise that has never had a listener was rejected.
-    Rejected(NodeId),
+    Rejected(HeapId),
     /// The promise of a handler has settled.
-    Settled(NodeId),
+    Settled(HeapId),
     /// The script has requested the cancellation that has this error.
-    Cancelled(NodeId),
+    Cancelled(HeapId),
 }
 
 /// A promise and the means to settle it.
 #[derive(Clone, Copy, Debug)]
 pub struct Capability<'p> {
     /// The promise.
-    pub promise: NodeId,
+    pub promise: HeapId,
     /// Its `resolve` and `reject` functions. A plain promise that no script can settle needs none.
     pub functions: Option<(Value<'p>, Value<'p>)>,
 }
@@ -86,8 +86,8 @@ pub struct Capability<'p> {
 impl<'p> Machine<'p> {
     /// Creates a pending promise.
     #[inline]
-    pub fn new_promise(&mut self) -> Result<NodeId, Trap> {
-        self.allocate(Node::new(
+    pub fn new_promise(&mut self) -> Result<HeapId, Trap> {
+        self.allocate(HeapNode::new(
             Class::Promise,
             Some(Intrinsic::PromisePrototype.id()),
         ))
@@ -95,7 +95,7 @@ impl<'p> Machine<'p> {
 
     /// Returns the value or the reason of a promise, or `None` while it is pending.
     #[inline]
-    pub fn outcome(&self, id: NodeId) -> Option<Result<Value<'p>, Value<'p>>> {
+    pub fn outcome(&self, id: HeapId) -> Option<Result<Value<'p>, Value<'p>>> {
         match self.node(id).word {
             promise::PENDING => None,
             promise::FULFILLED => Some(Ok(self.field(id, promise::RESULT))),
@@ -106,7 +106,7 @@ impl<'p> Machine<'p> {
     /// Fulfils or rejects a promise, unless it has settled.
     pub fn settle(
         &mut self,
-        id: NodeId,
+        id: HeapId,
         outcome: Result<Value<'p>, Value<'p>>,
     ) -> Result<(), Trap> {
         if self.node(id).word != promise::PENDING {
@@ -154,8 +154,8 @@ impl<'p> Machine<'p> {
     /// Removes the matching listeners of a pending promise.
     pub(super) fn remove_listeners(
         &mut self,
-        id: NodeId,
-        matches: impl Fn(NodeId, &Node) -> bool,
+        id: HeapId,
+        matches: impl Fn(HeapId, &HeapNode) -> bool,
     ) -> Result<(), Trap> {
         let node = self.node(id);
         if node.word != promise::PENDING {
@@ -180,7 +180,7 @@ impl<'p> Machine<'p> {
         Ok(())
     }
 
-    fn report_listeners(&mut self, id: NodeId) {
+    fn report_listeners(&mut self, id: HeapId) {
         if self.node(id).slot(promise::WAIT).as_node().is_some() {
             self.state.events.push(Event::Listeners(id));
         }
@@ -188,18 +188,19 @@ impl<'p> Machine<'p> {
 
     /// Returns whether a promise is pending and has a listener.
     #[inline]
-    pub fn has_listener(&self, id: NodeId) -> bool {
+    pub fn has_listener(&self, id: HeapId) -> bool {
         self.node(id).slots.len() > promise::LISTENERS
     }
 
     /// Resolves a promise with a value, which may be a thenable.
-    pub fn resolve_promise(&mut self, id: NodeId, value: Value<'p>) -> Result<(), Trap> {
+    pub fn resolve_promise(&mut self, id: HeapId, value: Value<'p>) -> Result<(), Trap> {
         let Some(thenable) = value.as_node() else {
             return self.settle(id, Ok(value));
         };
-        let then = match thenable == id {
-            true => Err(self.type_error("a promise cannot be resolved with itself")),
-            false => self.get(thenable, "then"),
+        let then = if thenable == id {
+            Err(self.type_error("a promise cannot be resolved with itself"))
+        } else {
+            self.get(thenable, "then")
         };
         match self.caught(then)? {
             Ok(Value::Node(then)) if then.is_marked() => {
@@ -221,7 +222,7 @@ impl<'p> Machine<'p> {
     }
 
     /// `queueMicrotask`
-    pub fn enqueue_call(&mut self, function: NodeId) -> Result<(), Trap> {
+    pub fn enqueue_call(&mut self, function: HeapId) -> Result<(), Trap> {
         self.enqueue(Job::Call {
             function,
             scope: self.state.scope,
@@ -229,8 +230,8 @@ impl<'p> Machine<'p> {
     }
 
     /// `CreateResolvingFunctions`
-    pub fn resolving_functions(&mut self, id: NodeId) -> Result<(Value<'p>, Value<'p>), Trap> {
-        let once = Slot::Node(self.allocate(Node::internal(Class::Record, [Slot::Node(id)]))?);
+    pub fn resolving_functions(&mut self, id: HeapId) -> Result<(Value<'p>, Value<'p>), Trap> {
+        let once = Slot::Node(self.allocate(HeapNode::internal(Class::Record, [Slot::Node(id)]))?);
         let [resolve, reject] = self.natives.resolvers;
         Ok((
             self.instantiate_native(resolve, [once.clone()])?,
@@ -246,7 +247,7 @@ impl<'p> Machine<'p> {
                 functions: None,
             });
         }
-        let record = self.allocate(Node::internal(Class::Record, []))?;
+        let record = self.allocate(HeapNode::internal(Class::Record, []))?;
         let executor = self.new_native("#capture", [Slot::Node(record)])?;
         let promise = self.construct(constructor, &[executor])?;
         let (resolve, reject) = (self.field(record, 0), self.field(record, 1));
@@ -278,7 +279,7 @@ impl<'p> Machine<'p> {
         &mut self,
         constructor: &Value<'p>,
         value: Value<'p>,
-    ) -> Result<NodeId, Trap> {
+    ) -> Result<HeapId, Trap> {
         if let Some(id) = self.node_of(&value, Class::Promise)
             && self.get_by(id, &crate::image::NAMES.constructor)?.as_node() == constructor.as_node()
         {
@@ -292,7 +293,7 @@ impl<'p> Machine<'p> {
     /// `PerformPromiseThen`. A combinator's reaction is removed again when the combinator settles.
     pub fn then(
         &mut self,
-        id: NodeId,
+        id: HeapId,
         callbacks: [Value<'p>; 2],
         result: Option<&Capability<'p>>,
     ) -> Result<(), Trap> {
@@ -310,7 +311,7 @@ impl<'p> Machine<'p> {
             promise.into(),
             self.state.scope.into(),
         ];
-        let mut node = Node::internal(Class::Reaction, slots);
+        let mut node = HeapNode::internal(Class::Reaction, slots);
         if let Some(combinator) = self.state.combinator.take()
             && self.node(combinator).word == promise::PENDING
         {
@@ -325,17 +326,17 @@ impl<'p> Machine<'p> {
         self.listen(id, listener)
     }
 
-    fn add_input(&mut self, combinator: NodeId, input: NodeId) -> Result<(), Trap> {
+    fn add_input(&mut self, combinator: HeapId, input: HeapId) -> Result<(), Trap> {
         let inputs = match self.node(combinator).slot(promise::RESULT).as_node() {
             Some(inputs) => inputs,
-            None => self.allocate(Node::internal(Class::Record, []))?,
+            None => self.allocate(HeapNode::internal(Class::Record, []))?,
         };
         self.set_field(combinator, promise::RESULT, inputs);
         self.append(inputs, input)
     }
 
     /// Adds a reaction or a coroutine as a listener.
-    pub(super) fn listen(&mut self, id: NodeId, listener: NodeId) -> Result<(), Trap> {
+    pub(super) fn listen(&mut self, id: HeapId, listener: HeapId) -> Result<(), Trap> {
         self.report_listeners(id);
         if !self.node(id).has(Flags::HANDLED) {
             self.node_mut(id).set_flag(Flags::HANDLED, true);
@@ -354,13 +355,13 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns false for a listener that only handles errors, as in `loser.catch(() => {})`.
-    fn reads_value(&self, listener: NodeId) -> bool {
+    fn reads_value(&self, listener: HeapId) -> bool {
         let node = self.node(listener);
         node.class != Class::Reaction || node.slot(reaction::ON_FULFILLED).as_node().is_some()
     }
 
     /// Removes the queued job that would resume a coroutine.
-    pub(super) fn unschedule(&mut self, coroutine: NodeId) -> Result<(), Trap> {
+    pub(super) fn unschedule(&mut self, coroutine: HeapId) -> Result<(), Trap> {
         self.state
             .jobs
             .retain(|job| !matches!(job, Job::Notify { listener, .. } if *listener == coroutine));
@@ -374,18 +375,18 @@ impl<'p> Machine<'p> {
     }
 
     /// Moves the queued jobs into a record, if there are any.
-    pub fn store_jobs(&mut self) -> Result<Option<NodeId>, Trap> {
+    pub fn store_jobs(&mut self) -> Result<Option<HeapId>, Trap> {
         let jobs = std::mem::take(&mut self.state.jobs);
         self.spend(jobs.len() as u64)?;
         let slots = jobs.into_iter().flat_map(Job::into_nodes).map(Slot::from);
-        let record = Node::internal(Class::Record, slots.collect::<Vec<_>>());
+        let record = HeapNode::internal(Class::Record, slots.collect::<Vec<_>>());
         (!record.slots.is_empty())
             .then(|| self.allocate(record))
             .transpose()
     }
 
     /// Queues the jobs of a record from `store_jobs`.
-    pub fn restore_jobs(&mut self, record: NodeId) -> Result<(), Trap> {
+    pub fn restore_jobs(&mut self, record: HeapId) -> Result<(), Trap> {
         let nodes: Vec<_> = self.node(record).slots.iter().map(Slot::as_node).collect();
         let stored = nodes.as_chunks().0.iter().copied();
         self.state.jobs.extend(stored.filter_map(Job::of_nodes));
@@ -431,12 +432,12 @@ impl<'p> Machine<'p> {
 
     /// Returns a scope and the scopes that enclose it, innermost first. It ends early if the turn has exceeded the limit
     /// of [`Machine::scan`].
-    pub fn scopes_from(&self, first: Option<NodeId>) -> impl Iterator<Item = NodeId> {
+    pub fn scopes_from(&self, first: Option<HeapId>) -> impl Iterator<Item = HeapId> {
         const SCOPE_STEPS: usize = 8;
         // A long chain does not fit in the processor's cache.
         const NEAR_SCOPES: usize = 32;
         const FAR_SCOPE_STEPS: usize = 40;
-        let (is_weighted, mut depth) = (crate::semantics::meters_scope_walks(self.semantics), 0);
+        let (is_weighted, mut depth) = (self.semantics.meters_scope_walks(), 0);
         // A parent is older than its child, so even a corrupt image cannot make this endless.
         std::iter::successors(first, move |id| {
             depth += 1;
@@ -451,14 +452,14 @@ impl<'p> Machine<'p> {
     }
 
     /// Runs code in a scope. Everything that it begins belongs to that scope.
-    pub fn in_scope<T>(&mut self, scope: Option<NodeId>, run: impl FnOnce(&mut Self) -> T) -> T {
+    pub fn in_scope<T>(&mut self, scope: Option<HeapId>, run: impl FnOnce(&mut Self) -> T) -> T {
         let outer = std::mem::replace(&mut self.state.scope, scope);
         let result = run(self);
         self.state.scope = outer;
         result
     }
 
-    fn react(&mut self, id: NodeId, outcome: Result<Value<'p>, Value<'p>>) -> Result<(), Trap> {
+    fn react(&mut self, id: HeapId, outcome: Result<Value<'p>, Value<'p>>) -> Result<(), Trap> {
         let at = if outcome.is_ok() {
             reaction::ON_FULFILLED
         } else {

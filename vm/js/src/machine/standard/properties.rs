@@ -1,9 +1,9 @@
 //! The internal methods of objects: describing, defining, deleting and listing properties.
 
 use super::Machine;
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
-use crate::image::{Attributes, Class, Flags, Intrinsic, Key, Node, Slot};
+use crate::image::{Attributes, Class, Flags, HeapNode, Intrinsic, Key, Slot};
 use crate::text::Text;
 
 /// A property descriptor. A field that is `None` is absent.
@@ -80,14 +80,12 @@ impl<'p> Descriptor<'p> {
         let keeps = |new: Option<Value<'p>>, old: Option<Value<'p>>| {
             new.is_none_or(|new| old.is_some_and(|old| Slot::from(new) == Slot::from(old)))
         };
-        let keeps_contents = match current.is_accessor() {
-            true => !self.is_data() && keeps(self.get, current.get) && keeps(self.set, current.set),
-            false if current.writable == Some(true) => !self.is_accessor(),
-            false => {
-                !self.is_accessor()
-                    && self.writable != Some(true)
-                    && keeps(self.value, current.value)
-            }
+        let keeps_contents = if current.is_accessor() {
+            !self.is_data() && keeps(self.get, current.get) && keeps(self.set, current.set)
+        } else if current.writable == Some(true) {
+            !self.is_accessor()
+        } else {
+            !self.is_accessor() && self.writable != Some(true) && keeps(self.value, current.value)
         };
         current.configurable == Some(true)
             || (self.configurable != Some(true)
@@ -102,7 +100,7 @@ impl<'p> Descriptor<'p> {
 #[derive(Clone, Copy)]
 pub(super) enum Own<'p> {
     Data(Value<'p>, Attributes),
-    Accessor(NodeId, Attributes),
+    Accessor(HeapId, Attributes),
     Absent,
     /// An invalid index of a typed array, which hides the prototype's property.
     OutOfBounds,
@@ -110,7 +108,7 @@ pub(super) enum Own<'p> {
 
 /// Returns whether all own properties of a node are in its table.
 #[inline(always)]
-pub(super) fn is_ordinary(node: &Node) -> bool {
+pub(super) fn is_ordinary(node: &HeapNode) -> bool {
     // A `match` would be merged with the caller's into a jump table.
     const EXOTIC: u64 = 1 << Class::Array as u8
         | 1 << Class::Primitive as u8
@@ -122,7 +120,7 @@ pub(super) fn is_ordinary(node: &Node) -> bool {
 
 impl<'p> Machine<'p> {
     #[inline]
-    pub(super) fn own(&mut self, object: NodeId, key: &Key) -> Result<Own<'p>, Trap> {
+    pub(super) fn own(&mut self, object: HeapId, key: &Key) -> Result<Own<'p>, Trap> {
         if !is_ordinary(self.node(object))
             && let Some(own) = self.exotic_own(object, key)?
         {
@@ -144,7 +142,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns a property that is not in the table of an exotic object, or `None` to consult the table.
-    fn exotic_own(&mut self, object: NodeId, key: &Key) -> Result<Option<Own<'p>>, Trap> {
+    fn exotic_own(&mut self, object: HeapId, key: &Key) -> Result<Option<Own<'p>>, Trap> {
         let node = self.node(object);
         Ok(match node.class {
             Class::Array => self.array_own(node, key),
@@ -173,7 +171,7 @@ impl<'p> Machine<'p> {
     /// `[[GetOwnProperty]]`
     pub fn own_descriptor(
         &mut self,
-        object: NodeId,
+        object: HeapId,
         key: &Key,
     ) -> Result<Option<Descriptor<'p>>, Trap> {
         if self.node(object).class == Class::Proxy {
@@ -195,21 +193,22 @@ impl<'p> Machine<'p> {
     /// `DefinePropertyOrThrow`
     pub fn define(
         &mut self,
-        object: NodeId,
+        object: HeapId,
         key: impl Into<Key>,
         descriptor: Descriptor<'p>,
     ) -> Result<(), Trap> {
         let key = &key.into();
-        match self.try_define(object, key, descriptor)? {
-            true => Ok(()),
-            false => Err(self.cannot_modify(object, "define", key)),
+        if self.try_define(object, key, descriptor)? {
+            Ok(())
+        } else {
+            Err(self.cannot_modify(object, "define", key))
         }
     }
 
     /// `CreateDataPropertyOrThrow`
     pub fn create_property(
         &mut self,
-        object: NodeId,
+        object: HeapId,
         key: impl Into<Key>,
         value: Value<'p>,
     ) -> Result<(), Trap> {
@@ -227,7 +226,7 @@ impl<'p> Machine<'p> {
     /// `[[DefineOwnProperty]]`
     pub fn try_define(
         &mut self,
-        object: NodeId,
+        object: HeapId,
         key: &Key,
         descriptor: Descriptor<'p>,
     ) -> Result<bool, Trap> {
@@ -265,15 +264,14 @@ impl<'p> Machine<'p> {
     }
 
     /// Stores a property without any check.
-    fn store(&mut self, object: NodeId, key: &Key, descriptor: Descriptor<'p>) -> Result<(), Trap> {
+    fn store(&mut self, object: HeapId, key: &Key, descriptor: Descriptor<'p>) -> Result<(), Trap> {
         let attributes = descriptor.attributes();
         let stored = |value: Option<Value<'p>>| value.map_or(Slot::Undefined, Slot::from);
-        let value = match descriptor.is_accessor() {
-            true => {
-                let functions = [stored(descriptor.get), stored(descriptor.set)];
-                Slot::Node(self.allocate(Node::internal(Class::Accessor, functions))?)
-            }
-            false => stored(descriptor.value),
+        let value = if descriptor.is_accessor() {
+            let functions = [stored(descriptor.get), stored(descriptor.set)];
+            Slot::Node(self.allocate(HeapNode::internal(Class::Accessor, functions))?)
+        } else {
+            stored(descriptor.value)
         };
         match key.as_index() {
             Some(index) if self.node(object).class == Class::Array => {
@@ -286,32 +284,34 @@ impl<'p> Machine<'p> {
     /// Adds or replaces an entry of a property table without any check, as when initialising a new object.
     pub fn insert(
         &mut self,
-        object: NodeId,
+        object: HeapId,
         key: impl Into<Key>,
         value: impl Into<Slot>,
         attributes: Attributes,
     ) -> Result<(), Trap> {
-        match self
+        if self
             .node_mut(object)
             .properties
             .insert(key.into().slot(), value.into(), attributes)
         {
-            true => self.charge(super::PROPERTY_BYTES),
-            false => Ok(()),
+            self.charge(super::PROPERTY_BYTES)
+        } else {
+            Ok(())
         }
     }
 
     /// `DeletePropertyOrThrow`
-    pub fn delete(&mut self, object: NodeId, key: impl Into<Key>) -> Result<(), Trap> {
+    pub fn delete(&mut self, object: HeapId, key: impl Into<Key>) -> Result<(), Trap> {
         let key = &key.into();
-        match self.try_delete(object, key)? {
-            true => Ok(()),
-            false => Err(self.cannot_modify(object, "delete", key)),
+        if self.try_delete(object, key)? {
+            Ok(())
+        } else {
+            Err(self.cannot_modify(object, "delete", key))
         }
     }
 
     /// `[[Delete]]`
-    pub fn try_delete(&mut self, object: NodeId, key: &Key) -> Result<bool, Trap> {
+    pub fn try_delete(&mut self, object: HeapId, key: &Key) -> Result<bool, Trap> {
         if self.node(object).class == Class::Proxy {
             return self.through_proxy(|machine| machine.proxy_delete(object, key));
         }
@@ -337,7 +337,7 @@ impl<'p> Machine<'p> {
     }
 
     /// `[[OwnPropertyKeys]]`: indices in ascending order, then strings and then symbols in creation order.
-    pub fn own_keys(&mut self, object: NodeId) -> Result<Vec<Key>, Trap> {
+    pub fn own_keys(&mut self, object: HeapId) -> Result<Vec<Key>, Trap> {
         match self.node(object).class {
             Class::Proxy => return self.through_proxy(|machine| machine.proxy_own_keys(object)),
             Class::Frozen => return self.frozen_keys(object),
@@ -374,7 +374,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Returns the number of indices and the names that an object has outside its table.
-    fn exotic_keys(&self, object: NodeId) -> (usize, &'static [&'static str]) {
+    fn exotic_keys(&self, object: HeapId) -> (usize, &'static [&'static str]) {
         let node = self.node(object);
         match (node.class, node.slot(0)) {
             (Class::Array, _) => (node.slots.len(), &["length"]),
@@ -385,7 +385,7 @@ impl<'p> Machine<'p> {
     }
 
     /// `[[GetPrototypeOf]]`
-    pub fn prototype(&mut self, object: NodeId) -> Result<Option<NodeId>, Trap> {
+    pub fn prototype(&mut self, object: HeapId) -> Result<Option<HeapId>, Trap> {
         match self.node(object).class {
             Class::Proxy => self.through_proxy(|machine| machine.proxy_prototype(object)),
             _ => Ok(self.node(object).prototype),
@@ -395,8 +395,8 @@ impl<'p> Machine<'p> {
     /// `[[SetPrototypeOf]]`
     pub fn try_set_prototype(
         &mut self,
-        object: NodeId,
-        prototype: Option<NodeId>,
+        object: HeapId,
+        prototype: Option<HeapId>,
     ) -> Result<bool, Trap> {
         let node = self.node(object);
         if node.class == Class::Proxy {
@@ -421,7 +421,7 @@ impl<'p> Machine<'p> {
     }
 
     /// `[[IsExtensible]]`
-    pub fn is_extensible(&mut self, object: NodeId) -> Result<bool, Trap> {
+    pub fn is_extensible(&mut self, object: HeapId) -> Result<bool, Trap> {
         match self.node(object).class {
             Class::Proxy => self.through_proxy(|machine| machine.proxy_is_extensible(object)),
             _ => Ok(!self.node(object).has(Flags::NOT_EXTENSIBLE)),
@@ -429,7 +429,7 @@ impl<'p> Machine<'p> {
     }
 
     /// `[[PreventExtensions]]`
-    pub fn try_prevent_extensions(&mut self, object: NodeId) -> Result<bool, Trap> {
+    pub fn try_prevent_extensions(&mut self, object: HeapId) -> Result<bool, Trap> {
         if self.node(object).class == Class::Proxy {
             return self.through_proxy(|machine| machine.proxy_prevent_extensions(object));
         }
@@ -448,7 +448,7 @@ impl<'p> Machine<'p> {
 
     /// Returns the error for a property that cannot be set, defined or deleted.
     #[cold]
-    pub(super) fn cannot_modify(&mut self, object: NodeId, verb: &str, key: &Key) -> Trap {
+    pub(super) fn cannot_modify(&mut self, object: HeapId, verb: &str, key: &Key) -> Trap {
         let node = self.node(object);
         let reason = match node.class {
             Class::Frozen => {

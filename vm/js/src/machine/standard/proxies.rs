@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Completion, Descriptor, Machine};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::{Key, Slot};
 use crate::machine::is_truthy;
@@ -21,10 +21,10 @@ impl<'p> Machine<'p> {
     /// Returns the target, and the result of calling a trap with the target and `arguments` if the handler has it.
     fn trap(
         &mut self,
-        proxy: NodeId,
+        proxy: HeapId,
         name: &str,
         arguments: impl FnOnce(&mut Self) -> Result<Vec<Value<'p>>, Trap>,
-    ) -> Result<(NodeId, Option<Value<'p>>), Trap> {
+    ) -> Result<(HeapId, Option<Value<'p>>), Trap> {
         let (Value::Node(target), handler) = (self.field(proxy, 0), self.field(proxy, 1)) else {
             return Err(self.type_error(format!(
                 "cannot perform '{name}' on a proxy that has been revoked"
@@ -42,23 +42,24 @@ impl<'p> Machine<'p> {
     }
 
     fn invariant(&mut self, holds: bool, name: &str) -> Result<(), Trap> {
-        match holds {
-            true => Ok(()),
-            false => Err(self.type_error(format!(
+        if holds {
+            Ok(())
+        } else {
+            Err(self.type_error(format!(
                 "the result of the proxy trap '{name}' is invalid or contradicts its target"
-            ))),
+            )))
         }
     }
 
     /// Returns a property of the target if it is not configurable.
-    fn permanent(&mut self, target: NodeId, key: &Key) -> Result<Option<Descriptor<'p>>, Trap> {
+    fn permanent(&mut self, target: HeapId, key: &Key) -> Result<Option<Descriptor<'p>>, Trap> {
         Ok(self
             .own_descriptor(target, key)?
             .filter(|current| current.configurable == Some(false)))
     }
 
     /// Returns whether a trap may report a property of the target as absent.
-    fn may_hide(&mut self, target: NodeId, key: &Key) -> Result<bool, Trap> {
+    fn may_hide(&mut self, target: HeapId, key: &Key) -> Result<bool, Trap> {
         match self.own_descriptor(target, key)? {
             Some(current) => Ok(current.configurable == Some(true) && self.is_extensible(target)?),
             None => Ok(true),
@@ -67,7 +68,7 @@ impl<'p> Machine<'p> {
 
     pub(super) fn proxy_get(
         &mut self,
-        proxy: NodeId,
+        proxy: HeapId,
         key: &Key,
         receiver: Value<'p>,
     ) -> Completion<'p> {
@@ -91,7 +92,7 @@ impl<'p> Machine<'p> {
 
     pub(super) fn proxy_set(
         &mut self,
-        proxy: NodeId,
+        proxy: HeapId,
         key: &Key,
         value: Value<'p>,
         receiver: Value<'p>,
@@ -117,7 +118,7 @@ impl<'p> Machine<'p> {
         self.invariant(holds, "set").map(|()| true)
     }
 
-    pub(super) fn proxy_has(&mut self, proxy: NodeId, key: &Key) -> Result<bool, Trap> {
+    pub(super) fn proxy_has(&mut self, proxy: HeapId, key: &Key) -> Result<bool, Trap> {
         let (target, result) =
             self.trap(proxy, "has", |machine| Ok(vec![machine.key_value(key)]))?;
         let Some(has) = result.as_ref().map(is_truthy) else {
@@ -127,7 +128,7 @@ impl<'p> Machine<'p> {
         self.invariant(holds, "has").map(|()| has)
     }
 
-    pub(super) fn proxy_delete(&mut self, proxy: NodeId, key: &Key) -> Result<bool, Trap> {
+    pub(super) fn proxy_delete(&mut self, proxy: HeapId, key: &Key) -> Result<bool, Trap> {
         let (target, result) = self.trap(proxy, "deleteProperty", |machine| {
             Ok(vec![machine.key_value(key)])
         })?;
@@ -140,7 +141,7 @@ impl<'p> Machine<'p> {
 
     pub(super) fn proxy_own_descriptor(
         &mut self,
-        proxy: NodeId,
+        proxy: HeapId,
         key: &Key,
     ) -> Result<Option<Descriptor<'p>>, Trap> {
         const NAME: &str = "getOwnPropertyDescriptor";
@@ -165,7 +166,7 @@ impl<'p> Machine<'p> {
 
     pub(super) fn proxy_define(
         &mut self,
-        proxy: NodeId,
+        proxy: HeapId,
         key: &Key,
         descriptor: Descriptor<'p>,
     ) -> Result<bool, Trap> {
@@ -190,12 +191,12 @@ impl<'p> Machine<'p> {
         self.invariant(holds, "defineProperty").map(|()| true)
     }
 
-    pub(super) fn proxy_own_keys(&mut self, proxy: NodeId) -> Result<Vec<Key>, Trap> {
+    pub(super) fn proxy_own_keys(&mut self, proxy: HeapId) -> Result<Vec<Key>, Trap> {
         let (target, result) = self.trap(proxy, "ownKeys", |_| Ok(Vec::new()))?;
         let Some(result) = result else {
             return self.own_keys(target);
         };
-        let identity = |key: &Key| (key.as_symbol().map(NodeId::index), key.to_text());
+        let identity = |key: &Key| (key.as_symbol().map(HeapId::index), key.to_text());
         let (mut keys, mut unmatched) = (Vec::new(), BTreeSet::new());
         for item in self.list_of(&result)? {
             self.invariant(matches!(item, Value::Text(_) | Value::Symbol(_)), "ownKeys")?;
@@ -213,7 +214,7 @@ impl<'p> Machine<'p> {
             .map(|()| keys)
     }
 
-    pub(super) fn proxy_prototype(&mut self, proxy: NodeId) -> Result<Option<NodeId>, Trap> {
+    pub(super) fn proxy_prototype(&mut self, proxy: HeapId) -> Result<Option<HeapId>, Trap> {
         let (target, result) = self.trap(proxy, "getPrototypeOf", |_| Ok(Vec::new()))?;
         let Some(result) = result else {
             return self.prototype(target);
@@ -226,8 +227,8 @@ impl<'p> Machine<'p> {
 
     pub(super) fn proxy_set_prototype(
         &mut self,
-        proxy: NodeId,
-        prototype: Option<NodeId>,
+        proxy: HeapId,
+        prototype: Option<HeapId>,
     ) -> Result<bool, Trap> {
         let value = prototype.map_or(Value::Null, Value::Node);
         let (target, result) = self.trap(proxy, "setPrototypeOf", |_| Ok(vec![value]))?;
@@ -238,7 +239,7 @@ impl<'p> Machine<'p> {
         self.invariant(holds, "setPrototypeOf").map(|()| is_set)
     }
 
-    pub(super) fn proxy_is_extensible(&mut self, proxy: NodeId) -> Result<bool, Trap> {
+    pub(super) fn proxy_is_extensible(&mut self, proxy: HeapId) -> Result<bool, Trap> {
         let (target, result) = self.trap(proxy, "isExtensible", |_| Ok(Vec::new()))?;
         let is_extensible = self.is_extensible(target)?;
         let holds = result.is_none_or(|result| is_truthy(&result) == is_extensible);
@@ -246,7 +247,7 @@ impl<'p> Machine<'p> {
             .map(|()| is_extensible)
     }
 
-    pub(super) fn proxy_prevent_extensions(&mut self, proxy: NodeId) -> Result<bool, Trap> {
+    pub(super) fn proxy_prevent_extensions(&mut self, proxy: HeapId) -> Result<bool, Trap> {
         let (target, result) = self.trap(proxy, "preventExtensions", |_| Ok(Vec::new()))?;
         let Some(is_done) = result.as_ref().map(is_truthy) else {
             return self.try_prevent_extensions(target);
@@ -257,7 +258,7 @@ impl<'p> Machine<'p> {
 
     pub(super) fn proxy_call(
         &mut self,
-        proxy: NodeId,
+        proxy: HeapId,
         receiver: Value<'p>,
         arguments: &[Value<'p>],
     ) -> Completion<'p> {
@@ -272,7 +273,7 @@ impl<'p> Machine<'p> {
 
     pub(super) fn proxy_construct(
         &mut self,
-        proxy: NodeId,
+        proxy: HeapId,
         arguments: &[Value<'p>],
         new_target: Value<'p>,
     ) -> Completion<'p> {

@@ -8,7 +8,7 @@ use crate::data::tagged::Tag;
 use crate::data::value::Value;
 use crate::data::{Data, ErrorKind, PropertyTable};
 use crate::error::Trap;
-use crate::image::{Attributes, Class, Element, Intrinsic, Node, Payload, Slot};
+use crate::image::{Attributes, Class, Element, HeapNode, Intrinsic, Payload, Slot};
 use crate::regex::Flags;
 use crate::text::Text;
 use crate::text::number::text_to_number;
@@ -91,7 +91,7 @@ impl<'p> Machine<'p> {
             .zip(prototype)
             .ok_or_else(|| self.malformed(Tag::Bytes))?;
         let length = bytes.len();
-        let buffer = Node::new(
+        let buffer = HeapNode::new(
             Class::ArrayBuffer,
             Some(Intrinsic::ArrayBufferPrototype.id()),
         );
@@ -102,9 +102,9 @@ impl<'p> Machine<'p> {
             .find(|element| *class == *format!("{element:?}Array"));
         let view = match element {
             Some(element) => {
-                Node::new(Class::TypedArray, Some(prototype.id())).with_word(element as u32)
+                HeapNode::new(Class::TypedArray, Some(prototype.id())).with_word(element as u32)
             }
-            None if *class == *"DataView" => Node::new(Class::DataView, Some(prototype.id())),
+            None if *class == *"DataView" => HeapNode::new(Class::DataView, Some(prototype.id())),
             None => return Ok(Value::Node(buffer)),
         };
         let length = length / element.map_or(1, Element::size);

@@ -1,8 +1,8 @@
 //! Finds a property in the tables of an object and its prototypes, for the interpreter's shortcuts.
 
 use super::properties::is_ordinary;
-use crate::data::value::NodeId;
-use crate::image::{Class, Entry, KeyRef, Lookup, Node, Nodes, Slot};
+use crate::data::value::HeapId;
+use crate::image::{Class, Entry, HeapNode, KeyRef, Lookup, Nodes, Slot};
 use crate::text::Text;
 
 /// The longest chain of prototypes that a shortcut follows. The general methods meter longer ones as they go.
@@ -24,7 +24,7 @@ fn may_start_number(byte: u8) -> bool {
 
 /// Returns whether an object has the property with this key only if its table does.
 #[inline(always)]
-pub(super) fn uses_table(node: &Node, key: KeyRef<'_>) -> bool {
+pub(super) fn uses_table(node: &HeapNode, key: KeyRef<'_>) -> bool {
     is_ordinary(node)
         || match (node.class, key) {
             (Class::Frozen | Class::Proxy, _) => false,
@@ -45,7 +45,7 @@ pub(super) fn uses_table(node: &Node, key: KeyRef<'_>) -> bool {
 #[inline(always)]
 pub(super) fn find<'m>(
     nodes: &'m Nodes<'_>,
-    object: NodeId,
+    object: HeapId,
     key: KeyRef<'_>,
 ) -> Option<Lookup<'m>> {
     match key {
@@ -73,7 +73,7 @@ impl KeyKind for &Text {
     }
 }
 
-impl KeyKind for NodeId {
+impl KeyKind for HeapId {
     fn key(&self) -> KeyRef<'_> {
         KeyRef::Symbol(*self)
     }
@@ -89,7 +89,7 @@ impl KeyKind for u32 {
 #[inline(never)]
 fn find_cached<'m>(
     nodes: &'m Nodes<'_>,
-    mut object: NodeId,
+    mut object: HeapId,
     key: impl KeyKind,
 ) -> Option<Lookup<'m>> {
     let mut steps = 0;
@@ -113,7 +113,7 @@ fn find_cached<'m>(
 #[inline(never)]
 fn walk<'m>(
     nodes: &'m Nodes<'_>,
-    object: NodeId,
+    object: HeapId,
     key: impl KeyKind,
     steps: u32,
 ) -> Option<Lookup<'m>> {
@@ -147,8 +147,8 @@ fn walk<'m>(
 
 #[inline(always)]
 fn search<'a>(
-    nodes: impl Fn(NodeId) -> Option<&'a Node>,
-    mut object: NodeId,
+    nodes: impl Fn(HeapId) -> Option<&'a HeapNode>,
+    mut object: HeapId,
     key: KeyRef<'_>,
 ) -> Option<Lookup<'a>> {
     for steps in 0..CHAIN_MAX {

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 
 use super::Machine;
 use crate::data::tagged::{Refusal, Tag};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::data::{Data, PropertyTable, TooDeep, is_normal};
 use crate::error::Trap;
 use crate::image::{Attributes, Class, Element, Entries, Intrinsic, Payload, data_property};
@@ -92,7 +92,7 @@ impl<'p> Machine<'p> {
         Ok(tag.with(parts)?)
     }
 
-    fn tag_object(&mut self, id: NodeId, freezing: &mut Freezing) -> Copied {
+    fn tag_object(&mut self, id: HeapId, freezing: &mut Freezing) -> Copied {
         let (object, identity) = (Value::Node(id), (3, u64::from(id.index())));
         if freezing.is_inside(identity) {
             return Err(CopyError::unsendable("a circular reference"));
@@ -132,7 +132,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Describes an object whose copy would lack its class, its `toJSON` method or some of its properties.
-    fn describe_instance(&mut self, id: NodeId) -> Result<Option<String>, Trap> {
+    fn describe_instance(&mut self, id: HeapId) -> Result<Option<String>, Trap> {
         let node = self.node(id);
         let class = node.class;
         let built_in = match class {
@@ -178,7 +178,7 @@ impl<'p> Machine<'p> {
         Ok(converts.then(|| "an object with a `toJSON` method".to_owned()))
     }
 
-    fn enumerable_names(&mut self, id: NodeId) -> Result<Vec<Text>, Trap> {
+    fn enumerable_names(&mut self, id: HeapId) -> Result<Vec<Text>, Trap> {
         let mut names = Vec::new();
         for key in self.own_keys(id)? {
             if let Some(name) = key.to_text()
@@ -190,7 +190,7 @@ impl<'p> Machine<'p> {
         Ok(names)
     }
 
-    fn tag_properties(&mut self, id: NodeId, names: Vec<Text>, freezing: &mut Freezing) -> Copied {
+    fn tag_properties(&mut self, id: HeapId, names: Vec<Text>, freezing: &mut Freezing) -> Copied {
         let mut properties = PropertyTable::with_capacity(names.len());
         for name in names {
             let value = self.get(id, name.clone())?;
@@ -210,7 +210,7 @@ impl<'p> Machine<'p> {
         items.iter().enumerate().map(copy).collect()
     }
 
-    fn tag_error(&mut self, id: NodeId, freezing: &mut Freezing) -> Copied {
+    fn tag_error(&mut self, id: HeapId, freezing: &mut Freezing) -> Copied {
         let mut names: Vec<Text> = vec!["name".into(), "message".into()];
         names.extend(self.enumerable_names(id)?);
         let mut hidden = Vec::new();
@@ -226,7 +226,7 @@ impl<'p> Machine<'p> {
         self.tag(Tag::Error, parts)
     }
 
-    fn tag_collection(&mut self, id: NodeId, freezing: &mut Freezing) -> Copied {
+    fn tag_collection(&mut self, id: HeapId, freezing: &mut Freezing) -> Copied {
         let is_map = self.node(id).class == Class::Map;
         let entries = self.node(id).entries().into_iter().flat_map(Entries::iter);
         let entries: Vec<_> = entries
@@ -246,7 +246,7 @@ impl<'p> Machine<'p> {
         self.tag(if is_map { Tag::Map } else { Tag::Set }, parts)
     }
 
-    fn tag_date_or_pattern(&mut self, id: NodeId) -> Copied {
+    fn tag_date_or_pattern(&mut self, id: HeapId) -> Copied {
         let node = self.node(id);
         if let Payload::RegExp(pattern) = &node.payload {
             let parts = vec![
@@ -260,7 +260,7 @@ impl<'p> Machine<'p> {
     }
 
     /// Copies only the bytes that a view covers.
-    fn tag_bytes(&mut self, id: NodeId) -> Copied {
+    fn tag_bytes(&mut self, id: HeapId) -> Copied {
         let (buffer, offset, length) = match (self.node(id).bytes(), self.bounds(id)) {
             (Some(bytes), _) => (id, 0, bytes.len()),
             (_, Some(view)) => (view.buffer, view.offset, view.length * view.element.size()),
@@ -281,7 +281,7 @@ impl<'p> Machine<'p> {
         )
     }
 
-    fn binary_class(&self, id: NodeId) -> String {
+    fn binary_class(&self, id: HeapId) -> String {
         match self.node(id).class {
             Class::ArrayBuffer => "ArrayBuffer".to_owned(),
             Class::DataView => "DataView".to_owned(),

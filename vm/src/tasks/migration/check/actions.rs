@@ -135,7 +135,7 @@ fn parts_of(effect: &Effect) -> Option<(Form, Option<&Address>, &Data, Option<u6
             (Target::Outbox, _, call) => {
                 (Form::Output, None, message, call.map(|call| call.number))
             }
-            (Target::Address(to), Intent::Answer(_), _) => (Form::Reply, Some(to), message, None),
+            (Target::Address(to), Intent::Reply(_), _) => (Form::Reply, Some(to), message, None),
             (Target::Address(to), _, Some(call)) => {
                 (Form::Call, Some(to), message, Some(call.number))
             }

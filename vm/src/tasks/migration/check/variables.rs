@@ -14,9 +14,9 @@ use crate::tasks::migration::plan::TaskPlan;
 use crate::tasks::migration::script::Unit;
 use crate::tasks::migration::shapes::{primitive, property_name};
 use js::bytecode::standard::FileOrigin;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::image::layout::coroutine;
-use js::image::{Class, Node, Slot};
+use js::image::{Class, HeapNode, Slot};
 
 /// The number of variables of one name among which a value is searched.
 const NAMESAKES_MAX: usize = 64;
@@ -90,7 +90,7 @@ impl<'a> Heap<'a> {
     }
 
     /// Returns the node of a value that is data. Functions and promises belong to the code.
-    fn data(&self, value: &Slot) -> Option<&'a Node> {
+    fn data(&self, value: &Slot) -> Option<&'a HeapNode> {
         use Class::*;
         let id = value.reference()?;
         self.tasks.node(id).filter(|node| {
@@ -207,7 +207,7 @@ impl<'a> Comparison<'a> {
                     .unit
                     .statement_of(*index)
                     .filter(|statement| statement.origin == FileOrigin::Script)?;
-                let id = NodeId::new(*index, false);
+                let id = HeapId::new(*index, false);
                 let new = self
                     .new
                     .tasks
@@ -228,7 +228,7 @@ impl<'a> Comparison<'a> {
     }
 
     /// Returns whether an object is a state that a `migrate` function will convert.
-    fn is_converted(&self, object: NodeId) -> bool {
+    fn is_converted(&self, object: HeapId) -> bool {
         self.plan.is_some_and(|plan| plan.converts(self.old.tasks))
             && self.old.tasks.states().any(|(_, state)| state == object)
     }
@@ -266,7 +266,7 @@ impl<'a> Comparison<'a> {
         }])
     }
 
-    fn compare_nodes(&self, nodes: [&'a Node; 2]) -> Option<Vec<Pair<'a>>> {
+    fn compare_nodes(&self, nodes: [&'a HeapNode; 2]) -> Option<Vec<Pair<'a>>> {
         if nodes[0].class == Class::Variable {
             return self.compare(nodes.map(|node| node.slot(0)));
         }
@@ -306,7 +306,7 @@ impl<'a> Comparison<'a> {
     }
 
     /// A variable that holds a module's object sees its new contents, like any code that names it.
-    fn is_same_module_value(&self, old: NodeId, new: NodeId) -> bool {
+    fn is_same_module_value(&self, old: HeapId, new: HeapId) -> bool {
         (old.index() as usize) < self.old.unit.base.nodes.len()
             && self.plan.map_or(Some(old), |plan| plan.link(old).target()) == Some(new)
     }
@@ -330,8 +330,13 @@ impl<'a> Comparison<'a> {
 
     /// Adds the contents of two objects to `pairs`, or returns false if they differ in size. Like a variable, a
     /// property that only one of them has is new or renamed.
-    fn expand(&self, [old, new]: [&'a Node; 2], holder: usize, pairs: &mut Vec<Pair<'a>>) -> bool {
-        let size = |node: &Node| {
+    fn expand(
+        &self,
+        [old, new]: [&'a HeapNode; 2],
+        holder: usize,
+        pairs: &mut Vec<Pair<'a>>,
+    ) -> bool {
+        let size = |node: &HeapNode| {
             (
                 node.class,
                 node.word,

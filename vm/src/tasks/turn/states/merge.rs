@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::declared_private_names;
 use super::objects::Objects;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::error::Trap;
 use js::image::{Attributes, INTRINSICS_MAX, Key, Slot};
 use js::machine::Machine;
@@ -17,8 +17,8 @@ impl Objects {
     pub(super) fn fill(
         &mut self,
         machine: &mut Machine<'_>,
-        root: NodeId,
-        initial: NodeId,
+        root: HeapId,
+        initial: HeapId,
     ) -> Result<(), Trap> {
         let (mut open, mut moves) = (vec![(root, initial)], BTreeMap::new());
         let mut seen = BTreeSet::from([root.index(), initial.index()]);
@@ -65,7 +65,7 @@ impl Objects {
     }
 
     /// Returns whether an object that the new run has created can stand for an inherited one.
-    fn correspond(&self, machine: &Machine<'_>, kept: NodeId, new: NodeId) -> bool {
+    fn correspond(&self, machine: &Machine<'_>, kept: HeapId, new: HeapId) -> bool {
         let kind = |id| (machine.node(id).class, machine.node(id).prototype);
         self.inherited.contains(&kept.index())
             && !self.inherited.contains(&new.index())
@@ -78,8 +78,8 @@ impl Objects {
     pub(super) fn merge(
         &mut self,
         machine: &mut Machine<'_>,
-        (root, source): (Option<NodeId>, NodeId),
-        initial: NodeId,
+        (root, source): (Option<HeapId>, HeapId),
+        initial: HeapId,
     ) -> Result<(), Trap> {
         let original = root.filter(|root| self.inherited.contains(&root.index()));
         if let Some(root) = original {

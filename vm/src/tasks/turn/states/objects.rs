@@ -9,10 +9,10 @@ use super::declared_private_names;
 use super::resolve::Resolver;
 use crate::tasks::carried::{Carried, Link};
 use crate::tasks::names::{Name, Step};
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::error::Trap;
 use js::image::layout::symbol;
-use js::image::{Attributes, Class, Entries, Intrinsic, Key, Node, Payload, Slot};
+use js::image::{Attributes, Class, Entries, HeapNode, Intrinsic, Key, Payload, Slot};
 use js::machine::Machine;
 
 /// The number of passes after which all constants count as changed.
@@ -42,7 +42,7 @@ pub(super) struct Losses {
 #[derive(Debug, Default)]
 pub(super) struct Objects {
     /// The object of each state.
-    pub(super) roots: Vec<Option<NodeId>>,
+    pub(super) roots: Vec<Option<HeapId>>,
     /// The indices of the nodes that hold inherited contents.
     pub(super) inherited: BTreeSet<u32>,
     pub(super) losses: BTreeMap<u32, Losses>,
@@ -57,8 +57,8 @@ impl Objects {
         carried: &Carried,
         resolver: &Resolver<'p>,
     ) -> Result<Objects, Trap> {
-        let placeholder = || Node::new(Class::Record, None);
-        let created: Vec<NodeId> = (carried.nodes.iter())
+        let placeholder = || HeapNode::new(Class::Record, None);
+        let created: Vec<HeapId> = (carried.nodes.iter())
             .map(|_| machine.heap.nodes.add(placeholder(), false))
             .collect();
         let (mut ids, mut unresolved, mut constants) =
@@ -78,7 +78,7 @@ impl Objects {
             }
         }
         copy_changed_constants(machine, &carried.nodes, constants, (&mut ids, &created));
-        let root = |root: &Option<NodeId>| ids.get((*root)?.index() as usize).copied();
+        let root = |root: &Option<HeapId>| ids.get((*root)?.index() as usize).copied();
         let mut objects = Objects {
             roots: carried.roots.iter().map(root).collect(),
             ..Objects::default()
@@ -90,7 +90,7 @@ impl Objects {
             }
             let mut node = relocated(original, &ids, &unresolved);
             let mut losses = remove_lost(&mut node, &unresolved);
-            let declared = private_names.entry(node.prototype.map(NodeId::index));
+            let declared = private_names.entry(node.prototype.map(HeapId::index));
             for (name, id) in
                 &*declared.or_insert_with(|| declared_private_names(machine, node.prototype))
             {
@@ -114,14 +114,14 @@ impl Objects {
     pub(super) fn redirect(
         &mut self,
         machine: &mut Machine<'_>,
-        moves: &BTreeMap<u32, NodeId>,
+        moves: &BTreeMap<u32, HeapId>,
     ) -> Result<(), Trap> {
         machine.spend(self.inherited.len() as u64 / 16)?;
-        let moved = |id: NodeId| moves.get(&id.index()).copied();
+        let moved = |id: HeapId| moves.get(&id.index()).copied();
         for id in self
             .inherited
             .iter()
-            .map(|index| NodeId::new(*index, false))
+            .map(|index| HeapId::new(*index, false))
         {
             let mut is_stale = false;
             machine
@@ -142,8 +142,8 @@ impl Objects {
     pub(super) fn first_missing(
         &self,
         machine: &Machine<'_>,
-        root: NodeId,
-        initial: NodeId,
+        root: HeapId,
+        initial: HeapId,
     ) -> Option<&Missing> {
         if self.losses.values().all(|losses| losses.missing.is_empty()) {
             return None;
@@ -176,7 +176,7 @@ impl Objects {
 }
 
 /// Returns the symbol that `Symbol.for` gives for the description of `original`. It is `unused` if there is none yet.
-fn register(machine: &mut Machine<'_>, original: &Node, unused: NodeId) -> NodeId {
+fn register(machine: &mut Machine<'_>, original: &HeapNode, unused: HeapId) -> HeapId {
     let description = original.slot(symbol::DESCRIPTION).as_text();
     let key = Key::from(description.cloned().unwrap_or_default());
     let registry = Intrinsic::SymbolRegistry.id();
@@ -190,12 +190,12 @@ fn register(machine: &mut Machine<'_>, original: &Node, unused: NodeId) -> NodeI
         })
 }
 
-fn relocated(original: &Node, ids: &[NodeId], unresolved: &Unresolved<'_>) -> Node {
+fn relocated(original: &HeapNode, ids: &[HeapId], unresolved: &Unresolved<'_>) -> HeapNode {
     let mut node = original.clone();
     // Decoding has checked all positions. A stand-in keeps the mark, which shows that it was a function.
     node.relocate(|position| match ids.get(position.index() as usize) {
         Some(id) if unresolved.contains_key(&id.index()) => {
-            NodeId::new(id.index(), position.is_marked())
+            HeapId::new(id.index(), position.is_marked())
         }
         id => id.copied().unwrap_or(position),
     });
@@ -206,9 +206,9 @@ fn relocated(original: &Node, ids: &[NodeId], unresolved: &Unresolved<'_>) -> No
 /// that neither a new value in the script nor the reset of module state changes a state.
 fn copy_changed_constants(
     machine: &Machine<'_>,
-    nodes: &[Node],
+    nodes: &[HeapNode],
     mut constants: Vec<usize>,
-    (ids, created): (&mut [NodeId], &[NodeId]),
+    (ids, created): (&mut [HeapId], &[HeapId]),
 ) {
     for pass in 0..=PASSES_MAX {
         let before = constants.len();
@@ -235,7 +235,7 @@ fn described(link: &Link, unnamed: &str) -> String {
 }
 
 /// Removes the dropped values from a node, and its references to things that the program lacks.
-fn remove_lost(node: &mut Node, unresolved: &Unresolved<'_>) -> Losses {
+fn remove_lost(node: &mut HeapNode, unresolved: &Unresolved<'_>) -> Losses {
     let link = |slot: &Slot| unresolved.get(&slot.reference()?.index()).copied();
     let mut losses = Losses::default();
     if let Some(class) = link(&node.prototype.into()) {
@@ -270,7 +270,7 @@ fn remove_lost(node: &mut Node, unresolved: &Unresolved<'_>) -> Losses {
         }
     }
     let mut is_lost = |slot: &Slot| match link(slot) {
-        Some(value) if !slot.as_node().is_some_and(NodeId::is_marked) => {
+        Some(value) if !slot.as_node().is_some_and(HeapId::is_marked) => {
             losses.missing.push(Missing::Value(described(
                 value,
                 "a module object without a name",
@@ -292,7 +292,7 @@ fn remove_lost(node: &mut Node, unresolved: &Unresolved<'_>) -> Losses {
 
 /// Removes the lost entries of a map or set, and replaces lost slots with `undefined`. Returns whether a collection has
 /// lost all its values.
-fn remove_lost_items(node: &mut Node, is_lost: &mut impl FnMut(&Slot) -> bool) -> bool {
+fn remove_lost_items(node: &mut HeapNode, is_lost: &mut impl FnMut(&Slot) -> bool) -> bool {
     if let Some(entries) = node.entries() {
         let mut kept = Entries::default();
         for entry in entries

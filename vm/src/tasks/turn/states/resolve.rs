@@ -6,18 +6,18 @@ use crate::program::WorkerDefinition;
 use crate::tasks::carried::Link;
 use crate::tasks::names;
 use crate::tasks::names::{Anchor, Step};
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::error::Trap;
 use js::image::{Class, Flags, Intrinsic, Key};
 use js::machine::Machine;
 
 /// The files and nodes that have each name.
-type Index<'p> = BTreeMap<String, Vec<(&'p str, NodeId)>>;
+type Index<'p> = BTreeMap<String, Vec<(&'p str, HeapId)>>;
 
 pub(super) struct Resolver<'p> {
     is_same_program: bool,
     /// The class or function of the worker.
-    worker: Option<NodeId>,
+    worker: Option<HeapId>,
     constructors: Index<'p>,
     variables: Index<'p>,
 }
@@ -31,7 +31,7 @@ impl<'p> Resolver<'p> {
         let (code, base) = (machine.code, machine.heap.nodes.base());
         let (mut constructors, mut variables) = (Index::new(), Index::new());
         for index in 0..machine.heap.nodes.next_index() {
-            let id = NodeId::new(index, true);
+            let id = HeapId::new(index, true);
             let node = machine.node(id);
             if let Some((file, name)) = names::constructor_name(code, node)
                 && !name.is_empty()
@@ -59,7 +59,7 @@ impl<'p> Resolver<'p> {
         &self,
         machine: &mut Machine<'p>,
         link: &Link,
-    ) -> Result<Option<NodeId>, Trap> {
+    ) -> Result<Option<HeapId>, Trap> {
         if let Some(id) = link.shared.filter(|_| self.is_same_program) {
             return Ok(
                 ((id.index() as usize) < machine.heap.nodes.base().nodes.len()).then_some(id),
@@ -89,7 +89,7 @@ impl<'p> Resolver<'p> {
 }
 
 /// Returns the only node of a name in its file, or in the whole program if it has moved or the file was renamed.
-fn find(index: &Index<'_>, file: &str, name: &str) -> Option<NodeId> {
+fn find(index: &Index<'_>, file: &str, name: &str) -> Option<HeapId> {
     let all = index.get(name)?;
     let mut in_file = all.iter().filter(|(other, _)| *other == file);
     match (in_file.next(), in_file.next(), all.as_slice()) {
@@ -98,7 +98,7 @@ fn find(index: &Index<'_>, file: &str, name: &str) -> Option<NodeId> {
     }
 }
 
-fn follow(machine: &Machine<'_>, id: NodeId, step: &Step) -> Option<NodeId> {
+fn follow(machine: &Machine<'_>, id: HeapId, step: &Step) -> Option<HeapId> {
     let (nodes, node) = (|id| Some(machine.node(id)), machine.node(id));
     match step {
         Step::Prototype => node.prototype,

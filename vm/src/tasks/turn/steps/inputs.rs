@@ -10,9 +10,9 @@ use crate::tasks::table::{Signature, StepRecord, Tag};
 use crate::tasks::turn::Scheduler;
 use js::bytecode::standard::FileOrigin;
 use js::data::FunctionIndex;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::error::Trap;
-use js::image::{Class, Node, Slot};
+use js::image::{Class, HeapNode, Slot};
 
 /// The maximum number of pairs of objects that one comparison visits. Larger inputs count as different.
 const PAIRS_MAX: usize = 256;
@@ -30,14 +30,15 @@ impl Scheduler<'_, '_> {
     }
 
     /// Returns a record of each capture of a function, followed by its current value.
-    pub(super) fn capture_inputs(&mut self, function: NodeId) -> Result<NodeId, Trap> {
+    pub(super) fn capture_inputs(&mut self, function: HeapId) -> Result<HeapId, Trap> {
         let captures = self.machine.node(function).slots.iter();
         let slots = captures.flat_map(|capture| [capture, self.current_value(capture)]);
         let slots: Vec<Slot> = slots.cloned().collect();
-        self.machine.allocate(Node::internal(Class::Record, slots))
+        self.machine
+            .allocate(HeapNode::internal(Class::Record, slots))
     }
 
-    pub(super) fn hash_of_inputs(&mut self, inputs: NodeId) -> Result<u64, Trap> {
+    pub(super) fn hash_of_inputs(&mut self, inputs: HeapId) -> Result<u64, Trap> {
         let captures = self.machine.node(inputs).slots.iter().step_by(2);
         self.hash_values(captures.cloned().collect())
     }
@@ -107,7 +108,7 @@ impl Scheduler<'_, '_> {
     }
 
     /// Forgets the first values of the variables that changed during a step, which are its outputs.
-    pub(super) fn ignore_assigned_inputs(&mut self, inputs: NodeId) {
+    pub(super) fn ignore_assigned_inputs(&mut self, inputs: HeapId) {
         for at in (0..self.machine.node(inputs).slots.len()).step_by(2) {
             let record = self.machine.node(inputs);
             if self.current_value(record.slot(at)) != record.slot(at + 1) {
@@ -173,7 +174,7 @@ impl Scheduler<'_, '_> {
         let mut next = 0;
         while let Some((old, new)) = pairs.get(next).copied() {
             let (old, new) = (self.machine.node(old), self.machine.node(new));
-            let shape = |node: &Node| {
+            let shape = |node: &HeapNode| {
                 (
                     node.class,
                     node.word,

@@ -6,7 +6,7 @@ use crate::protocol::{Unresolved, UnresolvedKind};
 use crate::tasks::table::{RecordId, StepRecord, Tag};
 use crate::tasks::turn::Scheduler;
 use crate::tasks::turn::attempts::TRACKS_LATE_STEPS;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::error::Trap;
 use js::image::Flags;
 use js::image::layout::scope;
@@ -15,7 +15,7 @@ use js::image::layout::scope;
 struct Search<'a> {
     step: &'a StepRecord,
     /// The scopes of the attempts around the step that have had a failed try, innermost first.
-    retried: &'a [NodeId],
+    retried: &'a [HeapId],
     /// The instructions that the comparisons are worth.
     compared: u64,
 }
@@ -28,7 +28,7 @@ impl Scheduler<'_, '_> {
         let around = around
             .map(|at| &attempts[at])
             .filter(|attempt| attempt.failures > 0);
-        let retried: Vec<NodeId> = around.map(|attempt| attempt.scope).collect();
+        let retried: Vec<HeapId> = around.map(|attempt| attempt.scope).collect();
         if retried.is_empty() {
             return Ok(None);
         }
@@ -77,7 +77,7 @@ impl Scheduler<'_, '_> {
     /// Returns the ranges of steps that may belong to failed tries, in order. Those precede the current try, unless a
     /// callback of a failed try has begun a step since, which flags its attempt.
     fn failed_tries(&mut self, search: &Search<'_>, new: RecordId) -> Vec<Range<RecordId>> {
-        let scopes: Vec<NodeId> = self.scopes_from(Some(search.step.scope)).collect();
+        let scopes: Vec<HeapId> = self.scopes_from(Some(search.step.scope)).collect();
         let mut retried = search.retried.iter().rev().peekable();
         let (mut ranges, mut is_complete) = (Vec::new(), false);
         for &[own_try, attempt] in scopes.array_windows().rev() {
@@ -115,7 +115,7 @@ impl Scheduler<'_, '_> {
         takes_first: bool,
     ) -> Option<RecordId> {
         let Search { step, retried, .. } = *search;
-        let is_failed_try = |id: NodeId| {
+        let is_failed_try = |id: HeapId| {
             let parent = self.machine.node(id).slot(scope::PARENT).as_node();
             self.machine.scan(retried.len());
             parent.is_some_and(|parent| retried.contains(&parent))

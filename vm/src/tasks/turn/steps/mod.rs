@@ -15,7 +15,7 @@ use crate::protocol::{CallContext, Cause, KeyOrigin};
 use crate::spans::Operation;
 use crate::tasks::table::{KeySpace, RecordId, RequestOutcome, SentRequest, StepRecord, Tag, Undo};
 use js::codes;
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::error::Trap;
 use js::image::layout::{scope, wait};
 use js::machine::standard::Completion;
@@ -239,7 +239,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Lets the next try of an attempt draw the same random values, if the attempt is the `retry` of a step.
-    pub(super) fn rewind_step(&mut self, attempt: NodeId) {
+    pub(super) fn rewind_step(&mut self, attempt: HeapId) {
         if let Some(at) = self.find_step(self.machine.field(attempt, scope::PARENT))
             && self.ledger().steps[at].has_retry
         {
@@ -253,14 +253,14 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Iterates over the steps around a scope, innermost first. An undo is not part of them.
-    fn steps_around(&self, scope: Option<NodeId>) -> impl Iterator<Item = RecordId> {
+    fn steps_around(&self, scope: Option<HeapId>) -> impl Iterator<Item = RecordId> {
         let ledger = self.ledger();
         self.scopes_from(scope.filter(|_| !ledger.steps.is_empty()))
             .take_while(|id| self.machine.node(*id).word != scope::UNDO)
             .filter_map(|id| ledger.step_at(id))
     }
 
-    pub(super) fn step_of(&self, scope: Option<NodeId>) -> Option<RecordId> {
+    pub(super) fn step_of(&self, scope: Option<HeapId>) -> Option<RecordId> {
         self.steps_around(scope).next()
     }
 

@@ -6,7 +6,7 @@ use crate::protocol::{Unresolved, UnresolvedKind};
 use crate::tasks::table::{Location, RecordId, RequestOutcome, SentRequest};
 use crate::tasks::turn::Scheduler;
 use js::data::Data;
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::error::Trap;
 use js::image::{Class, Slot};
 
@@ -24,7 +24,7 @@ fn is_partial(reply: &Data) -> bool {
 impl<'p> Scheduler<'_, 'p> {
     /// Records the lasting effect of an answered request.
     pub(crate) fn note_effect(&mut self, sent: &SentRequest, reply: &Data) {
-        if sent.is_read || !self.edition().never_guesses_keys() {
+        if sent.is_read || !self.reports_from_ledger() {
             return;
         }
         match (self.undoing_step(sent.scope), is_partial(reply)) {
@@ -40,12 +40,12 @@ impl<'p> Scheduler<'_, 'p> {
     /// Marks the error of a handler or child that leaves effects behind. Work that has run undos has dealt with them.
     pub(crate) fn mark_partial(
         &mut self,
-        handler: Option<NodeId>,
+        handler: Option<HeapId>,
         error: &Value<'p>,
     ) -> Result<(), Trap> {
         let is_partial = (self.ledger().spaces_of(handler))
             .any(|(_, space)| space.has_committed || (space.has_effect && !space.has_undone));
-        let can_mark = |id: &NodeId| {
+        let can_mark = |id: &HeapId| {
             let node = self.machine.node(*id);
             matches!(node.class, Class::Error | Class::Object)
                 && node.properties.get(&Slot::from(PARTIAL)).is_none()
@@ -75,7 +75,7 @@ impl<'p> Scheduler<'_, 'p> {
 
     /// Reports that a handler or child fails after its saga has completed. Its caller retries it in the belief that
     /// the failure has undone the saga.
-    pub(crate) fn report_committed_saga(&mut self, handler: Option<NodeId>) {
+    pub(crate) fn report_committed_saga(&mut self, handler: Option<HeapId>) {
         let has_committed = (self.ledger().spaces_of(handler))
             .any(|(_, space)| space.has_committed && space.cause.generation > 0);
         if has_committed {

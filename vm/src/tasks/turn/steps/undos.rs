@@ -11,7 +11,7 @@ use crate::tasks::turn::Scheduler;
 use crate::tasks::turn::searches::LOOKUP_STEPS;
 use js::codes;
 use js::data::Data;
-use js::data::value::{NodeId, Value};
+use js::data::value::{HeapId, Value};
 use js::error::Trap;
 use js::image::layout::scope;
 use js::image::{Intrinsic, Slot};
@@ -39,7 +39,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Makes the steps between the current scope and a saga run again in a retry, to register their undos again.
-    pub(crate) fn note_undo(&mut self, saga: Option<NodeId>) {
+    pub(crate) fn note_undo(&mut self, saga: Option<HeapId>) {
         for at in self
             .steps_around(self.machine.state.scope)
             .collect::<Vec<_>>()
@@ -121,7 +121,7 @@ impl<'p> Scheduler<'_, 'p> {
     ///
     /// This is not in `steps.ts`, because stored programs keep their copy of that file.
     pub(crate) fn check_after_undo_try(&mut self, result: Value<'p>) -> Completion<'p> {
-        if !js::semantics::retries_refused_undos(self.machine.semantics) {
+        if !self.machine.semantics.retries_refused_undos() {
             return Ok(result);
         }
         // The scopes are those of the try, of its attempt and of the undo.
@@ -165,7 +165,7 @@ impl<'p> Scheduler<'_, 'p> {
         }
     }
 
-    fn renew_within(&mut self, scope: NodeId) {
+    fn renew_within(&mut self, scope: HeapId) {
         let keys = self.keys_within(Some(scope));
         let ledger = self.ledger();
         let requests = ledger.requests_with_keys(&keys).into_iter();
@@ -218,7 +218,7 @@ impl<'p> Scheduler<'_, 'p> {
         }
     }
 
-    fn mark_maybe_undone(&mut self, saga: NodeId) {
+    fn mark_maybe_undone(&mut self, saga: HeapId) {
         let is_covered = |scope| {
             self.is_within(scope, Some(saga))
                 && self
@@ -347,7 +347,7 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     /// Returns the innermost step around a scope that has an undo.
-    pub(crate) fn undoing_step(&self, scope: Option<NodeId>) -> Option<RecordId> {
+    pub(crate) fn undoing_step(&self, scope: Option<HeapId>) -> Option<RecordId> {
         let mut steps = self.steps_around(scope);
         steps.find(|at| self.ledger().steps[*at].undo.is_some())
     }
@@ -368,7 +368,7 @@ impl<'p> Scheduler<'_, 'p> {
             || (self.current_step().is_none() && scopes.any(|id| self.is_saga_or_undo(id)))
     }
 
-    pub(crate) fn is_saga_or_undo(&self, scope: NodeId) -> bool {
+    pub(crate) fn is_saga_or_undo(&self, scope: HeapId) -> bool {
         let mut sagas = self.changes.table.sagas.iter();
         self.machine.scan(sagas.len());
         sagas.any(|saga| saga.scope == scope || saga.undo_scope == Some(scope))

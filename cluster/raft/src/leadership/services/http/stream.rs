@@ -91,7 +91,7 @@ pub(super) fn configure(
     if idle.is_some() && fields.get("timeout").is_none() && call.own_deadline_ms().is_none() {
         request.deadline = DURATION_MAX;
     }
-    let is_active = vm::semantics::has_platform(parts.router.states.borrow().semantics);
+    let is_active = parts.router.states.borrow().semantics.has_platform();
     let may_stream = match fields.get("stream") {
         None | Some(Data::Boolean(false)) => false,
         Some(Data::Boolean(true)) => {

@@ -4,6 +4,7 @@ use super::super::calls::last;
 use super::super::next_runs::{emitted, replays};
 use super::super::scripts::{bench, send_json};
 use super::*;
+use vm::Semantics;
 
 const RUN: &str = "Job/a";
 
@@ -17,7 +18,10 @@ fn started(version: u32, commands: &str, options: &str) -> Bench {
            {{ idle: '3s', {options} }});"
     );
     let mut bench = bench(&[("test.js", &script)]);
-    assert_eq!(bench.one(Command::SetSemantics(version)), Outcome::Done);
+    assert_eq!(
+        bench.one(Command::SetSemantics(Semantics::new(version))),
+        Outcome::Done
+    );
     send_json(&mut bench, RUN, "1");
     bench
 }

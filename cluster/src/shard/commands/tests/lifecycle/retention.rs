@@ -4,6 +4,7 @@ use super::super::next_runs::{emitted, replays};
 use super::super::scripts::{bench as old_bench, send_json};
 use super::*;
 use crate::entries::command::{Erase, EraseStep};
+use vm::Semantics;
 
 const SCRIPT: &str = "
 const body = (self, { outbox, complete, fail }) => withState(() => null, last => whileLoop(() => waitFor(m => true, m => sequence([
@@ -19,7 +20,10 @@ export const Other = act(body, { key: m => m.id });
 
 fn bench(version: u32) -> Bench {
     let mut bench = old_bench(&[("test.js", SCRIPT)]);
-    assert_eq!(bench.one(Command::SetSemantics(version)), Outcome::Done);
+    assert_eq!(
+        bench.one(Command::SetSemantics(Semantics::new(version))),
+        Outcome::Done
+    );
     bench
 }
 
@@ -87,11 +91,11 @@ fn only_the_dead_letters_of_a_run_outlive_its_retention() {
 fn replies_are_removed_even_if_their_steps_were_pruned_or_predate_the_index() {
     for (version, history_steps) in [(4, 2), (3, 1000)] {
         let mut bench = bench(version);
-        bench.shard.workers.outbox.records.limits.history_steps = history_steps;
+        bench.shard.workers.routing.records.limits.history_steps = history_steps;
         for _ in 0..300 {
             send_json(&mut bench, "Person/p", r#"{ "mail": "secret@" }"#);
         }
-        bench.one(Command::SetSemantics(4));
+        bench.one(Command::SetSemantics(Semantics::new(4)));
         receipt(bench.kill("Person/p"));
         bench.advance(1000);
         assert_eq!(found(&bench, "secret@"), "", "{version}");

@@ -122,11 +122,10 @@ fn keys(access: &Access, rule: &Webhook) -> Result<Vec<hmac::Key>, Box<Problem>>
         return Ok(keys);
     }
     // The file's name is omitted, because an operator may have written the secret in its place.
-    let detail = match files.is_empty() {
-        true => {
-            "the file that `secret` names is missing from this node's secrets directory, or cannot be read"
-        }
-        false => "the file that `secret` names is empty, or its secret is not valid for the scheme",
+    let detail = if files.is_empty() {
+        "the file that `secret` names is missing from this node's secrets directory, or cannot be read"
+    } else {
+        "the file that `secret` names is empty, or its secret is not valid for the scheme"
     };
     Err(Box::new(Problem::new(
         503,

@@ -91,9 +91,10 @@ impl Signatures {
         }
         let age_s = self.timestamp_s.map_or(0, |at_s| at_s.abs_diff(now_s));
         let max_s = tolerance.as_secs();
-        match age_s <= max_s {
-            true => Ok(()),
-            false => Err(SignatureError::Stale { age_s, max_s }),
+        if age_s <= max_s {
+            Ok(())
+        } else {
+            Err(SignatureError::Stale { age_s, max_s })
         }
     }
 }
@@ -153,9 +154,10 @@ fn github(headers: &HeaderMap) -> Result<Signatures, SignatureError> {
 
 /// Returns the names of the id, timestamp and signature headers of a Standard Webhooks request.
 pub(super) fn standard_headers(headers: &HeaderMap) -> [&'static str; 3] {
-    match headers.contains_key("svix-signature") && !headers.contains_key("webhook-signature") {
-        true => ["svix-id", "svix-timestamp", "svix-signature"],
-        false => ["webhook-id", "webhook-timestamp", "webhook-signature"],
+    if headers.contains_key("svix-signature") && !headers.contains_key("webhook-signature") {
+        ["svix-id", "svix-timestamp", "svix-signature"]
+    } else {
+        ["webhook-id", "webhook-timestamp", "webhook-signature"]
     }
 }
 

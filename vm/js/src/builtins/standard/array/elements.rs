@@ -5,9 +5,9 @@
 use std::ops::Range;
 
 use crate::builtins::support::relative_index;
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
-use crate::image::{Class, Element, Flags, Intrinsic, Node, Slot};
+use crate::image::{Class, Element, Flags, HeapNode, Intrinsic, Slot};
 use crate::machine::Machine;
 use crate::machine::standard::Completion;
 
@@ -24,7 +24,7 @@ pub(crate) trait Kind {
     const SKIPS_HOLES: bool;
 
     /// Checks or converts the receiver, without reading its length.
-    fn object<'p>(machine: &mut Machine<'p>, this: &Value<'p>) -> Result<NodeId, Trap>;
+    fn object<'p>(machine: &mut Machine<'p>, this: &Value<'p>) -> Result<HeapId, Trap>;
 
     /// Checks or converts the receiver, and reads its length.
     fn elements<'p>(machine: &mut Machine<'p>, this: &Value<'p>) -> Result<Elements, Trap>;
@@ -36,7 +36,7 @@ pub(crate) struct ArrayLike;
 impl Kind for ArrayLike {
     const SKIPS_HOLES: bool = true;
 
-    fn object<'p>(machine: &mut Machine<'p>, this: &Value<'p>) -> Result<NodeId, Trap> {
+    fn object<'p>(machine: &mut Machine<'p>, this: &Value<'p>) -> Result<HeapId, Trap> {
         machine.to_object(this)
     }
 
@@ -50,7 +50,7 @@ impl Kind for ArrayLike {
 /// An object, and the length that it had when a method started.
 #[derive(Clone, Copy)]
 pub(crate) struct Elements {
-    pub(crate) object: NodeId,
+    pub(crate) object: HeapId,
     pub(crate) length: u64,
 }
 
@@ -114,9 +114,10 @@ impl Elements {
         machine: &mut Machine<'p>,
         index: u64,
     ) -> Result<Option<Value<'p>>, Trap> {
-        match K::SKIPS_HOLES {
-            true => self.present(machine, index),
-            false => self.get(machine, index).map(Some),
+        if K::SKIPS_HOLES {
+            self.present(machine, index)
+        } else {
+            self.get(machine, index).map(Some)
         }
     }
 
@@ -129,7 +130,7 @@ impl Elements {
         is_forward: bool,
     ) -> Result<Option<f64>, Trap> {
         let is_searched = machine.node(self.object).class == Class::TypedArray
-            && crate::semantics::copies_bytes_in_blocks(machine.semantics);
+            && machine.semantics.copies_bytes_in_blocks();
         let bounds = is_searched.then(|| machine.bounds(self.object)).flatten();
         let byte = wanted
             .as_index()
@@ -142,9 +143,10 @@ impl Elements {
             [range.start, range.end].map(|at| bounds.offset + bounds.length.min(at as usize));
         let found = machine.node(bounds.buffer).bytes().and_then(|bytes| {
             let mut slices = bytes.slices(start..end);
-            match is_forward {
-                false => (slices.rev()).find_map(|(at, it)| Some(at + memchr::memrchr(byte, it)?)),
-                true => slices.find_map(|(at, it)| Some(at + memchr::memchr(byte, it)?)),
+            if is_forward {
+                slices.find_map(|(at, it)| Some(at + memchr::memchr(byte, it)?))
+            } else {
+                (slices.rev()).find_map(|(at, it)| Some(at + memchr::memrchr(byte, it)?))
             }
         });
         let searched = match found {
@@ -254,7 +256,7 @@ impl Elements {
 
 /// Returns whether a node is an array whose elements are all in its slots, and may be added, replaced and removed.
 #[inline]
-fn is_unrestricted(node: &Node) -> bool {
+fn is_unrestricted(node: &HeapNode) -> bool {
     node.class == Class::Array
         && !(node.has(Flags::SPARSE)
             || node.has(Flags::FIXED_LENGTH)
@@ -262,12 +264,12 @@ fn is_unrestricted(node: &Node) -> bool {
 }
 
 #[inline]
-fn can_store(node: &Node, index: u64) -> bool {
+fn can_store(node: &HeapNode, index: u64) -> bool {
     is_unrestricted(node) && index <= node.slots.len() as u64
 }
 
 /// Returns whether an array has the usual prototypes, and no script has given them an indexed property.
-fn inherits_no_elements(machine: &Machine<'_>, array: &Node) -> bool {
+fn inherits_no_elements(machine: &Machine<'_>, array: &HeapNode) -> bool {
     let parent = machine.node(Intrinsic::ArrayPrototype.id());
     let root = &machine.node(Intrinsic::ObjectPrototype.id()).properties;
     array.prototype == Some(Intrinsic::ArrayPrototype.id())
@@ -279,8 +281,9 @@ fn inherits_no_elements(machine: &Machine<'_>, array: &Node) -> bool {
 
 /// Returns a new length, or throws a `TypeError` if it exceeds 2⁵³ − 1.
 pub(super) fn checked_length(machine: &mut Machine<'_>, length: u64) -> Result<u64, Trap> {
-    match length <= LENGTH_MAX {
-        true => Ok(length),
-        false => Err(machine.type_error("the length would exceed `Number.MAX_SAFE_INTEGER`")),
+    if length <= LENGTH_MAX {
+        Ok(length)
+    } else {
+        Err(machine.type_error("the length would exceed `Number.MAX_SAFE_INTEGER`"))
     }
 }

@@ -2,9 +2,9 @@
 
 use super::elements::{ArrayLike, Elements, Kind};
 use crate::builtins::support::natives;
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
-use crate::image::{Bounds, Class, Intrinsic, Node, Slot};
+use crate::image::{Bounds, Class, HeapNode, Intrinsic, Slot};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
@@ -37,7 +37,7 @@ pub(crate) fn iterate<'p, K: Kind, const PART: u32>(
     _: &[Value<'p>],
 ) -> Completion<'p> {
     let source = K::object(machine, this)?;
-    let node = Node::new(
+    let node = HeapNode::new(
         Class::ArrayIterator,
         Some(Intrinsic::ArrayIteratorPrototype.id()),
     );
@@ -50,7 +50,7 @@ pub(crate) fn iterate<'p, K: Kind, const PART: u32>(
 }
 
 /// Returns the bounds of a typed array or `DataView`, or throws a `TypeError` if it has none.
-pub(crate) fn require_bounds(machine: &mut Machine<'_>, view: NodeId) -> Result<Bounds, Trap> {
+pub(crate) fn require_bounds(machine: &mut Machine<'_>, view: HeapId) -> Result<Bounds, Trap> {
     machine.bounds(view).ok_or_else(|| {
         machine.type_error("the buffer is detached, or has become too short for this view")
     })

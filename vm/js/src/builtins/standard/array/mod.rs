@@ -9,7 +9,7 @@ pub(super) mod reading;
 
 use super::Library;
 use super::realm::Realm;
-use crate::image::{Attributes, Class, Intrinsic, Key, Node};
+use crate::image::{Attributes, Class, HeapNode, Intrinsic, Key};
 
 pub(super) static LIBRARY: Library = Library {
     families: &[
@@ -45,7 +45,7 @@ fn setup(realm: &mut Realm) {
     realm.node(Intrinsic::ArrayPrototype.id()).class = Class::Array;
     realm.alias("Array.prototype[@@iterator]", "Array.prototype.values");
     realm.tag(Intrinsic::ArrayIteratorPrototype, "Array Iterator");
-    let unscopables = realm.add(Node::new(Class::Object, None), false);
+    let unscopables = realm.add(HeapNode::new(Class::Object, None), false);
     for name in UNSCOPABLES {
         realm.define(unscopables, &Key::from(name), true.into(), Attributes::ALL);
     }

@@ -186,7 +186,7 @@ fn replace<'p>(
 /// Returns whether changing the front of an array is cheaper than moving its elements.
 fn is_queue(machine: &Machine<'_>, array: Elements) -> bool {
     array.length > MOVED_PER_INSTRUCTION
-        && crate::semantics::appends_in_place(machine.semantics)
+        && machine.semantics.appends_in_place()
         && array.is_plain(machine)
 }
 

@@ -3,9 +3,9 @@
 use std::ops::Range;
 
 use crate::builtins::support::{argument, natives, relative_index};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
-use crate::image::{Class, Intrinsic, Node, Payload};
+use crate::image::{Class, HeapNode, Intrinsic, Payload};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
@@ -44,12 +44,12 @@ pub(super) fn without_new<'p>(
 }
 
 /// Returns the node of a buffer. It is resizable if it has a maximum length.
-pub(super) fn node(prototype: NodeId, bytes: Vec<u8>, maximum: Option<u64>) -> Node {
+pub(super) fn node(prototype: HeapId, bytes: Vec<u8>, maximum: Option<u64>) -> HeapNode {
     let slots: Vec<_> = maximum
         .map(|maximum| (maximum as f64).into())
         .into_iter()
         .collect();
-    Node::new(Class::ArrayBuffer, Some(prototype))
+    HeapNode::new(Class::ArrayBuffer, Some(prototype))
         .with_slots(slots)
         .with_payload(Payload::Bytes(Box::new(bytes.into())))
 }
@@ -57,10 +57,10 @@ pub(super) fn node(prototype: NodeId, bytes: Vec<u8>, maximum: Option<u64>) -> N
 /// `AllocateArrayBuffer`. Checks and charges the length before it allocates.
 pub(super) fn allocate(
     machine: &mut Machine<'_>,
-    prototype: NodeId,
+    prototype: HeapId,
     length: u64,
     maximum: Option<u64>,
-) -> Result<NodeId, Trap> {
+) -> Result<HeapId, Trap> {
     if maximum.unwrap_or(length) > LENGTH_MAX {
         return Err(machine.range_error("the buffer would be larger than 4 GiB"));
     }
@@ -70,12 +70,12 @@ pub(super) fn allocate(
 }
 
 /// Returns the length of a buffer, which is 0 if it is detached.
-pub(super) fn length(machine: &Machine<'_>, buffer: NodeId) -> usize {
+pub(super) fn length(machine: &Machine<'_>, buffer: HeapId) -> usize {
     machine.node(buffer).bytes().map_or(0, |bytes| bytes.len())
 }
 
 /// Returns the length of a buffer, or throws a `TypeError` if it is detached.
-pub(super) fn attached_length(machine: &mut Machine<'_>, buffer: NodeId) -> Result<u64, Trap> {
+pub(super) fn attached_length(machine: &mut Machine<'_>, buffer: HeapId) -> Result<u64, Trap> {
     let length = machine.node(buffer).bytes().map(|bytes| bytes.len() as u64);
     length.ok_or_else(|| {
         machine.type_error("the buffer is detached; use the one that `transfer` has returned")
@@ -83,7 +83,7 @@ pub(super) fn attached_length(machine: &mut Machine<'_>, buffer: NodeId) -> Resu
 }
 
 /// Returns the maximum length of a resizable buffer.
-pub(super) fn maximum(machine: &Machine<'_>, buffer: NodeId) -> Option<u64> {
+pub(super) fn maximum(machine: &Machine<'_>, buffer: HeapId) -> Option<u64> {
     machine
         .node(buffer)
         .slot(0)
@@ -92,9 +92,10 @@ pub(super) fn maximum(machine: &Machine<'_>, buffer: NodeId) -> Option<u64> {
 }
 
 fn pay_for_copy(machine: &mut Machine<'_>, bytes: usize) -> Result<(), Trap> {
-    let rate = match crate::semantics::copies_bytes_in_blocks(machine.semantics) {
-        true => COPIED_BYTES_PER_INSTRUCTION,
-        false => BYTES_PER_INSTRUCTION,
+    let rate = if machine.semantics.copies_bytes_in_blocks() {
+        COPIED_BYTES_PER_INSTRUCTION
+    } else {
+        BYTES_PER_INSTRUCTION
     };
     machine.spend((bytes / rate) as u64)
 }
@@ -102,7 +103,7 @@ fn pay_for_copy(machine: &mut Machine<'_>, bytes: usize) -> Result<(), Trap> {
 /// Copies the part of a range that is within a buffer. The caller charges for the copy if it keeps it.
 pub(super) fn read(
     machine: &mut Machine<'_>,
-    buffer: NodeId,
+    buffer: HeapId,
     range: Range<usize>,
 ) -> Result<Vec<u8>, Trap> {
     pay_for_copy(machine, range.len())?;
@@ -113,7 +114,7 @@ pub(super) fn read(
 /// Overwrites the part of a range that is within a buffer.
 pub(super) fn write(
     machine: &mut Machine<'_>,
-    buffer: NodeId,
+    buffer: HeapId,
     range: Range<usize>,
     source: &[u8],
 ) -> Result<(), Trap> {
@@ -127,7 +128,7 @@ pub(super) fn write(
 /// Like `write`, for bytes that are computed one by one.
 pub(super) fn write_each(
     machine: &mut Machine<'_>,
-    buffer: NodeId,
+    buffer: HeapId,
     range: Range<usize>,
     source: impl IntoIterator<Item = u8>,
 ) -> Result<(), Trap> {
@@ -142,9 +143,9 @@ pub(super) fn write_each(
 /// Copies a range of one buffer to an offset of another, or of the same one.
 pub(super) fn copy(
     machine: &mut Machine<'_>,
-    source: NodeId,
+    source: HeapId,
     range: Range<usize>,
-    target: NodeId,
+    target: HeapId,
     offset: usize,
 ) -> Result<(), Trap> {
     let bytes = read(machine, source, range)?;

@@ -3,9 +3,9 @@
 use super::{buffer, typed};
 use crate::builtins::standard::array::iterator::require_bounds;
 use crate::builtins::support::{argument, natives};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
-use crate::image::{Bounds, Class, Element, Intrinsic, Node};
+use crate::image::{Bounds, Class, Element, HeapNode, Intrinsic};
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
 use crate::machine::{Machine, is_truthy};
@@ -66,18 +66,19 @@ fn construct<'p>(
     let length = wanted.or(buffer::maximum(machine, buffer)
         .is_none()
         .then_some(available - offset));
-    let node = Node::new(Class::DataView, Some(prototype));
+    let node = HeapNode::new(Class::DataView, Some(prototype));
     machine
         .allocate(node.with_slots(typed::view_slots(buffer, offset, length)))
         .map(Value::Node)
 }
 
 fn check_end(machine: &mut Machine<'_>, end: u64, available: u64) -> Result<(), Trap> {
-    match end <= available {
-        true => Ok(()),
-        false => Err(machine.range_error(format!(
+    if end <= available {
+        Ok(())
+    } else {
+        Err(machine.range_error(format!(
             "the range ends at byte {end}, but only {available} are available"
-        ))),
+        )))
     }
 }
 
@@ -94,10 +95,10 @@ fn measure<'p>(
 /// Returns the buffer and the byte offset of an element, or throws if it is outside the view.
 fn locate(
     machine: &mut Machine<'_>,
-    view: NodeId,
+    view: HeapId,
     index: u64,
     element: Element,
-) -> Result<(NodeId, usize), Trap> {
+) -> Result<(HeapId, usize), Trap> {
     let bounds = require_bounds(machine, view)?;
     check_end(machine, index + element.size() as u64, bounds.length as u64)?;
     Ok((bounds.buffer, bounds.offset + index as usize))
@@ -105,9 +106,10 @@ fn locate(
 
 /// Converts the bits of an element between little-endian order and the order that an argument selects.
 fn reorder(element: Element, bits: u64, is_little_endian: &Value<'_>) -> u64 {
-    match is_truthy(is_little_endian) {
-        true => bits,
-        false => bits.swap_bytes() >> (64 - 8 * element.size()),
+    if is_truthy(is_little_endian) {
+        bits
+    } else {
+        bits.swap_bytes() >> (64 - 8 * element.size())
     }
 }
 

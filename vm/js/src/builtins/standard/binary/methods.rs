@@ -7,7 +7,7 @@ use crate::builtins::standard::array::elements::{ArrayLike, Elements, Kind};
 use crate::builtins::standard::array::iterator::{ENTRIES, KEYS, VALUES, iterate, require_bounds};
 use crate::builtins::standard::array::reading::{self, BACKWARD, FORWARD, Visitor};
 use crate::builtins::support::{argument, natives};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::{Bounds, Class, Element};
 use crate::machine::natives::Family;
@@ -53,7 +53,7 @@ pub(super) static FAMILY: Family = Family {
 /// `TypedArraySpeciesCreate`
 fn species_array<'p>(
     machine: &mut Machine<'p>,
-    original: NodeId,
+    original: HeapId,
     arguments: &[Value<'p>],
 ) -> Result<Elements, Trap> {
     let element = Element::of(machine.node(original));
@@ -333,9 +333,10 @@ fn with<'p>(
     }
     let result = same_type(machine, bounds)?;
     for index in 0..array.length {
-        let item = match index == position as u64 {
-            true => value,
-            false => array.get(machine, index)?,
+        let item = if index == position as u64 {
+            value
+        } else {
+            array.get(machine, index)?
         };
         result.set(machine, index, item)?;
     }

@@ -7,7 +7,7 @@ mod typed;
 
 use super::Library;
 use super::realm::Realm;
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::{Attributes, Class, Element, Intrinsic};
 use crate::machine::Machine;
@@ -61,7 +61,7 @@ pub(super) fn bytes_of<'p>(
 }
 
 /// Creates an `ArrayBuffer`, and charges for its bytes.
-pub(super) fn new_buffer(machine: &mut Machine<'_>, bytes: Vec<u8>) -> Result<NodeId, Trap> {
+pub(super) fn new_buffer(machine: &mut Machine<'_>, bytes: Vec<u8>) -> Result<HeapId, Trap> {
     machine.charge(bytes.len())?;
     machine.allocate(buffer::node(
         Intrinsic::ArrayBufferPrototype.id(),

@@ -6,9 +6,9 @@ use super::buffer;
 use crate::builtins::standard::array::elements::{ArrayLike, Elements, Kind};
 use crate::builtins::standard::array::iterator::require_bounds;
 use crate::builtins::support::{argument, natives};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
-use crate::image::{Bounds, Class, Element, Intrinsic, Node, Slot};
+use crate::image::{Bounds, Class, Element, HeapNode, Intrinsic, Slot};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
@@ -57,7 +57,7 @@ pub(super) struct Typed;
 impl Kind for Typed {
     const SKIPS_HOLES: bool = false;
 
-    fn object<'p>(machine: &mut Machine<'p>, this: &Value<'p>) -> Result<NodeId, Trap> {
+    fn object<'p>(machine: &mut Machine<'p>, this: &Value<'p>) -> Result<HeapId, Trap> {
         validate(machine, this).map(|(array, _)| array.object)
     }
 
@@ -112,7 +112,7 @@ pub(super) fn byte_range(bounds: Bounds, range: Range<usize>) -> Range<usize> {
 }
 
 /// Returns the slots of a view. Without a length, it tracks the length of its buffer.
-pub(super) fn view_slots(buffer: NodeId, offset: u64, length: Option<u64>) -> [Slot; 3] {
+pub(super) fn view_slots(buffer: HeapId, offset: u64, length: Option<u64>) -> [Slot; 3] {
     let length = length.map_or(Slot::Undefined, |length| Slot::Number(length as f64));
     [Slot::Node(buffer), Slot::Number(offset as f64), length]
 }
@@ -120,12 +120,12 @@ pub(super) fn view_slots(buffer: NodeId, offset: u64, length: Option<u64>) -> [S
 /// Returns the node of a typed array.
 pub(super) fn node(
     element: Element,
-    prototype: NodeId,
-    buffer: NodeId,
+    prototype: HeapId,
+    buffer: HeapId,
     offset: u64,
     length: Option<u64>,
-) -> Node {
-    Node::new(Class::TypedArray, Some(prototype))
+) -> HeapNode {
+    HeapNode::new(Class::TypedArray, Some(prototype))
         .with_word(element as u32)
         .with_slots(view_slots(buffer, offset, length))
 }
@@ -134,7 +134,7 @@ pub(super) fn node(
 pub(super) fn allocate(
     machine: &mut Machine<'_>,
     element: Element,
-    prototype: NodeId,
+    prototype: HeapId,
     length: u64,
 ) -> Result<Elements, Trap> {
     let bytes = length.saturating_mul(element.size() as u64);
@@ -166,11 +166,12 @@ pub(super) fn check_content(
     left: Element,
     right: Element,
 ) -> Result<(), Trap> {
-    match left.is_big() == right.is_big() {
-        true => Ok(()),
-        false => Err(machine.type_error(
+    if left.is_big() == right.is_big() {
+        Ok(())
+    } else {
+        Err(machine.type_error(
             "cannot mix typed arrays of BigInts and of numbers; convert the elements first",
-        )),
+        ))
     }
 }
 
@@ -251,7 +252,7 @@ fn construct<'p>(
 fn extent<'p>(
     machine: &mut Machine<'p>,
     element: Element,
-    buffer: NodeId,
+    buffer: HeapId,
     arguments: &[Value<'p>],
 ) -> Result<(u64, Option<u64>), Trap> {
     let size = element.size() as u64;

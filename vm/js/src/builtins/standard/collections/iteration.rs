@@ -3,7 +3,7 @@
 use super::storage::next_entry;
 use crate::builtins::support::{argument, natives};
 use crate::data::value::Value;
-use crate::image::{Class, Intrinsic, Node, Slot};
+use crate::image::{Class, HeapNode, Intrinsic, Slot};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
@@ -41,11 +41,11 @@ fn iterator<'p>(
 ) -> Completion<'p> {
     let collection = machine.require_class(this, class, method)?;
     let node = match class {
-        Class::Map => Node::new(
+        Class::Map => HeapNode::new(
             Class::MapIterator,
             Some(Intrinsic::MapIteratorPrototype.id()),
         ),
-        _ => Node::new(
+        _ => HeapNode::new(
             Class::SetIterator,
             Some(Intrinsic::SetIteratorPrototype.id()),
         ),

@@ -7,7 +7,7 @@ mod storage;
 use super::object::group_by;
 use super::{Library, Realm};
 use crate::builtins::support::{argument, natives};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::layout::symbol;
 use crate::image::{Class, Entries, Flags, Intrinsic, Slot};
@@ -124,7 +124,7 @@ fn map_group_by<'p>(
 /// Converts a key that is about to be stored. An address counts as an object; its weak entries are never collected.
 fn new_key<'p>(
     machine: &mut Machine<'p>,
-    collection: NodeId,
+    collection: HeapId,
     key: &Value<'p>,
 ) -> Result<Slot, Trap> {
     let can_be_weak = match key {
@@ -145,26 +145,26 @@ fn new_key<'p>(
     to_key(machine, key)
 }
 
-fn get<'p>(machine: &mut Machine<'p>, map: NodeId, arguments: &[Value<'p>]) -> Completion<'p> {
+fn get<'p>(machine: &mut Machine<'p>, map: HeapId, arguments: &[Value<'p>]) -> Completion<'p> {
     let key = to_key(machine, argument(arguments, 0))?;
     Ok(find(machine, map, &key).map_or(Value::Undefined, |value| machine.load(value)))
 }
 
 fn has<'p>(
     machine: &mut Machine<'p>,
-    collection: NodeId,
+    collection: HeapId,
     arguments: &[Value<'p>],
 ) -> Completion<'p> {
     let key = to_key(machine, argument(arguments, 0))?;
     Ok(Value::boolean(find(machine, collection, &key).is_some()))
 }
 
-fn set<'p>(machine: &mut Machine<'p>, map: NodeId, arguments: &[Value<'p>]) -> Completion<'p> {
+fn set<'p>(machine: &mut Machine<'p>, map: HeapId, arguments: &[Value<'p>]) -> Completion<'p> {
     let key = new_key(machine, map, argument(arguments, 0))?;
     insert(machine, map, key, (*argument(arguments, 1)).into()).map(|()| Value::Node(map))
 }
 
-fn add<'p>(machine: &mut Machine<'p>, set: NodeId, arguments: &[Value<'p>]) -> Completion<'p> {
+fn add<'p>(machine: &mut Machine<'p>, set: HeapId, arguments: &[Value<'p>]) -> Completion<'p> {
     let key = new_key(machine, set, argument(arguments, 0))?;
     // Writing would make the turn store the set again. A frozen set rejects the call either way.
     if find(machine, set, &key).is_none() || machine.node(set).has(Flags::FROZEN) {
@@ -175,13 +175,13 @@ fn add<'p>(machine: &mut Machine<'p>, set: NodeId, arguments: &[Value<'p>]) -> C
 
 fn delete<'p>(
     machine: &mut Machine<'p>,
-    collection: NodeId,
+    collection: HeapId,
     arguments: &[Value<'p>],
 ) -> Completion<'p> {
     remove(machine, collection, argument(arguments, 0)).map(Value::boolean)
 }
 
-fn clear<'p>(machine: &mut Machine<'p>, collection: NodeId, _: &[Value<'p>]) -> Completion<'p> {
+fn clear<'p>(machine: &mut Machine<'p>, collection: HeapId, _: &[Value<'p>]) -> Completion<'p> {
     machine.entries_mut(collection)?.clear();
     Ok(Value::Undefined)
 }

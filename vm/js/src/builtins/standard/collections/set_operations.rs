@@ -2,7 +2,7 @@
 
 use super::storage::{find, insert, new_collection, next_entry, remove, size, to_key};
 use crate::builtins::support::{argument, natives};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::{Class, Entries, Intrinsic, Slot};
 use crate::machine::natives::Family;
@@ -74,17 +74,17 @@ impl<'p> SetLike<'p> {
         )?))
     }
 
-    fn cursor(&self, machine: &mut Machine<'p>) -> Result<NodeId, Trap> {
+    fn cursor(&self, machine: &mut Machine<'p>) -> Result<HeapId, Trap> {
         let iterator = machine.call_with_receiver(&self.keys, &self.object, &[])?;
         machine.cursor_over(&iterator)
     }
 
-    fn is_smaller_than(&self, machine: &Machine<'p>, set: NodeId) -> bool {
+    fn is_smaller_than(&self, machine: &Machine<'p>, set: HeapId) -> bool {
         self.size < size(machine, set) as f64
     }
 }
 
-fn new_set(machine: &mut Machine<'_>) -> Result<NodeId, Trap> {
+fn new_set(machine: &mut Machine<'_>) -> Result<HeapId, Trap> {
     new_collection(
         machine,
         Class::Set,
@@ -93,19 +93,19 @@ fn new_set(machine: &mut Machine<'_>) -> Result<NodeId, Trap> {
     )
 }
 
-fn add<'p>(machine: &mut Machine<'p>, set: NodeId, key: Value<'p>) -> Result<(), Trap> {
+fn add<'p>(machine: &mut Machine<'p>, set: HeapId, key: Value<'p>) -> Result<(), Trap> {
     let key = to_key(machine, &key)?;
     insert(machine, set, key, Slot::Undefined)
 }
 
-fn contains<'p>(machine: &mut Machine<'p>, set: NodeId, key: Value<'p>) -> Result<bool, Trap> {
+fn contains<'p>(machine: &mut Machine<'p>, set: HeapId, key: Value<'p>) -> Result<bool, Trap> {
     let key = to_key(machine, &key)?;
     Ok(find(machine, set, &key).is_some())
 }
 
 fn for_each_key<'p>(
     machine: &mut Machine<'p>,
-    set: NodeId,
+    set: HeapId,
     mut visit: impl FnMut(&mut Machine<'p>, Value<'p>) -> Result<(), Trap>,
 ) -> Result<(), Trap> {
     let mut position = 0;
@@ -115,12 +115,12 @@ fn for_each_key<'p>(
     Ok(())
 }
 
-fn copy(machine: &mut Machine<'_>, set: NodeId) -> Result<NodeId, Trap> {
+fn copy(machine: &mut Machine<'_>, set: HeapId) -> Result<HeapId, Trap> {
     let result = new_set(machine)?;
     for_each_key(machine, set, |machine, key| add(machine, result, key)).map(|()| result)
 }
 
-fn union<'p>(machine: &mut Machine<'p>, set: NodeId, other: &SetLike<'p>) -> Result<NodeId, Trap> {
+fn union<'p>(machine: &mut Machine<'p>, set: HeapId, other: &SetLike<'p>) -> Result<HeapId, Trap> {
     let (cursor, result) = (other.cursor(machine)?, copy(machine, set)?);
     machine.for_each_value(cursor, |machine, key| add(machine, result, key))?;
     Ok(result)
@@ -128,21 +128,25 @@ fn union<'p>(machine: &mut Machine<'p>, set: NodeId, other: &SetLike<'p>) -> Res
 
 fn intersection<'p>(
     machine: &mut Machine<'p>,
-    set: NodeId,
+    set: HeapId,
     other: &SetLike<'p>,
-) -> Result<NodeId, Trap> {
+) -> Result<HeapId, Trap> {
     let result = new_set(machine)?;
     if other.is_smaller_than(machine, set) {
         let cursor = other.cursor(machine)?;
-        machine.for_each_value(cursor, |machine, key| match contains(machine, set, key)? {
-            true => add(machine, result, key),
-            false => Ok(()),
+        machine.for_each_value(cursor, |machine, key| {
+            if contains(machine, set, key)? {
+                add(machine, result, key)
+            } else {
+                Ok(())
+            }
         })?;
     } else {
         for_each_key(machine, set, |machine, key| {
-            match other.has(machine, key)? {
-                true => add(machine, result, key),
-                false => Ok(()),
+            if other.has(machine, key)? {
+                add(machine, result, key)
+            } else {
+                Ok(())
             }
         })?;
     }
@@ -151,9 +155,9 @@ fn intersection<'p>(
 
 fn difference<'p>(
     machine: &mut Machine<'p>,
-    set: NodeId,
+    set: HeapId,
     other: &SetLike<'p>,
-) -> Result<NodeId, Trap> {
+) -> Result<HeapId, Trap> {
     let result = copy(machine, set)?;
     if other.is_smaller_than(machine, set) {
         let cursor = other.cursor(machine)?;
@@ -162,9 +166,10 @@ fn difference<'p>(
         })?;
     } else {
         for_each_key(machine, result, |machine, key| {
-            match other.has(machine, key)? {
-                true => remove(machine, result, &key).map(drop),
-                false => Ok(()),
+            if other.has(machine, key)? {
+                remove(machine, result, &key).map(drop)
+            } else {
+                Ok(())
             }
         })?;
     }
@@ -173,13 +178,16 @@ fn difference<'p>(
 
 fn symmetric_difference<'p>(
     machine: &mut Machine<'p>,
-    set: NodeId,
+    set: HeapId,
     other: &SetLike<'p>,
-) -> Result<NodeId, Trap> {
+) -> Result<HeapId, Trap> {
     let (cursor, result) = (other.cursor(machine)?, copy(machine, set)?);
-    machine.for_each_value(cursor, |machine, key| match contains(machine, set, key)? {
-        true => remove(machine, result, &key).map(drop),
-        false => add(machine, result, key),
+    machine.for_each_value(cursor, |machine, key| {
+        if contains(machine, set, key)? {
+            remove(machine, result, &key).map(drop)
+        } else {
+            add(machine, result, key)
+        }
     })?;
     Ok(result)
 }
@@ -187,7 +195,7 @@ fn symmetric_difference<'p>(
 /// Returns whether `other.has` answers `expected` for every key of the set.
 fn all_own_keys<'p>(
     machine: &mut Machine<'p>,
-    set: NodeId,
+    set: HeapId,
     other: &SetLike<'p>,
     expected: bool,
 ) -> Result<bool, Trap> {
@@ -203,7 +211,7 @@ fn all_own_keys<'p>(
 /// Returns whether the set's `has` answers `expected` for every key of `other`.
 fn all_other_keys<'p>(
     machine: &mut Machine<'p>,
-    set: NodeId,
+    set: HeapId,
     other: &SetLike<'p>,
     expected: bool,
 ) -> Result<bool, Trap> {
@@ -219,7 +227,7 @@ fn all_other_keys<'p>(
 
 fn is_subset<'p>(
     machine: &mut Machine<'p>,
-    set: NodeId,
+    set: HeapId,
     other: &SetLike<'p>,
 ) -> Result<bool, Trap> {
     Ok(!other.is_smaller_than(machine, set) && all_own_keys(machine, set, other, true)?)
@@ -227,7 +235,7 @@ fn is_subset<'p>(
 
 fn is_superset<'p>(
     machine: &mut Machine<'p>,
-    set: NodeId,
+    set: HeapId,
     other: &SetLike<'p>,
 ) -> Result<bool, Trap> {
     Ok(size(machine, set) as f64 >= other.size && all_other_keys(machine, set, other, true)?)
@@ -235,11 +243,12 @@ fn is_superset<'p>(
 
 fn is_disjoint<'p>(
     machine: &mut Machine<'p>,
-    set: NodeId,
+    set: HeapId,
     other: &SetLike<'p>,
 ) -> Result<bool, Trap> {
-    match other.is_smaller_than(machine, set) {
-        true => all_other_keys(machine, set, other, false),
-        false => all_own_keys(machine, set, other, false),
+    if other.is_smaller_than(machine, set) {
+        all_other_keys(machine, set, other, false)
+    } else {
+        all_own_keys(machine, set, other, false)
     }
 }

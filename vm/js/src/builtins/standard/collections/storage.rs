@@ -1,8 +1,8 @@
 //! Metered access to the entries of a collection.
 
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
-use crate::image::{Class, Entries, Flags, Node, Payload, Slot};
+use crate::image::{Class, Entries, Flags, HeapNode, Payload, Slot};
 use crate::machine::Machine;
 
 /// The memory that an entry is charged.
@@ -12,12 +12,12 @@ const ENTRY_BYTES: usize = 48;
 pub(super) fn new_collection(
     machine: &mut Machine<'_>,
     class: Class,
-    prototype: NodeId,
+    prototype: HeapId,
     entries: Entries,
-) -> Result<NodeId, Trap> {
+) -> Result<HeapId, Trap> {
     machine.charge(ENTRY_BYTES)?;
     machine.allocate(
-        Node::new(class, Some(prototype)).with_payload(Payload::Entries(Box::new(entries))),
+        HeapNode::new(class, Some(prototype)).with_payload(Payload::Entries(Box::new(entries))),
     )
 }
 
@@ -32,14 +32,14 @@ pub(super) fn to_key<'p>(machine: &mut Machine<'p>, value: &Value<'p>) -> Result
     Ok(Slot::from(*value))
 }
 
-pub(super) fn size(machine: &Machine<'_>, collection: NodeId) -> usize {
+pub(super) fn size(machine: &Machine<'_>, collection: HeapId) -> usize {
     machine.node(collection).entries().map_or(0, Entries::len)
 }
 
 #[inline]
 pub(super) fn find<'m>(
     machine: &'m Machine<'_>,
-    collection: NodeId,
+    collection: HeapId,
     key: &Slot,
 ) -> Option<&'m Slot> {
     machine.node(collection).entries()?.get(key)
@@ -48,20 +48,21 @@ pub(super) fn find<'m>(
 #[inline]
 pub(super) fn insert(
     machine: &mut Machine<'_>,
-    collection: NodeId,
+    collection: HeapId,
     key: Slot,
     value: Slot,
 ) -> Result<(), Trap> {
-    match machine.entries_mut(collection)?.insert(key, value) {
-        true => machine.charge(ENTRY_BYTES),
-        false => Ok(()),
+    if machine.entries_mut(collection)?.insert(key, value) {
+        machine.charge(ENTRY_BYTES)
+    } else {
+        Ok(())
     }
 }
 
 /// Removes a key, and returns whether it was present. An absent key does not mark the collection as modified.
 pub(super) fn remove<'p>(
     machine: &mut Machine<'p>,
-    collection: NodeId,
+    collection: HeapId,
     key: &Value<'p>,
 ) -> Result<bool, Trap> {
     let key = to_key(machine, key)?;
@@ -75,11 +76,11 @@ pub(super) fn remove<'p>(
 /// are added meanwhile. The value of a set's entry is its key.
 pub(super) fn next_entry<'p>(
     machine: &mut Machine<'p>,
-    collection: NodeId,
+    collection: HeapId,
     position: &mut u64,
 ) -> Result<Option<[Value<'p>; 2]>, Trap> {
     let node = machine.node(collection);
-    let skips = crate::semantics::skips_leading_gaps(machine.semantics);
+    let skips = machine.semantics.skips_leading_gaps();
     let (found, gaps) = node
         .entries()
         .map_or((None, 0), |entries| entries.next(*position, skips));

@@ -2,9 +2,9 @@
 
 use super::{Library, Realm};
 use crate::builtins::support::{TextBuilder, argument, natives};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
-use crate::image::{Attributes, Class, Intrinsic, Node};
+use crate::image::{Attributes, Class, HeapNode, Intrinsic};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::{Completion, Descriptor};
@@ -70,9 +70,9 @@ fn construct<'p>(
     new_target: &Value<'p>,
     arguments: &[Value<'p>],
     default: Intrinsic,
-) -> Result<NodeId, Trap> {
+) -> Result<HeapId, Trap> {
     let prototype = machine.prototype_for(new_target, default)?;
-    let error = machine.allocate(Node::new(Class::Error, Some(prototype)))?;
+    let error = machine.allocate(HeapNode::new(Class::Error, Some(prototype)))?;
     let message = argument(arguments, 0);
     if !message.is_undefined() {
         let message = machine.to_text(message)?;

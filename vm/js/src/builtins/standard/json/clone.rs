@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use crate::builtins::standard::object::{enumerable_keys, enumerable_value};
 use crate::builtins::support::argument;
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::data::{Data, ErrorKind};
 use crate::error::Trap;
-use crate::image::{Attributes, Class, Element, Entries, Intrinsic, Node, Payload, Slot};
+use crate::image::{Attributes, Class, Element, Entries, HeapNode, Intrinsic, Payload, Slot};
 use crate::machine::Machine;
 use crate::machine::host::Misuse;
 use crate::machine::standard::Completion;
@@ -30,7 +30,7 @@ pub(super) fn structured_clone<'p>(
 }
 
 /// Returns the buffers that the options list, which are detached after the copy.
-fn transferred<'p>(machine: &mut Machine<'p>, options: &Value<'p>) -> Result<Vec<NodeId>, Trap> {
+fn transferred<'p>(machine: &mut Machine<'p>, options: &Value<'p>) -> Result<Vec<HeapId>, Trap> {
     let mut buffers = Vec::new();
     if let Some(options) = options.as_node()
         && let list @ Value::Node(_) = machine.get(options, "transfer")?
@@ -51,9 +51,9 @@ fn transferred<'p>(machine: &mut Machine<'p>, options: &Value<'p>) -> Result<Vec
 #[derive(Default)]
 struct Cloner {
     /// The copy of each object, by the index of the original.
-    copies: BTreeMap<u32, NodeId>,
+    copies: BTreeMap<u32, HeapId>,
     /// The originals and copies of the objects whose contents remain to be copied.
-    unfilled: Vec<(NodeId, NodeId)>,
+    unfilled: Vec<(HeapId, HeapId)>,
 }
 
 impl Cloner {
@@ -86,8 +86,8 @@ impl Cloner {
     fn fill(
         &mut self,
         machine: &mut Machine<'_>,
-        source: NodeId,
-        target: NodeId,
+        source: HeapId,
+        target: HeapId,
     ) -> Result<(), Trap> {
         match machine.node(target).class {
             Class::Object | Class::Array => {
@@ -122,8 +122,8 @@ impl Cloner {
     fn fill_entries(
         &mut self,
         machine: &mut Machine<'_>,
-        source: NodeId,
-        target: NodeId,
+        source: HeapId,
+        target: HeapId,
     ) -> Result<(), Trap> {
         machine.charge(machine.node(source).entries().map_or(0, Entries::len) * 80)?;
         let entries = machine
@@ -147,14 +147,14 @@ impl Cloner {
 }
 
 /// Creates an object of the same built-in type as another, with the internal state that holds no other objects.
-fn new_like(machine: &mut Machine<'_>, source: NodeId) -> Result<NodeId, Trap> {
+fn new_like(machine: &mut Machine<'_>, source: HeapId) -> Result<HeapId, Trap> {
     let original = machine.node(source);
     if let Some(class) = platform_class(machine, source) {
         return Err(machine.type_error(format!("a {class} cannot be cloned")));
     }
     machine.charge(original.bytes().map_or(0, |bytes| bytes.len()))?;
     let original = machine.node(source);
-    let of = |class, prototype: Intrinsic| Node::new(class, Some(prototype.id()));
+    let of = |class, prototype: Intrinsic| HeapNode::new(class, Some(prototype.id()));
     let same = |prototype| {
         let mut node = of(original.class, prototype).with_word(original.word);
         (node.slots, node.payload) = (original.slots.clone(), original.payload.clone());
@@ -217,7 +217,7 @@ fn new_like(machine: &mut Machine<'_>, source: NodeId) -> Result<NodeId, Trap> {
 }
 
 /// Returns the class of a web API's object whose contents are in private fields, and would be missing from a copy.
-fn platform_class(machine: &Machine<'_>, object: NodeId) -> Option<&'static str> {
+fn platform_class(machine: &Machine<'_>, object: HeapId) -> Option<&'static str> {
     let key = Intrinsic::SymbolToStringTag.into();
     let tag = crate::image::data_property(|id| Some(machine.node(id)), object, &key)?.as_text()?;
     let mut keys = machine
@@ -229,8 +229,7 @@ fn platform_class(machine: &Machine<'_>, object: NodeId) -> Option<&'static str>
         .into_iter()
         .find(|class| *tag == **class)?;
     let is_private = |key: &Slot| matches!(key, Slot::Symbol(name) if name.is_marked());
-    (crate::semantics::has_platform(machine.semantics) && keys.next().is_some_and(is_private))
-        .then_some(class)
+    (machine.semantics.has_platform() && keys.next().is_some_and(is_private)).then_some(class)
 }
 
 /// Returns the prototype of a built-in class.

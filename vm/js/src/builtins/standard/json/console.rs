@@ -11,7 +11,6 @@ use crate::error::Trap;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
 use crate::machine::{Machine, is_truthy};
-use crate::semantics;
 use crate::text::Text;
 
 pub(super) static FAMILY: Family = Family {
@@ -99,7 +98,7 @@ fn trace<'p>(
 fn line<'p>(machine: &mut Machine<'p>, values: &[Value<'p>]) -> Result<String, Trap> {
     let (mut parts, mut rest) = (Vec::with_capacity(values.len()), values.iter());
     if let [Value::Text(_), _, ..] = values
-        && semantics::replaces_console_specifiers(machine.semantics)
+        && machine.semantics.replaces_console_specifiers()
         && let Some(first) = rest.next()
     {
         let template = part(machine, first)?;

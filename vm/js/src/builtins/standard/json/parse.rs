@@ -5,13 +5,12 @@ use std::borrow::Cow;
 use super::sources::{SourceBuilder, Sources};
 use crate::builtins::standard::object::enumerable_keys;
 use crate::builtins::support::argument;
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::data::{Build, Data, ErrorKind, PropertyTable, read_json};
 use crate::error::Trap;
-use crate::image::{Attributes, Class, Intrinsic, Key, Node, Slot, Table};
+use crate::image::{Attributes, Class, HeapNode, Intrinsic, Key, Slot, Table};
 use crate::machine::Machine;
 use crate::machine::standard::{Completion, Descriptor};
-use crate::semantics;
 use crate::text::Text;
 
 pub(super) fn parse<'p>(
@@ -23,7 +22,7 @@ pub(super) fn parse<'p>(
     machine.spend(text.len() as u64 / 4)?;
     machine.charge(text.len() * 3)?;
     let reviver = argument(arguments, 1);
-    let has_sources = reviver.is_function() && semantics::passes_json_source(machine.semantics);
+    let has_sources = reviver.is_function() && machine.semantics.passes_json_source();
     if has_sources {
         machine.spend(text.len() as u64 / 2)?;
         machine.charge(text.len() * 4)?;
@@ -34,15 +33,16 @@ pub(super) fn parse<'p>(
         trap: None,
     };
     let mut sources = Sources::default();
-    let read = match has_sources {
-        true => read_json(
+    let read = if has_sources {
+        read_json(
             &utf8,
             limits,
             SourceBuilder::new(&mut builder, &text, &mut sources),
             semantics,
         )
-        .map(|record| sources.value(record).clone()),
-        false => read_json(&utf8, limits, &mut builder, semantics),
+        .map(|record| sources.value(record).clone())
+    } else {
+        read_json(&utf8, limits, &mut builder, semantics)
     };
     let value = match (read, builder.trap) {
         (_, Some(trap)) => return Err(trap),
@@ -51,9 +51,10 @@ pub(super) fn parse<'p>(
         }
         (Ok(slot), _) => machine.load(&slot),
     };
-    match reviver.is_function() {
-        true => revive(machine, value, reviver, &sources),
-        false => Ok(value),
+    if reviver.is_function() {
+        revive(machine, value, reviver, &sources)
+    } else {
+        Ok(value)
     }
 }
 
@@ -81,7 +82,7 @@ struct NodeBuilder<'m, 'p> {
 }
 
 impl NodeBuilder<'_, '_> {
-    fn add(&mut self, node: Node) -> Result<Slot, String> {
+    fn add(&mut self, node: HeapNode) -> Result<Slot, String> {
         let spent = self
             .machine
             .spend(1 + (node.slots.len() + node.properties.len()) as u64);
@@ -101,7 +102,7 @@ impl Build for &mut NodeBuilder<'_, '_> {
     }
 
     fn array(&mut self, items: Vec<Slot>) -> Result<Slot, String> {
-        let node = Node::new(Class::Array, Some(Intrinsic::ArrayPrototype.id()));
+        let node = HeapNode::new(Class::Array, Some(Intrinsic::ArrayPrototype.id()));
         self.add(node.with_word(items.len() as u32).with_slots(items))
     }
 
@@ -109,13 +110,13 @@ impl Build for &mut NodeBuilder<'_, '_> {
         let pairs = properties
             .into_pairs()
             .map(|(key, value)| (Key::from(key).into(), value));
-        self.add(Node::object(Table::of_distinct(pairs)))
+        self.add(HeapNode::object(Table::of_distinct(pairs)))
     }
 }
 
 /// A property whose value is revived after the members of that value.
 struct Pending<'p> {
-    holder: NodeId,
+    holder: HeapId,
     key: Key,
     value: Value<'p>,
     /// The keys of the members that remain, last first.
@@ -127,7 +128,7 @@ struct Pending<'p> {
 impl<'p> Pending<'p> {
     fn of(
         machine: &mut Machine<'p>,
-        (holder, key): (NodeId, Key),
+        (holder, key): (HeapId, Key),
         (sources, record): (&Sources, Option<usize>),
     ) -> Result<Pending<'p>, Trap> {
         machine.spend(2)?;
@@ -135,13 +136,12 @@ impl<'p> Pending<'p> {
         let mut members = Vec::new();
         if let Some(object) = value.as_node() {
             machine.charge(96)?;
-            members = match machine.is_array(&value)? {
-                true => {
-                    let length = machine.length_of(object)?;
-                    machine.charge((length as usize).saturating_mul(16))?;
-                    (0..length).map(Key::from).collect()
-                }
-                false => enumerable_keys(machine, object)?,
+            members = if machine.is_array(&value)? {
+                let length = machine.length_of(object)?;
+                machine.charge((length as usize).saturating_mul(16))?;
+                (0..length).map(Key::from).collect()
+            } else {
+                enumerable_keys(machine, object)?
             };
             members.reverse();
         }

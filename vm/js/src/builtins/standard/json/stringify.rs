@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::builtins::standard::object::{enumerable_keys, symbol_text};
 use crate::builtins::support::{TextBuilder, argument};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::{
     Attributes, Class, Entries, Flags, Intrinsic, Key, Payload, Slot, Table, data_property,
@@ -117,7 +117,7 @@ enum Members<'p> {
 
 /// An object or array that is being written.
 struct Container<'p> {
-    object: NodeId,
+    object: HeapId,
     members: Members<'p>,
     is_empty: bool,
 }
@@ -166,7 +166,7 @@ impl<'p> Writer<'p> {
         self.out.finish_value(machine)
     }
 
-    fn element(&mut self, machine: &mut Machine<'p>, array: NodeId, key: &Key) -> Result<(), Trap> {
+    fn element(&mut self, machine: &mut Machine<'p>, array: HeapId, key: &Key) -> Result<(), Trap> {
         let value = machine.get_by(array, key)?;
         let value = self.prepared(machine, Value::Node(array), key, value)?;
         self.separate(machine)?;
@@ -176,7 +176,7 @@ impl<'p> Writer<'p> {
     fn property(
         &mut self,
         machine: &mut Machine<'p>,
-        object: NodeId,
+        object: HeapId,
         key: &Key,
     ) -> Result<(), Trap> {
         let name = key.to_text().unwrap_or_default();
@@ -267,7 +267,7 @@ impl<'p> Writer<'p> {
         }
     }
 
-    fn begin_object(&mut self, machine: &mut Machine<'p>, object: NodeId) -> Result<(), Trap> {
+    fn begin_object(&mut self, machine: &mut Machine<'p>, object: HeapId) -> Result<(), Trap> {
         let node = machine.node(object);
         let class = node.class;
         if node.has(Flags::RAW_JSON) {
@@ -292,9 +292,10 @@ impl<'p> Writer<'p> {
             .any(|it| it.object == object)
             || self.open.len() >= SEARCHED_DEPTH && !self.ancestors.insert(object.index())
         {
-            return match self.is_inspecting {
-                true => self.out.push_str(machine, "[Circular]"),
-                false => Err(machine.type_error("Converting circular structure to JSON")),
+            return if self.is_inspecting {
+                self.out.push_str(machine, "[Circular]")
+            } else {
+                Err(machine.type_error("Converting circular structure to JSON"))
             };
         }
         machine.charge(96)?;
@@ -369,7 +370,7 @@ impl<'p> Writer<'p> {
 }
 
 /// Returns the name of an object's class, unless it is a plain object or array.
-fn class_name(machine: &mut Machine<'_>, object: NodeId) -> Result<Option<Text>, Trap> {
+fn class_name(machine: &mut Machine<'_>, object: HeapId) -> Result<Option<Text>, Trap> {
     let prototype = machine.node(object).prototype;
     let constructor = prototype.and_then(|prototype| {
         data_property(
@@ -388,7 +389,7 @@ fn class_name(machine: &mut Machine<'_>, object: NodeId) -> Result<Option<Text>,
     Ok(name.as_text().filter(|name| !name.is_empty()).cloned())
 }
 
-fn entries<'p>(machine: &mut Machine<'p>, collection: NodeId) -> Result<Members<'p>, Trap> {
+fn entries<'p>(machine: &mut Machine<'p>, collection: HeapId) -> Result<Members<'p>, Trap> {
     machine.charge(machine.node(collection).entries().map_or(0, Entries::len) * 64)?;
     let (node, mut parts) = (machine.node(collection), Vec::new());
     for entry in node.entries().into_iter().flat_map(Entries::iter) {

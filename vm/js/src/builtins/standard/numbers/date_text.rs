@@ -43,7 +43,7 @@ pub(super) fn parse(machine: &mut Machine<'_>, text: &Text) -> Result<f64, Trap>
     let text = text.to_string_lossy().to_ascii_lowercase();
     let parser = Parser {
         rest: &text,
-        skips_leading_signs: crate::semantics::skips_signs_before_dates(machine.semantics)
+        skips_leading_signs: machine.semantics.skips_signs_before_dates()
             && !starts_with_expanded_year(&text),
         ..Parser::default()
     };

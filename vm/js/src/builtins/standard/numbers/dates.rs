@@ -5,7 +5,7 @@ use crate::builtins::date::setters::{operands, store_date};
 use crate::builtins::date::{self, from_parts, full_year, receiver_time, time_of};
 use crate::builtins::support::{argument, natives};
 use crate::data::value::Value;
-use crate::image::{Class, Intrinsic, Node};
+use crate::image::{Class, HeapNode, Intrinsic};
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
 use crate::machine::{Machine, Preferred};
@@ -46,7 +46,7 @@ fn construct<'p>(
     };
     let prototype = machine.prototype_for(new_target, Intrinsic::DatePrototype)?;
     machine
-        .allocate(Node::new(Class::Date, Some(prototype)).with_slots([time.into()]))
+        .allocate(HeapNode::new(Class::Date, Some(prototype)).with_slots([time.into()]))
         .map(Value::Node)
 }
 

@@ -9,7 +9,7 @@ use crate::builtins::support::natives;
 use crate::builtins::{date, math, number};
 use crate::data::value::Value;
 use crate::error::Trap;
-use crate::image::{Attributes, Class, Intrinsic, Node};
+use crate::image::{Attributes, Class, HeapNode, Intrinsic};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::{Completion, bigint_to_number};
@@ -76,6 +76,6 @@ fn construct<'p>(
     let number = convert(machine, arguments)?;
     let prototype = machine.prototype_for(new_target, Intrinsic::NumberPrototype)?;
     machine
-        .allocate(Node::new(Class::Primitive, Some(prototype)).with_slots([number.into()]))
+        .allocate(HeapNode::new(Class::Primitive, Some(prototype)).with_slots([number.into()]))
         .map(Value::Node)
 }

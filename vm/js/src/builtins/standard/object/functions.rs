@@ -6,7 +6,7 @@ use crate::builtins::support::{argument, natives};
 use crate::bytecode::standard::FileOrigin;
 use crate::data::FunctionIndex;
 use crate::data::value::{NativeIndex, Value};
-use crate::image::{Attributes, Class, Flags, Intrinsic, Node, Slot};
+use crate::image::{Attributes, Class, Flags, HeapNode, Intrinsic, Slot};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
@@ -40,7 +40,7 @@ pub(super) fn setup(realm: &mut Realm) {
     realm
         .node(thrower.id())
         .set_flag(Flags::NOT_EXTENSIBLE, true);
-    let accessor = Node::internal(Class::Accessor, [thrower.id().into(), thrower.id().into()]);
+    let accessor = HeapNode::internal(Class::Accessor, [thrower.id().into(), thrower.id().into()]);
     let accessor = realm.add(accessor, false);
     for name in ["arguments", "caller"] {
         realm.value(
@@ -85,7 +85,7 @@ fn bind<'p>(
     let target = machine.require_node(this, "the target of `bind`")?;
     let leading = arguments.get(1..).unwrap_or_default();
     let slots = [this, argument(arguments, 0)].into_iter().chain(leading);
-    let mut node = Node::new(Class::Bound, machine.prototype(target)?)
+    let mut node = HeapNode::new(Class::Bound, machine.prototype(target)?)
         .with_slots(slots.map(|value| Slot::from(*value)).collect::<Vec<_>>());
     node.set_flag(Flags::CONSTRUCTOR, machine.is_constructor(this));
     let bound = machine.allocate_marked(node, true)?;

@@ -4,10 +4,10 @@
 
 use crate::builtins::standard::Realm;
 use crate::builtins::support::{argument, natives};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::layout::symbol;
-use crate::image::{Attributes, Class, Intrinsic, Key, Node, Slot};
+use crate::image::{Attributes, Class, HeapNode, Intrinsic, Key, Slot};
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
 use crate::machine::{Machine, is_truthy};
@@ -69,7 +69,7 @@ fn construct_boolean<'p>(
     let prototype = machine.prototype_for(new_target, Intrinsic::BooleanPrototype)?;
     let value = Slot::Boolean(is_truthy(argument(arguments, 0)));
     machine
-        .allocate(Node::new(Class::Primitive, Some(prototype)).with_slots([value]))
+        .allocate(HeapNode::new(Class::Primitive, Some(prototype)).with_slots([value]))
         .map(Value::Node)
 }
 
@@ -80,7 +80,7 @@ fn this_boolean<'p>(machine: &mut Machine<'p>, this: &Value<'p>) -> Result<bool,
     }
 }
 
-fn this_symbol<'p>(machine: &mut Machine<'p>, this: &Value<'p>) -> Result<NodeId, Trap> {
+fn this_symbol<'p>(machine: &mut Machine<'p>, this: &Value<'p>) -> Result<HeapId, Trap> {
     match unwrapped(machine, this) {
         Value::Symbol(id) => Ok(id),
         _ => Err(wrong_type(machine, "a symbol", this)),
@@ -105,7 +105,7 @@ fn address_to_string<'p>(
 }
 
 /// `SymbolDescriptiveString`. The caller charges for the result.
-pub(in crate::builtins::standard) fn symbol_text(machine: &Machine<'_>, id: NodeId) -> Text {
+pub(in crate::builtins::standard) fn symbol_text(machine: &Machine<'_>, id: HeapId) -> Text {
     let description = machine.node(id).slot(symbol::DESCRIPTION).as_text();
     let description = description.cloned().unwrap_or_default();
     Text::join([&"Symbol(".into(), &description, &")".into()].into_iter())
@@ -134,7 +134,7 @@ fn symbol_for<'p>(
     if let Some(entry) = machine.node(registry).properties.get(key.slot()) {
         return Ok(machine.load(&entry.value));
     }
-    let node = Node::internal(Class::Symbol, [Slot::Text(name)]);
+    let node = HeapNode::internal(Class::Symbol, [Slot::Text(name)]);
     let id = machine.allocate(node.with_word(symbol::IS_REGISTERED))?;
     machine.charge(48)?;
     // Scripts cannot observe the registry, so this does not count as a write to a module object.

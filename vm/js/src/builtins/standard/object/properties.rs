@@ -1,6 +1,6 @@
 //! Operations on properties and prototypes that several built-ins share.
 
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
 use crate::image::{Attributes, Class, Key};
 use crate::machine::Machine;
@@ -9,7 +9,7 @@ use crate::machine::standard::Completion;
 /// Returns the enumerable own string keys of an object.
 pub(in crate::builtins::standard) fn enumerable_keys(
     machine: &mut Machine<'_>,
-    object: NodeId,
+    object: HeapId,
 ) -> Result<Vec<Key>, Trap> {
     if machine.node(object).class != Class::Object {
         let mut keys = Vec::new();
@@ -36,7 +36,7 @@ pub(in crate::builtins::standard) fn enumerable_keys(
 /// Returns the value of a property if it is an enumerable own property.
 pub(in crate::builtins::standard) fn enumerable_value<'p>(
     machine: &mut Machine<'p>,
-    object: NodeId,
+    object: HeapId,
     key: &Key,
 ) -> Result<Option<Value<'p>>, Trap> {
     let own = machine.own_descriptor(object, key)?;
@@ -52,7 +52,7 @@ pub(in crate::builtins::standard) fn enumerable_value<'p>(
 /// Returns the descriptor of an own property as an object, or `undefined`.
 pub(super) fn descriptor_of<'p>(
     machine: &mut Machine<'p>,
-    object: NodeId,
+    object: HeapId,
     key: &Key,
 ) -> Completion<'p> {
     match machine.own_descriptor(object, key)? {
@@ -79,7 +79,7 @@ pub(super) fn prototype_of<'p>(machine: &mut Machine<'p>, value: &Value<'p>) -> 
 pub(super) fn to_prototype<'p>(
     machine: &mut Machine<'p>,
     value: &Value<'p>,
-) -> Result<Option<NodeId>, Trap> {
+) -> Result<Option<HeapId>, Trap> {
     match value {
         Value::Null => Ok(None),
         _ => machine
@@ -92,7 +92,7 @@ pub(super) fn to_prototype<'p>(
 pub(super) fn set_prototype<'p>(
     machine: &mut Machine<'p>,
     value: &Value<'p>,
-    prototype: Option<NodeId>,
+    prototype: Option<HeapId>,
 ) -> Result<(), Trap> {
     match value.as_node() {
         Some(object) if !machine.try_set_prototype(object, prototype)? => Err(machine.type_error(
@@ -104,8 +104,9 @@ pub(super) fn set_prototype<'p>(
 
 /// `RequireObjectCoercible`
 pub(super) fn require_value<'p>(machine: &mut Machine<'p>, value: &Value<'p>) -> Result<(), Trap> {
-    match value.is_nullish() {
-        true => machine.to_object(value).map(drop),
-        false => Ok(()),
+    if value.is_nullish() {
+        machine.to_object(value).map(drop)
+    } else {
+        Ok(())
     }
 }

@@ -2,9 +2,9 @@
 
 use super::properties::{descriptor_of, key_array, prototype_of, to_prototype};
 use crate::builtins::support::{argument, natives};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
-use crate::image::{Class, Flags, Key, Node, Slot};
+use crate::image::{Class, Flags, HeapNode, Key, Slot};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
@@ -33,7 +33,7 @@ pub(super) static FAMILY: Family = Family {
 };
 
 /// Returns the first argument, which must be an object. An address passes for one, as `typeof` reports.
-fn target<'p>(machine: &mut Machine<'p>, arguments: &[Value<'p>]) -> Result<NodeId, Trap> {
+fn target<'p>(machine: &mut Machine<'p>, arguments: &[Value<'p>]) -> Result<HeapId, Trap> {
     match argument(arguments, 0) {
         address @ Value::Frozen(_) => machine.to_object(address),
         other => machine.require_node(other, "the target"),
@@ -41,7 +41,7 @@ fn target<'p>(machine: &mut Machine<'p>, arguments: &[Value<'p>]) -> Result<Node
 }
 
 /// Returns the object and the key in the first two arguments.
-fn property<'p>(machine: &mut Machine<'p>, arguments: &[Value<'p>]) -> Result<(NodeId, Key), Trap> {
+fn property<'p>(machine: &mut Machine<'p>, arguments: &[Value<'p>]) -> Result<(HeapId, Key), Trap> {
     Ok((
         target(machine, arguments)?,
         machine.to_property_key(argument(arguments, 1))?,
@@ -124,10 +124,10 @@ fn set_prototype_of<'p>(
 }
 
 /// `ProxyCreate`
-fn new_proxy<'p>(machine: &mut Machine<'p>, arguments: &[Value<'p>]) -> Result<NodeId, Trap> {
+fn new_proxy<'p>(machine: &mut Machine<'p>, arguments: &[Value<'p>]) -> Result<HeapId, Trap> {
     let target = machine.require_node(argument(arguments, 0), "the target of a proxy")?;
     let handler = machine.require_node(argument(arguments, 1), "the handler of a proxy")?;
-    let mut node = Node::internal(Class::Proxy, [target.into(), handler.into()]);
+    let mut node = HeapNode::internal(Class::Proxy, [target.into(), handler.into()]);
     node.set_flag(
         Flags::CONSTRUCTOR,
         machine.is_constructor(&Value::Node(target)),

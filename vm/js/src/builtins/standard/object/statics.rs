@@ -5,9 +5,9 @@ use super::properties::{
     set_prototype, to_prototype,
 };
 use crate::builtins::support::{argument, natives};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
-use crate::image::{Attributes, Class, Entries, Intrinsic, Key, Node, Slot};
+use crate::image::{Attributes, Class, Entries, HeapNode, Intrinsic, Key, Slot};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::{Completion, Descriptor};
@@ -51,9 +51,10 @@ enum Integrity {
 }
 
 fn convert<'p>(machine: &mut Machine<'p>, value: &Value<'p>) -> Completion<'p> {
-    match value.is_nullish() {
-        true => machine.object_of([]).map(Value::Node),
-        false => machine.to_object(value).map(Value::Node),
+    if value.is_nullish() {
+        machine.object_of([]).map(Value::Node)
+    } else {
+        machine.to_object(value).map(Value::Node)
     }
 }
 
@@ -67,7 +68,7 @@ fn construct<'p>(
     }
     let prototype = machine.prototype_for(new_target, Intrinsic::ObjectPrototype)?;
     machine
-        .allocate(Node::new(Class::Object, Some(prototype)))
+        .allocate(HeapNode::new(Class::Object, Some(prototype)))
         .map(Value::Node)
 }
 
@@ -91,7 +92,7 @@ fn assign<'p>(machine: &mut Machine<'p>, _: &Value<'p>, arguments: &[Value<'p>])
 
 fn create<'p>(machine: &mut Machine<'p>, _: &Value<'p>, arguments: &[Value<'p>]) -> Completion<'p> {
     let prototype = to_prototype(machine, argument(arguments, 0))?;
-    let object = machine.allocate(Node::new(Class::Object, prototype))?;
+    let object = machine.allocate(HeapNode::new(Class::Object, prototype))?;
     match argument(arguments, 1) {
         Value::Undefined => Ok(Value::Node(object)),
         descriptors => define_all(machine, object, descriptors),
@@ -113,7 +114,7 @@ fn define_properties<'p>(
 /// `ObjectDefineProperties`
 fn define_all<'p>(
     machine: &mut Machine<'p>,
-    object: NodeId,
+    object: HeapId,
     descriptors: &Value<'p>,
 ) -> Completion<'p> {
     let source = machine.to_object(descriptors)?;
@@ -160,12 +161,11 @@ fn values<'p>(machine: &mut Machine<'p>, object: &Value<'p>, with_keys: bool) ->
         if key.as_symbol().is_none()
             && let Some(value) = enumerable_value(machine, object, &key)?
         {
-            items.push(match with_keys {
-                true => {
-                    let name = Slot::Text(key.to_text().unwrap_or_default());
-                    Slot::Node(machine.array_of([name, value.into()])?)
-                }
-                false => value.into(),
+            items.push(if with_keys {
+                let name = Slot::Text(key.to_text().unwrap_or_default());
+                Slot::Node(machine.array_of([name, value.into()])?)
+            } else {
+                value.into()
             });
         }
     }
@@ -346,7 +346,7 @@ fn group_by_property<'p>(
     let groups = group_by(machine, arguments, |machine, key| {
         Ok(machine.to_property_key(key)?.slot().clone())
     })?;
-    let object = machine.allocate(Node::new(Class::Object, None))?;
+    let object = machine.allocate(HeapNode::new(Class::Object, None))?;
     for group in groups.iter() {
         machine.insert(
             object,

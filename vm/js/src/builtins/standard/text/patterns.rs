@@ -10,9 +10,9 @@ use crate::builtins::string::replacing::{
     Occurrence, Replacement, replace_by, replaced, replacement,
 };
 use crate::builtins::support::{Items, argument, natives, slice_value};
-use crate::data::value::{NodeId, Value};
+use crate::data::value::{HeapId, Value};
 use crate::error::Trap;
-use crate::image::{Class, Flags, Intrinsic, Key, Node, Slot};
+use crate::image::{Class, Flags, HeapNode, Intrinsic, Key, Slot};
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
 use crate::machine::{Machine, is_truthy};
@@ -39,7 +39,7 @@ const IS_UNICODE: usize = 3;
 /// Reads a property as a string.
 fn text_property(
     machine: &mut Machine<'_>,
-    object: NodeId,
+    object: HeapId,
     key: impl Into<Key>,
 ) -> Result<Text, Trap> {
     let value = machine.get(object, key)?;
@@ -82,7 +82,7 @@ fn next_match<'p>(
     this: &Value<'p>,
     text: &'p Text,
     is_unicode: bool,
-) -> Result<Option<(NodeId, Text)>, Trap> {
+) -> Result<Option<(HeapId, Text)>, Trap> {
     let Some(result) = execute(machine, this, text)? else {
         return Ok(None);
     };
@@ -100,7 +100,7 @@ fn all_matches<'p>(
     this: &Value<'p>,
     text: &'p Text,
     flags: &Text,
-) -> Result<Vec<(NodeId, Text)>, Trap> {
+) -> Result<Vec<(HeapId, Text)>, Trap> {
     set_last_index(machine, this, 0)?;
     let (mut matches, is_unicode) = (Vec::new(), is_unicode(flags));
     while let Some(found) = next_match(machine, this, text, is_unicode)? {
@@ -148,7 +148,7 @@ fn match_all<'p>(
         has_flag(&flags, b'g').into(),
         is_unicode(&flags).into(),
     ];
-    let node = Node::new(
+    let node = HeapNode::new(
         Class::MatchIterator,
         Some(Intrinsic::RegExpStringIteratorPrototype.id()),
     );
@@ -164,11 +164,10 @@ fn next<'p>(machine: &mut Machine<'p>, this: &Value<'p>, _: &[Value<'p>]) -> Com
     else {
         return machine.iterator_result(Value::Undefined, true);
     };
-    let result = match is_truthy(&is_global) {
-        true => {
-            next_match(machine, &matcher, text, is_truthy(&is_unicode))?.map(|(result, _)| result)
-        }
-        false => execute(machine, &matcher, text)?,
+    let result = if is_truthy(&is_global) {
+        next_match(machine, &matcher, text, is_truthy(&is_unicode))?.map(|(result, _)| result)
+    } else {
+        execute(machine, &matcher, text)?
     };
     if result.is_none() || !is_truthy(&is_global) {
         machine.node_mut(iterator).set_flag(Flags::DONE, true);
@@ -190,12 +189,13 @@ fn replace<'p>(
         return replace_by(machine, text, (this, &expression), &replacement);
     }
     let flags = flags_of(machine, this)?;
-    let results: Vec<NodeId> = match has_flag(&flags, b'g') {
-        true => all_matches(machine, this, text, &flags)?
+    let results: Vec<HeapId> = if has_flag(&flags, b'g') {
+        all_matches(machine, this, text, &flags)?
             .into_iter()
             .map(|(result, _)| result)
-            .collect(),
-        false => execute(machine, this, text)?.into_iter().collect(),
+            .collect()
+    } else {
+        execute(machine, this, text)?.into_iter().collect()
     };
     replaced(machine, text, &replacement, results, |machine, result| {
         let mut occurrence = occurrence(machine, result, text)?;
@@ -209,7 +209,7 @@ fn replace<'p>(
 /// Reads a result of `exec`, which may be any object.
 fn occurrence<'p>(
     machine: &mut Machine<'p>,
-    result: NodeId,
+    result: HeapId,
     text: &Text,
 ) -> Result<Occurrence<'p>, Trap> {
     let count = machine.length_of(result)?;

@@ -7,9 +7,11 @@ use crate::builtins::regexp::{
     set_last_index, text_or_empty,
 };
 use crate::builtins::support::{TextBuilder, argument, natives};
-use crate::data::value::{NativeIndex, NodeId, Value};
+use crate::data::value::{HeapId, NativeIndex, Value};
 use crate::error::Trap;
-use crate::image::{self, Attributes, Class, Intrinsic, Key, Node, Payload, Slot, data_property};
+use crate::image::{
+    self, Attributes, Class, HeapNode, Intrinsic, Key, Payload, Slot, data_property,
+};
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
 use crate::machine::{Machine, is_truthy};
@@ -100,11 +102,11 @@ fn getter_name(machine: &Machine<'_>, property: &Key) -> Option<&'static str> {
 
 fn allocate<'p>(
     machine: &mut Machine<'p>,
-    prototype: NodeId,
+    prototype: HeapId,
     expression: Arc<RegExpData>,
 ) -> Completion<'p> {
     let mut node =
-        Node::new(Class::RegExp, Some(prototype)).with_payload(Payload::RegExp(expression));
+        HeapNode::new(Class::RegExp, Some(prototype)).with_payload(Payload::RegExp(expression));
     node.properties.insert(
         image::NAMES.last_index.slot(),
         Slot::Number(0.0),
@@ -283,7 +285,7 @@ fn call_exec<'p>(
     method: &Value<'p>,
     this: &Value<'p>,
     text: &'p Text,
-) -> Result<Option<NodeId>, Trap> {
+) -> Result<Option<HeapId>, Trap> {
     match machine.call_with_receiver(method, this, &[Value::Text(text)])? {
         Value::Null => Ok(None),
         result => machine
@@ -297,7 +299,7 @@ pub(super) fn execute<'p>(
     machine: &mut Machine<'p>,
     this: &Value<'p>,
     text: &'p Text,
-) -> Result<Option<NodeId>, Trap> {
+) -> Result<Option<HeapId>, Trap> {
     machine.spend(1)?;
     match custom_exec(machine, this)? {
         Some(method) => call_exec(machine, &method, this, text),
@@ -310,7 +312,7 @@ pub(super) fn subject<'p>(
     machine: &mut Machine<'p>,
     this: &Value<'p>,
     arguments: &[Value<'p>],
-) -> Result<(NodeId, &'p Text), Trap> {
+) -> Result<(HeapId, &'p Text), Trap> {
     let object = machine.require_node(this, "the receiver of a `RegExp` method")?;
     match argument(arguments, 0) {
         Value::Text(text) => Ok((object, text)),

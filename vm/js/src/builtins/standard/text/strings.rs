@@ -9,7 +9,7 @@ use crate::builtins::string::replacing::{replace_all_text, replace_text};
 use crate::builtins::support::{TextBuilder, argument, natives};
 use crate::data::value::Value;
 use crate::error::Trap;
-use crate::image::{Class, Intrinsic, Node};
+use crate::image::{Class, HeapNode, Intrinsic};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
@@ -60,7 +60,7 @@ fn construct<'p>(
         .map_or(Ok(Text::empty()), |value| machine.to_text(value))?;
     let prototype = machine.prototype_for(new_target, Intrinsic::StringPrototype)?;
     machine
-        .allocate(Node::new(Class::Primitive, Some(prototype)).with_slots([text.into()]))
+        .allocate(HeapNode::new(Class::Primitive, Some(prototype)).with_slots([text.into()]))
         .map(Value::Node)
 }
 
@@ -88,9 +88,10 @@ fn require_receiver<'p>(
     this: &Value<'p>,
     name: &str,
 ) -> Result<(), Trap> {
-    match this.is_nullish() {
-        true => receiver_text(machine, this, name).map(drop),
-        false => Ok(()),
+    if this.is_nullish() {
+        receiver_text(machine, this, name).map(drop)
+    } else {
+        Ok(())
     }
 }
 
@@ -149,11 +150,12 @@ fn require_global<'p>(
         return Ok(());
     }
     let flags = flags_of(machine, pattern)?;
-    match has_flag(&flags, b'g') {
-        true => Ok(()),
-        false => Err(machine.type_error(format!(
+    if has_flag(&flags, b'g') {
+        Ok(())
+    } else {
+        Err(machine.type_error(format!(
             "`{name}` needs a regular expression with the flag g: write `/…/g`"
-        ))),
+        )))
     }
 }
 
@@ -237,7 +239,7 @@ fn split<'p>(
 
 fn iterator<'p>(machine: &mut Machine<'p>, this: &Value<'p>, _: &[Value<'p>]) -> Completion<'p> {
     let text = receiver_text(machine, this, "[Symbol.iterator]")?;
-    let node = Node::new(
+    let node = HeapNode::new(
         Class::StringIterator,
         Some(Intrinsic::StringIteratorPrototype.id()),
     );

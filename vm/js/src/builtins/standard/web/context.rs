@@ -3,7 +3,7 @@
 use crate::builtins::support::{argument, natives};
 use crate::data::value::Value;
 use crate::image::layout::scope;
-use crate::image::{Class, Node};
+use crate::image::{Class, HeapNode};
 use crate::machine::Machine;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
@@ -34,7 +34,7 @@ fn run_in_context<'p>(
     _: &Value<'p>,
     arguments: &[Value<'p>],
 ) -> Completion<'p> {
-    let mut node = Node::new(Class::Scope, None).with_word(scope::PLAIN);
+    let mut node = HeapNode::new(Class::Scope, None).with_word(scope::PLAIN);
     node.set_slot(scope::CONTEXT, *argument(arguments, 0));
     if let Some(parent) = machine.state.scope {
         node.set_slot(scope::PARENT, parent);

@@ -62,9 +62,10 @@ fn decode_utf8<'p>(
     let bytes = source_of(machine, argument(arguments, 0))?;
     pay(machine, bytes.len(), if bytes.is_ascii() { 0 } else { 3 })?;
     let ascii = Text::from_ascii(&bytes);
-    let (whole, rest) = match ascii.is_none() && is_truthy(argument(arguments, 1)) {
-        true => split_incomplete(&bytes),
-        false => (bytes.as_slice(), &[][..]),
+    let (whole, rest) = if ascii.is_none() && is_truthy(argument(arguments, 1)) {
+        split_incomplete(&bytes)
+    } else {
+        (bytes.as_slice(), &[][..])
     };
     let valid = ascii.or_else(|| std::str::from_utf8(whole).ok().map(Text::from));
     let is_valid = Value::boolean(valid.is_some());

@@ -78,9 +78,10 @@ fn collate<'p>(
         _ => Strength::Tertiary,
     });
     options.case_level = (sensitivity == "case").then_some(CaseLevel::On);
-    options.alternate_handling = Some(match is_truthy(argument(arguments, 4)) {
-        true => AlternateHandling::Shifted,
-        false => AlternateHandling::NonIgnorable,
+    options.alternate_handling = Some(if is_truthy(argument(arguments, 4)) {
+        AlternateHandling::Shifted
+    } else {
+        AlternateHandling::NonIgnorable
     });
     let preferences = locale.parse::<Locale>().map(CollatorPreferences::from);
     let Some(Ok(collator)) = preferences

@@ -81,8 +81,7 @@ fn parse_url<'p>(
 
 /// Handles a long string without a scheme, and a long `data:` URL that needs no escapes, which are files in Base64.
 fn parse_long<'p>(machine: &mut Machine<'p>, text: &Text) -> Result<Option<Value<'p>>, Trap> {
-    let is_long =
-        text.len() >= LONG_UNITS_MIN && crate::semantics::skips_url_parser(machine.semantics);
+    let is_long = text.len() >= LONG_UNITS_MIN && machine.semantics.skips_url_parser();
     let Some(bytes) = is_long.then(|| text.as_ascii_bytes()).flatten() else {
         return Ok(None);
     };

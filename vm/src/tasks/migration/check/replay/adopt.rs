@@ -386,6 +386,6 @@ fn rewrite_waits(tasks: &Tasks, numbers: &mut Numbers, deadlines: &BTreeMap<u32,
         .image
         .overlay()
         .iter()
-        .map(|(index, node)| (*index, js::image::Node::clone(node)));
+        .map(|(index, node)| (*index, js::image::HeapNode::clone(node)));
     tasks.image.with_nodes(nodes.collect(), overlay.collect())
 }

@@ -9,10 +9,10 @@ use std::fmt::Write;
 use super::captures::{Outer, outer_variables};
 use super::{CAPTURE_DEPTH_MAX, Renderer, minified};
 use js::bytecode::standard::FileOrigin;
-use js::data::value::NodeId;
+use js::data::value::HeapId;
 use js::data::{Data, FunctionIndex, PropertyTable};
 use js::image::{
-    Attributes, Class, Flags, INTRINSICS_MAX, Intrinsic, Item, Key, Node, Payload, Slot, view,
+    Attributes, Class, Flags, HeapNode, INTRINSICS_MAX, Intrinsic, Item, Key, Payload, Slot, view,
 };
 
 /// The depth and the size up to which a value counts as data. [`view`] is exact within them.
@@ -36,12 +36,12 @@ struct Measure {
 }
 
 impl<'a> Renderer<'a> {
-    fn node(self, id: NodeId) -> Option<&'a Node> {
+    fn node(self, id: HeapId) -> Option<&'a HeapNode> {
         self.program.code().base()?.nodes.get(id.index() as usize)
     }
 
     /// Returns the value of a closure's outer variable.
-    fn value_of(self, closure: &'a Node, outer: Outer) -> &'a Slot {
+    fn value_of(self, closure: &'a HeapNode, outer: Outer) -> &'a Slot {
         let slot = match outer {
             Outer::Capture(at) => Some(closure.slot(usize::from(at))),
             Outer::Module(at) => {
@@ -74,7 +74,7 @@ impl<'a> Renderer<'a> {
     }
 
     /// Renders a function, or an array or object that contains one.
-    fn write_node(self, node: &'a Node, depth: usize, text: &mut String) {
+    fn write_node(self, node: &'a HeapNode, depth: usize, text: &mut String) {
         if node.class == Class::Closure {
             let code = self.program.code();
             text.push_str(&minified(
@@ -126,7 +126,7 @@ impl<'a> Renderer<'a> {
         measure
     }
 
-    fn measure_node(self, id: NodeId, depth: usize) -> Option<Measure> {
+    fn measure_node(self, id: HeapId, depth: usize) -> Option<Measure> {
         let node = self.node(id).filter(|_| !is_intrinsic(id))?;
         let mut total = Measure {
             bytes: 8,
@@ -148,7 +148,7 @@ impl<'a> Renderer<'a> {
     }
 
     /// Returns whether a closure belongs to the script, and is fully described by its text and its variables.
-    fn is_plain_function(self, closure: &Node) -> bool {
+    fn is_plain_function(self, closure: &HeapNode) -> bool {
         let details = self.program.code().details(FunctionIndex(closure.word));
         let mut keys = closure
             .properties
@@ -159,7 +159,7 @@ impl<'a> Renderer<'a> {
     }
 
     /// Hashes all that a node reaches. Nodes are numbered as they are found, so their indices do not matter.
-    fn digest(self, root: NodeId) -> blake3::Hash {
+    fn digest(self, root: HeapId) -> blake3::Hash {
         if let Some(known) = self.cache.borrow().digests.get(&root.index()) {
             return *known;
         }
@@ -198,7 +198,7 @@ impl<'a> Renderer<'a> {
     }
 
     /// Writes the contents of a node that are not values, and returns its values.
-    fn describe_node(self, node: &'a Node, text: &mut String) -> Vec<Slot> {
+    fn describe_node(self, node: &'a HeapNode, text: &mut String) -> Vec<Slot> {
         let code = self.program.code();
         let mut parts = vec![Slot::from(node.prototype)];
         let _ = write!(text, "{:?} {} ", node.class, node.properties.len());
@@ -233,12 +233,12 @@ impl<'a> Renderer<'a> {
     }
 }
 
-fn is_intrinsic(id: NodeId) -> bool {
+fn is_intrinsic(id: HeapId) -> bool {
     (id.index() as usize) < INTRINSICS_MAX
 }
 
 /// Returns the values in an object, or `None` if [`view`] would omit something.
-fn data_parts(node: &Node) -> Option<Vec<&Slot>> {
+fn data_parts(node: &HeapNode) -> Option<Vec<&Slot>> {
     let is_visible = |entry: &js::image::Entry| {
         entry.key.reference().is_none() && entry.attributes().has(Attributes::ENUMERABLE)
     };

@@ -1,0 +1,116 @@
+//! [`RunView`]: the questions that a shard asks about the work of a run.
+
+use bytes::Bytes;
+use vm::activity::Activity;
+use vm::spans::EndedSpan;
+use vm::{CallId, Program, Worker};
+
+use super::{Target, stored_state, target};
+use crate::record::KeptState;
+
+/// The script of a run, for reading. A run without one, such as a stand-in of a test, has nothing in progress.
+#[derive(Clone, Copy, Default)]
+pub struct RunView<'a>(Option<(&'a Program, &'a Worker)>);
+
+impl<'a> RunView<'a> {
+    pub(super) const fn of(program: &'a Program, worker: &'a Worker) -> RunView<'a> {
+        RunView(Some((program, worker)))
+    }
+
+    fn read<T: Default>(self, read: impl FnOnce(&'a Program, &'a Worker) -> T) -> T {
+        self.0
+            .map_or_else(T::default, |(program, worker)| read(program, worker))
+    }
+
+    /// Returns whether the run waits for the reply to this call.
+    pub(crate) fn awaits(self, call: CallId) -> bool {
+        self.read(|_, worker| worker.calls().any(|known| known == call))
+    }
+
+    pub(crate) fn activity(self) -> Activity {
+        self.read(|program, worker| worker.activity(program))
+    }
+
+    /// Returns whether the run has accepted this call and may still reply.
+    pub(crate) fn holds(self, call: CallId) -> bool {
+        self.read(|_, worker| worker.holds(call))
+    }
+
+    /// Returns the calls from other workers that the run has accepted but not answered, with their callers.
+    pub(crate) fn unanswered(self) -> Vec<(CallId, Target)> {
+        self.read(|_, worker| {
+            let calls = worker.unanswered();
+            calls
+                .map(|(call, from)| (call, target(from.clone())))
+                .collect()
+        })
+    }
+
+    /// Returns the service calls that the run waits for, or waited for when it ended, with their services.
+    pub(crate) fn requests(self) -> Vec<(CallId, Target)> {
+        let requests = self.read(|_, worker| worker.requests()).into_iter();
+        requests
+            .map(|(call, service)| (call, target(service)))
+            .collect()
+    }
+
+    /// Returns false if `requests` lists no service. It is cheap however many calls are open.
+    pub(crate) fn may_call_services(self) -> bool {
+        self.read(|_, worker| worker.may_call_services())
+    }
+
+    /// Returns the side effects that would be left unresolved if the run ended now without a turn.
+    pub(crate) fn abandoned(self) -> Vec<vm::Unresolved> {
+        self.read(|program, worker| worker.abandoned(program))
+    }
+
+    /// Returns the side effects that the run's turns have left unresolved, merged by kind and line.
+    pub(crate) fn unresolved(self) -> Vec<vm::Unresolved> {
+        self.read(|_, worker| worker.unresolved())
+    }
+
+    /// Returns whether cancelling the run would start undos.
+    pub(crate) fn has_work_to_undo(self) -> bool {
+        self.read(|program, worker| worker.has_work_to_undo(program))
+    }
+
+    /// Returns whether the run is a class that is in the middle of handling a message.
+    pub(crate) fn has_running_handler(self) -> bool {
+        self.read(|_, worker| worker.has_running_handler())
+    }
+
+    /// Returns the explicit keys that the instance has undone, which its next run must not use again.
+    pub(crate) fn renewals(self) -> &'a [vm::Renewal] {
+        self.read(|_, worker| worker.renewals())
+    }
+
+    pub(crate) fn has_spans(self) -> bool {
+        self.read(|_, worker| worker.has_spans())
+    }
+
+    /// Returns the spans that show that the run is paused or resumed.
+    pub(crate) fn mark_pause(self, now_ms: u64, is_paused: bool) -> Vec<EndedSpan> {
+        self.read(|_, worker| worker.mark_pause(now_ms, is_paused))
+    }
+
+    /// Checks the run's invariants. The error states the one that does not hold.
+    pub(crate) fn validate(self) -> Result<(), String> {
+        self.0.map_or(Ok(()), |(_, worker)| worker.validate())
+    }
+
+    pub(in crate::engine) fn segments(self, cache: &mut vm::SegmentCache) -> Option<Vec<Bytes>> {
+        self.0
+            .map(|(program, worker)| worker.encode_segments(program, cache))
+    }
+
+    pub(in crate::engine) fn carried_states(self) -> Option<Vec<KeptState>> {
+        let (program, worker) = self.0?;
+        Some(
+            worker
+                .carried_states(program)
+                .into_iter()
+                .map(stored_state)
+                .collect(),
+        )
+    }
+}

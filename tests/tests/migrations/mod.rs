@@ -1,0 +1,157 @@
+//! A seeded property test of the migration of async workers.
+//!
+//! Each seed generates an order, starts one run for each of its waits, and migrates them all twice: with one to four
+//! edits each time, or back to the first script. The oracle knows nothing of the checker. It compares the bank's ledger
+//! with those of the scripts when QuickJS runs them from the start.
+//!
+//! `TROUPE_TEST_SEED=N` sets the first seed, and `TROUPE_TEST_CASES=N` the number of runs.
+
+mod directed;
+mod edits;
+#[path = "../../../cluster/sandbox/tests/payments/random.rs"]
+mod random;
+mod reference;
+mod script;
+mod world;
+
+use std::collections::BTreeMap;
+
+use reference::{Ledger, Reference};
+use tests::budget::first_seed;
+use world::{Move, Order, World};
+
+/// The number of failures of each kind that are printed.
+const EXAMPLES_MAX: u64 = 3;
+
+fn setting(name: &str) -> Option<u64> {
+    Some(std::env::var(name).ok()?.parse().expect(name))
+}
+
+/// Returns the amounts of each operation, such as `charge 3`.
+fn by_operation(ledger: &Ledger) -> BTreeMap<&str, Vec<&str>> {
+    let mut operations = BTreeMap::<_, Vec<_>>::new();
+    for (operation, amount) in ledger.iter().filter_map(|entry| entry.split_once(':')) {
+        operations.entry(operation).or_default().push(amount);
+    }
+    operations
+}
+
+/// After a warning, a run may have followed one script and then another. It must still pay everything once.
+fn is_a_mixture(actual: &Ledger, references: &[Ledger]) -> bool {
+    let (actual, references): (_, Vec<_>) = (
+        by_operation(actual),
+        references.iter().map(by_operation).collect(),
+    );
+    let is_required = |operation: &&&str| {
+        references
+            .iter()
+            .all(|ledger| ledger.contains_key(*operation))
+    };
+    references[0]
+        .keys()
+        .filter(is_required)
+        .all(|operation| actual.contains_key(operation))
+        && actual.iter().all(|(operation, amounts)| {
+            let is_meant = *operation == "result"
+                || references
+                    .iter()
+                    .any(|ledger| ledger.get(operation) == Some(amounts));
+            let charge = operation
+                .strip_prefix("refund")
+                .map(|id| actual.get(&*format!("charge{id}")));
+            is_meant && charge.is_none_or(|charged| charged == Some(amounts))
+        })
+}
+
+fn is_right(world: &World, order: &Order, reference: &Reference, trusts_flags: bool) -> bool {
+    let scripts = order
+        .versions
+        .iter()
+        .map(|version| &world.scripts[*version]);
+    let references: Vec<Ledger> = scripts
+        .map(|script| reference.run(script, &order.config))
+        .collect();
+    match order.moves.iter().map(|(moved, _)| *moved).max() {
+        Some(Move::Accepted) if trusts_flags => true,
+        Some(Move::Accepted | Move::Warned) => is_a_mixture(&order.ledger, &references),
+        _ => references.last() == Some(&order.ledger),
+    }
+}
+
+/// Checks at least `cases` runs, and continues while `extra` has items.
+fn run(
+    first_seed: u64,
+    cases: u64,
+    trusts_flags: bool,
+    mut extra: impl Iterator,
+) -> BTreeMap<String, u64> {
+    let (reference, mut counts) = (Reference::new(), BTreeMap::<String, u64>::new());
+    for seed in first_seed.. {
+        let world = World::run(seed);
+        for order in &world.orders {
+            let mut labels = vec!["runs".to_owned()];
+            labels.extend(
+                order
+                    .moves
+                    .iter()
+                    .map(|(moved, edit)| format!("{edit}: {moved:?}")),
+            );
+            labels.extend(
+                (!is_right(&world, order, &reference, trusts_flags)).then(|| "wrong".to_owned()),
+            );
+            for label in labels {
+                let is_failure = matches!(
+                    label.as_str(),
+                    "wrong" | "refactoring: Refused" | "refactoring: Accepted"
+                );
+                let count = counts.entry(label.clone()).or_default();
+                *count += 1;
+                if is_failure && trusts_flags && *count <= EXAMPLES_MAX {
+                    println!("\nTROUPE_TEST_SEED={seed} TROUPE_TEST_CASES=1: {label}\n{order:?}");
+                    for script in &world.scripts {
+                        println!(
+                            "{}{:?}",
+                            script.files().concat(),
+                            reference.run(script, &order.config)
+                        );
+                    }
+                }
+            }
+        }
+        if counts.get("runs") >= Some(&cases) && extra.next().is_none() {
+            break;
+        }
+    }
+    println!("{counts:#?}");
+    counts
+}
+
+#[test]
+fn no_run_moves_wrongly_and_refactorings_need_no_flags() {
+    let cases = setting("TROUPE_TEST_CASES").unwrap_or(400);
+    let counts = run(first_seed(), cases, true, tests::budget::seeds(0));
+    let count = |label: &str| counts.get(label).copied().unwrap_or(0);
+    assert_eq!(count("wrong"), 0);
+    let with_flags = count("refactoring: Refused") + count("refactoring: Accepted");
+    assert!(
+        with_flags * 19 <= count("refactoring: Silent"),
+        "{counts:?}"
+    );
+}
+
+#[test]
+fn the_oracle_finds_the_wrong_moves_that_flags_allow() {
+    assert!(run(0, 100, false, 0..0).contains_key("wrong"));
+}
+
+/// After its first migration, a replay of this run on its own program pairs its open call with an earlier wait.
+#[test]
+fn a_wrong_replay_of_the_current_program_excuses_no_difference() {
+    assert!(!run(3473, 1, true, 0..0).contains_key("wrong"));
+}
+
+/// The edit moves a payment and makes it smaller, so that a later one would pay for some of its lines again.
+#[test]
+fn a_request_that_has_moved_and_changed_counts_as_changed() {
+    assert!(!run(4712, 1, true, 0..0).contains_key("wrong"));
+}
