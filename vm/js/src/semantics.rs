@@ -283,5 +283,7 @@ predicates! {
         compiles_templates,
         /// What a child writes to the output of its parent goes directly to the parent's shard, before the child's result.
         orders_shared_output,
+        /// A call that can be retried starts an ended instance with a generated key again only if it has created it.
+        never_reruns_children,
     }
 }

@@ -33,6 +33,8 @@ type Bytes16 = [u8; 16];
 #[derive(Default)]
 pub(super) struct Runs {
     pub(super) instances: BTreeSet<String>,
+    /// The instances with generated keys that are not simulated.
+    pub(super) external: BTreeSet<String>,
     /// The recorded runs of each instance that have yet to start in the simulation, in order.
     pub(super) starts: Mutex<BTreeMap<String, Vec<RunStart>>>,
     /// Seed, input id and semantics version of each turn, by run and number of preceding turns.
@@ -94,7 +96,9 @@ impl Runs {
     /// Returns whether an instance was recorded or has a generated key, as spawned children do.
     pub(super) fn has(&self, address: &Address) -> bool {
         let is_generated = |key: &str| key.starts_with(GENERATED_KEY_PREFIX);
-        self.instances.contains(&address.to_string()) || address.key().is_some_and(is_generated)
+        let text = address.to_string();
+        self.instances.contains(&text)
+            || (address.key().is_some_and(is_generated) && !self.external.contains(&text))
     }
 
     fn next(&self, address: &Address) -> Option<RunStart> {

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 
 use cluster::Body;
 use cluster::engine::{Effect, Target};
+use cluster::shard::GENERATED_KEY_PREFIX;
 use transport::{Address, MessageId, RunId};
 use vm::{CallId, Data, Program, Worker};
 
@@ -37,6 +38,8 @@ pub struct ForkedInstance {
     pub sources: Vec<Subscription>,
     /// The inputs that the instance actually received after the fork point.
     pub later: Vec<LaterInput>,
+    /// The messages that it has not processed even now, each at the time at which it was sent.
+    pub mailbox: Vec<LaterInput>,
 }
 
 /// A run's subscription to a source, such as the state of another instance.
@@ -72,6 +75,8 @@ pub struct LaterInput {
     pub replacement: Replacement,
     /// Whether the input is an idle timeout. `step` cannot show this: it stores idle timeouts and kills as `End`.
     pub is_idle_end: bool,
+    /// The time that the input spent in the mailbox. The fork receives it that much earlier than its step.
+    pub waited_ms: u64,
 }
 
 /// The replacement of a recorded input in a fork.
@@ -90,6 +95,7 @@ impl LaterInput {
     /// Returns the step with its replacement applied, or `None` if it is dropped.
     fn replaced_step(&self) -> Option<Step> {
         let mut step = self.step.clone();
+        step.time -= self.waited_ms;
         match (&self.replacement, &mut step.input) {
             (Replacement::Same, _) => {}
             (
@@ -325,6 +331,14 @@ impl ForkSetup {
             let outbox = outbox.as_deref().map(address).transpose()?;
             sandbox.start_with_outbox(&loaded.program, &address(&loaded.instance)?, outbox)?;
         }
+        // A child that is not simulated must still exist, or a call to it would fail instead of getting its recorded reply.
+        for instance in &runs.external {
+            let instance = address(instance)?;
+            let mut programs = self.loaded.iter().map(|loaded| &loaded.program);
+            if let Some(program) = programs.find(|it| it.worker(instance.name()).is_some()) {
+                sandbox.start(program, &instance, Data::Undefined)?;
+            }
+        }
         for (name, program) in &self.names {
             sandbox.deploy(program, &[name])?;
         }
@@ -436,9 +450,7 @@ impl ForkSetup {
                 Input::Start { .. } | Input::Restart { .. } | Input::Timer { .. } => false,
             }
         };
-        let recorded = loaded
-            .later
-            .iter()
+        let recorded = (loaded.later.iter().chain(&loaded.mailbox))
             .filter(is_injected)
             .filter_map(LaterInput::replaced_step);
         replies
@@ -450,6 +462,8 @@ impl ForkSetup {
         let mut runs = Runs::default();
         let loaded = self.loaded.iter().map(|loaded| &loaded.instance);
         runs.instances = loaded.chain(&self.fresh).cloned().collect();
+        let is_generated = |text: &&String| text.contains(&format!("/{GENERATED_KEY_PREFIX}"));
+        runs.external = self.external.iter().filter(is_generated).cloned().collect();
         let begun = self
             .loaded
             .iter()

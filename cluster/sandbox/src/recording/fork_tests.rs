@@ -75,6 +75,7 @@ fn fork_after(step: usize) -> ForkSetup {
         was_sent: false,
         replacement: Replacement::Same,
         is_idle_end: false,
+        waited_ms: 0,
     });
     let programs = |_: &Step, _: &str| Some(Arc::clone(&program));
     let mut replay = Replay::new(&programs);
@@ -90,6 +91,7 @@ fn fork_after(step: usize) -> ForkSetup {
             worker: replay.worker("Job/1").map(|(worker, _)| worker.clone()),
             timers: Vec::new(),
             sources: Vec::new(),
+            mailbox: Vec::new(),
             later: later.collect(),
         }],
         is_live: true,

@@ -137,6 +137,7 @@ impl MigratedWorker {
             worker: None,
             timers: Vec::new(),
             sources: Vec::new(),
+            mailbox: Vec::new(),
             later: later.into_iter().map(unchanged_input).collect(),
         });
         let mut instances: Vec<ForkedInstance> = instances.collect();
@@ -195,5 +196,6 @@ fn unchanged_input(step: Step) -> LaterInput {
         was_sent: false,
         replacement: Replacement::Same,
         is_idle_end: false,
+        waited_ms: 0,
     }
 }

@@ -58,7 +58,7 @@ pub use results::{Emitted, FinalState, PlaybackResult};
 pub use scripts::Script;
 pub use simulate::Simulation;
 pub use step_trace::{SourceLine, StepTrace, trace_step};
-pub use steps::{merge, step_of, step_without_input};
+pub use steps::{merge, step_of, step_of_message, step_without_input};
 pub use value::RecordedValue;
 
 /// An error in creating or playing a recording.

@@ -204,7 +204,8 @@ impl Simulation {
                 ..
             } => {
                 let to = Address::parse(Namespace::default(), to).ok()?;
-                let is_known = to.key().is_some() && self.names.contains(to.name());
+                let is_known = (to.key().is_some() && self.names.contains(to.name()))
+                    || self.runs.external.contains(&to.to_string());
                 (from, to, message, intent.call_id().filter(|_| is_known)?)
             }
             Event::Spawned {

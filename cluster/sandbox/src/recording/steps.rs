@@ -43,6 +43,28 @@ pub fn step_without_input(of: &Address, number: u64, record: &HistoryRecord) -> 
     }
 }
 
+/// Returns the step that would process a message without delay.
+#[must_use]
+pub fn step_of_message(message: &cluster::Message) -> Step {
+    Step {
+        of: message.to.to_string(),
+        step: 0,
+        time: message.stamp.time.millis(),
+        input: Input::Message {
+            from: message.from.as_ref().map(Address::to_string),
+            message: RecordedValue::of(&data(&message.body)),
+            call: message.intent.call_id().map(Call),
+        },
+        outcome: Outcome::Waiting,
+        sent: Vec::new(),
+        left: String::new(),
+        run: RunId([0; 16]),
+        seed: RunId([0; 16]),
+        id: message.stamp.id,
+        semantics: None,
+    }
+}
+
 fn input(of: &Address, step: u64, input: &TurnInput) -> Result<Option<Input>, RecordingError> {
     let text = |address: &Option<Address>| address.as_ref().map(Address::to_string);
     Ok(Some(match input {

@@ -48,6 +48,7 @@ fn an_unchanged_fork_equals_history() {
             was_sent: false,
             replacement: Replacement::Same,
             is_idle_end: false,
+            waited_ms: 0,
         });
         let instance = ForkedInstance {
             instance: "Main/1".to_owned(),
@@ -55,6 +56,7 @@ fn an_unchanged_fork_equals_history() {
             worker: replay.worker("Main/1").map(|(worker, _)| worker.clone()),
             timers: vec![(0, start.time + 1)],
             sources: Vec::new(),
+            mailbox: Vec::new(),
             later: later.collect(),
         };
         let fork = ForkSetup {

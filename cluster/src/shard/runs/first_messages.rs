@@ -12,7 +12,7 @@ use crate::message::{Message, ProgramId, Spawn};
 use crate::record::{Failure, InstanceRecord, InstanceStatus, TurnInput, TurnOutcome};
 use crate::shard::runs::new_records::StartedBy;
 use crate::shard::state::cache::{CacheHandle, Instance};
-use crate::shard::turns::deliver::is_generated;
+use crate::shard::turns::deliver::{is_generated, key_of_call};
 use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{Records, ShardError, Workers};
 
@@ -26,9 +26,13 @@ struct LastRun {
 }
 
 /// Returns whether the message retries a call to a keyless worker that ended without a reply. The retry gets a new run.
-fn is_retried_call(message: &Message) -> bool {
-    let call = message.intent.call_id();
-    is_generated(&message.to) && call.is_some_and(vm::CallId::is_retried)
+fn is_retried_call(message: &Message, semantics: vm::Semantics) -> bool {
+    let call = message.intent.call_id().filter(|call| call.is_retried());
+    // A child has a generated key too, but its work and its config came from its parent, not from this call.
+    call.is_some_and(|call| {
+        is_generated(&message.to)
+            && (!semantics.never_reruns_children() || message.to.key() == Some(&key_of_call(call)))
+    })
 }
 
 impl LastRun {
@@ -133,7 +137,7 @@ impl Workers {
         match facts {
             Some(facts) if facts.reactive => self.routing.records.reject_for_reactive(message),
             Some(facts)
-                if (facts.reused || is_retried_call(&message))
+                if (facts.reused || is_retried_call(&message, self.routing.records.semantics))
                     && !self.routing.records.stays_failed(last, &facts) =>
             {
                 self.start_by_message(message, program_id, &last.worker, number)

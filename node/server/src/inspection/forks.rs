@@ -21,7 +21,7 @@ use vm::worker::Phase;
 
 use super::recordings::{MayRead, Part};
 use super::{HistoryPoint, Inspection};
-use crate::gateway::queries::{ServedAt, StepTime};
+use crate::gateway::queries::{Mailbox, ServedAt, StepTime};
 use crate::gateway::replaying::program_of;
 use crate::gateway::{Consistency, GatewayError};
 
@@ -31,6 +31,7 @@ const INSTANCES_MAX: usize = 1000;
 const CHILDREN_MAX: usize = 100;
 /// The maximum number of steps after the fork point that are read per instance.
 const LATER_MAX: u64 = 2000;
+const TRANSIT_MS_MAX: u64 = 1000;
 /// The time limit for one sandbox run.
 const SANDBOX_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum duration of a fork in virtual time: 30 days.
@@ -114,7 +115,8 @@ impl Inspection {
         };
         let own = self.reconstruct(address, Some(step), &mut cut).await?;
         let Some(own) = own.filter(|own| own.worker.is_some()) else {
-            let detail = format!("cannot fork {address} at step {step}: its run has ended");
+            let detail =
+                format!("cannot fork {address} at step {step}: its run has ended or has not begun");
             return Err(GatewayError::NotFound(detail));
         };
         let mut changed = own.clone();
@@ -392,6 +394,7 @@ impl Inspection {
         Ok(Some(ForkedInstance {
             instance: plain(address),
             later: self.later(address, &ran.steps, id, cut).await?,
+            mailbox: self.mailbox(address, cut).await?,
             program,
             worker: worker.filter(|worker| worker.phase() == Phase::Waiting),
             timers: ran.timers.into_iter().collect(),
@@ -417,6 +420,37 @@ impl Inspection {
                 first: first.to_string(),
             }),
         }
+    }
+
+    /// Returns the messages that an instance has deferred and still holds. History has no record of them.
+    async fn mailbox(&self, of: &Address, cut: &mut Cut) -> Result<Vec<LaterInput>, GatewayError> {
+        let mut inputs = Vec::new();
+        if !self.gateway.supports(vm::Semantics::exposes_details) {
+            return Ok(inputs);
+        }
+        let query = Mailbox {
+            address: of.clone(),
+            from: 0,
+            limit: LATER_MAX as usize,
+        };
+        let shard = self.gateway.shard_of(of)?;
+        let page = self
+            .gateway
+            .query_shard(shard, query, Consistency::Linearisable)
+            .await?;
+        for queued in page.into_iter().flat_map(|(queued, _)| queued) {
+            let message = queued.message;
+            if queued.is_deferred && message.stamp.time.millis() <= cut.until_ms {
+                inputs.push(LaterInput {
+                    was_sent: self.was_sent(&message.stamp, cut).await?,
+                    replacement: Replacement::Same,
+                    is_idle_end: false,
+                    waited_ms: 0,
+                    step: recording::step_of_message(&message),
+                });
+            }
+        }
+        Ok(inputs)
     }
 
     /// Returns the instance's inputs after the fork point, up to the first change of program.
@@ -453,6 +487,7 @@ impl Inspection {
                     was_sent: self.was_sent(stamp, cut).await?,
                     replacement: Replacement::Same,
                     is_idle_end: matches!(record.input, TurnInput::Idle),
+                    waited_ms: waited_ms(record),
                     step,
                 });
             }
@@ -484,6 +519,14 @@ fn withheld(address: &Address) -> String {
     format!(
         "{name} does not run in the fork, which needs \"read {namespace}/{name}\"; only its recorded replies are used"
     )
+}
+
+/// Returns how long a message has waited in the mailbox. A short time may be its transit, and counts as none.
+fn waited_ms(record: &HistoryRecord) -> u64 {
+    let waited_ms = record.time_ms.saturating_sub(record.stamp.time.millis());
+    let has_waited =
+        matches!(record.input, TurnInput::Message { .. }) && waited_ms > TRANSIT_MS_MAX;
+    if has_waited { waited_ms } else { 0 }
 }
 
 fn starts_later(entry: &ForkedInstance) -> bool {
