@@ -122,8 +122,8 @@ interface ErrorConstructor {
   captureStackTrace(error: object): void;
 }
 
-declare const AbortController: typeof import("./events.ts").AbortController;
-declare const AbortSignal: typeof import("./events.ts").AbortSignal;
-type AbortSignal = import("./events.ts").AbortSignal;
-declare const DOMException: typeof import("./exceptions.ts").DOMException;
-declare const URLSearchParams: typeof import("./url.ts").URLSearchParams;
+declare const AbortController: typeof import("./legacy/events.ts").AbortController;
+declare const AbortSignal: typeof import("./legacy/events.ts").AbortSignal;
+type AbortSignal = import("./legacy/events.ts").AbortSignal;
+declare const DOMException: typeof import("./legacy/exceptions.ts").DOMException;
+declare const URLSearchParams: typeof import("./legacy/url.ts").URLSearchParams;
