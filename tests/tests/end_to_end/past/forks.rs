@@ -172,3 +172,40 @@ export const Order = act(() => withState(() => 0, seen => sequence([
         "{forked:#}"
     );
 }
+
+#[test]
+fn a_fork_reaches_a_child_that_was_killed_or_became_idle_before_the_fork_point() {
+    let cluster = Cluster::single(&Options::default());
+    let script = "'use edition 2';
+export const Quiet = act(async () => { await receive(); }, { idle: 200 });
+export const Parent = act(async (self, { config }) => {
+  const child = spawn(Quiet);
+  if (config.kills) kill(child);
+  await receive();
+  await receive();
+  return call(child, {}, { timeout: '50s' }).catch(error => error.code);
+});";
+    cluster.deploy(&[("ended.js", script)]);
+    let node = cluster.any().http();
+    for (key, kills, children) in [("killer", true, 1), ("idler", false, 2)] {
+        let start = json!({ "key": key, "config": { "kills": kills } });
+        node.post("/v1/workers/Parent/instances?wait=turn", &start)
+            .expect(200);
+        assert_eventually("the child to end", TIMEOUT, || {
+            let page = node.get("/v1/workers/Quiet/instances").expect(200).body;
+            let instances = page["instances"].as_array().unwrap().iter();
+            let ended = instances.filter(|one| one["step"] == 2);
+            (ended.count() == children).then_some(())
+        });
+        let parent = format!("/v1/workers/Parent/instances/{key}");
+        node.post(&format!("{parent}/messages?wait=turn"), &json!({}))
+            .expect(200);
+        let step = node.get(&parent).body["step"].to_string();
+        node.post(&format!("{parent}/messages?wait=outcome"), &json!({}))
+            .expect(200);
+        let request = json!({ "at": step, "for_ms": 60_000, "live": true });
+        let forked = fork(&cluster, &format!("Parent/{key}"), &request);
+        assert_eq!(forked["warnings"], Value::Null, "{key}: {forked:#}");
+        assert_eq!(forked["instances"][0]["status"], "completed", "{forked:#}");
+    }
+}

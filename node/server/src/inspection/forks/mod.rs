@@ -2,36 +2,28 @@
 //!
 //! Each instance starts in its state at the fork point. If that state is no longer retained, the fork fails.
 
+mod loading;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use cluster::engine::script;
-use cluster::message::ProgramId;
-use cluster::query::PointInTime;
-use cluster::record::{HistoryRecord, MessageFate, TurnInput};
 use cluster::shard::GENERATED_KEY_PREFIX;
 use sandbox::recording::{
-    self, ForkResult, ForkSetup, ForkedInstance, Input, LaterInput, RecordedValue, RecordingError,
-    Replacement, Subscription,
+    ForkResult, ForkSetup, ForkedInstance, Input, RecordedValue, RecordingError, Replacement,
 };
-use transport::{Address, HybridTime, MessageId, Stamp};
-use vm::worker::Phase;
+use transport::{Address, HybridTime, MessageId};
 
-use super::recordings::{MayRead, Part};
+use super::recordings::MayRead;
 use super::{HistoryPoint, Inspection};
-use crate::gateway::queries::{Mailbox, ServedAt, StepTime};
-use crate::gateway::replaying::program_of;
+use crate::gateway::queries::{ServedAt, StepTime};
 use crate::gateway::{Consistency, GatewayError};
 
 /// The maximum number of instances in a fork.
 const INSTANCES_MAX: usize = 1000;
 /// The maximum number of children, spawned after the fork point, that are compared with their history.
 const CHILDREN_MAX: usize = 100;
-/// The maximum number of steps after the fork point that are read per instance.
-const LATER_MAX: u64 = 2000;
-const TRANSIT_MS_MAX: u64 = 1000;
 /// The time limit for one sandbox run.
 const SANDBOX_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum duration of a fork in virtual time: 30 days.
@@ -210,6 +202,11 @@ impl Inspection {
                 forked.children.iter().take(CHILDREN_MAX),
                 scope.root,
             );
+            if forked.children.len() > CHILDREN_MAX {
+                cut.warnings.insert(format!(
+                    "only the first {CHILDREN_MAX} new children are compared with their history"
+                ));
+            }
             children.retain(|child| (scope.may_read)(child));
             if reached.is_empty() && children.is_empty() && !new {
                 return Ok((forking, forked));
@@ -278,47 +275,6 @@ impl Inspection {
         Ok(is_new)
     }
 
-    /// Returns the recipients of messages that were in flight at the fork point.
-    async fn in_flight_recipients(
-        &self,
-        id: MessageId,
-        cut: &mut Cut,
-    ) -> Result<Vec<Address>, GatewayError> {
-        let story = self.story(id).await?;
-        let mut to = BTreeSet::new();
-        for known in story.into_iter().flat_map(|story| story.messages) {
-            let record = known.record;
-            let comes_later = record.time_ms >= cut.at_ms && record.to.key().is_some();
-            if comes_later && self.was_sent(&record.stamp, cut).await? {
-                to.insert(record.to);
-            }
-        }
-        Ok(to.into_iter().collect())
-    }
-
-    /// Returns whether a message was sent at or before the fork point. Its timestamp is slightly later than the step
-    /// that sent it, so near the fork point this checks whether that step had been executed.
-    async fn was_sent(&self, stamp: &Stamp, cut: &mut Cut) -> Result<bool, GatewayError> {
-        let Some(cause) = stamp.cause.filter(|_| stamp.time > cut.at) else {
-            return Ok(stamp.time <= cut.at);
-        };
-        if stamp.time.millis() > cut.at.millis() {
-            return Ok(cut.processed.get(&cause) == Some(&true));
-        }
-        if let Some(taken) = cut.processed.get(&cause) {
-            return Ok(*taken);
-        }
-        let mut is_processed = false;
-        if let Some(known) = self.message(cause).await?
-            && let MessageFate::Applied { step, .. } = known.record.fate
-        {
-            let last = self.last_until(&known.record.to, PointInTime::Turn(cut.at));
-            is_processed = last.await? >= Some(step);
-        }
-        cut.processed.insert(cause, is_processed);
-        Ok(is_processed)
-    }
-
     /// Adds an instance in its state at the fork point, or records that it did not exist.
     async fn join(
         &self,
@@ -338,161 +294,6 @@ impl Inspection {
             None => drop(forking.fresh.insert(text)),
         }
         Ok(())
-    }
-
-    /// Reconstructs an instance at the fork point; `None` if it did not exist.
-    async fn reconstruct(
-        &self,
-        address: &Address,
-        after: Option<u64>,
-        cut: &mut Cut,
-    ) -> Result<Option<ForkedInstance>, GatewayError> {
-        let shard = self.gateway.shard_of(address)?;
-        let Some(shown) = self
-            .gateway
-            .instance(address, Consistency::Linearisable)
-            .await?
-        else {
-            return Ok(None);
-        };
-        let after = match after {
-            Some(after) => after,
-            None => {
-                let first = shown.view.history_first;
-                self.last_before(address, first, cut).await?
-            }
-        };
-        let until = self
-            .step_at(address, HistoryPoint::Time(cut.until_ms))
-            .await?;
-        if until > after + LATER_MAX {
-            cut.warnings.insert(format!(
-                "only the first {LATER_MAX} of {} later steps of {address} are used; choose a shorter time",
-                until - after
-            ));
-        }
-        let part = Part {
-            of: address.clone(),
-            first: after + 1,
-            last: until.clamp(after + 1, after + LATER_MAX),
-            may_grow: false,
-        };
-        let ran = self.replay_with_timers(shard, part).await?;
-        let gone = || GatewayError::Gone {
-            first: (after + 1).to_string(),
-        };
-        let first = ran.steps.first().and_then(|(_, first)| program_of(first));
-        let id = ran.program.or(first).ok_or_else(gone)?;
-        let program = self.gateway.program(id, address).await?;
-        let before = ran
-            .before
-            .map(|(.., snapshot)| script::run(&program, &snapshot));
-        let worker = before.transpose().map_err(GatewayError::NotFound)?;
-        if after > 0 && worker.is_none() {
-            return Err(gone());
-        }
-        Ok(Some(ForkedInstance {
-            instance: plain(address),
-            later: self.later(address, &ran.steps, id, cut).await?,
-            mailbox: self.mailbox(address, cut).await?,
-            program,
-            worker: worker.filter(|worker| worker.phase() == Phase::Waiting),
-            timers: ran.timers.into_iter().collect(),
-            sources: ran
-                .subscriptions
-                .into_iter()
-                .map(Subscription::from)
-                .collect(),
-        }))
-    }
-
-    /// Returns the instance's last step at or before the fork point; 0 if it started later.
-    async fn last_before(
-        &self,
-        address: &Address,
-        first: u64,
-        cut: &Cut,
-    ) -> Result<u64, GatewayError> {
-        match self.last_until(address, PointInTime::Turn(cut.at)).await? {
-            Some(last) => Ok(last),
-            None if first == 1 => Ok(0),
-            None => Err(GatewayError::Gone {
-                first: first.to_string(),
-            }),
-        }
-    }
-
-    /// Returns the messages that an instance has deferred and still holds. History has no record of them.
-    async fn mailbox(&self, of: &Address, cut: &mut Cut) -> Result<Vec<LaterInput>, GatewayError> {
-        let mut inputs = Vec::new();
-        if !self.gateway.supports(vm::Semantics::exposes_details) {
-            return Ok(inputs);
-        }
-        let query = Mailbox {
-            address: of.clone(),
-            from: 0,
-            limit: LATER_MAX as usize,
-        };
-        let shard = self.gateway.shard_of(of)?;
-        let page = self
-            .gateway
-            .query_shard(shard, query, Consistency::Linearisable)
-            .await?;
-        for queued in page.into_iter().flat_map(|(queued, _)| queued) {
-            let message = queued.message;
-            if queued.is_deferred && message.stamp.time.millis() <= cut.until_ms {
-                inputs.push(LaterInput {
-                    was_sent: self.was_sent(&message.stamp, cut).await?,
-                    replacement: Replacement::Same,
-                    is_idle_end: false,
-                    waited_ms: 0,
-                    step: recording::step_of_message(&message),
-                });
-            }
-        }
-        Ok(inputs)
-    }
-
-    /// Returns the instance's inputs after the fork point, up to the first change of program.
-    async fn later(
-        &self,
-        of: &Address,
-        steps: &[(u64, HistoryRecord)],
-        program: ProgramId,
-        cut: &mut Cut,
-    ) -> Result<Vec<LaterInput>, GatewayError> {
-        let mut later = Vec::new();
-        let mut kept = None;
-        for (at, (number, record)) in steps.iter().enumerate() {
-            let begins = program_of(record);
-            if begins.is_some_and(|other| other != program) {
-                cut.warnings.insert(format!(
-                    "{of} changed its program at step {number}; that step and later ones are not used"
-                ));
-                break;
-            }
-            // A resumed run received its kept input again, which is still one input.
-            if kept == Some(record.stamp.id) {
-                continue;
-            }
-            if let cluster::record::TurnOutcome::Suspended(_) = record.outcome {
-                kept = Some(record.stamp.id);
-            }
-            // If the next message caused this run to start, use that message's send time for the start too.
-            let next = steps.get(at + 1).map(|(_, next)| &next.stamp);
-            let next = next.filter(|next| begins.is_some() && record.stamp.cause == Some(next.id));
-            let stamp = next.unwrap_or(&record.stamp);
-            if let Some(step) = recording::step_of(of, *number, record)? {
-                later.push(LaterInput {
-                    was_sent: self.was_sent(stamp, cut).await?,
-                    replacement: Replacement::Same,
-                    is_idle_end: matches!(record.input, TurnInput::Idle),
-                    waited_ms: waited_ms(record),
-                    step,
-                });
-            }
-        }
-        Ok(later)
     }
 }
 
@@ -519,14 +320,6 @@ fn withheld(address: &Address) -> String {
     format!(
         "{name} does not run in the fork, which needs \"read {namespace}/{name}\"; only its recorded replies are used"
     )
-}
-
-/// Returns how long a message has waited in the mailbox. A short time may be its transit, and counts as none.
-fn waited_ms(record: &HistoryRecord) -> u64 {
-    let waited_ms = record.time_ms.saturating_sub(record.stamp.time.millis());
-    let has_waited =
-        matches!(record.input, TurnInput::Message { .. }) && waited_ms > TRANSIT_MS_MAX;
-    if has_waited { waited_ms } else { 0 }
 }
 
 fn starts_later(entry: &ForkedInstance) -> bool {
