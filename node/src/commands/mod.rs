@@ -108,15 +108,18 @@ fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
         .build()?)
 }
 
-/// Waits for `SIGINT` or `SIGTERM`.
-async fn signal() -> anyhow::Result<()> {
-    let (mut interrupt, mut terminate) = (
-        on_signal(SignalKind::interrupt())?,
-        on_signal(SignalKind::terminate())?,
-    );
-    tokio::select! {
-        _ = interrupt.recv() => {}
-        _ = terminate.recv() => {}
+/// Returns a future that waits for `SIGINT` or `SIGTERM`. Must be called within a runtime.
+///
+/// The handlers are installed at once, because a signal that arrived before the first poll would kill the process.
+fn signal() -> impl Future<Output = anyhow::Result<()>> {
+    let interrupt = on_signal(SignalKind::interrupt());
+    let terminate = on_signal(SignalKind::terminate());
+    async move {
+        let (mut interrupt, mut terminate) = (interrupt?, terminate?);
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+        }
+        Ok(())
     }
-    Ok(())
 }

@@ -6,5 +6,7 @@ use crate::arguments::DemoArguments;
 
 pub(in crate::commands) fn run(arguments: &DemoArguments) -> anyhow::Result<()> {
     telemetry::start_logs(LogFormat::Text, Some("error,openraft=off,async_nats=off"));
-    crate::commands::runtime()?.block_on(crate::demo::run(arguments, crate::commands::signal()))
+    // Install the handlers only when the demo starts to wait, so that Ctrl-C ends its earlier phases at once.
+    let interrupted = async { crate::commands::signal().await };
+    crate::commands::runtime()?.block_on(crate::demo::run(arguments, interrupted))
 }

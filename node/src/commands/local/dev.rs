@@ -64,6 +64,8 @@ pub(in crate::commands) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
     .normalized()?;
     crate::commands::runtime()?.block_on(async {
         let node = Node::start(&config, bus::connect(&config).await?).await?;
+        // Listen from here on, so that a signal during any deploy stops the node cleanly.
+        let mut signal = std::pin::pin!(crate::commands::signal());
         output::line(&format!(
             "serving {}, data under {}",
             node.url,
@@ -74,8 +76,6 @@ pub(in crate::commands) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
         let mut watched = ScriptWatcher::new(changed)?;
         let reports = super::live_logs::follow(&node.components.gateway);
         let mut before = deploy(&node, arguments, &mut watched, None).await;
-        // Create the signal future outside the loop, so that a signal that arrives during a deploy is not missed.
-        let mut signal = std::pin::pin!(crate::commands::signal());
         loop {
             tokio::select! {
                 signal = &mut signal => {

@@ -23,12 +23,13 @@ pub(in crate::commands) fn run(arguments: &NodeArguments) -> anyhow::Result<()> 
     crate::commands::runtime()?.block_on(async {
         let (buses, direct) = buses::connect(&config).await?;
         let node = Node::start(&config, buses).await?;
+        let signal = crate::commands::signal();
         tracing::info!(
             name = %config.name, cluster = %config.cluster, http = %node.http,
             bus = %transport_nats::redact_urls(&config.bus), direct = direct.as_ref().map(Direct::address), "node started"
         );
         tokio::select! {
-            signal = crate::commands::signal() => signal?,
+            signal = signal => signal?,
             reason = node.failed() => {
                 node.crash().await;
                 if reason.starts_with(DISSOLVED) {
