@@ -29,20 +29,30 @@ fn repeat(received: &RecordedRequest) -> Option<String> {
 
 /// Returns the files below a directory that contain the secret.
 fn with_secret(directory: &Path) -> Vec<String> {
+    // The running node may rename or delete a file during the scan. Skipping that file could miss the secret.
+    assert_eventually("a complete scan of the data", TIMEOUT, || {
+        match scan(directory) {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
+            found => Some(found.unwrap()),
+        }
+    })
+}
+
+fn scan(directory: &Path) -> std::io::Result<Vec<String>> {
     let mut found = Vec::new();
-    for entry in std::fs::read_dir(directory).unwrap() {
-        let path = entry.unwrap().path();
+    for entry in std::fs::read_dir(directory)? {
+        let path = entry?.path();
         if path.is_dir() {
-            found.extend(with_secret(&path));
+            found.extend(scan(&path)?);
         } else {
-            let bytes = std::fs::read(&path).unwrap();
+            let bytes = std::fs::read(&path)?;
             let mut windows = bytes.windows(SECRET.len());
             if windows.any(|window| window == SECRET.as_bytes()) {
                 found.push(path.display().to_string());
             }
         }
     }
-    found
+    Ok(found)
 }
 
 /// Starts a node that has the secret `bank`, with these rules for the namespace. Returns it with an admin's token.
