@@ -40,6 +40,8 @@ const FAULTY_EVENTS: u64 = 4_000;
 const HEALED_EVENTS: u64 = 100_000;
 /// The default time budget for trying seeds.
 const SECONDS: u64 = 20;
+/// The number of seeds that run even on a slow machine. A single seed may have too many faults to show progress.
+const SEEDS_MIN: u64 = 4;
 /// Each injected bug must be detected within this many seeds.
 const MUTANT_SEEDS: u64 = 100;
 
@@ -136,7 +138,10 @@ fn seeds() {
     let given = one.or_else(|| number("TROUPE_SIMULATION_SEEDS").map(|count| 0..count));
     let seeds: Box<dyn Iterator<Item = u64>> = match given {
         Some(seeds) => Box::new(seeds),
-        None => Box::new(Budget::seconds(SECONDS).numbers(first_seed())),
+        None => {
+            let rest = first_seed() + SEEDS_MIN;
+            Box::new((first_seed()..rest).chain(Budget::seconds(SECONDS).numbers(rest)))
+        }
     };
     let (mut runs, mut applied, mut done, mut unknown) = (0, 0, 0, 0);
     let (mut moved, mut past) = (0, 0);
@@ -151,7 +156,10 @@ fn seeds() {
     }
     println!("{runs} seeds, {applied} entries applied, {done} done, {unknown} unknown");
     println!("{moved} instances moved to another script, {past} past states computed");
-    assert!(done > unknown, "most transfers are acknowledged");
+    assert!(
+        runs < SEEDS_MIN || done > unknown,
+        "most transfers are acknowledged"
+    );
 }
 
 /// The commands that only real nodes propose, which the cluster simulation therefore covers.

@@ -90,7 +90,11 @@ impl Past {
             let limits = shards[*number].limits().turn.clone();
             let new = || (Replay::new(&*engine, address.clone(), limits), 0);
             let (replay, done) = replays.entry(address).or_insert_with(new);
-            while *done < *step {
+            // A kill or an idle timeout runs no script and ends the replay, but the instance still shows its last state.
+            let is_stopped = record_at(*step).is_some_and(|(_, record)| {
+                matches!(record.input, TurnInput::Kill { .. } | TurnInput::Idle)
+            });
+            while *done < *step - u64::from(is_stopped) {
                 let steps = query::history(store, address, *done + 1, 1).unwrap();
                 let (at, record) = steps.first().expect("no history is pruned here");
                 if let TurnInput::Start { program, .. }
