@@ -134,6 +134,7 @@ impl HttpClient for Bank {
             let mut headers = request.headers.into_iter();
             let key = headers.find(|(name, _)| name.eq_ignore_ascii_case("idempotency-key"));
             self.perform(key.expect("a POST has a key").1, &request.body);
+            // The bank's latency, in virtual time. It lets a fault occur between the effect and its response.
             tokio::time::sleep(Duration::from_millis(RESPONSE_MS)).await;
             Ok(HttpResponse {
                 status: 200,

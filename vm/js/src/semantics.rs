@@ -281,7 +281,7 @@ predicates! {
         copies_bytes_in_blocks,
         /// A deploy compiles the templates of Handlebars, instead of leaving that to each run.
         compiles_templates,
-        /// What a child writes to the output of its parent goes directly to the parent's shard, before the child's result.
+        /// A child's writes to its parent's output go directly to the parent's shard, before the child's result.
         orders_shared_output,
         /// A call that can be retried starts an ended instance with a generated key again only if it has created it.
         never_reruns_children,

@@ -13,7 +13,7 @@ use js::error::Trap;
 /// The longest `timeout` that a cancellation waits for.
 const SHORT_TIMEOUT_MS: u64 = 60 * 60 * 1000;
 
-/// What a policy has decided about a request.
+/// The key that a policy selected for a request.
 pub(super) struct Choice {
     pub(super) key: StepKey,
     pub(super) origin: KeyOrigin,
