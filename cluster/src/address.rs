@@ -27,7 +27,7 @@ pub fn shard_of(address: &Address, shard_count: u32) -> ShardId {
 }
 
 /// Returns whether the address is a limiter: the queue in which runs of a worker with `limit` wait to start.
-pub(crate) fn is_limiter(address: &Address) -> bool {
+pub fn is_limiter(address: &Address) -> bool {
     let key = address.key();
     key.and_then(|key| key.strip_prefix(LIMITER_PREFIX)) == Some(address.name())
 }

@@ -284,6 +284,28 @@ pub struct Message {
     pub intent: Intent,
 }
 
+impl Message {
+    /// Creates a message that begins a chain, and for which no shard has chosen a program yet.
+    #[must_use]
+    pub fn new(
+        stamp: Stamp,
+        from: Option<Address>,
+        to: Address,
+        body: Body,
+        intent: Intent,
+    ) -> Message {
+        Message {
+            stamp,
+            from,
+            to,
+            program: None,
+            hops: 0,
+            body,
+            intent,
+        }
+    }
+}
+
 /// A request to start a run: a spawned child, or a start whose key the home shard generated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spawn {

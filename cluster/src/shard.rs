@@ -27,8 +27,8 @@ pub(crate) use runs::new_records::StartedBy;
 pub(crate) use state::incarnations::Incarnations;
 pub use state::incarnations::pending_handshake;
 pub(crate) use state::queue::Job;
-pub use turns::deliver::GENERATED_KEY_PREFIX;
 pub(crate) use turns::deliver::generated_key;
+pub use turns::deliver::{GENERATED_KEY_PREFIX, is_generated};
 pub(crate) use turns::effects::effects_hash;
 pub use turns::events::Event;
 pub use turns::monitor::TurnMonitor;
@@ -277,10 +277,9 @@ impl Mutant {
 }
 
 #[cfg(feature = "mutants")]
-fn every_shard() -> std::sync::MutexGuard<'static, Option<Mutant>> {
-    static EVERY_SHARD: std::sync::Mutex<Option<Mutant>> = std::sync::Mutex::new(None);
-    let locked = EVERY_SHARD.lock();
-    locked.unwrap_or_else(std::sync::PoisonError::into_inner)
+fn every_shard() -> parking_lot::MutexGuard<'static, Option<Mutant>> {
+    static EVERY_SHARD: parking_lot::Mutex<Option<Mutant>> = parking_lot::Mutex::new(None);
+    EVERY_SHARD.lock()
 }
 
 impl Records {

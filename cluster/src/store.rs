@@ -24,6 +24,7 @@ pub use key_range::{KeyRange, check_split};
 pub use keys::{KEY_BYTES_MAX, VALUE_BYTES_MAX, check_pair, prefix_end, successor};
 pub use layer::{Key, Layer};
 pub use prefixed::{KeyPrefix, Prefixed, SharedStore};
+pub use range::Range;
 pub use unit::Unit;
 
 /// A raft group: 0 is the system group, and a group of shards has the number of its first shard plus one.
@@ -74,13 +75,18 @@ pub trait StateRead {
         self.get(key)
     }
 
+    /// Returns the pairs of a range, in its direction.
+    fn scan_range(&self, range: &Range<'_>) -> Result<Vec<Pair>, StoreError>;
+
     /// Returns the first `limit` pairs of the range, ascending.
     fn scan(
         &self,
         from: &[u8],
         until: Option<&[u8]>,
         limit: usize,
-    ) -> Result<Vec<Pair>, StoreError>;
+    ) -> Result<Vec<Pair>, StoreError> {
+        self.scan_range(&Range::forward(from, until, limit))
+    }
 
     /// Returns the last `limit` pairs of the range, descending.
     fn scan_back(
@@ -88,7 +94,9 @@ pub trait StateRead {
         from: &[u8],
         until: Option<&[u8]>,
         limit: usize,
-    ) -> Result<Vec<Pair>, StoreError>;
+    ) -> Result<Vec<Pair>, StoreError> {
+        self.scan_range(&Range::backward(from, until, limit))
+    }
 }
 
 /// The store of one group, changed in atomic units that are numbered by log index. Reads see all writes, including

@@ -1,5 +1,8 @@
 //! Defines the commands, flags and help texts of the command line.
 
+// Doc comments are help texts here, and a flattened field has none.
+#![allow(missing_docs)]
+
 mod backup;
 mod calls;
 mod cancel;
@@ -323,7 +326,6 @@ pub struct CheckArguments {
     #[arg(long, value_name = "OLD", value_hint = ValueHint::FilePath)]
     pub against: Option<PathBuf>,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub project: ProjectArguments,
     /// Output format
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
@@ -369,7 +371,6 @@ pub struct RunArguments {
     #[arg(long)]
     pub reload: bool,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub project: ProjectArguments,
 }
 
@@ -399,7 +400,6 @@ pub struct TestArguments {
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub junit: Option<PathBuf>,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub project: ProjectArguments,
     /// Output format
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
@@ -465,10 +465,8 @@ pub struct StartArguments {
     #[arg(long, requires = "message")]
     pub deliver: bool,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub delivery: DeliveryArguments,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -493,10 +491,8 @@ pub struct SendArguments {
     #[arg(long)]
     pub expect_reply: bool,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub delivery: DeliveryArguments,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -518,7 +514,6 @@ pub struct CallArguments {
     #[arg(long, value_name = "KEY")]
     pub idempotency_key: Option<String>,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -530,7 +525,6 @@ pub struct CallArguments {
 )]
 pub struct DoctorArguments {
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub node: NodeArguments,
     /// Check only the cluster of the node at this URL, and skip the checks of this machine
     #[arg(long, value_name = "URL", value_parser = url)]
@@ -546,7 +540,6 @@ pub struct InstanceArguments {
     /// Instance as `NAME/KEY` (worker name and key), such as Order/7; `NAME` alone means `NAME/default`
     pub instance: String,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -554,7 +547,6 @@ pub struct InstanceArguments {
 #[derive(Debug, Args)]
 pub struct TargetArguments {
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub instance: InstanceArguments,
     /// Apply to every instance of the worker NAME, and to the messages and start requests still queued for it
     #[arg(long)]
@@ -565,7 +557,6 @@ pub struct TargetArguments {
 #[derive(Debug, Args)]
 pub struct GetArguments {
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub instance: InstanceArguments,
     /// Read from the contacted node's own replica instead of the shard's leader; the result may be slightly stale
     #[arg(long)]
@@ -582,7 +573,6 @@ pub struct GetArguments {
 #[derive(Debug, Args)]
 pub struct ResultArguments {
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub instance: InstanceArguments,
     /// Wait until the run has ended
     #[arg(long)]
@@ -593,7 +583,6 @@ pub struct ResultArguments {
 #[derive(Debug, Args)]
 pub struct LogsArguments {
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub instance: InstanceArguments,
     /// Keep printing new lines as they are written
     #[arg(long, short)]
@@ -604,7 +593,6 @@ pub struct LogsArguments {
 #[derive(Debug, Args)]
 pub struct PageArguments {
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub instance: InstanceArguments,
     /// Maximum number of entries to print
     #[arg(long, default_value_t = 100, value_name = "N")]
@@ -615,7 +603,6 @@ pub struct PageArguments {
 #[derive(Debug, Args)]
 pub struct OutboxArguments {
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub page: PageArguments,
     /// Keep printing new messages as they are sent
     #[arg(long, short)]
@@ -634,7 +621,6 @@ pub struct WatchArguments {
     #[arg(long)]
     pub once: bool,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -644,6 +630,5 @@ pub struct TraceArguments {
     /// Message id, as printed by `troupe send`
     pub message: String,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }

@@ -34,6 +34,7 @@ EDITIONS_DIFFER = {
 }
 HEADING_OR_BLOCK = re.compile(r"^#+ (.*?)$|^```(\w+) ?(\S*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 SIMULATED_START_MS = 946_684_800_000
+FORKS_MAX = 4
 HOUR_MS = 3_600_000
 DAY_MS = 24 * HOUR_MS
 TEST = """
@@ -145,7 +146,7 @@ class Tools:
         return outcome(view, view["outbox"])
 
     def on_node(self, case: Case, directory: Path, worker: str, expected: str, active_ms: int) -> dict[str, object]:
-        """Returns the outcome on a new node, and that of a fork if the run has a step after its first."""
+        """Returns the outcome on a new node, and those of forks from its first steps."""
         options: list[str | Path] = ["--clock", "manual", "--http", self.address, "--data", directory / "data"]
         node = self.testbed.start(f"{directory.name}-node", [self.troupe, "dev", directory / case.entry, *options])
         instances = f"/v1/workers/{worker}/instances"
@@ -162,11 +163,11 @@ class Tools:
             passed, view = passed + step, self.request(f"{instances}/default")
             actual = outcome(view, [it["message"] for it in self.request(f"{instances}/default/outbox")["messages"]])
         results: dict[str, object] = {"node": actual}
-        if view["step"] > 1:
-            fork = ["fork", f"{worker}/default", "--at", "1", "--live", "--for", f"{passed + HOUR_MS}ms"]
+        for step in range(1, min(view["step"], FORKS_MAX + 1)):
+            fork = ["fork", f"{worker}/default", "--at", str(step), "--live", "--for", f"{passed + HOUR_MS}ms"]
             forked = json.loads(run(self.troupe, *fork, "--url", f"http://{self.address}", "--output", "json"))
             changed = [it for it in forked["instances"] if (it["status"], it["now"]) != (it["status_then"], it["then"])]
-            results["fork"] = forked["then"] + forked["now"] + changed or expected
+            results[f"fork at {step}"] = forked["then"] + forked["now"] + changed or expected
         node.kill()
         self.testbed.servers.remove(node)
         return results
@@ -180,9 +181,10 @@ def compare(tools: Tools, case: Case, directory: Path, counts: Counter[str]) -> 
     expected, sent = reference
     results = tools.on_node(case, directory, worker, expected, max((it["at"] for it in sent), default=0))
     # A test has only one worker and its children, and records the messages to others.
-    if all(it["from"] == f"{worker}/default" or "/~" in it["from"] for it in sent):
+    calls_by_name = any(f"call({it['from'].split('/')[0]}," in case.files[case.entry] for it in sent)
+    if not calls_by_name and all(it["from"] == f"{worker}/default" or "/~" in it["from"] for it in sent):
         results["test"] = tools.in_test(case, directory, worker)
-    counts.update(results.keys())
+    counts.update(tool.split()[0] for tool in results)
     return expected, {tool: result for tool, result in results.items() if result != expected}
 
 

@@ -11,15 +11,25 @@ use cluster::dispatch::{Dispatch, RequestEvent, ServiceReport};
 use cluster::engine::Engine;
 use cluster::engine::script::ScriptEngine;
 use cluster::limits::ShardLimits;
-use cluster::message::Spawn;
+use cluster::message::{ChildCall, Spawn};
 use cluster::store::memory::{FlushMode, MemoryStores};
 use cluster::store::{GroupId, StateRead, StoreProvider};
 use cluster::{Body, Message, Outcome, Parcel, ProgramId, Shard, ShardError, ShardIdentity};
 use transport::{Address, ClusterId, Incarnation, MessageId, Namespace, ShardId};
-use vm::{Data, Program};
+use vm::{CallId, Data, Program};
 
 use crate::event::Log;
 use crate::{Event, ExternalServices, InjectedMessage, SandboxError, Settings};
+
+/// What connects a child to its parent.
+pub(crate) struct Links {
+    /// The recipient of what the child sends to `outbox`.
+    pub(crate) outbox: Option<Address>,
+    /// The instance that is notified of its end.
+    pub(crate) parent: Option<Address>,
+    /// The call with which that instance awaits the result.
+    pub(crate) call: Option<CallId>,
+}
 
 /// The only shard of the sandbox.
 pub(crate) const SHARD: ShardIdentity = ShardIdentity {
@@ -153,16 +163,23 @@ impl<O: ExternalServices> Sandbox<O> {
         self.start_in(ProgramId(program.hash().0), instance, config)
     }
 
-    /// Starts an instance without a config and forwards its outbox to `outbox`.
-    pub(crate) fn start_with_outbox(
+    /// Starts an instance as the child of another.
+    pub(crate) fn start_linked(
         &mut self,
         program: &Program,
         instance: &Address,
-        outbox: Option<Address>,
+        config: Data,
+        links: Links,
     ) -> Result<(), SandboxError> {
-        let id = ProgramId(program.hash().0);
-        let spawn = self.spawn(id, instance, Data::Undefined);
-        self.deliver(&Parcel::Spawn(Spawn { outbox, ..spawn }))
+        let spawn = Spawn {
+            outbox: links.outbox,
+            watcher: links.parent,
+            ..self.spawn(ProgramId(program.hash().0), instance, config)
+        };
+        self.deliver(&match links.call {
+            Some(call) => Parcel::Call(ChildCall { spawn, call }),
+            None => Parcel::Spawn(spawn),
+        })
     }
 
     pub(crate) fn start_in(

@@ -5,9 +5,10 @@
 mod group;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::merge::{Range, changes, over};
 use super::{
@@ -45,8 +46,8 @@ impl MemoryStores {
     /// return `Closed`, so the groups must be opened again.
     pub fn crash(&self, seed: u64) {
         let mut state = seed;
-        for group in lock(&self.groups).values() {
-            let mut group = lock(group);
+        for group in self.groups.lock().values() {
+            let mut group = group.lock();
             let choices = group.pending.len() as u64 + 1;
             let kept = (next_random(&mut state) % choices) as usize;
             group.flush_units(kept);
@@ -58,8 +59,8 @@ impl MemoryStores {
     /// survive.
     #[cfg(feature = "mutants")]
     pub fn crash_out_of_order(&self, seed: u64) {
-        for group in lock(&self.groups).values() {
-            let mut group = lock(group);
+        for group in self.groups.lock().values() {
+            let mut group = group.lock();
             if group.pending.len() > 1 {
                 let lost = group.pending.pop_front();
                 group.pending_bytes -= lost.map_or(0, |unit| unit.changes.bytes());
@@ -73,8 +74,8 @@ impl MemoryStores {
     /// the keys from `lost` on.
     #[cfg(feature = "mutants")]
     pub fn crash_partly(&self, lost: &[u8]) {
-        for group in lock(&self.groups).values() {
-            let mut group = lock(group);
+        for group in self.groups.lock().values() {
+            let mut group = group.lock();
             let mut old = (*group.durable).clone().split_off(lost);
             group.flush_units(usize::MAX);
             let durable = Arc::make_mut(&mut group.durable);
@@ -87,7 +88,7 @@ impl MemoryStores {
     /// Makes the units of a group durable up to `index`, like a lagging disk.
     pub fn flush_up_to(&self, group: GroupId, index: u64) {
         let group = self.group(group);
-        let mut group = lock(&group);
+        let mut group = group.lock();
         let units = group
             .pending
             .iter()
@@ -99,25 +100,25 @@ impl MemoryStores {
     /// Returns the highest committed key of a group, even if the group is open.
     pub fn last_key(&self, group: GroupId) -> Option<Bytes> {
         let group = self.group(group);
-        lock(&group).live.keys().next_back().cloned()
+        group.lock().live.keys().next_back().cloned()
     }
 
     /// Makes all later writes to the existing groups fail, like a full disk.
     pub fn poison(&self, reason: &str) {
-        for group in lock(&self.groups).values() {
-            lock(group).poisoned = Some(reason.into());
+        for group in self.groups.lock().values() {
+            group.lock().poisoned = Some(reason.into());
         }
     }
 
     fn group(&self, group: GroupId) -> Arc<Mutex<Group>> {
-        Arc::clone(lock(&self.groups).entry(group).or_default())
+        Arc::clone(self.groups.lock().entry(group).or_default())
     }
 }
 
 impl StoreProvider for MemoryStores {
     fn open(&self, group: GroupId) -> Result<Box<dyn StateStore>, StoreError> {
         let shared = self.group(group);
-        let mut inner = lock(&shared);
+        let mut inner = shared.lock();
         if inner.open {
             return Err(StoreError::InUse { group });
         }
@@ -137,8 +138,8 @@ impl StoreProvider for MemoryStores {
     }
 
     fn remove(&self, group: GroupId) -> Result<(), StoreError> {
-        if let Some(shared) = lock(&self.groups).remove(&group) {
-            let mut inner = lock(&shared);
+        if let Some(shared) = self.groups.lock().remove(&group) {
+            let mut inner = shared.lock();
             inner.incarnation += 1;
             inner.open = false;
         }
@@ -146,11 +147,11 @@ impl StoreProvider for MemoryStores {
     }
 
     fn set_aside(&self, group: GroupId) -> Result<bool, StoreError> {
-        let mut groups = lock(&self.groups);
+        let mut groups = self.groups.lock();
         let Some(shared) = groups.get(&group).cloned() else {
             return Ok(false);
         };
-        let mut inner = lock(&shared);
+        let mut inner = shared.lock();
         if inner.flushed == 0 {
             return Ok(false);
         }
@@ -158,19 +159,22 @@ impl StoreProvider for MemoryStores {
         drop(inner);
         groups.remove(&group);
         if let Some(before) = groups.insert(group.aside(), shared) {
-            lock(&before).restart();
+            before.lock().restart();
         }
         Ok(true)
     }
 
     fn unflushed_bytes(&self) -> u64 {
-        let groups = lock(&self.groups);
-        groups.values().map(|group| lock(group).pending_bytes).sum()
+        let groups = self.groups.lock();
+        groups
+            .values()
+            .map(|group| group.lock().pending_bytes)
+            .sum()
     }
 
     fn groups(&self) -> Result<Vec<GroupId>, StoreError> {
-        let groups = lock(&self.groups);
-        let durable = groups.iter().filter(|(_, inner)| lock(inner).flushed > 0);
+        let groups = self.groups.lock();
+        let durable = groups.iter().filter(|(_, inner)| inner.lock().flushed > 0);
         Ok(durable.map(|(group, _)| *group).collect())
     }
 }
@@ -186,7 +190,7 @@ struct Handle {
 impl Handle {
     /// Locks the group, or returns `Closed` if this handle is no longer valid.
     fn enter(&self) -> Result<MutexGuard<'_, Group>, StoreError> {
-        let inner = lock(&self.shared);
+        let inner = self.shared.lock();
         if inner.incarnation != self.incarnation {
             return Err(StoreError::Closed { group: self.group });
         }
@@ -224,24 +228,8 @@ impl StateRead for MemoryStore {
         })
     }
 
-    fn scan(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.handle
-            .scan(self.unit.changes(), &Range::forward(from, until, limit))
-    }
-
-    fn scan_back(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.handle
-            .scan(self.unit.changes(), &Range::backward(from, until, limit))
+    fn scan_range(&self, range: &Range<'_>) -> Result<Vec<Pair>, StoreError> {
+        self.handle.scan(self.unit.changes(), range)
     }
 }
 
@@ -283,15 +271,15 @@ impl StateStore for MemoryStore {
     }
 
     fn committed(&self) -> u64 {
-        lock(&self.handle.shared).committed
+        self.handle.shared.lock().committed
     }
 
     fn flushed(&self) -> u64 {
-        lock(&self.handle.shared).flushed
+        self.handle.shared.lock().flushed
     }
 
     fn unflushed_bytes(&self) -> u64 {
-        lock(&self.handle.shared).pending_bytes
+        self.handle.shared.lock().pending_bytes
     }
 
     fn request_flush(&mut self) {
@@ -347,7 +335,7 @@ impl StateStore for MemoryStore {
 
     fn split(&mut self, at: &[u8], child: Option<(GroupId, u64)>) -> Result<bool, StoreError> {
         check_split(self.unit.changes(), self.get(at)?.as_ref())?;
-        let mut groups = lock(&self.stores.groups);
+        let mut groups = self.stores.groups.lock();
         let mut inner = self.handle.change()?;
         let halves = inner.range.split(at)?;
         inner.flush_units(usize::MAX);
@@ -359,7 +347,7 @@ impl StateStore for MemoryStore {
         let Some((id, index)) = child else {
             return Ok(false);
         };
-        let mut child = lock(groups.entry(id).or_default());
+        let mut child = groups.entry(id).or_default().lock();
         if child.open || child.flushed > 0 {
             return Ok(false);
         }
@@ -386,30 +374,14 @@ impl StateRead for MemoryReader {
         Ok(self.handle.enter()?.live.get(key).cloned())
     }
 
-    fn scan(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.handle
-            .scan(&Layer::new(), &Range::forward(from, until, limit))
-    }
-
-    fn scan_back(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.handle
-            .scan(&Layer::new(), &Range::backward(from, until, limit))
+    fn scan_range(&self, range: &Range<'_>) -> Result<Vec<Pair>, StoreError> {
+        self.handle.scan(&Layer::new(), range)
     }
 }
 
 impl StateReader for MemoryReader {
     fn committed(&self) -> u64 {
-        lock(&self.handle.shared).committed
+        self.handle.shared.lock().committed
     }
 
     fn view(&self) -> Result<Box<dyn StoreView>, StoreError> {
@@ -432,22 +404,8 @@ impl StateRead for MemoryView {
         Ok(self.content.get(key).cloned())
     }
 
-    fn scan(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        scan_map(&self.content, &[], &Range::forward(from, until, limit))
-    }
-
-    fn scan_back(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        scan_map(&self.content, &[], &Range::backward(from, until, limit))
+    fn scan_range(&self, range: &Range<'_>) -> Result<Vec<Pair>, StoreError> {
+        scan_map(&self.content, &[], range)
     }
 }
 
@@ -480,12 +438,6 @@ fn scan_map(
         .of(map)
         .map(|(key, value)| Ok((key.clone(), value.clone())));
     over(changes(layers, range), base, range)
-}
-
-/// Locks a mutex, ignoring poisoning: every change under it is a few assignments, so a panic leaves the data
-/// consistent.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Returns the next number of splitmix64.

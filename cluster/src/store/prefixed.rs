@@ -1,12 +1,15 @@
 //! Gives each shard of a group its own part of the group's store, by prefixing its keys.
 
 use std::ops::Deref;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use transport::ShardId;
 
-use super::{GroupId, Pair, StateRead, StateReader, StateStore, StoreError, StoreView, successor};
+use super::{
+    GroupId, Pair, Range, StateRead, StateReader, StateStore, StoreError, StoreView, successor,
+};
 use crate::limits::SHARDS_MAX;
 
 /// The first of all prefixes. Keys without a prefix start with a lower byte.
@@ -61,15 +64,22 @@ impl KeyPrefix {
     /// Runs `scan` on the stored form of a range, and removes the prefix from the keys that it finds.
     fn scan(
         self,
-        (from, until): (&[u8], Option<&[u8]>),
-        scan: impl FnOnce(&[u8], Option<&[u8]>) -> Result<Vec<Pair>, StoreError>,
+        range: &Range<'_>,
+        scan: impl FnOnce(&Range<'_>) -> Result<Vec<Pair>, StoreError>,
     ) -> Result<Vec<Pair>, StoreError> {
         let Some(prefix) = self.0 else {
-            return scan(from, until);
+            return scan(range);
         };
-        let mut pairs = self.with(from, |from| match until {
-            Some(until) => self.with(until, |until| scan(from, Some(until))),
-            None => scan(from, Some(&(prefix + 1).to_be_bytes())),
+        let between = |from: &[u8], until: &[u8]| {
+            scan(&Range {
+                from,
+                until: Some(until),
+                ..*range
+            })
+        };
+        let mut pairs = self.with(range.from, |from| match range.until {
+            Some(until) => self.with(until, |until| between(from, until)),
+            None => between(from, &(prefix + 1).to_be_bytes()),
         })?;
         for (key, _) in &mut pairs {
             bytes::Buf::advance(key, size_of_val(&prefix));
@@ -111,24 +121,9 @@ impl<R: Deref<Target: StateRead>> StateRead for Prefixed<R> {
         self.shared.with(key, |key| self.whole.get(key))
     }
 
-    fn scan(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        let scan = |from: &[u8], until: Option<&[u8]>| self.whole.scan(from, until, limit);
-        self.prefix.scan((from, until), scan)
-    }
-
-    fn scan_back(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        let scan = |from: &[u8], until: Option<&[u8]>| self.whole.scan_back(from, until, limit);
-        self.prefix.scan((from, until), scan)
+    fn scan_range(&self, range: &Range<'_>) -> Result<Vec<Pair>, StoreError> {
+        self.prefix
+            .scan(range, |range| self.whole.scan_range(range))
     }
 }
 
@@ -151,7 +146,8 @@ impl StoreView for Prefixed<Box<dyn StoreView>> {
 
     fn page(&self, after: Option<&[u8]>, bytes_max: usize) -> Result<Vec<Pair>, StoreError> {
         let from = after.map(successor).unwrap_or_default();
-        self.prefix.scan((&from, None), |_, until| {
+        let all = Range::forward(&from, None, usize::MAX);
+        self.prefix.scan(&all, |Range { until, .. }| {
             let after = self.prefix.key(after.unwrap_or_default());
             let after = Some(&*after).filter(|after| !after.is_empty());
             let mut page = self.whole.page(after, bytes_max)?;
@@ -197,89 +193,71 @@ impl SharedStore {
     pub fn sharing(self, shared: KeyPrefix) -> SharedStore {
         SharedStore { shared, ..self }
     }
-
-    fn whole(&self) -> MutexGuard<'_, Box<dyn StateStore>> {
-        self.whole.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl StateRead for SharedStore {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.prefix.within(&**self.whole()).get(key)
+        self.prefix.within(&**self.whole.lock()).get(key)
     }
 
     fn get_shared(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.shared.within(&**self.whole()).get(key)
+        self.shared.within(&**self.whole.lock()).get(key)
     }
 
-    fn scan(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.prefix.within(&**self.whole()).scan(from, until, limit)
-    }
-
-    fn scan_back(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        let whole = self.whole();
-        self.prefix.within(&**whole).scan_back(from, until, limit)
+    fn scan_range(&self, range: &Range<'_>) -> Result<Vec<Pair>, StoreError> {
+        self.prefix.within(&**self.whole.lock()).scan_range(range)
     }
 }
 
 impl StateStore for SharedStore {
     fn put(&mut self, key: &[u8], value: Bytes) {
-        self.prefix.with(key, |key| self.whole().put(key, value));
+        self.prefix
+            .with(key, |key| self.whole.lock().put(key, value));
     }
 
     fn put_new(&mut self, key: &[u8], value: Bytes) {
         self.prefix
-            .with(key, |key| self.whole().put_new(key, value));
+            .with(key, |key| self.whole.lock().put_new(key, value));
     }
 
     fn delete(&mut self, key: &[u8]) {
-        self.prefix.with(key, |key| self.whole().delete(key));
+        self.prefix.with(key, |key| self.whole.lock().delete(key));
     }
 
     fn commit(&mut self, index: u64) -> Result<(), StoreError> {
-        self.whole().commit(index)
+        self.whole.lock().commit(index)
     }
 
     fn rollback(&mut self) {
-        self.whole().rollback();
+        self.whole.lock().rollback();
     }
 
     fn committed(&self) -> u64 {
-        self.whole().committed()
+        self.whole.lock().committed()
     }
 
     fn flushed(&self) -> u64 {
-        self.whole().flushed()
+        self.whole.lock().flushed()
     }
 
     fn unflushed_bytes(&self) -> u64 {
-        self.whole().unflushed_bytes()
+        self.whole.lock().unflushed_bytes()
     }
 
     fn request_flush(&mut self) {
-        self.whole().request_flush();
+        self.whole.lock().request_flush();
     }
 
     fn flush(&mut self) -> Result<(), StoreError> {
-        self.whole().flush()
+        self.whole.lock().flush()
     }
 
     fn close(&mut self) {
-        self.whole().close();
+        self.whole.lock().close();
     }
 
     fn reader(&self) -> Arc<dyn StateReader> {
-        let reader = self.whole().reader();
+        let reader = self.whole.lock().reader();
         match self.prefix {
             KeyPrefix::NONE => reader,
             prefix => Arc::new(prefix.within(reader).sharing(self.shared)),
@@ -291,10 +269,10 @@ impl StateStore for SharedStore {
         index: u64,
         pairs: &mut dyn Iterator<Item = Result<Pair, StoreError>>,
     ) -> Result<(), StoreError> {
-        self.whole().replace(index, pairs)
+        self.whole.lock().replace(index, pairs)
     }
 
     fn split(&mut self, at: &[u8], child: Option<(GroupId, u64)>) -> Result<bool, StoreError> {
-        self.whole().split(at, child)
+        self.whole.lock().split(at, child)
     }
 }

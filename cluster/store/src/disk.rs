@@ -25,16 +25,17 @@ mod writer;
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, mpsc};
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
 use cluster::store::{GroupId, StateStore, StoreError, StoreProvider};
 use fjall::{Database, KeyspaceCreateOptions};
+use parking_lot::Mutex;
 
 use crate::limits::{DiskSettings, MERGING_THREADS};
 use catalog::{all_records, record_of};
 use damage::{io_error, open_error};
-use engine::{Engine, lock};
+use engine::Engine;
 use group::Group;
 use record::RECORDS;
 use store::DiskStore;
@@ -181,7 +182,7 @@ impl DiskStores {
 impl StoreProvider for DiskStores {
     fn open(&self, group: GroupId) -> Result<Box<dyn StateStore>, StoreError> {
         let engine = &self.running.engine;
-        let mut groups = lock(&engine.groups);
+        let mut groups = engine.groups.lock();
         if groups.contains_key(&group) {
             return Err(StoreError::InUse { group });
         }
@@ -207,9 +208,9 @@ impl StoreProvider for DiskStores {
     fn remove(&self, group: GroupId) -> Result<(), StoreError> {
         let engine = &self.running.engine;
         engine.check()?;
-        let mut groups = lock(&engine.groups);
+        let mut groups = engine.groups.lock();
         let open = groups.remove(&group);
-        let writing = open.as_ref().map(|open| lock(&open.writing));
+        let writing = open.as_ref().map(|open| open.writing.lock());
         if let Some(open) = &open {
             open.close();
         }
@@ -225,13 +226,13 @@ impl StoreProvider for DiskStores {
     fn set_aside(&self, group: GroupId) -> Result<bool, StoreError> {
         let engine = &self.running.engine;
         engine.check()?;
-        let mut groups = lock(&engine.groups);
+        let mut groups = engine.groups.lock();
         let Some(record) = record_of(engine, group)? else {
             return Ok(false);
         };
         for closed in [group, group.aside()] {
             if let Some(open) = groups.remove(&closed) {
-                let _writing = lock(&open.writing);
+                let _writing = open.writing.lock();
                 open.close();
             }
         }
@@ -270,7 +271,7 @@ impl Drop for Running {
             }
         }
         writer::stop(&self.engine);
-        let writer = lock(&self.writer).take();
+        let writer = self.writer.lock().take();
         if writer.is_some_and(|writer| writer.join().is_err()) {
             tracing::error!("the state store's writer thread panicked");
         }

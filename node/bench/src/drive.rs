@@ -1,13 +1,14 @@
 //! Sends a workload's operations from concurrent clients and records each outcome.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use hyper::StatusCode;
+use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
 use super::pace::{Load, Pace};

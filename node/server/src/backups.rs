@@ -3,12 +3,13 @@
 //! The bucket is the only record of which backups exist, so a new leader continues the schedule from its listing. Every
 //! node lists it, so that each can report the age of the newest backup.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use api::{BackupStatus, StoredBackup};
 use cluster_raft::backup::Backup;
 use cluster_raft::ports::{Clock, SystemClock};
+use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 use transport::ClusterId;
 
@@ -60,7 +61,7 @@ impl ScheduledBackups {
     /// Returns the status as of the last listing.
     #[must_use]
     pub fn status(&self) -> BackupStatus {
-        let (missed, state) = (self.missed(MISSED_MAX), self.state());
+        let (missed, state) = (self.missed(MISSED_MAX), self.state.lock());
         BackupStatus {
             to: self.policy.to.to_string(),
             schedule: self.policy.schedule.text.clone(),
@@ -74,7 +75,8 @@ impl ScheduledBackups {
     #[must_use]
     pub fn age(&self) -> Duration {
         let at_ms = self
-            .state()
+            .state
+            .lock()
             .latest
             .as_ref()
             .map_or(self.started_ms, |latest| latest.at_ms);
@@ -84,22 +86,18 @@ impl ScheduledBackups {
     /// Returns why the last attempt failed, if it did.
     #[must_use]
     pub fn error(&self) -> Option<String> {
-        self.state().error.clone()
+        self.state.lock().error.clone()
     }
 
     /// Returns the number of failed attempts.
     #[must_use]
     pub fn failures(&self) -> u64 {
-        self.state().failures
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().failures
     }
 
     /// Counts the scheduled times without a backup, up to `most`. The first backup is due at once.
     fn missed(&self, most: usize) -> usize {
-        let (state, now_ms) = (self.state(), SystemClock.unix_ms());
+        let (state, now_ms) = (self.state.lock(), SystemClock.unix_ms());
         let (first, since_ms) = match (&state.latest, state.has_data_since_ms) {
             (Some(latest), _) => (0, latest.at_ms),
             (None, Some(since_ms)) => (1, since_ms),
@@ -113,7 +111,8 @@ impl ScheduledBackups {
         let mut attempted_at: Option<Instant> = None;
         loop {
             if !gateway.system().programs.is_empty() {
-                self.state()
+                self.state
+                    .lock()
                     .has_data_since_ms
                     .get_or_insert_with(|| SystemClock.unix_ms());
             }
@@ -130,7 +129,7 @@ impl ScheduledBackups {
                     .err()
                     .map(|error| format!("{error:#}"));
                 attempted_at = Some(Instant::now());
-                let mut state = self.state();
+                let mut state = self.state.lock();
                 if let Some(error) = &error {
                     tracing::error!(%error, "a scheduled backup failed; retrying");
                     state.failures += 1;
@@ -182,7 +181,7 @@ impl ScheduledBackups {
         let until_ms = SystemClock.unix_ms() + FUTURE_MS;
         backups.retain(|(name, _)| name.owner.as_deref() == Some(owner) && name.at_ms <= until_ms);
         let backups: Vec<StoredBackup> = backups.into_iter().map(|(_, stored)| stored).collect();
-        self.state().latest = backups.last().cloned();
+        self.state.lock().latest = backups.last().cloned();
         Ok(backups)
     }
 

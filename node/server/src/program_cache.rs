@@ -4,11 +4,12 @@
 //! time. Small programs are not shared, so their shards do not contend for one pool of turn memory.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use cluster::engine::script::ScriptEngine;
 use cluster::engine::{Engine, Program};
 use cluster::message::ProgramId;
+use parking_lot::Mutex;
 
 /// The encoded size from which a program is shared.
 const SHARED_BYTES_MIN: usize = 64 << 10;
@@ -33,21 +34,21 @@ impl Engine for ProgramCache {
         if let Some(program) = self.loaded(id) {
             return Ok(program);
         }
-        let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recent = self.recent.lock();
         if let Some(program) = self.loaded(id) {
             return Ok(program);
         }
         let program = ScriptEngine.load(bytes)?;
         recent.push_front(Arc::clone(&program));
         recent.truncate(RECENT_MAX);
-        let mut programs = self.programs.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut programs = self.programs.lock();
         programs.retain(|_, known| known.strong_count() > 0);
         programs.insert(id, Arc::downgrade(&program));
         Ok(program)
     }
 
     fn loaded(&self, id: ProgramId) -> Option<Arc<dyn Program>> {
-        let programs = self.programs.lock().unwrap_or_else(PoisonError::into_inner);
+        let programs = self.programs.lock();
         programs.get(&id).and_then(Weak::upgrade)
     }
 }
@@ -73,7 +74,7 @@ mod tests {
         let weak = Arc::downgrade(&first);
         drop((first, second));
         assert!(weak.upgrade().is_some());
-        cache.recent.lock().unwrap().clear();
+        cache.recent.lock().clear();
         assert!(weak.upgrade().is_none());
         assert!(cache.load(&bytes).unwrap().worker("Big").is_some());
     }

@@ -29,7 +29,6 @@ pub struct BackupArguments {
     #[arg(long, value_name = "KEY", value_delimiter = ',')]
     pub recipient: Vec<String>,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -85,7 +84,6 @@ pub struct RequestsArguments {
     #[arg(long, value_name = "N")]
     pub limit: Option<usize>,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -102,6 +100,5 @@ pub struct EndPauseArguments {
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration_ms)]
     pub grace: u64,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }

@@ -10,7 +10,6 @@ pub enum CallsCommand {
     /// List the calls of an instance's latest run, with their keys and outcomes
     List(super::InstanceArguments),
     #[command(flatten)]
-    #[allow(missing_docs)]
     Resolve(ResolveCommand),
 }
 
@@ -22,7 +21,6 @@ pub enum ResolveCommand {
     /// Complete a pending call with a reply that you provide, as if the service had sent it
     Answer {
         #[command(flatten)]
-        #[allow(missing_docs)]
         which: OpenCallArguments,
         /// Reply as JSON; `-` reads standard input
         #[arg(allow_negative_numbers = true)]
@@ -31,7 +29,6 @@ pub enum ResolveCommand {
     /// Fail a pending call with an error, without further retries
     Fail {
         #[command(flatten)]
-        #[allow(missing_docs)]
         which: OpenCallArguments,
         /// Error message that the calling instance receives
         message: Option<String>,
@@ -42,7 +39,6 @@ pub enum ResolveCommand {
 #[derive(Debug, Args)]
 pub struct OpenCallArguments {
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub instance: InstanceArguments,
     /// Call id from `troupe get`; required if the instance has several pending calls
     #[arg(long, value_name = "ID")]

@@ -8,7 +8,6 @@ use super::InstanceArguments;
 #[derive(Debug, Args)]
 pub struct CancelArguments {
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub instance: InstanceArguments,
     /// Apply to every instance of the worker NAME, and to the messages and start requests still queued for it
     #[arg(long)]

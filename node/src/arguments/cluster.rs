@@ -10,7 +10,6 @@ pub enum ClusterCommand {
     /// Show the nodes, the groups of shards, each shard's leader and replicas, and any replicas that are being moved
     Status {
         #[command(flatten)]
-        #[allow(missing_docs)]
         client: ClientArguments,
     },
     /// List the open requests to all services in all namespaces, such as those that a paused cluster holds
@@ -34,7 +33,6 @@ pub enum ClusterCommand {
     /// Finalize an upgrade that --hold-upgrade holds; afterwards, no node can return to the previous release
     Finalize {
         #[command(flatten)]
-        #[allow(missing_docs)]
         client: ClientArguments,
     },
     /// Recover shards from one node's data, if most of their replicas are lost for good or no two replicas agree
@@ -47,7 +45,6 @@ pub struct NodeNameArguments {
     /// Node name or id, as shown by `troupe cluster status`
     pub node: String,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -58,7 +55,6 @@ pub struct SemanticsArguments {
     #[arg(long, value_name = "VERSION")]
     pub raise: Option<u32>,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -66,7 +62,6 @@ pub struct SemanticsArguments {
 #[derive(Debug, Args)]
 pub struct DrainArguments {
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub node: NodeNameArguments,
     /// Return at once, without waiting until the node's leaders and replicas have moved
     #[arg(long)]
@@ -110,7 +105,6 @@ pub struct RecoverArguments {
     #[arg(long)]
     pub yes: bool,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -135,7 +129,6 @@ pub struct TransferArguments {
     #[arg(long)]
     pub no_wait: bool,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -161,7 +154,6 @@ pub struct SplitArguments {
     #[arg(long)]
     pub yes: bool,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -183,6 +175,5 @@ pub struct RebalanceArguments {
     #[arg(long)]
     pub no_wait: bool,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }

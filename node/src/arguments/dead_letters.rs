@@ -19,10 +19,8 @@ pub enum DeadLettersCommand {
         #[arg(long, default_value_t = 100, value_name = "N")]
         limit: usize,
         #[command(flatten)]
-        #[allow(missing_docs)]
         which: DeadLetterFilterArguments,
         #[command(flatten)]
-        #[allow(missing_docs)]
         client: ClientArguments,
     },
     /// Show the message and cause of a dead letter
@@ -40,7 +38,6 @@ pub struct DeadLetterArguments {
     #[arg(value_name = "LETTER", value_parser = letter)]
     pub letter: String,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -51,10 +48,8 @@ pub struct DeadLettersArguments {
     #[arg(value_name = "LETTER", value_parser = letter, required_unless_present_any = FILTER_FLAGS, conflicts_with_all = FILTER_FLAGS)]
     pub letter: Option<String>,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub which: DeadLetterFilterArguments,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 

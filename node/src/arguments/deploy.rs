@@ -24,13 +24,10 @@ pub struct DeployArguments {
     #[arg(long)]
     pub prune: bool,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub project: ProjectArguments,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub migration: MigrationArguments,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -78,10 +75,8 @@ pub struct RollbackArguments {
     #[arg(long)]
     pub dry_run: bool,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub migration: MigrationArguments,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -91,6 +86,5 @@ pub struct UndeployArguments {
     /// Name of the worker
     pub name: String,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }

@@ -15,7 +15,6 @@ Examples:
   troupe erase Customer/42 --force")]
 pub struct EraseArguments {
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub target: InstanceArguments,
     /// Kill the instance if it is running, without undoing its sagas
     #[arg(long)]

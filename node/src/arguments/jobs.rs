@@ -13,7 +13,6 @@ pub struct VersionsArguments {
     /// Print the options and source of the version with this hash
     pub hash: Option<String>,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -29,10 +28,8 @@ pub struct MigrateArguments {
     #[arg(long)]
     pub dry_run: bool,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub migration: MigrationArguments,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -77,7 +74,6 @@ pub struct BatchArguments {
     #[arg(long)]
     pub dry_run: bool,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -90,6 +86,5 @@ pub struct JobsArguments {
     #[arg(long, requires = "id")]
     pub cancel: bool,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }

@@ -63,7 +63,6 @@ pub struct ListArguments {
     #[arg(long, default_value_t = 100, value_name = "N")]
     pub limit: usize,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -73,7 +72,6 @@ pub struct ProblemsArguments {
     /// List only the problems of this worker
     pub name: Option<String>,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -86,7 +84,6 @@ pub struct ActivityArguments {
     #[arg(long, value_name = "TIME", default_value = "1h")]
     pub since: String,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -102,6 +99,5 @@ pub struct ServicesArguments {
     #[arg(long, default_value_t = 100, value_name = "N", requires = "name")]
     pub limit: usize,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }

@@ -20,6 +20,5 @@ pub struct MessageArguments {
     #[arg(long, value_name = "DURATION", value_parser = duration_ms, requires = "reply")]
     pub timeout: Option<u64>,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }

@@ -13,7 +13,6 @@ pub struct DevArguments {
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub files: Vec<PathBuf>,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub project: super::ProjectArguments,
     /// NATS server through which workers call external services, as nats://HOST:PORT; `embedded` runs without one
     #[arg(long, default_value = "embedded", value_name = "URL")]

@@ -85,7 +85,6 @@ pub struct ReplayArguments {
     #[arg(long, value_name = "MESSAGE")]
     pub story: Option<String>,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
     /// Show the whole state as of this step number or time, instead of listing the changes of each step
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, conflicts_with_all = ["from", "to"])]
@@ -104,7 +103,6 @@ pub struct ReplayArguments {
     #[arg(long, value_name = "FILE", num_args = 1.., value_hint = ValueHint::FilePath)]
     pub with: Vec<PathBuf>,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub project: super::ProjectArguments,
     /// Maximum number of steps to show
     #[arg(long, default_value_t = 100, value_name = "N")]
@@ -123,7 +121,6 @@ pub struct VerifyArguments {
     #[arg(long)]
     pub complete: bool,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -152,10 +149,8 @@ pub struct RecordArguments {
     #[arg(long)]
     pub force: bool,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub project: super::ProjectArguments,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -163,7 +158,6 @@ pub struct RecordArguments {
 #[derive(Debug, Args)]
 pub struct DebugArguments {
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub instance: InstanceArguments,
     /// Open the debugger at this step number or time (see `troupe replay --help`)
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
@@ -177,7 +171,6 @@ pub struct DebugArguments {
 #[derive(Debug, Args)]
 pub struct ForkArguments {
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub instance: InstanceArguments,
     /// Step number or time in the instance's history at which the simulation starts (see `troupe replay --help`)
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
@@ -227,6 +220,5 @@ pub struct QueryArguments {
     #[arg(long, value_name = "TIME")]
     pub at: Option<String>,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }

@@ -29,7 +29,6 @@ pub struct QuotaArguments {
     #[arg(long, value_name = "SIZE", group = "limits", value_parser = size)]
     pub stored_bytes: Option<Limit>,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 

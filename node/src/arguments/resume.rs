@@ -8,7 +8,6 @@ use super::{InstanceArguments, TargetArguments};
 #[derive(Debug, Args)]
 pub struct ResumeArguments {
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub target: TargetArguments,
     /// Resume all suspended runs of the worker NAME, as a job
     #[arg(long, conflicts_with = "all")]
@@ -25,7 +24,6 @@ pub struct ResumeArguments {
 #[derive(Debug, Args)]
 pub struct RestartArguments {
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub instance: InstanceArguments,
     /// List the calls that the new run would repeat, without restarting
     #[arg(long)]

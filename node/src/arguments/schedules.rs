@@ -12,7 +12,6 @@ pub struct SchedulesArguments {
     #[command(subcommand)]
     pub command: Option<SchedulesCommand>,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -35,7 +34,6 @@ pub struct ScheduleArguments {
     /// Name of the scheduled worker
     pub name: String,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }
 
@@ -51,6 +49,5 @@ pub struct BackfillArguments {
     #[arg(long, value_name = "WHEN")]
     pub to: Option<String>,
     #[command(flatten)]
-    #[allow(missing_docs)]
     pub client: ClientArguments,
 }

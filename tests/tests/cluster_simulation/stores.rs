@@ -9,7 +9,7 @@ use bytes::Bytes;
 use cluster::shard::group::is_group_key;
 use cluster::store::memory::MemoryStores;
 use cluster::store::{
-    GroupId, KeyPrefix, Pair, StateRead, StateReader, StateStore, StoreError, StoreProvider,
+    GroupId, KeyPrefix, Pair, Range, StateRead, StateReader, StateStore, StoreError, StoreProvider,
 };
 use tests::random::Random;
 use transport::ShardId;
@@ -125,22 +125,8 @@ impl StateRead for TracedStore {
         self.inner.get(key)
     }
 
-    fn scan(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.inner.scan(from, until, limit)
-    }
-
-    fn scan_back(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.inner.scan_back(from, until, limit)
+    fn scan_range(&self, range: &Range<'_>) -> Result<Vec<Pair>, StoreError> {
+        self.inner.scan_range(range)
     }
 }
 

@@ -1,8 +1,8 @@
 //! The most recently announced address of each peer.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use transport::NodeId;
 
 use crate::handshake::Token;
@@ -24,32 +24,28 @@ pub(crate) struct AddressBook {
 impl AddressBook {
     /// Stores a peer's endpoint. Returns whether it changed.
     pub(crate) fn insert(&self, node: NodeId, endpoint: &Endpoint) -> bool {
-        if lock(&self.own).contains(&node) {
+        if self.own.lock().contains(&node) {
             return false;
         }
-        let before = lock(&self.endpoints).insert(node, endpoint.clone());
+        let before = self.endpoints.lock().insert(node, endpoint.clone());
         before.as_ref() != Some(endpoint)
     }
 
     pub(crate) fn find(&self, node: NodeId) -> Option<Endpoint> {
-        lock(&self.endpoints).get(&node).cloned()
+        self.endpoints.lock().get(&node).cloned()
     }
 
     pub(crate) fn nodes(&self) -> Vec<NodeId> {
-        lock(&self.endpoints).keys().copied().collect()
+        self.endpoints.lock().keys().copied().collect()
     }
 
     /// Registers an id of this node. Returns whether it is new.
     pub(crate) fn add_own(&self, node: NodeId) -> bool {
-        lock(&self.endpoints).remove(&node);
-        lock(&self.own).insert(node)
+        self.endpoints.lock().remove(&node);
+        self.own.lock().insert(node)
     }
 
     pub(crate) fn own(&self) -> Vec<NodeId> {
-        lock(&self.own).iter().copied().collect()
+        self.own.lock().iter().copied().collect()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

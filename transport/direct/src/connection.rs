@@ -5,11 +5,12 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::BytesMut;
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
@@ -56,7 +57,7 @@ struct Ticket<'a> {
 
 impl Drop for Ticket<'_> {
     fn drop(&mut self) {
-        self.connection.waiting().remove(&self.number);
+        self.connection.waiting.lock().remove(&self.number);
     }
 }
 
@@ -94,7 +95,7 @@ impl Connection {
         let until = Instant::now() + deadline;
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let (reply, receiver) = oneshot::channel();
-        self.waiting().insert(number, reply);
+        self.waiting.lock().insert(number, reply);
         let _ticket = Ticket {
             connection: self,
             number,
@@ -130,7 +131,7 @@ impl Connection {
 
     /// Passes a reply to its pending request. Late replies are dropped.
     fn complete(&self, number: u64, reply: Result<Content, RequestError>) {
-        if let Some(waiting) = self.waiting().remove(&number) {
+        if let Some(waiting) = self.waiting.lock().remove(&number) {
             // The caller may have cancelled the request.
             let _ = waiting.send(reply);
         }
@@ -140,16 +141,12 @@ impl Connection {
     pub(crate) fn close(&self) {
         self.closed.store(true, Ordering::Release);
         self.closing.notify_waiters();
-        let waiting = std::mem::take(&mut *self.waiting());
+        let waiting = std::mem::take(&mut *self.waiting.lock());
         drop(waiting);
     }
 
     pub(crate) fn is_closed(&self) -> bool {
         self.closed.load(Ordering::Acquire)
-    }
-
-    fn waiting(&self) -> MutexGuard<'_, BTreeMap<u64, ReplySender>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Reads and writes frames until the connection closes. Passes incoming non-reply frames to `on_frame` in order.

@@ -3,8 +3,9 @@
 //! A lane has at most one outgoing connection to each node.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use transport::NodeId;
 
 use crate::connection::Connection;
@@ -60,11 +61,11 @@ impl Lane {
     }
 
     pub(crate) fn peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, Peer>> {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.peers.lock()
     }
 
     pub(crate) fn accepted(&self) -> MutexGuard<'_, BTreeMap<u64, Arc<Connection>>> {
-        self.accepted.lock().unwrap_or_else(PoisonError::into_inner)
+        self.accepted.lock()
     }
 
     /// Returns the open connection to a node, if any.

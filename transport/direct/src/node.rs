@@ -1,8 +1,9 @@
 //! Starts the listener and discovery of a node, and creates a `DirectBus` for each lane.
 
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
 use transport::{Bus, Subjects};

@@ -2,9 +2,10 @@
 //!
 //! The messages of one connection reach a subscription in order. Messages dropped because of a full queue are counted.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
 
+use parking_lot::RwLock;
 use tokio::sync::mpsc;
 use transport::{BusMessage, DropCounter, Pattern};
 
@@ -44,7 +45,7 @@ impl Routes {
             queue: sender,
             drops,
         };
-        let mut all = self.all.write().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.all.write();
         all.push(route);
         Listener {
             routes: Arc::clone(self),
@@ -55,7 +56,7 @@ impl Routes {
 
     /// Delivers a message to all matching subscriptions. Returns `false` if there are none.
     pub(crate) fn deliver(&self, message: &BusMessage) -> bool {
-        let all = self.all.read().unwrap_or_else(PoisonError::into_inner);
+        let all = self.all.read();
         let mut found = false;
         for route in all
             .iter()
@@ -79,11 +80,7 @@ impl Listener {
 
 impl Drop for Listener {
     fn drop(&mut self) {
-        let mut all = self
-            .routes
-            .all
-            .write()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.routes.all.write();
         all.retain(|route| route.id != self.id);
     }
 }

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 use transport::NodeId;
@@ -49,7 +49,7 @@ type Delivery = Box<dyn FnOnce() + Send>;
 impl Faults {
     /// Sets the faults for subsequent messages; `None` disables them.
     pub(crate) fn set(&self, faults: Option<LinkFaults>) {
-        let mut table = self.table.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut table = self.table.lock();
         table.faults = faults;
         if faults.is_some() {
             self.active.store(true, Ordering::Release);
@@ -63,7 +63,7 @@ impl Faults {
 
     /// Drops a message or schedules its delivery.
     pub(crate) fn carry(&self, from: NodeId, to: NodeId, deliver: Delivery) {
-        let mut table = self.table.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut table = self.table.lock();
         let faults = table.faults;
         let link = table.links.entry((from, to)).or_insert_with(Link::new);
         let mut delay = Duration::ZERO;

@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{PoisonError, RwLock};
 
+use parking_lot::RwLock;
 use tokio::sync::watch;
 use transport::{BusState, NodeId};
 
@@ -57,7 +57,7 @@ impl Table {
 impl Links {
     /// Watches the state of a node, which is initially connected.
     pub(crate) fn watch(&self, node: NodeId) -> watch::Receiver<BusState> {
-        let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
+        let mut table = self.table.write();
         let state = table.states.entry(node);
         state
             .or_insert_with(|| watch::Sender::new(BusState::Connected))
@@ -65,7 +65,7 @@ impl Links {
     }
 
     pub(crate) fn set_state(&self, node: NodeId, state: BusState) {
-        let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
+        let mut table = self.table.write();
         let sender = table.states.entry(node);
         sender
             .or_insert_with(|| watch::Sender::new(state))
@@ -75,7 +75,7 @@ impl Links {
 
     /// Lets messages pass only within each set, and among the nodes in no set.
     pub(crate) fn partition(&self, sets: &[BTreeSet<NodeId>]) {
-        let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
+        let mut table = self.table.write();
         let numbered = sets.iter().zip(1..);
         table.sets = numbered
             .flat_map(|(set, number)| set.iter().map(move |node| (*node, number)))
@@ -85,7 +85,7 @@ impl Links {
 
     /// Replaces the set of blocked directions.
     pub(crate) fn block(&self, directions: &[(NodeId, NodeId)]) {
-        let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
+        let mut table = self.table.write();
         table.blocked = directions.iter().copied().collect();
         self.faulty.store(table.is_faulty(), Ordering::Release);
     }
@@ -105,6 +105,6 @@ impl Links {
     }
 
     fn read<T>(&self, inspect: impl FnOnce(&Table) -> T) -> T {
-        inspect(&self.table.read().unwrap_or_else(PoisonError::into_inner))
+        inspect(&self.table.read())
     }
 }

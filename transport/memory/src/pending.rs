@@ -1,8 +1,8 @@
 //! Requests that await a reply. The first reply wins, and a finished request is always removed.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 use transport::{BusMessage, NodeId, Subject};
 
@@ -73,7 +73,7 @@ impl Pending {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<u64, PendingRequest>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+        self.open.lock()
     }
 }
 

@@ -4,9 +4,10 @@
 //! members taking turns.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
 
+use parking_lot::RwLock;
 use tokio::sync::mpsc;
 use transport::{BusMessage, DropCounter, Listeners, NodeId, Pattern, Subject};
 
@@ -58,7 +59,7 @@ impl Route {
 impl Routes {
     /// Adds a subscription, which receives all messages published from now on.
     pub(crate) fn add(&self, route: Arc<Route>) {
-        let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
+        let mut table = self.table.write();
         if route.pattern.is_plain() {
             let subject = Arc::from(route.pattern.as_str());
             table.plain.entry(subject).or_default().push(route);
@@ -68,7 +69,7 @@ impl Routes {
     }
 
     pub(crate) fn remove(&self, pattern: &Pattern, id: u64) {
-        let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
+        let mut table = self.table.write();
         if !pattern.is_plain() {
             table.wildcard.retain(|route| route.id != id);
         } else if let Some(routes) = table.plain.get_mut(pattern.as_str()) {
@@ -81,7 +82,7 @@ impl Routes {
 
     /// Removes all subscriptions of one bus, which ends them.
     pub(crate) fn remove_bus(&self, bus: u64) {
-        let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
+        let mut table = self.table.write();
         table.wildcard.retain(|route| route.bus != bus);
         table.plain.retain(|_, routes| {
             routes.retain(|route| route.bus != bus);
@@ -91,7 +92,7 @@ impl Routes {
 
     /// Returns the subscribers of a subject.
     pub(crate) fn listeners(&self, subject: &Subject) -> Listeners {
-        let table = self.table.read().unwrap_or_else(PoisonError::into_inner);
+        let table = self.table.read();
         let plain = table.plain.get(subject.as_str()).into_iter().flatten();
         let wildcard = table.wildcard.iter();
         let wildcard = wildcard.filter(|route| route.pattern.matches(subject));
@@ -109,7 +110,7 @@ impl Routes {
 
     /// Delivers a message to every matching subscription outside a queue group, and to one member of each group.
     pub(crate) fn deliver(&self, message: BusMessage, links: &Links, from: NodeId) -> Routed {
-        let table = self.table.read().unwrap_or_else(PoisonError::into_inner);
+        let table = self.table.read();
         let plain = table.plain.get(message.subject.as_str());
         let wildcard = table
             .wildcard

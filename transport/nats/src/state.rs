@@ -3,10 +3,10 @@
 //! A lost connection immediately fails all pending requests.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use async_nats::Event;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use transport::BusState;
 
@@ -126,17 +126,11 @@ impl Shared {
     }
 
     pub(crate) fn last_error(&self) -> Option<String> {
-        self.last_error
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        self.last_error.lock().clone()
     }
 
     pub(crate) fn error(&self, error: Option<String>) {
-        let mut last = self
-            .last_error
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last_error.lock();
         // Attempts repeat several times per second, so log each distinct error once.
         if let Some(error) = error.as_ref().filter(|error| last.as_ref() != Some(error)) {
             tracing::warn!(%error, "cannot connect to the bus");

@@ -283,7 +283,7 @@ predicates! {
         compiles_templates,
         /// A child's writes to its parent's output go directly to the parent's shard, before the child's result.
         orders_shared_output,
-        /// A call that can be retried starts an ended instance with a generated key again only if it has created it.
+        /// A message starts an instance with a generated key only if that key was generated for it.
         never_reruns_children,
     }
 }

@@ -61,6 +61,19 @@ impl Worker {
         numbers.map(move |number| CallId { run, number })
     }
 
+    /// Returns the call with which the run awaits the result of `child`.
+    pub fn call_to_child(&self, child: &Address) -> Option<CallId> {
+        let calls = self.tasks.iter().flat_map(|tasks| tasks.calls());
+        let calls = calls.filter(|call| call.is_child);
+        let calls = calls.filter_map(|call| Some((call.number, call.address()?)));
+        let mut all = calls
+            .chain(awaited(&self.tree.branches))
+            .chain(self.cancelled_children());
+        let (number, _) = all.find(|(_, address)| *address == child)?;
+        let run = self.core.identity.run;
+        Some(CallId { run, number })
+    }
+
     /// Returns whether the run has received `call` and can still reply to it.
     pub fn holds(&self, call: CallId) -> bool {
         if let Some(tasks) = &self.tasks {

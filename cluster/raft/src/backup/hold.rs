@@ -4,13 +4,14 @@
 //! does not block writes, and expires if the coordinating node stops using it.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::shard::group::stored_shards;
 use cluster::store::{GroupId, StoreView};
 use cluster::{Command, Entry, query};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use transport::ShardId;
 
@@ -66,13 +67,9 @@ impl Holds {
         })
     }
 
-    fn held(&self) -> MutexGuard<'_, BTreeMap<u64, Held>> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Retains a section until it is released or its backup expires.
     fn insert(self: &Arc<Self>, backup: u64, group: GroupId, section: Section) {
-        let mut held = self.held();
+        let mut held = self.held.lock();
         let is_first = !held.contains_key(&backup);
         let kept = held.entry(backup).or_insert_with(|| Held {
             used: Instant::now(),
@@ -93,24 +90,24 @@ impl Holds {
 
     fn section(&self, backup: u64, group: GroupId) -> Result<Arc<Mutex<Section>>, HoldError> {
         self.renew(backup)?;
-        let held = self.held();
+        let held = self.held.lock();
         let section = held.get(&backup).and_then(|held| held.sections.get(&group));
         section.cloned().ok_or_else(not_held)
     }
 
     fn renew(&self, backup: u64) -> Result<(), HoldError> {
-        let mut held = self.held();
+        let mut held = self.held.lock();
         held.get_mut(&backup).ok_or_else(not_held)?.used = Instant::now();
         Ok(())
     }
 
     fn release(&self, backup: u64) {
-        self.held().remove(&backup);
+        self.held.lock().remove(&backup);
     }
 
     /// Releases the backup if it has expired. Returns whether it is still held.
     fn sweep(&self, backup: u64) -> bool {
-        let mut held = self.held();
+        let mut held = self.held.lock();
         if held
             .get(&backup)
             .is_some_and(|held| held.used.elapsed() > RETENTION)
@@ -204,7 +201,7 @@ impl Holds {
         let log = self.log.clone();
         let payloads = Arc::clone(&self.payloads);
         let read = blocking::run(move || {
-            let mut section = section.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut section = section.lock();
             let begin = section.view().index();
             let range = (group_of(shard), begin, end);
             section.entries = tail((&log, &payloads), range, backup)?;
@@ -242,7 +239,7 @@ impl Holds {
     async fn read(&self, backup: u64, group: GroupId, offset: u64) -> Result<Bytes, HoldError> {
         let section = self.section(backup, group)?;
         let read = blocking::run(move || {
-            let mut section = section.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut section = section.lock();
             section.read(offset).map_err(HoldError::new)
         });
         read.await.map_err(HoldError::new)?

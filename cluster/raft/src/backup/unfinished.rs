@@ -4,10 +4,10 @@
 //! already has. Progress expires together with the retained data.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use cluster::store::GroupId;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use super::format::Header;
@@ -41,7 +41,7 @@ pub(super) struct UnfinishedBackups(Mutex<BTreeMap<u64, Unfinished>>);
 
 impl UnfinishedBackups {
     fn backups(&self) -> MutexGuard<'_, BTreeMap<u64, Unfinished>> {
-        let mut backups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut backups = self.0.lock();
         backups.retain(|_, one| one.used.elapsed() <= RETENTION);
         backups
     }

@@ -8,9 +8,10 @@ pub mod slew;
 pub mod test_clock;
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use cluster::SystemState;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::ports::Clock;
@@ -111,7 +112,9 @@ impl NodeTime {
     /// Records the wall clock in a report just received from `node`.
     pub fn record_peer_clock(&self, node: NodeId, wall: Nanos) {
         if node != self.local {
-            lock(&self.peers).record(node, wall, self.clock.monotonic_nanos());
+            self.peers
+                .lock()
+                .record(node, wall, self.clock.monotonic_nanos());
         }
     }
 
@@ -132,7 +135,7 @@ impl NodeTime {
     pub fn ahead_of(&self, node: NodeId) -> Option<Offset> {
         let monotonic = self.clock.monotonic_nanos();
         let since = monotonic.saturating_sub(self.silent_after);
-        let own = lock(&self.peers).offsets(since, |other| other == node);
+        let own = self.peers.lock().offsets(since, |other| other == node);
         let median = self.bounds(monotonic).median;
         own.first().map(|offset| offset - median)
     }
@@ -145,7 +148,7 @@ impl NodeTime {
     }
 
     fn bounds(&self, monotonic: Nanos) -> Bounds {
-        let kept = *lock(&self.bounds);
+        let kept = *self.bounds.lock();
         match kept {
             Some(bounds) if monotonic.saturating_sub(bounds.computed) < BOUNDS_TTL => bounds,
             _ => self.compute(monotonic),
@@ -163,7 +166,7 @@ impl NodeTime {
             |state| state.settings.clock_ahead_max_ms,
         );
         let since = monotonic.saturating_sub(self.silent_after);
-        let mut peers = lock(&self.peers);
+        let mut peers = self.peers.lock();
         peers.prune(since);
         let others = peers.offsets(since, is_member);
         drop(peers);
@@ -178,7 +181,7 @@ impl NodeTime {
             trusted: (!waits).then_some((median - most, median + most)),
             median,
         };
-        *lock(&self.bounds) = Some(bounds);
+        *self.bounds.lock() = Some(bounds);
         bounds
     }
 }
@@ -209,7 +212,7 @@ impl ShardTime {
             clock.advance_to(time_ms);
         }
         let time = time_ms.saturating_mul(1_000_000);
-        let mut base = lock(&self.base);
+        let mut base = self.base.lock();
         if time > base.time {
             *base = base.after_stamp(time, self.node.clock.monotonic_nanos());
         }
@@ -223,7 +226,7 @@ impl ShardTime {
         }
         let monotonic = self.node.clock.monotonic_nanos();
         let target = self.node.target(monotonic);
-        let mut base = lock(&self.base);
+        let mut base = self.base.lock();
         // A group without a previous timestamp has to start from the local clock.
         let target = match base.time {
             0 => target.or_else(|| Some(self.node.clock.unix_nanos())),
@@ -236,10 +239,6 @@ impl ShardTime {
     pub(crate) fn test_clock(&self) -> Option<&TestClock> {
         self.node.test_clock.get().map(|clock| &**clock)
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

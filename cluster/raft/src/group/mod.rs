@@ -13,7 +13,7 @@ pub(crate) mod retention;
 pub mod shard_proposer;
 pub mod timing;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -26,6 +26,7 @@ use openraft::storage::RaftLogStorage;
 use openraft::{
     Instant as _, LinearizerOption, LogIdOptionExt, RaftLogReader, RaftMetrics, ReadPolicy,
 };
+use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
 use crate::errors::{GroupError, ProposeError};
@@ -73,10 +74,7 @@ struct Inner {
 
 impl Inner {
     fn take_housekeeper(&self) -> Option<JoinHandle<()>> {
-        let mut housekeeper = self
-            .housekeeper
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut housekeeper = self.housekeeper.lock();
         housekeeper.take()
     }
 }

@@ -1,12 +1,13 @@
 //! The registry of replicas that are open on this node. A group's background tasks end when its last handle is dropped.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use cluster::StateHash;
 use cluster::store::StateReader;
+use parking_lot::RwLock;
 use tokio::sync::broadcast;
 use tokio::task::JoinHandle;
 use transport::{Incarnation, ShardId};
@@ -171,12 +172,12 @@ pub struct OpenReplicas {
 
 impl OpenReplicas {
     pub(crate) fn set_system(&self, system: LocalSystem) {
-        let mut current = self.system.write().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.system.write();
         *current = Some(system);
     }
 
     pub(crate) fn system(&self) -> Option<LocalSystem> {
-        let system = self.system.read().unwrap_or_else(PoisonError::into_inner);
+        let system = self.system.read();
         system.clone()
     }
 
@@ -195,7 +196,7 @@ impl OpenReplicas {
 
     /// Returns the last local group that starts at or below `shard`.
     fn at_or_below(&self, shard: ShardId) -> Option<Arc<LocalGroup>> {
-        let groups = self.groups.read().unwrap_or_else(PoisonError::into_inner);
+        let groups = self.groups.read();
         let (_, local) = groups.range(..=shard).next_back()?;
         Some(Arc::clone(local))
     }
@@ -203,24 +204,24 @@ impl OpenReplicas {
     /// Returns the local replicas of all groups of shards.
     #[must_use]
     pub fn groups(&self) -> Vec<Arc<LocalGroup>> {
-        let groups = self.groups.read().unwrap_or_else(PoisonError::into_inner);
+        let groups = self.groups.read();
         groups.values().cloned().collect()
     }
 
     pub(crate) fn add(&self, shard: Arc<LocalGroup>) {
-        let mut groups = self.groups.write().unwrap_or_else(PoisonError::into_inner);
+        let mut groups = self.groups.write();
         groups.insert(shard.id, shard);
     }
 
     pub(crate) fn remove(&self, shard: ShardId) {
-        let mut groups = self.groups.write().unwrap_or_else(PoisonError::into_inner);
+        let mut groups = self.groups.write();
         let removed = groups.remove(&shard);
         drop(groups);
         drop(removed);
     }
 
     pub(crate) fn take_groups(&self) -> Vec<Arc<LocalGroup>> {
-        let mut groups = self.groups.write().unwrap_or_else(PoisonError::into_inner);
+        let mut groups = self.groups.write();
         std::mem::take(&mut *groups).into_values().collect()
     }
 }

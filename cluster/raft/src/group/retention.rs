@@ -5,11 +5,12 @@
 //! extra if the disk is nearly full.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::store::GroupId;
 use openraft::{Instant as _, LogIdOptionExt};
+use parking_lot::Mutex;
 
 use super::Metrics;
 use super::timing::Timing;
@@ -41,12 +42,6 @@ impl Retention {
             keep_bytes: timing.keep_bytes,
             kept_bytes: Mutex::default(),
         })
-    }
-
-    fn kept_bytes(&self) -> MutexGuard<'_, BTreeMap<GroupId, u64>> {
-        self.kept_bytes
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -104,7 +99,7 @@ impl Share {
             log, keep_bytes, ..
         } = &*self.retention;
         let has_space = !wanted.is_empty() && log.has_ample_space();
-        let mut kept = self.retention.kept_bytes();
+        let mut kept = self.retention.kept_bytes.lock();
         kept.remove(&self.group);
         let available = keep_bytes.saturating_sub(kept.values().sum());
         let group = log::GroupId(u64::from(self.group.0));
@@ -121,7 +116,7 @@ impl Share {
 
 impl Drop for Share {
     fn drop(&mut self) {
-        self.retention.kept_bytes().remove(&self.group);
+        self.retention.kept_bytes.lock().remove(&self.group);
     }
 }
 

@@ -3,10 +3,11 @@
 //! Leader lookup, bootstrap and placement read from it. Leadership claims of silent nodes are ignored.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::store::GroupId;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use transport::{ClusterId, Incarnation, ShardId};
@@ -97,10 +98,6 @@ impl HeartbeatBoard {
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, BoardState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn record(&self, heartbeat: Heartbeat, health: Option<Health>) {
         let at = Instant::now();
         match &heartbeat {
@@ -113,7 +110,7 @@ impl HeartbeatBoard {
             Heartbeat::Report(report) => !report.serving,
             Heartbeat::Removal(_) | Heartbeat::LogEnds(_) => false,
         };
-        let mut state = self.state();
+        let mut state = self.state.lock();
         match heartbeat {
             Heartbeat::Seeking(message) if message.node != self.local => {
                 if state.reports.remove(&message.node).is_some() {
@@ -162,7 +159,7 @@ impl HeartbeatBoard {
     /// Returns the name and address of another process with this node's id, if one was detected.
     #[must_use]
     pub fn duplicate(&self) -> Option<String> {
-        let state = self.state();
+        let state = self.state.lock();
         let info = &state.duplicate.as_ref()?.info;
         Some(format!("`{}` at {}", info.name, info.http))
     }
@@ -170,7 +167,7 @@ impl HeartbeatBoard {
     /// Returns the latest notice from the system leader that this node was removed.
     #[must_use]
     pub fn removal(&self) -> Option<Removal> {
-        self.state().removal
+        self.state.lock().removal
     }
 
     /// Returns the identity of this process.
@@ -182,11 +179,11 @@ impl HeartbeatBoard {
     /// Returns the highest protocol version seen on the bus that this node cannot decode.
     #[must_use]
     pub fn unsupported_version(&self) -> Option<u8> {
-        self.state().unsupported_versions.last().copied()
+        self.state.lock().unsupported_versions.last().copied()
     }
 
     pub(super) fn record_unsupported_version(&self, version: u8) {
-        if self.state().unsupported_versions.insert(version) {
+        if self.state.lock().unsupported_versions.insert(version) {
             tracing::warn!(
                 version,
                 own = encoding::VERSION,
@@ -209,7 +206,7 @@ impl HeartbeatBoard {
     /// Returns the nodes without a cluster that sent a heartbeat within `within`.
     #[must_use]
     pub fn seeking(&self, within: Duration) -> Vec<Seeking> {
-        let state = self.state();
+        let state = self.state.lock();
         let recent = state
             .seeking
             .values()
@@ -220,7 +217,7 @@ impl HeartbeatBoard {
     /// Returns the latest report of every other node.
     #[must_use]
     pub fn reports(&self) -> Vec<Report> {
-        let state = self.state();
+        let state = self.state.lock();
         state
             .reports
             .values()
@@ -231,7 +228,7 @@ impl HeartbeatBoard {
     /// Returns the reports of nodes that are not silent, from any cluster.
     #[must_use]
     pub fn recent_reports(&self) -> Vec<Report> {
-        let state = self.state();
+        let state = self.state.lock();
         let reports = state.reports.values();
         let recent = reports.filter(|received| received.at.elapsed() < self.silent_after);
         recent.map(|received| received.message.clone()).collect()
@@ -240,13 +237,13 @@ impl HeartbeatBoard {
     /// Returns the health that `node` last reported.
     #[must_use]
     pub fn health(&self, node: NodeId) -> Option<Health> {
-        self.state().health.get(&node).cloned()
+        self.state.lock().health.get(&node).cloned()
     }
 
     /// Returns the nodes that currently report as members of this node's cluster.
     #[must_use]
     pub fn reporting_nodes(&self) -> Vec<NodeId> {
-        let state = self.state();
+        let state = self.state.lock();
         let reports = state.recent_member_reports(self.silent_after);
         reports.map(|received| received.message.node).collect()
     }
@@ -254,7 +251,7 @@ impl HeartbeatBoard {
     /// Returns the nodes that report a skewed clock.
     #[must_use]
     pub fn wrong_clocks(&self) -> BTreeSet<NodeId> {
-        let state = self.state();
+        let state = self.state.lock();
         let reports = state.recent_member_reports(self.silent_after);
         let wrong = reports.filter(|received| received.message.wrong_clock);
         wrong.map(|received| received.message.node).collect()
@@ -269,7 +266,7 @@ impl HeartbeatBoard {
     /// Returns the time since the last report of `node`, or since this process started if there was none.
     #[must_use]
     pub fn silence(&self, node: NodeId) -> Duration {
-        let state = self.state();
+        let state = self.state.lock();
         match state.reports.get(&node) {
             Some(received) => received.at.elapsed(),
             None => self.started_at.elapsed(),
@@ -280,7 +277,7 @@ impl HeartbeatBoard {
     /// The bus may deliver messages to a machine that has stopped for minutes before it notices.
     pub(crate) fn has_lost_node(&self, since: Instant) -> bool {
         const RECENT: Duration = Duration::from_secs(600);
-        let state = self.state();
+        let state = self.state.lock();
         let is_silent = |received: &Received<Report>| received.at.elapsed() >= self.silent_after;
         state.restart.is_some_and(|at| at >= since)
             || state.recent_member_reports(RECENT).any(is_silent)
@@ -289,7 +286,7 @@ impl HeartbeatBoard {
     /// Returns false if `node` last reported a full disk.
     #[must_use]
     pub fn has_free_space(&self, node: NodeId) -> bool {
-        let state = self.state();
+        let state = self.state.lock();
         let received = state.reports.get(&node);
         received.is_none_or(|received| !received.message.full)
     }
@@ -297,7 +294,7 @@ impl HeartbeatBoard {
     /// Returns the applied entries and the log length that `node` last reported for `shard`.
     #[must_use]
     pub fn extent(&self, node: NodeId, shard: ShardId) -> Option<(u64, u64)> {
-        let state = self.state();
+        let state = self.state.lock();
         let report = &state.reports.get(&node)?.message;
         let one = report.shards.iter().find(|one| one.shard == shard)?;
         Some((one.applied, one.held))
@@ -306,7 +303,7 @@ impl HeartbeatBoard {
     /// Returns the bytes of an incoming snapshot that `node` last reported for `shard`.
     #[must_use]
     pub fn receiving(&self, node: NodeId, shard: ShardId) -> Option<u64> {
-        let state = self.state();
+        let state = self.state.lock();
         let report = &state.reports.get(&node)?.message;
         report
             .shards
@@ -319,7 +316,7 @@ impl HeartbeatBoard {
     #[must_use]
     pub fn load_of(&self, shard: ShardId) -> u64 {
         let leader = self.leader_of(shard).map(|(.., node)| node);
-        let state = self.state();
+        let state = self.state.lock();
         let report = leader.and_then(|node| state.reports.get(&node));
         let one = report.and_then(|received| {
             received
@@ -333,13 +330,13 @@ impl HeartbeatBoard {
 
     /// Sets the cluster whose reports are used from now on.
     pub fn set_cluster(&self, cluster: ClusterId) {
-        self.state().cluster = Some(cluster);
+        self.state.lock().cluster = Some(cluster);
     }
 
     /// Returns the leader of `shard` according to recent reports.
     #[must_use]
     pub fn leader_of(&self, shard: ShardId) -> Option<Leader> {
-        let state = self.state();
+        let state = self.state.lock();
         let all = state
             .recent_member_reports(self.silent_after)
             .flat_map(|received| {
@@ -353,7 +350,7 @@ impl HeartbeatBoard {
     /// Returns the newest incarnation of the system group in recent reports.
     #[must_use]
     pub fn system_incarnation(&self) -> Incarnation {
-        let state = self.state();
+        let state = self.state.lock();
         let reports = state.recent_member_reports(self.silent_after);
         let all = reports.map(|received| received.message.system.incarnation);
         all.max().unwrap_or(Incarnation(1))
@@ -362,7 +359,7 @@ impl HeartbeatBoard {
     /// Returns the number of entries that the system leader reports as applied.
     #[must_use]
     pub fn system_applied(&self) -> Option<u64> {
-        let state = self.state();
+        let state = self.state.lock();
         let reports = state
             .recent_member_reports(self.silent_after)
             .map(|received| &received.message);
@@ -373,14 +370,14 @@ impl HeartbeatBoard {
 
     /// Returns the recent reports from this node's cluster, including those of nodes that the member list lacks.
     pub(crate) fn cluster_reports(&self) -> Vec<Report> {
-        let state = self.state();
+        let state = self.state.lock();
         let reports = state.recent_member_reports(self.silent_after);
         reports.map(|received| received.message.clone()).collect()
     }
 
     /// Returns the end of a group's log on `node`, if that node has sent it recently.
     pub(crate) fn log_end(&self, node: NodeId, group: GroupId) -> Option<LogEnd> {
-        let state = self.state();
+        let state = self.state.lock();
         let received = state.log_ends.get(&node)?;
         let mut ends = received.message.ends.iter().copied();
         let end = ends.find(|end| end.group == group.0);
@@ -390,7 +387,7 @@ impl HeartbeatBoard {
     /// Returns the leader of the system group according to recent reports.
     #[must_use]
     pub fn system_leader(&self) -> Option<Leader> {
-        let state = self.state();
+        let state = self.state.lock();
         let reports = state
             .recent_member_reports(self.silent_after)
             .map(|received| &received.message);

@@ -13,11 +13,12 @@ mod pauses;
 mod replies;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::dispatch::{Dispatch, RequestEvent, ServiceReport};
 use cluster::{BuiltIn, Command, Outcome};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use transport::{Address, Headers, MessageId};
@@ -130,11 +131,11 @@ impl Requests {
 
 impl PendingRequests {
     fn hosted(&self) -> MutexGuard<'_, BTreeSet<Address>> {
-        self.hosted.lock().unwrap_or_else(PoisonError::into_inner)
+        self.hosted.lock()
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<MessageId, mpsc::UnboundedSender<Notification>>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 
     /// Subscribes to a request's notifications, replacing any earlier attempt.

@@ -4,7 +4,7 @@
 //! is flushed. Segments are retired oldest first, each durably before the next.
 
 use std::io;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use super::LogError;
 use super::format::{SegmentHeader, segment_name, spare_name};
@@ -67,10 +67,7 @@ impl Shared {
     pub(super) fn maintain(&self, need: Need) -> Result<(), LogError> {
         let mut state = self.lock();
         while state.files.preparing {
-            state = self
-                .files
-                .wait(state)
-                .unwrap_or_else(PoisonError::into_inner);
+            self.files.wait(&mut state);
         }
         state.files.preparing = true;
         drop(state);

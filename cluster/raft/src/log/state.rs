@@ -4,10 +4,11 @@
 //! is flushed.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::task::AtomicWaker;
+use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::cache::Cache;
 use super::config::{Completion, LogConfig, LogStatistics};
@@ -43,7 +44,7 @@ impl Shared {
     pub(super) fn lock(&self) -> MutexGuard<'_, State> {
         // No callback runs under the lock, so poisoning means a bug that was already reported. Keep serving the other
         // groups.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(super) fn wake_writer(&self) {

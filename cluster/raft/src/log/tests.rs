@@ -1,8 +1,9 @@
 //! Shared helpers for the tests of the log.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use super::{GroupId, Log, LogConfig, LogError, LogWriter};
 use crate::limits::LogLimits;
@@ -51,7 +52,7 @@ pub(super) struct Outcome(Arc<Mutex<Option<Result<(), LogError>>>>);
 
 impl Outcome {
     pub(super) fn get(&self) -> Option<Result<(), LogError>> {
-        self.0.lock().unwrap().clone()
+        self.0.lock().clone()
     }
 
     pub(super) fn is_flushed(&self) -> bool {
@@ -61,7 +62,7 @@ impl Outcome {
     pub(super) fn done(&self) -> super::Completion {
         let slot = Arc::clone(&self.0);
         Box::new(move |outcome| {
-            let before = slot.lock().unwrap().replace(outcome);
+            let before = slot.lock().replace(outcome);
             assert!(before.is_none(), "a request was completed twice");
         })
     }

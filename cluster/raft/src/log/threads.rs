@@ -4,7 +4,7 @@
 //! themselves instead.
 
 use std::io;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::thread::{Builder, JoinHandle};
 
 use super::LogError;
@@ -93,10 +93,7 @@ fn maintain_files(shared: &Shared) {
             if !state.files.preparing && state.needs_maintenance() {
                 break;
             }
-            state = shared
-                .files
-                .wait(state)
-                .unwrap_or_else(PoisonError::into_inner);
+            shared.files.wait(&mut state);
         }
         drop(state);
         if let Err(error) = shared.maintain(Need::Ahead) {

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::task::Poll;
 
 use bytes::Bytes;
@@ -120,15 +120,15 @@ impl LogWriter {
             if self.step() {
                 continue;
             }
-            let state = self.shared.lock();
+            let mut state = self.shared.lock();
             if !state.queue.is_empty() {
                 continue;
             }
             if state.closing {
                 break;
             }
-            let woken = self.shared.work.wait(state);
-            drop(woken.unwrap_or_else(PoisonError::into_inner));
+            self.shared.work.wait(&mut state);
+            drop(state);
             // Let other threads add to the batch. On an idle machine this returns immediately.
             std::thread::yield_now();
         }

@@ -15,7 +15,7 @@ pub mod startup;
 mod tasks;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -26,6 +26,7 @@ use cluster::store::{StateRead, StateReader};
 use cluster::system::MemberState;
 use cluster::{Command, Outcome, SystemCommand, SystemOutcome, SystemState};
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::sync::{broadcast, watch};
 use tokio::time::Instant;
 use transport::{Address, ClusterId, Incarnation, Namespace, ShardId, Subjects};
@@ -569,10 +570,7 @@ impl Groups {
     /// Stops immediately, like a killed process, without transferring leadership or flushing.
     pub fn abort(&self) {
         let running = &self.inner.running;
-        let running = running
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take();
+        let running = running.lock().take();
         drop(self.router().open.take_groups());
         drop(running);
     }
@@ -593,12 +591,7 @@ impl Groups {
         Box::pin(async move {
             self.finish_span_exports().await;
             self.transfer_all().await;
-            let running = self
-                .inner
-                .running
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .take();
+            let running = self.inner.running.lock().take();
             let Some(running) = running else { return };
             running.close(self.router()).await;
         })

@@ -1,9 +1,10 @@
 //! Constructs a node's components in dependency order. No lower module depends on this one.
 
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use cluster::SystemState;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::config::Config;

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::Mutex;
 
 /// The number of claims on each claimed payload.
 #[derive(Default)]
@@ -10,24 +11,20 @@ pub(super) struct Claims(Mutex<BTreeMap<[u8; 32], u32>>);
 
 impl Claims {
     pub(super) fn has(&self, hash: &[u8; 32]) -> bool {
-        self.lock().contains_key(hash)
+        self.0.lock().contains_key(hash)
     }
 
     pub(super) fn add(&self, hash: [u8; 32]) {
-        *self.lock().entry(hash).or_default() += 1;
+        *self.0.lock().entry(hash).or_default() += 1;
     }
 
     pub(super) fn remove(&self, hash: [u8; 32]) {
-        let mut claims = self.lock();
+        let mut claims = self.0.lock();
         if let Entry::Occupied(mut count) = claims.entry(hash) {
             *count.get_mut() -= 1;
             if *count.get() == 0 {
                 count.remove();
             }
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<[u8; 32], u32>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

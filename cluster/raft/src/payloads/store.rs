@@ -4,12 +4,13 @@
 //! reserved free disk space is never used.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use std::{fmt, io};
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
@@ -298,14 +299,12 @@ impl PayloadStore {
 
     /// Returns the lock that serializes transfers to `node`.
     pub(super) fn lane(&self, node: NodeId) -> Arc<tokio::sync::Mutex<()>> {
-        let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lanes = self.lanes.lock();
         Arc::clone(lanes.entry(node).or_default())
     }
 
     fn lock_confirmations(&self) -> MutexGuard<'_, BTreeMap<([u8; 32], NodeId), Instant>> {
-        self.confirmations
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        self.confirmations.lock()
     }
 
     /// Returns the store's statistics.
@@ -340,7 +339,7 @@ impl PayloadStore {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<[u8; 32], StoredPayload>> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
+        self.held.lock()
     }
 }
 

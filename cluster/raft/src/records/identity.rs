@@ -3,8 +3,9 @@
 //! The file is replaced atomically and is durable when `save` returns. An id is only ever used with one log.
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use transport::{ClusterId, Incarnation};
 
@@ -143,31 +144,27 @@ impl IdentityStore {
         })
     }
 
-    fn lock(&self) -> MutexGuard<'_, Identity> {
-        self.identity.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns a copy of the identity.
     #[must_use]
     pub fn get(&self) -> Identity {
-        self.lock().clone()
+        self.identity.lock().clone()
     }
 
     /// Returns the node's cluster, if it has one.
     #[must_use]
     pub fn cluster(&self) -> Option<ClusterId> {
-        self.lock().cluster
+        self.identity.lock().cluster
     }
 
     /// Returns the number of times the node has started.
     #[must_use]
     pub fn incarnation(&self) -> Incarnation {
-        self.lock().incarnation()
+        self.identity.lock().incarnation()
     }
 
     /// Changes the identity durably. If saving fails, the identity in memory is unchanged.
     pub fn change<T>(&self, change: impl FnOnce(&mut Identity) -> T) -> Result<T, IdentityError> {
-        let mut identity = self.lock();
+        let mut identity = self.identity.lock();
         let mut next = identity.clone();
         let result = change(&mut next);
         if next != *identity {

@@ -5,9 +5,10 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use cluster::store::GroupId;
+use parking_lot::Mutex;
 use transport::Incarnation;
 
 use crate::ports::disk::{Disk, Fill};
@@ -74,15 +75,12 @@ impl Incarnations {
         super::file::remove(disk, FILE)
     }
 
-    fn known(&self) -> MutexGuard<'_, IncarnationRecord> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the incarnation of a group.
     #[must_use]
     pub fn of(&self, group: GroupId) -> Incarnation {
         Incarnation(
-            self.known()
+            self.known
+                .lock()
                 .incarnations
                 .get(&group.0)
                 .copied()
@@ -93,7 +91,12 @@ impl Incarnations {
     /// Returns the number of this node's replica of a group.
     #[must_use]
     pub fn number(&self, group: GroupId) -> u16 {
-        self.known().numbers.get(&group.0).copied().unwrap_or(0)
+        self.known
+            .lock()
+            .numbers
+            .get(&group.0)
+            .copied()
+            .unwrap_or(0)
     }
 
     /// Durably records the incarnation of a group.
@@ -118,7 +121,7 @@ impl Incarnations {
 
     /// Returns whether this node has deleted the replica of a group with this number, or a later one.
     pub(crate) fn is_deleted(&self, group: GroupId, number: u16) -> bool {
-        let deleted = self.known().numbers.get(&(group.0 | DELETED)).copied();
+        let deleted = self.known.lock().numbers.get(&(group.0 | DELETED)).copied();
         deleted.is_some_and(|deleted| deleted >= number)
     }
 
@@ -132,7 +135,7 @@ impl Incarnations {
         &self,
         change: impl FnOnce(&mut IncarnationRecord) -> T,
     ) -> Result<(), IncarnationsError> {
-        let mut known = self.known();
+        let mut known = self.known.lock();
         let mut next = known.clone();
         change(&mut next);
         let bytes = encode(&next);

@@ -6,10 +6,11 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use cluster::store::GroupId;
+use parking_lot::Mutex;
 use transport::ShardId;
 
 use super::file::{self, remove, write};
@@ -75,20 +76,16 @@ impl Quarantine {
         })
     }
 
-    fn held(&self) -> MutexGuard<'_, BTreeMap<ShardId, Instant>> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns whether the local replica of `shard` is quarantined because its state diverged.
     #[must_use]
     pub fn holds(&self, shard: ShardId) -> bool {
-        self.held().contains_key(&shard)
+        self.held.lock().contains_key(&shard)
     }
 
     /// Returns the shards whose local replica is quarantined.
     #[must_use]
     pub fn shards(&self) -> Vec<ShardId> {
-        self.held().keys().copied().collect()
+        self.held.lock().keys().copied().collect()
     }
 
     /// Durably quarantines a diverged replica, and writes a file that describes the divergence.
@@ -108,7 +105,7 @@ impl Quarantine {
             &encode(self.local, divergence),
         )?;
         self.disk.sync_directory()?;
-        self.held().insert(divergence.shard, Instant::now());
+        self.held.lock().insert(divergence.shard, Instant::now());
         Ok(())
     }
 
@@ -116,7 +113,7 @@ impl Quarantine {
     /// after further ones.
     #[must_use]
     pub fn is_backoff_over(&self, shard: ShardId) -> bool {
-        let since = self.held().get(&shard).copied();
+        let since = self.held.lock().get(&shard).copied();
         let times = self
             .evidence_of(shard)
             .map_or(EVIDENCE_MAX, |names| names.len());
@@ -130,7 +127,7 @@ impl Quarantine {
     pub fn lift(&self, shard: ShardId) -> Result<(), QuarantineError> {
         remove(&*self.disk, &file_name(shard))?;
         self.disk.sync_directory()?;
-        self.held().remove(&shard);
+        self.held.lock().remove(&shard);
         Ok(())
     }
 

@@ -15,9 +15,10 @@ pub(crate) mod system_recovery;
 mod unlisted;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use cluster::store::StoreProvider;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use transport::ShardId;
 

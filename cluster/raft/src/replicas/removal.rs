@@ -1,6 +1,5 @@
 //! Deletes the replicas that the shard map no longer assigns to this node, whether they are open or only stored.
 
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use cluster::SystemState;
@@ -22,7 +21,7 @@ impl Replicas {
     pub(super) async fn remove_unassigned(&self, state: &SystemState) {
         for (&shard, assignment) in &state.groups {
             if self.belongs_here(assignment) || self.quarantine.holds(shard) {
-                let mut unwanted = self.unwanted.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut unwanted = self.unwanted.lock();
                 unwanted.remove(&shard);
                 continue;
             }
@@ -44,7 +43,7 @@ impl Replicas {
         assignment: &ShardAssignment,
     ) -> bool {
         let since = {
-            let mut unwanted = self.unwanted.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut unwanted = self.unwanted.lock();
             *unwanted.entry(local.id).or_insert_with(Instant::now)
         };
         // A replica that an outdated map lacks may be the newest copy, and reports no members just after it opens.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::future::Future;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{Stream, StreamExt};
@@ -15,6 +15,7 @@ use openraft::raft::{
     StreamAppendResult, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
+use parking_lot::Mutex;
 use transport::RaftChannel;
 
 use super::batching::Batcher;
@@ -221,7 +222,7 @@ impl Acknowledged {
         (vote, purpose): (Vote, Purpose),
         response: Result<StreamAppendResult<Config>, RPCError<Config>>,
     ) -> Result<StreamAppendResult<Config>, RPCError<Config>> {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         if known.0 != Some(vote) {
             *known = (Some(vote), None);
         }

@@ -8,12 +8,13 @@
 //! semantics version that those binaries cannot run.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cluster::SystemState;
 use openraft::Instant as _;
 use openraft::async_runtime::watch::WatchReceiver;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use transport::{BusError, RaftChannel};
@@ -101,7 +102,7 @@ impl Lease {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Contact>> {
-        self.contact.lock().unwrap_or_else(PoisonError::into_inner)
+        self.contact.lock()
     }
 }
 
@@ -118,12 +119,6 @@ struct Probes {
     sent_at: Option<Instant>,
     /// When the last probe that found no subscriber was sent.
     absent_at: Option<Instant>,
-}
-
-impl LeaderProbes {
-    fn nodes(&self) -> MutexGuard<'_, BTreeMap<NodeId, Probes>> {
-        self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Network {
@@ -147,7 +142,7 @@ impl Network {
     /// because one that reaches a dying process is never answered.
     pub(crate) fn probe_leader(self: &Arc<Self>, node: NodeId, interval: Duration) {
         let now = Instant::now();
-        let mut nodes = self.leader_probes.nodes();
+        let mut nodes = self.leader_probes.nodes.lock();
         let probes = nodes.entry(node).or_default();
         if probes.sent_at.is_some_and(|at| now < at + interval) {
             return;
@@ -158,7 +153,7 @@ impl Network {
         tokio::spawn(async move {
             let response = network.call(node, RaftChannel::Vote, &[], PROBE_DEADLINE);
             if let Err(CallError::Bus(BusError::NoResponders { .. })) = response.await {
-                let mut nodes = network.leader_probes.nodes();
+                let mut nodes = network.leader_probes.nodes.lock();
                 let probes = nodes.entry(node).or_default();
                 probes.absent_at = probes.absent_at.max(Some(now));
             }
@@ -168,7 +163,7 @@ impl Network {
     /// Returns whether a probe that was sent after `contact` found that the leader's node is not on the bus. Followers
     /// probe only if [`Network::has_short_leases`].
     pub(crate) fn is_leader_absent(&self, contact: &Contact) -> bool {
-        let nodes = self.leader_probes.nodes();
+        let nodes = self.leader_probes.nodes.lock();
         let absent_at = nodes.get(&contact.leader()).and_then(|one| one.absent_at);
         absent_at > Some(contact.received_at)
     }

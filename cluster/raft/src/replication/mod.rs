@@ -18,11 +18,12 @@ pub mod server;
 mod snapshots;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::async_runtime::watch::WatchReceiver;
+use parking_lot::{Mutex, RwLock};
 use transport::{Bus, BusError, BusState, Headers, RaftChannel};
 
 use crate::limits::PIECE_BYTES;
@@ -148,7 +149,7 @@ impl Network {
         host: Arc<Host>,
         (lease, lease_guard): (Arc<Lease>, LeaseGuard),
     ) {
-        let mut groups = self.groups.write().unwrap_or_else(PoisonError::into_inner);
+        let mut groups = self.groups.write();
         groups.insert(
             group,
             Member {
@@ -162,7 +163,7 @@ impl Network {
 
     /// Stops routing requests for `group`, unless a rebuilt replica with a different `host` now has that address.
     pub(crate) fn detach(&self, group: ReplicaAddress, host: &Arc<Host>) {
-        let mut groups = self.groups.write().unwrap_or_else(PoisonError::into_inner);
+        let mut groups = self.groups.write();
         if groups
             .get(&group)
             .is_some_and(|member| !Arc::ptr_eq(&member.host, host))
@@ -170,7 +171,7 @@ impl Network {
             return;
         }
         groups.remove(&group);
-        let mut incoming = self.incoming.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut incoming = self.incoming.lock();
         let unfinished = incoming.remove(&group);
         drop(incoming);
         drop(unfinished);
@@ -178,7 +179,7 @@ impl Network {
 
     /// Returns the bytes received so far of an incoming snapshot of `group`.
     pub(crate) fn receiving(&self, group: ReplicaAddress) -> Option<u64> {
-        let incoming = self.incoming.lock().unwrap_or_else(PoisonError::into_inner);
+        let incoming = self.incoming.lock();
         incoming.get(&group).map(Incoming::bytes)
     }
 
@@ -188,7 +189,7 @@ impl Network {
     }
 
     fn member(&self, group: ReplicaAddress) -> Option<Member> {
-        let groups = self.groups.read().unwrap_or_else(PoisonError::into_inner);
+        let groups = self.groups.read();
         groups.get(&group).cloned()
     }
 
@@ -236,7 +237,7 @@ impl Network {
 
     /// Resets the backoff for a node that is responding again, so that it catches up immediately.
     fn resume(&self, node: NodeId) {
-        let groups = self.groups.read().unwrap_or_else(PoisonError::into_inner);
+        let groups = self.groups.read();
         let led: Vec<Raft> = groups
             .values()
             .map(|member| &member.raft)
@@ -275,7 +276,7 @@ impl Network {
     }
 
     fn batcher(self: &Arc<Self>, target: NodeId, channel: RaftChannel) -> Batcher {
-        let mut all = self.batchers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.batchers.lock();
         let start = || Batcher::start(self, target, self.batch_options(channel));
         all.entry((target, channel)).or_insert_with(start).clone()
     }

@@ -3,9 +3,9 @@
 //! A response counts from its arrival, however long it took, so a slow network does not make nodes appear silent.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::types::{NodeId, ReplicaId};
@@ -53,7 +53,7 @@ impl Liveness {
 
     /// Records a response from `node`. Returns true if the node was silent before.
     pub(super) fn record_response(&self, node: NodeId) -> bool {
-        let mut others = self.others();
+        let mut others = self.others.lock();
         let other = others.entry(node).or_default();
         let was_responsive = other.is_responsive(self.silence);
         other.responded_at = Some(Instant::now());
@@ -70,7 +70,7 @@ impl Liveness {
         within: Option<Duration>,
     ) -> bool {
         let within = within.unwrap_or(self.silence);
-        let others = self.others();
+        let others = self.others.lock();
         let is_responsive = |voter: &&ReplicaId| {
             let other = others.get(&voter.node());
             voter.node() == local || other.is_some_and(|other| other.is_responsive(within))
@@ -85,7 +85,7 @@ impl Liveness {
     /// Returns whether a probe of `node` is due, and counts it. If this node is disconnected from the bus (`can_leave`
     /// is false), unanswered probes do not count against `node`.
     pub(super) fn should_probe(&self, node: NodeId, can_leave: bool) -> bool {
-        let mut others = self.others();
+        let mut others = self.others.lock();
         let other = others.entry(node).or_default();
         let is_time = other
             .probed_at
@@ -104,23 +104,19 @@ impl Liveness {
 
     /// Records that `node` is not on the bus at all, so its unanswered probes do not indicate a network partition.
     pub(super) fn record_down(&self, node: NodeId) {
-        if let Some(other) = self.others().get_mut(&node) {
+        if let Some(other) = self.others.lock().get_mut(&node) {
             other.reset_probes();
         }
     }
 
     /// Returns whether `node` has missed so many probes that a pause of this process cannot explain it.
     pub(super) fn is_lost(&self, node: NodeId) -> bool {
-        let others = self.others();
+        let others = self.others.lock();
         let other = others.get(&node);
         other.is_some_and(|other| {
             let is_long_ago = |at: Instant| at.elapsed() >= self.silence * 4 / 3;
             other.probes >= LOST_PROBES && other.first_probe.is_some_and(is_long_ago)
         })
-    }
-
-    fn others(&self) -> MutexGuard<'_, BTreeMap<NodeId, Peer>> {
-        self.others.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -7,10 +7,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::store::{GroupId, StoreError, StoreProvider};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use tracing::Span;
@@ -112,10 +113,6 @@ impl Repairs {
         })
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Durably replaces the repair of a group.
     fn save(&self, state: &mut State, group: GroupId, repair: Option<Repair>) -> io::Result<()> {
         let mut running = state.running.clone();
@@ -136,12 +133,12 @@ impl Repairs {
 
     /// Returns whether the replica is being repaired.
     pub(crate) fn is_running(&self, replica: ReplicaAddress) -> bool {
-        self.state().of(replica).is_some()
+        self.state.lock().of(replica).is_some()
     }
 
     /// Returns whether the replica may vote for a candidate whose log ends at `last`.
     pub(super) fn allows_vote(&self, replica: ReplicaAddress, last: Option<LogId>) -> bool {
-        let state = self.state();
+        let state = self.state.lock();
         state.of(replica).is_none_or(|one| last >= one.through())
     }
 
@@ -152,7 +149,7 @@ impl Repairs {
         acknowledged: Option<LogId>,
         committed: Option<LogId>,
     ) -> io::Result<()> {
-        let (mut state, group) = (self.state(), replica.group());
+        let (mut state, group) = (self.state.lock(), replica.group());
         if let Some(known) = state.of(replica) {
             if acknowledged <= known.through() {
                 return Ok(());
@@ -193,7 +190,7 @@ impl Repairs {
         (last, vote): (Option<LogId>, Option<Vote>),
         cause: &str,
     ) -> io::Result<()> {
-        let (mut state, group) = (self.state(), replica.group());
+        let (mut state, group) = (self.state.lock(), replica.group());
         let known = state.of(replica);
         if known.is_some_and(|known| known.discard.is_some()) {
             // Keep the existing record: the log, and the vote stored in it, may already have been removed.
@@ -216,19 +213,19 @@ impl Repairs {
 
     /// Returns the vote to preserve, if a rebuild has yet to discard the replica's state and log.
     pub(crate) fn pending_discard(&self, replica: ReplicaAddress) -> Option<Discard> {
-        self.state().of(replica)?.discard
+        self.state.lock().of(replica)?.discard
     }
 
     /// Moves the state of a group out of the way. It stays on disk for inspection.
     pub(crate) fn set_state_aside(&self, group: GroupId) -> Result<(), StoreError> {
         self.stores.set_aside(group)?;
-        self.state().stale.remove(&group);
+        self.state.lock().stale.remove(&group);
         Ok(())
     }
 
     /// Records that the old state and log are gone.
     pub(crate) fn end_discard(&self, replica: ReplicaAddress) -> io::Result<()> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let repair = state.of(replica).map(|known| Repair {
             discard: None,
             ..known.clone()
@@ -238,7 +235,7 @@ impl Repairs {
 
     /// Records that the replica has flushed the leader's log up to `last`. Returns whether that ends a repair.
     pub(super) fn advance(&self, replica: ReplicaAddress, last: Option<LogId>) -> bool {
-        let (mut state, group) = (self.state(), replica.group());
+        let (mut state, group) = (self.state.lock(), replica.group());
         let is_complete = |repair: &&Repair| repair.discard.is_none() && last >= repair.through();
         let Some(repair) = state.of(replica).filter(is_complete).cloned() else {
             return false;
@@ -258,7 +255,7 @@ impl Repairs {
 
     /// Clears the problems of a group whose replica was removed or replaced. A repair of the replica `kept` continues.
     pub(crate) fn clear(&self, group: GroupId, kept: Option<ReplicaAddress>) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.stale.remove(&group);
         state.open_errors.remove(&group);
         let known = state.running.get(&group);
@@ -276,25 +273,25 @@ impl Repairs {
 
     /// Records that the state of a group is older than the start of its log.
     pub(crate) fn note_stale(&self, group: GroupId, reason: String) {
-        self.state().stale.insert(group, reason);
+        self.state.lock().stale.insert(group, reason);
     }
 
     /// Records the error of a group that failed to open.
     pub(crate) fn note_open_error(&self, group: GroupId, reason: String) {
-        self.state().open_errors.insert(group, reason);
+        self.state.lock().open_errors.insert(group, reason);
     }
 
     /// Returns the reason why a group's state is unusable, if it is.
     pub(crate) fn damage(&self, group: GroupId) -> Option<String> {
         match self.stores.damage(group) {
             Some(reason) => Some(format!("E-store-corrupt: {reason}")),
-            None => self.state().stale.get(&group).cloned(),
+            None => self.state.lock().stale.get(&group).cloned(),
         }
     }
 
     /// Returns whether the last repair of a group was too recent to start another.
     pub(crate) fn is_backing_off(&self, group: GroupId) -> bool {
-        let state = self.state();
+        let state = self.state.lock();
         let last = state.finished.get(&group);
         last.is_some_and(|(at, _)| at.elapsed() < REBUILD_BACKOFF)
     }
@@ -302,7 +299,7 @@ impl Repairs {
     /// Returns the members of `groups` whose local replica is damaged or being repaired.
     pub(crate) fn damaged(&self, groups: &[GroupId]) -> BTreeSet<GroupId> {
         let is_damaged = |group: &GroupId| {
-            self.damage(*group).is_some() || self.state().running.contains_key(group)
+            self.damage(*group).is_some() || self.state.lock().running.contains_key(group)
         };
         groups.iter().copied().filter(is_damaged).collect()
     }
@@ -310,7 +307,7 @@ impl Repairs {
     /// Returns the current or recent problem of a group's replica.
     pub(crate) fn problem(&self, group: GroupId) -> Option<Problem> {
         let damage = self.damage(group);
-        let state = self.state();
+        let state = self.state.lock();
         let text = |summary: &str, cause: &str| {
             format!("its replica of {} {summary}: {cause}", group_name(group))
         };
@@ -329,7 +326,7 @@ impl Repairs {
 
     pub(crate) fn statistics(&self, groups: &[GroupId]) -> RepairStatistics {
         let damaged = self.damaged(groups).len() as u64;
-        let state = self.state();
+        let state = self.state.lock();
         RepairStatistics {
             damaged,
             reversions: state.reversions,

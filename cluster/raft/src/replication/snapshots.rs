@@ -3,13 +3,14 @@
 //! Chunks are accepted once and in order, and a new transfer replaces an unfinished one. Only a complete snapshot is
 //! installed. Each side holds one chunk in memory, and sending is rate-limited.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use cluster::store::{Pair, StoreView};
 use openraft::errors::RPCError;
 use openraft::network::RPCTypes;
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
 use tracing::Instrument;
@@ -92,7 +93,7 @@ impl Outgoing {
     async fn throttle(&self, bytes: u64) {
         let takes = Duration::from_micros(bytes.saturating_mul(1_000_000) / self.bytes_per_second);
         let due = {
-            let mut due = self.due.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut due = self.due.lock();
             let now = Instant::now();
             let next = due.map_or(now, |due| due.max(now)) + takes;
             *due = Some(next);
@@ -313,10 +314,7 @@ async fn store(
 /// Removes and returns a chunk's transfer, so that no lock is held during the write. Returns `None` if earlier chunks
 /// are missing.
 fn take_out(network: &Network, group: ReplicaAddress, chunk: &WireChunk) -> Option<Incoming> {
-    let mut all = network
-        .incoming
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner);
+    let mut all = network.incoming.lock();
     let known = all.remove(&group);
     drop(all);
     if chunk.number == 0 {
@@ -338,10 +336,7 @@ fn put_back(network: &Network, group: ReplicaAddress, incoming: Incoming) {
     if network.member(group).is_none() {
         return;
     }
-    let mut all = network
-        .incoming
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner);
+    let mut all = network.incoming.lock();
     let abandoned = match all.get(&group) {
         Some(_) => Some(incoming),
         None => all.insert(group, incoming),

@@ -4,10 +4,11 @@
 //! delay. Further proposals wait a moment, and share a request.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::{Command, Outcome};
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use transport::ShardId;
 
@@ -50,7 +51,7 @@ struct Caller<'a>(&'a Forwarder, Destination);
 
 impl Drop for Caller<'_> {
     fn drop(&mut self) {
-        let mut queues = self.0.queues();
+        let mut queues = self.0.0.lock();
         if let Some(queue) = queues.get_mut(&self.1) {
             queue.callers -= 1;
             if queue.callers == 0 {
@@ -61,10 +62,6 @@ impl Drop for Caller<'_> {
 }
 
 impl Forwarder {
-    fn queues(&self) -> MutexGuard<'_, BTreeMap<Destination, Queue>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Sends a proposal, and returns the response as if it had been sent alone. All callers must pass the same
     /// `deadline`.
     pub(super) async fn forward(
@@ -75,7 +72,7 @@ impl Forwarder {
         deadline: Duration,
     ) -> Result<Response, ProposeError> {
         let callers = {
-            let mut queues = self.queues();
+            let mut queues = self.0.lock();
             let queue = queues.entry(to).or_default();
             queue.callers += 1;
             queue.callers
@@ -98,7 +95,7 @@ impl Forwarder {
 
     /// Adds a proposal to the next batch. Returns whether it is the first.
     fn enqueue(&self, to: Destination, queued: Queued) -> bool {
-        let mut queues = self.queues();
+        let mut queues = self.0.lock();
         let waiting = &mut queues.entry(to).or_default().waiting;
         waiting.push(queued);
         waiting.len() == 1
@@ -107,7 +104,7 @@ impl Forwarder {
     async fn flush(self: Arc<Self>, endpoint: Arc<Endpoint>, to: Destination, deadline: Duration) {
         tokio::time::sleep(LINGER).await;
         let take = |queue: &mut Queue| std::mem::take(&mut queue.waiting);
-        let mut waiting = self.queues().get_mut(&to).map(take).unwrap_or_default();
+        let mut waiting = self.0.lock().get_mut(&to).map(take).unwrap_or_default();
         waiting.retain(|queued| !queued.reply.is_closed());
         while waiting.len() > PROPOSALS_MAX {
             let batch = waiting.drain(..PROPOSALS_MAX).collect();

@@ -4,10 +4,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -81,10 +81,7 @@ pub fn split(from: u64, request: &Bytes) -> impl Iterator<Item = Piece> + '_ {
 impl Pieces {
     /// Accepts a piece of a request. Offset 0 starts a transfer.
     pub fn accept(&self, piece: &Piece) -> Reassembly {
-        let mut transfers = self
-            .transfers
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut transfers = self.transfers.lock();
         let key = (piece.from, piece.transfer);
         let length = usize::try_from(piece.length).unwrap_or(usize::MAX);
         if piece.offset == 0 && !reserve(&mut transfers, key, length) {
@@ -108,10 +105,7 @@ impl Pieces {
 
     /// Buffers a response and returns its transfer id, or `None` if the buffer is full.
     pub fn offer(&self, local: u64, response: &Bytes) -> Option<u64> {
-        let mut transfers = self
-            .transfers
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut transfers = self.transfers.lock();
         let transfer = TRANSFERS.fetch_add(1, Ordering::Relaxed);
         let key = (local, transfer);
         if !reserve(&mut transfers, key, response.len()) {
@@ -125,10 +119,7 @@ impl Pieces {
 
     /// Returns a piece of a buffered response. The last piece ends the transfer.
     pub fn fetch(&self, local: u64, transfer: u64, offset: u64) -> Option<Bytes> {
-        let mut transfers = self
-            .transfers
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut transfers = self.transfers.lock();
         let key = (local, transfer);
         let one = transfers.get_mut(&key)?;
         let offset = usize::try_from(offset).ok()?;

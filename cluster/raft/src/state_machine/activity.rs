@@ -3,11 +3,12 @@
 //! Counters only increase while the node runs. Each turn is counted only by its shard's leader.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use cluster::Action;
 use cluster::action::TurnEvent;
 use cluster::record::{Fact, Failure, InstanceStatus, MessageFate, TurnOutcome};
+use parking_lot::Mutex;
 use transport::{Address, Namespace, RunId};
 
 /// The counters of one worker name.
@@ -86,7 +87,7 @@ impl Activity {
             _ => None,
         });
         let ended: BTreeSet<RunId> = ended.collect();
-        let mut names = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut names = self.0.lock();
         for action in actions {
             match action {
                 Action::Turn(turn) => {
@@ -116,14 +117,14 @@ impl Activity {
 
     /// Counts a failed attempt of a service request.
     pub(crate) fn note_service_error(&self, from: &Address) {
-        let mut names = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut names = self.0.lock();
         of(&mut names, from).service_errors += 1;
     }
 
     /// Returns all counters, by namespace and name.
     #[must_use]
     pub fn all(&self) -> Vec<(Namespace, String, WorkerActivity)> {
-        let names = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let names = self.0.lock();
         let all = names.iter().flat_map(|(namespace, names)| {
             let counts = names.iter();
             counts.map(move |(name, counts)| (namespace.clone(), name.clone(), *counts))

@@ -3,12 +3,13 @@
 //!
 //! The replica's own hash is stored atomically with the checkpoint, so it survives a restart.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::agreement::{Agreement, Verdict};
 use cluster::store::StateRead;
 use cluster::{Command, StateHash};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use transport::ShardId;
 
@@ -55,19 +56,15 @@ impl AgreementStatus {
         })
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the number of applied entries and this replica's state hash at the last checkpoint.
     #[must_use]
     pub fn own(&self) -> Option<(u64, StateHash)> {
-        self.state().own
+        self.state.lock().own
     }
 
     /// Returns the number of entries that need no further checkpoint.
     pub(crate) fn covered(&self) -> u64 {
-        self.state().covered
+        self.state.lock().covered
     }
 
     /// Records whether the last checkpoint covers entry number `unit`. A checkpoint or a verdict can share its entry
@@ -77,10 +74,10 @@ impl AgreementStatus {
             |command: &&Command| matches!(command, Command::Agreed(_) | Command::Select(_));
         let last_change = commands.iter().rfind(|command| !is_neutral(command));
         match last_change {
-            Some(Command::Checkpoint) => self.state().covered = unit,
+            Some(Command::Checkpoint) => self.state.lock().covered = unit,
             Some(_) => {}
             None => {
-                let mut state = self.state();
+                let mut state = self.state.lock();
                 if state.covered + 1 == unit {
                     state.covered = unit;
                 }
@@ -91,13 +88,13 @@ impl AgreementStatus {
     /// Returns the result of the last comparison of the replicas' state hashes.
     #[must_use]
     pub fn agreement(&self) -> Agreement {
-        self.state().agreement.clone()
+        self.state.lock().agreement.clone()
     }
 
     /// Returns the last checkpoint's entry count and local hash, if no majority has agreed on a hash for it yet.
     #[must_use]
     pub fn undecided(&self) -> Option<(u64, StateHash)> {
-        let state = self.state();
+        let state = self.state.lock();
         let decided = |unit: u64| {
             unit < state.agreement.unit
                 || (unit == state.agreement.unit && !state.agreement.is_stopped())
@@ -108,18 +105,18 @@ impl AgreementStatus {
     /// Returns whether the shard has halted because no majority of its replicas has the same state.
     #[must_use]
     pub fn is_stopped(&self) -> bool {
-        self.state().agreement.is_stopped()
+        self.state.lock().agreement.is_stopped()
     }
 
     /// Returns this replica's divergence, if any.
     #[must_use]
     pub fn divergence(&self) -> Option<Divergence> {
-        self.state().divergence.clone()
+        self.state.lock().divergence.clone()
     }
 
     /// Updates the status after the shard is opened, or has applied a new incarnation number.
     pub(crate) fn begin_incarnation(&self, agreement: &Agreement, awaits_incarnation: bool) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.agreement = agreement.clone();
         state.awaits_incarnation = awaits_incarnation;
     }
@@ -127,7 +124,7 @@ impl AgreementStatus {
     /// Returns whether the shard was recovered or restored and has not applied its new incarnation number yet.
     #[must_use]
     pub fn awaits_incarnation(&self) -> bool {
-        self.state().awaits_incarnation
+        self.state.lock().awaits_incarnation
     }
 
     /// Checks that the shard accepts work.
@@ -162,7 +159,7 @@ impl AgreementStatus {
         };
         let own = stored.filter(|(node, ..)| *node == self.local);
         let agreement = Agreement::read(store).map_err(|error| broken(&error))?;
-        *self.state() = State {
+        *self.state.lock() = State {
             own: own.map(|(_, unit, hash)| (unit, hash)),
             agreement,
             ..State::default()
@@ -172,7 +169,7 @@ impl AgreementStatus {
 
     /// Records this replica's state hash at a checkpoint. Returns the key and value to commit with that entry.
     pub(crate) fn record_hash(&self, unit: u64, hash: StateHash) -> (&'static [u8], Bytes) {
-        self.state().own = Some((unit, hash));
+        self.state.lock().own = Some((unit, hash));
         let record: OwnRecord = (self.local, unit, hash);
         (OWN_KEY, encoding::encode(&record))
     }
@@ -186,7 +183,7 @@ impl AgreementStatus {
         verdict: &Verdict,
         agreement: &Agreement,
     ) -> Result<(), MachineError> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.agreement = agreement.clone();
         if agreement.is_stopped() {
             tracing::error!(

@@ -6,12 +6,13 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
 use cluster::shard::group::parallel::{Task, run_in_order};
 use cluster::store::GroupId;
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::helper_threads::HelperThreads;
@@ -88,10 +89,6 @@ impl ThreadPool {
             helpers: HelperThreads::new(threads.saturating_sub(1)),
         }))
     }
-
-    fn state(&self) -> MutexGuard<'_, PoolState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl PoolState {
@@ -131,7 +128,7 @@ impl PoolState {
 
 impl ApplyThreads for ThreadPool {
     fn run(&self, lane: u32, job: Job) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let thread = state.assign(lane, self.threads_max).thread;
         let sent = state.queues[thread].send(job);
         drop(state);
@@ -147,11 +144,11 @@ impl ApplyThreads for ThreadPool {
     }
 
     fn acquire(&self, lane: u32) {
-        self.state().assign(lane, self.threads_max).users += 1;
+        self.state.lock().assign(lane, self.threads_max).users += 1;
     }
 
     fn release(&self, lane: u32) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         match state.lanes.get_mut(&lane) {
             Some(assignment) if assignment.users > 1 => assignment.users -= 1,
             _ => drop(state.lanes.remove(&lane)),
@@ -243,7 +240,7 @@ mod tests {
         let pool = ThreadPool::start(3).unwrap();
         let open = |number| Lane::new(pool.clone(), number);
         let (system, first) = (open(SYSTEM.0), open(1));
-        assert_eq!(pool.state().queues.len(), 2, "threads start on demand");
+        assert_eq!(pool.state.lock().queues.len(), 2, "threads start on demand");
         // Ids that are equal modulo the pool size, as those of split groups often are.
         let (second, third) = (open(4), open(7));
         assert_eq!(thread_of(&first).await, "apply-1");
@@ -251,7 +248,7 @@ mod tests {
         assert_eq!(thread_of(&third).await, thread_of(&system).await);
         drop(second);
         assert_eq!(thread_of(&open(10)).await, "apply-2");
-        assert_eq!(pool.state().queues.len(), 3);
+        assert_eq!(pool.state.lock().queues.len(), 3);
     }
 
     #[tokio::test]
@@ -273,14 +270,14 @@ mod tests {
     async fn a_lane_keeps_the_order_and_survives_a_panic() {
         let pool = ThreadPool::start(2).unwrap();
         let lane = Lane::new(pool, 7);
-        let seen = Arc::new(std::sync::Mutex::new(Vec::new()));
+        let seen = Arc::new(parking_lot::Mutex::new(Vec::new()));
         for number in 0..100 {
             let seen = Arc::clone(&seen);
-            let run = lane.run(move || seen.lock().unwrap().push(number));
+            let run = lane.run(move || seen.lock().push(number));
             run.await.unwrap();
         }
         assert!(lane.run(|| panic!("on purpose")).await.is_err());
         assert_eq!(lane.run(|| 1).await.unwrap(), 1);
-        assert_eq!(*seen.lock().unwrap(), (0..100).collect::<Vec<_>>());
+        assert_eq!(*seen.lock(), (0..100).collect::<Vec<_>>());
     }
 }

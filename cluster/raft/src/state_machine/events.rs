@@ -3,10 +3,11 @@
 //! Events follow their commit and arrive in log order. A subscriber that lags gets an error and must read the state.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use cluster::Action;
 use cluster::action::{OutputEvent, RunEnded, TurnEvent};
+use parking_lot::Mutex;
 use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
 use transport::{Address, MessageId};
@@ -101,23 +102,15 @@ impl EventBoard {
         })
     }
 
-    fn sender(&self) -> MutexGuard<'_, broadcast::Sender<ShardEvent>> {
-        self.sender.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Closes all subscriptions, because some of their shards have left the group, or the group has left this node.
     pub(crate) fn close_subscriptions(&self) {
-        self.topics().clear();
-        *self.sender() = broadcast::channel(self.capacity).0;
-    }
-
-    fn topics(&self) -> MutexGuard<'_, BTreeMap<Topic, broadcast::Sender<ShardEvent>>> {
-        self.topics.lock().unwrap_or_else(PoisonError::into_inner)
+        self.topics.lock().clear();
+        *self.sender.lock() = broadcast::channel(self.capacity).0;
     }
 
     /// Sends an event to its subscribers.
     pub fn publish(&self, event: ShardEvent) {
-        let topics = self.topics();
+        let topics = self.topics.lock();
         if !topics.is_empty() {
             let topics_of = Topic::of(&event).into_iter().flatten();
             for listeners in topics_of.filter_map(|topic| topics.get(&topic)) {
@@ -127,25 +120,25 @@ impl EventBoard {
         }
         drop(topics);
         // An error means that there are no subscribers.
-        let _ = self.sender().send(event);
+        let _ = self.sender.lock().send(event);
     }
 
     /// Returns whether there are any subscribers.
     #[must_use]
     pub fn is_watched(&self) -> bool {
-        self.sender().receiver_count() > 0 || !self.topics().is_empty()
+        self.sender.lock().receiver_count() > 0 || !self.topics.lock().is_empty()
     }
 
     /// Subscribes to all future events.
     #[must_use]
     pub fn subscribe(&self) -> broadcast::Receiver<ShardEvent> {
-        self.sender().subscribe()
+        self.sender.lock().subscribe()
     }
 
     /// Subscribes to the future events of one topic.
     #[must_use]
     pub fn listen(self: &Arc<Self>, topic: Topic) -> TopicSubscription {
-        let mut topics = self.topics();
+        let mut topics = self.topics.lock();
         let sender = topics
             .entry(topic.clone())
             .or_insert_with(|| broadcast::channel(TOPIC_CAPACITY).0);
@@ -185,7 +178,7 @@ impl Drop for TopicSubscription {
     fn drop(&mut self) {
         // Drop the receiver first, so that the last subscriber sees a count of zero.
         self.receiver = None;
-        let mut topics = self.board.topics();
+        let mut topics = self.board.topics.lock();
         if topics
             .get(&self.topic)
             .is_some_and(|sender| sender.receiver_count() == 0)

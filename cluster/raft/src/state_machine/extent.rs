@@ -116,22 +116,8 @@ impl<R: StateRead> StateRead for ShardReader<R> {
         self.checked(self.reader.get_shared(key))
     }
 
-    fn scan(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.checked(self.reader.scan(from, until, limit))
-    }
-
-    fn scan_back(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.checked(self.reader.scan_back(from, until, limit))
+    fn scan_range(&self, range: &cluster::store::Range<'_>) -> Result<Vec<Pair>, StoreError> {
+        self.checked(self.reader.scan_range(range))
     }
 }
 

@@ -3,10 +3,11 @@
 //! An apply thread takes only helpers that are idle, and works on the tasks itself. It therefore never waits for the
 //! turn of another group, which may have stalled.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, OnceLock, PoisonError};
 
 use cluster::shard::group::parallel::{Task, run_in_order};
+use parking_lot::Mutex;
 use rayon_core::{ThreadPool, ThreadPoolBuilder};
 
 /// More than an apply thread has, so that no turn needs more stack than it finds here.
@@ -48,7 +49,7 @@ impl HelperThreads {
             return run_in_order(tasks);
         };
         let tasks = Mutex::new(tasks.into_iter());
-        let next = || tasks.lock().unwrap_or_else(PoisonError::into_inner).next();
+        let next = || tasks.lock().next();
         let work = || {
             while let Some(task) = next() {
                 task();

@@ -6,13 +6,14 @@
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use cluster::store::{KeyPrefix, StateReader, StoreError, StoreView};
 use futures::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::{OptionalSend, RaftSnapshotBuilder};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 use tracing::{Instrument, Span};
 
@@ -194,11 +195,11 @@ impl Host {
     }
 
     fn machine(&self) -> MutexGuard<'_, Box<dyn Machine>> {
-        self.machine.lock().unwrap_or_else(PoisonError::into_inner)
+        self.machine.lock()
     }
 
     fn applied(&self) -> MutexGuard<'_, Applied> {
-        self.applied.lock().unwrap_or_else(PoisonError::into_inner)
+        self.applied.lock()
     }
 
     /// Applies a batch of entries, commits their changes to the store atomically, and then sends the responses.

@@ -4,11 +4,12 @@
 //! load. No replicated decision depends on it.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use cluster::command::{Slice, Work};
 use cluster::shard::group::GroupApplied;
 use cluster::{Command, Entry};
+use parking_lot::Mutex;
 use transport::ShardId;
 
 /// The window in seconds: long enough to smooth a burst, short enough to follow a change.
@@ -50,13 +51,9 @@ impl Load {
         Arc::default()
     }
 
-    fn counters(&self) -> MutexGuard<'_, Counters> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Counts an entry that took `nanos` to apply. Each message from another shard counts as one command.
     pub(crate) fn count(&self, entry: &Entry, applied: &GroupApplied, nanos: u64) {
-        let mut counters = self.counters();
+        let mut counters = self.0.lock();
         for one in &applied.shards {
             let rate = counters.shards.entry(one.shard).or_default();
             rate.add(entry.stamp.time_ms, one.work);
@@ -72,14 +69,14 @@ impl Load {
     /// Returns a shard's commands per second over the ten seconds before `now_ms`.
     #[must_use]
     pub fn per_second(&self, shard: ShardId, now_ms: u64) -> u64 {
-        let counters = self.counters();
+        let counters = self.0.lock();
         let rate = counters.shards.get(&shard);
         rate.map_or(0, |rate| rate.per_second(now_ms))
     }
 
     /// Returns the group's usage since the last call.
     pub(crate) fn take_usage(&self) -> Usage {
-        std::mem::take(&mut self.counters().usage)
+        std::mem::take(&mut self.0.lock().usage)
     }
 }
 

@@ -1,9 +1,10 @@
 //! The spans of programs that a replica has computed and that no leader is known to have exported.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use cluster::action::SpanBatch;
+use parking_lot::Mutex;
 use vm::spans::EndedSpan;
 
 use crate::types::NodeId;
@@ -82,13 +83,9 @@ impl Backlog {
 }
 
 impl SpanBacklog {
-    fn lock(&self) -> MutexGuard<'_, Backlog> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Adds the spans of an entry together, so that no chunk ends in the middle of an entry.
     pub(crate) fn add(&self, unit: u64, leader: Option<&Leader>, batches: Vec<SpanBatch>) {
-        let mut backlog = self.lock();
+        let mut backlog = self.0.lock();
         backlog.last = unit;
         for batch in batches {
             let bytes = batch.spans.iter().map(span_bytes).sum();
@@ -106,7 +103,7 @@ impl SpanBacklog {
 
     /// Forgets the spans of the entries up to `unit`, which a leader has exported or counted as dropped.
     pub(crate) fn mark_exported(&self, unit: u64) {
-        let mut backlog = self.lock();
+        let mut backlog = self.0.lock();
         backlog.exported = backlog.exported.max(unit);
         if backlog.batches.front().is_some_and(|it| it.unit <= unit) {
             backlog.dropped = 0;
@@ -116,7 +113,7 @@ impl SpanBacklog {
 
     /// Removes the spans of the oldest entries, until they have `bytes_min`.
     pub(crate) fn take(&self, bytes_min: usize) -> Option<Chunk> {
-        let mut backlog = self.lock();
+        let mut backlog = self.0.lock();
         let (mut batches, mut bytes, mut unit) = (Vec::new(), 0, 0);
         while let Some(pending) = backlog.pop_if(|next| bytes < bytes_min || next.unit == unit) {
             (bytes, unit) = (bytes + pending.bytes, pending.unit);
@@ -134,13 +131,13 @@ impl SpanBacklog {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.lock().batches.is_empty()
+        self.0.lock().batches.is_empty()
     }
 
     /// Returns a test of whether all spans that exist now have been exported.
     pub(crate) fn progress(&self) -> impl Fn() -> bool {
-        let last = self.lock().last;
-        move || self.lock().exported >= last
+        let last = self.0.lock().last;
+        move || self.0.lock().exported >= last
     }
 }
 

@@ -4,11 +4,12 @@
 //! that unit is durable; opening a replica completes a division that a crash interrupted. The parent's state lists its
 //! children, from which the shard map learns of them.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use cluster::command::Split;
 use cluster::store::{KeyPrefix, StateRead, StateStore};
 use cluster::system::NewGroup;
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
@@ -83,7 +84,7 @@ impl Splits {
     }
 
     pub(crate) fn children(&self) -> Vec<Child> {
-        let children = self.children.lock().unwrap_or_else(PoisonError::into_inner);
+        let children = self.children.lock();
         children.clone()
     }
 
@@ -136,7 +137,7 @@ impl Splits {
             let is_kept = store.split(&at, is_member.then(|| (group_of(first), child.unit)))?;
             tracing::info!(group = %self.first, new_group = %first, is_kept, "the group has split");
         }
-        *self.children.lock().unwrap_or_else(PoisonError::into_inner) = children;
+        *self.children.lock() = children;
         Ok(())
     }
 

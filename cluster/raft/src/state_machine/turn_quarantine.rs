@@ -5,11 +5,12 @@
 //! runs it if one has already done so. The decision is stored with the entry and repeated in every heartbeat, so a
 //! replica that replays the log later follows it without a request.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::ShardIdentity;
 use cluster::store::{KeyPrefix, StateRead, StateStore};
+use parking_lot::Mutex;
 
 use super::applied::RAFT_KEY_PREFIX;
 use crate::errors::MachineError;
@@ -56,10 +57,6 @@ impl QuarantinedTurns {
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Reads the earlier decisions from a store that has applied `units` entries, and votes for the later requests.
     pub(super) fn load(&self, store: &dyn StateRead, units: u64) -> Result<(), MachineError> {
         let decided: Vec<TurnQuarantine> = match store.get(KEY)? {
@@ -71,7 +68,7 @@ impl QuarantinedTurns {
             .iter()
             .filter(|request| !decided.contains(request));
         let (pending, refused) = open.cloned().partition(|request| request.unit > units);
-        *self.state() = State {
+        *self.state.lock() = State {
             pending,
             decided,
             refused,
@@ -86,7 +83,7 @@ impl QuarantinedTurns {
         store: &mut dyn StateStore,
         prefix: KeyPrefix,
     ) -> Vec<TurnQuarantine> {
-        let state = self.state();
+        let state = self.state.lock();
         let omitted = state.decided.iter().filter(|turn| turn.unit == unit);
         let omitted: Vec<_> = omitted.cloned().collect();
         if !omitted.is_empty() {
@@ -119,7 +116,8 @@ impl QuarantinedTurns {
 
     /// Returns whether an entry must wait for a decision.
     pub(super) fn holds(&self, unit: u64) -> bool {
-        self.state()
+        self.state
+            .lock()
             .pending
             .iter()
             .any(|request| request.unit == unit)
@@ -132,7 +130,7 @@ impl QuarantinedTurns {
     }
 
     pub(crate) fn accept(&self, turn: &TurnQuarantine) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.pending.retain(|request| request != turn);
         if !state.decided.contains(turn) {
             tracing::warn!(%turn, "all replicas have agreed to quarantine a turn");
@@ -141,22 +139,22 @@ impl QuarantinedTurns {
     }
 
     pub(crate) fn refuse(&self, turn: &TurnQuarantine) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.pending.retain(|request| request != turn);
         state.refused.push(turn.clone());
     }
 
     pub(crate) fn pending(&self) -> Vec<TurnQuarantine> {
-        self.state().pending.clone()
+        self.state.lock().pending.clone()
     }
 
     pub(crate) fn refused(&self) -> Vec<TurnQuarantine> {
-        self.state().refused.clone()
+        self.state.lock().refused.clone()
     }
 
     /// Returns this replica's votes.
     pub(crate) fn votes(&self) -> Vec<QuarantineVote> {
-        let state = self.state();
+        let state = self.state.lock();
         let vote = |turn: &TurnQuarantine, is_decided| QuarantineVote {
             log: (self.identity.cluster, self.identity.incarnation),
             turn: turn.clone(),

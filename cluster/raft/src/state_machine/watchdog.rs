@@ -1,10 +1,11 @@
 //! Records what each apply thread is running, so that other threads can name an instance that holds up its group.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use cluster::ShardIdentity;
 use cluster::shard::TurnMonitor;
+use parking_lot::Mutex;
 use transport::{Address, ShardId};
 
 use super::turn_quarantine::QuarantinedTurns;
@@ -27,10 +28,6 @@ const ENDLESS_NANOS: u64 = 3_000 * MILLISECOND;
 const GAP_NANOS: [u64; 2] = [250 * MILLISECOND, 5_000 * MILLISECOND];
 /// The latest turn has one part in this many of the average, so a thread that is preempted once hardly changes it.
 const AVERAGED_TURNS: u64 = 64;
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// The watches of a node's replicas, including those that are still applying their logs at startup.
 pub struct Watchdog {
@@ -62,12 +59,15 @@ impl Watchdog {
             clock: Arc::clone(&self.clock),
             state: Mutex::default(),
         });
-        lock(&self.groups).insert(identity.shard, Arc::downgrade(&watch));
+        self.groups
+            .lock()
+            .insert(identity.shard, Arc::downgrade(&watch));
         watch
     }
 
     pub(crate) fn groups(&self) -> Vec<Arc<GroupWatch>> {
-        lock(&self.groups)
+        self.groups
+            .lock()
             .values()
             .filter_map(Weak::upgrade)
             .collect()
@@ -189,24 +189,24 @@ impl GroupWatch {
     }
 
     pub(super) fn turn_times(&self) -> TurnTimes {
-        lock(&self.state).times
+        self.state.lock().times
     }
 
     pub(super) fn begin_entry(&self, unit: u64, omitted: Vec<TurnQuarantine>) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         (state.entry, state.omitted) = (Some(self.timed(unit)), omitted);
         state.times.entry_nanos = 0;
     }
 
     /// Returns whether the entry ran only instances that compute without end.
     pub(super) fn end_entry(&self) -> bool {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.entry = None;
         state.is_endless.take() == Some(true)
     }
 
     pub(crate) fn stall(&self) -> Option<Stall> {
-        let state = lock(&self.state);
+        let state = self.state.lock();
         let (entry, now_nanos) = (state.entry.as_ref()?, self.clock.monotonic_nanos());
         let nanos = now_nanos.saturating_sub(entry.start_nanos);
         let is_culprit =
@@ -225,7 +225,7 @@ impl GroupWatch {
 
     /// Returns the worker whose long turns have taken the most time recently, if that time is significant.
     pub(crate) fn long_turns(&self) -> Option<LongTurns> {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.forget_old_turns(self.clock.monotonic_nanos());
         let mut workers = BTreeMap::<Address, (u64, u64, &Address)>::new();
         for (Timed { subject, .. }, nanos) in &state.long_turns {
@@ -252,7 +252,7 @@ struct ShardWatch {
 
 impl TurnMonitor for ShardWatch {
     fn enter(&self, target: &Address) -> bool {
-        let mut state = lock(&self.group.state);
+        let mut state = self.group.state.lock();
         state.take_turn(self.shard);
         let turn = self.group.timed(target.clone());
         state.turns.push((self.shard, turn));
@@ -260,7 +260,7 @@ impl TurnMonitor for ShardWatch {
     }
 
     fn leave(&self, is_self_driven: bool) {
-        let mut state = lock(&self.group.state);
+        let mut state = self.group.state.lock();
         let Some(turn) = state.take_turn(self.shard) else {
             return;
         };

@@ -3,10 +3,11 @@
 //! Nothing here waits for an apply thread, and all of it works while the node is still starting.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use cluster::codes::QUARANTINED;
 use cluster::placement::Move;
+use parking_lot::Mutex;
 use transport::{Address, Namespace, ShardId};
 
 use crate::routing::Router;
@@ -70,7 +71,7 @@ impl TurnStatus {
     pub(crate) fn check(&self) {
         for watch in self.watchdog.groups() {
             if let Some(stall) = watch.stall() {
-                let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut logged = self.logged.lock();
                 let subject = (stall.unit, stall.culprit.clone());
                 if logged.insert(watch.group, subject.clone()) != Some(subject) {
                     tracing::error!(code = STALLED, "{}", describe_stall(watch.group, &stall));

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use transport::{Address, ClusterId, Incarnation, Namespace, ShardId};
 
@@ -68,17 +68,13 @@ pub struct QuarantineVote {
 pub struct QuarantineVotes(Mutex<BTreeMap<u64, Vec<QuarantineVote>>>);
 
 impl QuarantineVotes {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, Vec<QuarantineVote>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn record(&self, node: u64, votes: Vec<QuarantineVote>) {
-        self.lock().insert(node, votes);
+        self.0.lock().insert(node, votes);
     }
 
     /// Returns all votes, with the ids of their nodes.
     pub(crate) fn all(&self) -> Vec<(u64, QuarantineVote)> {
-        let nodes = self.lock();
+        let nodes = self.0.lock();
         let all = nodes
             .iter()
             .flat_map(|(node, votes)| votes.iter().map(|vote| (*node, vote.clone())));

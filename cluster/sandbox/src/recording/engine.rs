@@ -5,7 +5,7 @@
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::engine::{
@@ -14,13 +14,15 @@ use cluster::engine::{
 };
 use cluster::message::Body;
 use cluster::record::{Failure, KeptState, LabelsRecord, TurnInput};
-use cluster::shard::GENERATED_KEY_PREFIX;
+use cluster::shard::is_generated;
+use parking_lot::Mutex;
 use transport::Address;
 use vm::Semantics;
 use vm::reactive::Part;
 use vm::schedule::Schedule;
 use vm::spans::{EndedSpan, Ending, SpanError};
-use vm::{CallId, Counts, Limits, Worker};
+use vm::worker::LIMITER_PREFIX;
+use vm::{CallId, Counts, Intent, Limits, Worker};
 
 use super::{Input as RecordedInput, Step};
 
@@ -37,6 +39,10 @@ pub(super) struct Runs {
     pub(super) external: BTreeSet<String>,
     /// The recorded runs of each instance that have yet to start in the simulation, in order.
     pub(super) starts: Mutex<BTreeMap<String, Vec<RunStart>>>,
+    /// The instances with generated keys that have started without a recorded run.
+    pub(super) started: Mutex<BTreeSet<String>>,
+    /// The id that the sandbox's shard has given to each recorded run.
+    pub(super) shard_ids: Mutex<BTreeMap<Bytes16, Bytes16>>,
     /// Seed, input id and semantics version of each turn, by run and number of preceding turns.
     pub(super) seeds: BTreeMap<(Bytes16, u64), (Bytes16, Bytes16, Semantics)>,
     /// Actual firing time of each timer, by run and timer number. Timers fire slightly after they are due.
@@ -95,14 +101,12 @@ impl Runs {
 
     /// Returns whether an instance was recorded or has a generated key, as spawned children do.
     pub(super) fn has(&self, address: &Address) -> bool {
-        let is_generated = |key: &str| key.starts_with(GENERATED_KEY_PREFIX);
         let text = address.to_string();
-        self.instances.contains(&text)
-            || (address.key().is_some_and(is_generated) && !self.external.contains(&text))
+        self.instances.contains(&text) || (is_generated(address) && !self.external.contains(&text))
     }
 
     fn next(&self, address: &Address) -> Option<RunStart> {
-        let mut starts = self.starts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut starts = self.starts.lock();
         let runs = starts.get_mut(&address.to_string())?;
         (!runs.is_empty()).then(|| runs.remove(0))
     }
@@ -206,9 +210,13 @@ impl Program for Recorded {
             return Some(Box::new(self.run(None, run, 0)));
         }
         let Some(start) = self.runs.next(address) else {
+            if is_generated(address) {
+                self.runs.started.lock().insert(address.to_string());
+            }
             let inner = self.script.start(worker, address, run)?;
             return Some(Box::new(self.run(Some(inner), run, 0)));
         };
+        self.runs.shard_ids.lock().insert(start.run, run);
         if let Some((snapshot, pending_effects)) = start.in_progress {
             let worker = script::run(&self.program, &snapshot).ok()?;
             let inner = self.script.resume(&snapshot).ok()?;
@@ -303,11 +311,32 @@ impl Run for RecordedRun {
             (input, _) => input,
         };
         // The sandbox's shard assigned its own id to this run, but the script expects the recorded run id.
-        if let TurnInput::SourceUpdate { watch, .. } = &mut input {
-            watch.run = self.run;
+        match &mut input {
+            TurnInput::SourceUpdate { watch, .. } => watch.run = self.run,
+            TurnInput::Reply {
+                from: Some(from),
+                call,
+                ..
+            } if cluster::is_limiter(from) => call.run = self.run,
+            _ => {}
         }
         let mut ran = inner.turn(&input, &context);
         for effect in &mut ran.effects {
+            // A limiter grants its slots only to runs that the shard knows.
+            if let Effect::Send {
+                to: Some(to),
+                intent: Intent::Call(call),
+                ..
+            } = effect
+                && (to.key.as_ref()).is_some_and(|key| key.starts_with(LIMITER_PREFIX))
+            {
+                call.run = *self
+                    .runs
+                    .shard_ids
+                    .lock()
+                    .get(&self.run)
+                    .unwrap_or(&self.run);
+            }
             if let Effect::SetTimer { timer, at_ms } = effect {
                 let fired = self.runs.fired.get(&(self.run, *timer)).copied();
                 let fired = fired.filter(|fired| (*at_ms..*at_ms + LATE_MS_MAX).contains(fired));

@@ -4,17 +4,19 @@
 //! recorded reply. The result lists any instances and programs that the fork needed but the caller did not load.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex};
 
 use cluster::Body;
-use cluster::engine::{Effect, Target};
+use cluster::engine::Target;
 use cluster::shard::GENERATED_KEY_PREFIX;
+use parking_lot::Mutex;
 use transport::{Address, MessageId, RunId};
 use vm::{CallId, Data, Program, Worker};
 
 use super::comparison::diverging;
-use super::engine::{RunStart, Runs};
+use super::engine::Runs;
+use super::fork_point::run_starts;
 use super::replay::Replay;
 use super::replies::{ExternalCall, RecordedReplies};
 use super::results::{Emitted, FinalState, PlaybackResult, emitted, states};
@@ -32,6 +34,8 @@ pub struct ForkedInstance {
     pub program: Arc<Program>,
     /// The VM state of the instance at the fork point; `None` if the instance started later.
     pub worker: Option<Worker>,
+    /// The instance that is notified when this one ends, without awaiting its result.
+    pub watcher: Option<Address>,
     /// The pending timers at the fork point, as (timer number, due time in milliseconds since 1970).
     pub timers: Vec<(u64, u64)>,
     /// The subscriptions that were open at the fork point.
@@ -75,6 +79,8 @@ pub struct LaterInput {
     pub replacement: Replacement,
     /// Whether the input is an idle timeout. `step` cannot show this: it stores idle timeouts and kills as `End`.
     pub is_idle_end: bool,
+    /// Whether the input is a start that a client or a schedule requested, so that nothing in the fork causes it.
+    pub is_external_start: bool,
     /// The time that the input spent in the mailbox. The fork receives it that much earlier than its step.
     pub waited_ms: u64,
 }
@@ -203,6 +209,8 @@ impl ForkSetup {
         }
         let mut known = simulation.runs.instances.clone();
         known.extend(self.external.iter().cloned());
+        // The key of a run that a message to a bare name has started is new, and has no history to load.
+        known.append(&mut simulation.runs.started.lock());
         for event in simulation.events() {
             match event {
                 Event::Spawned { child, .. } => {
@@ -296,7 +304,9 @@ impl ForkSetup {
         }
         steps.sort_by_key(|step| step.time);
         for step in &steps {
-            for sent in &step.sent {
+            // The shard does not report a request to a limiter as a message.
+            let sent = step.sent.iter();
+            for sent in sent.filter(|sent| !sent.to.contains(vm::worker::LIMITER_PREFIX)) {
                 let mut kinds = ["send", "call", "reply"].into_iter();
                 let kind = kinds.find(|kind| *kind == sent.kind);
                 // The sandbox has one name for the output of any instance.
@@ -321,16 +331,7 @@ impl ForkSetup {
     pub(super) fn simulation(&self, recording: &Recording) -> Result<Simulation, RecordingError> {
         let (mut sandbox, runs) = sandbox(self.runs(recording), self.at_ms)?;
         let names: BTreeSet<String> = self.names.keys().cloned().collect();
-        for loaded in &self.loaded {
-            // The instance may run a different program than its name is routed to.
-            sandbox.deploy(&loaded.program, &[])?;
-            let Some(worker) = &loaded.worker else {
-                continue;
-            };
-            let outbox = worker.outbox().map(ToString::to_string);
-            let outbox = outbox.as_deref().map(address).transpose()?;
-            sandbox.start_with_outbox(&loaded.program, &address(&loaded.instance)?, outbox)?;
-        }
+        self.restore(&mut sandbox)?;
         // A child that is not simulated must still exist, or a call to it would fail instead of getting its recorded reply.
         for instance in &runs.external {
             let instance = address(instance)?;
@@ -342,6 +343,7 @@ impl ForkSetup {
         for (name, program) in &self.names {
             sandbox.deploy(program, &[name])?;
         }
+        self.start_children(&mut sandbox)?;
         let is_simulated = |text: &str| names.contains(text) || runs.instances.contains(text);
         let mut replies = RecordedReplies::of(&self.with_changes(recording), &is_simulated)?;
         replies.remove_overridden(&self.reply_overrides);
@@ -436,18 +438,19 @@ impl ForkSetup {
         let (calls, replies): (Vec<CallId>, Vec<Step>) = overridden.into_iter().unzip();
         let is_overridden = move |call: CallId| calls.contains(&call);
         let is_injected = move |later: &&LaterInput| {
-            let is_external = !later.step.input.from().is_some_and(is_simulated);
             match &later.step.input {
                 Input::Reply { call, .. } | Input::Progress { call, .. } => {
                     !is_overridden(call.0)
-                        && (later.was_sent || is_external && was_called_before(call.0))
+                        && (later.was_sent || was_called_before(call.0) && !self.can_answer(call.0))
                 }
                 Input::Message { .. } | Input::Told { .. } => {
-                    later.was_sent || is_external && self.is_live
+                    later.was_sent
+                        || self.is_live && !later.step.input.from().is_some_and(is_simulated)
                 }
                 // Skip recorded idle timeouts, because the sandbox runs its own idle timer.
                 Input::End | Input::Cancel => self.is_live && !later.is_idle_end,
-                Input::Start { .. } | Input::Restart { .. } | Input::Timer { .. } => false,
+                Input::Start { .. } => later.is_external_start && (self.is_live || later.was_sent),
+                Input::Restart { .. } | Input::Timer { .. } => false,
             }
         };
         let recorded = (loaded.later.iter().chain(&loaded.mailbox))
@@ -522,41 +525,4 @@ fn without_limiter(loaded: &ForkedInstance, mut step: Step) -> Step {
         *from = None;
     }
     step
-}
-
-/// Returns the effects that restore an instance's timers and subscriptions.
-fn pending_effects(loaded: &ForkedInstance) -> Vec<Effect> {
-    let timers = loaded.timers.iter();
-    let timers = timers.map(|(timer, at_ms)| Effect::SetTimer {
-        timer: *timer,
-        at_ms: *at_ms,
-    });
-    let sources = loaded.sources.iter().map(|source| Effect::Subscribe {
-        watch: source.watch,
-        to: Target {
-            name: source.to.name.clone(),
-            key: source.to.key.clone(),
-        },
-        request: Body::from_data(source.request.clone()),
-    });
-    timers.chain(sources).collect()
-}
-
-/// Returns the runs of an instance: the one in progress, then those that started later.
-fn run_starts(loaded: &ForkedInstance) -> Vec<RunStart> {
-    let first = loaded.worker.as_ref().map(|worker| RunStart {
-        run: worker.identity().run,
-        carried_over: None,
-        in_progress: Some((
-            worker.encode(&loaded.program).into(),
-            pending_effects(loaded),
-        )),
-    });
-    let later = loaded.later.iter().map(|later| &later.step);
-    let later = later.filter(|step| matches!(step.input, Input::Start { .. }));
-    let later = later.map(|step| RunStart {
-        run: step.run.0,
-        ..RunStart::default()
-    });
-    first.into_iter().chain(later).collect()
 }

@@ -75,6 +75,7 @@ fn fork_after(step: usize) -> ForkSetup {
         was_sent: false,
         replacement: Replacement::Same,
         is_idle_end: false,
+        is_external_start: false,
         waited_ms: 0,
     });
     let programs = |_: &Step, _: &str| Some(Arc::clone(&program));
@@ -92,6 +93,7 @@ fn fork_after(step: usize) -> ForkSetup {
             timers: Vec::new(),
             sources: Vec::new(),
             mailbox: Vec::new(),
+            watcher: None,
             later: later.collect(),
         }],
         is_live: true,

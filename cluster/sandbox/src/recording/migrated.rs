@@ -138,6 +138,7 @@ impl MigratedWorker {
             timers: Vec::new(),
             sources: Vec::new(),
             mailbox: Vec::new(),
+            watcher: None,
             later: later.into_iter().map(unchanged_input).collect(),
         });
         let mut instances: Vec<ForkedInstance> = instances.collect();
@@ -196,6 +197,7 @@ fn unchanged_input(step: Step) -> LaterInput {
         was_sent: false,
         replacement: Replacement::Same,
         is_idle_end: false,
+        is_external_start: false,
         waited_ms: 0,
     }
 }

@@ -14,6 +14,7 @@ mod difference;
 mod engine;
 mod file;
 mod fork;
+mod fork_point;
 #[cfg(test)]
 mod fork_tests;
 mod in_progress;

@@ -4,13 +4,14 @@
 //! instances are produced by the new scripts. The caller handles calls that have no recorded reply.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 
 use cluster::dispatch::RequestEvent;
 use cluster::query;
 use cluster::record::{InstanceStatus, KeptState};
 use cluster::{Body, ShardError};
+use parking_lot::Mutex;
 use transport::{Address, Namespace};
 use vm::{CallId, Data, Intent, Program};
 

@@ -1,8 +1,9 @@
 //! Stores the values that a test has set with `set_source`. The stub instances in `stand_in` read and publish them.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use transport::Address;
 use vm::reactive::{Part, undefined_update};
 use vm::{CallId, Data};
@@ -19,13 +20,9 @@ struct Content {
 }
 
 impl SourceOverrides {
-    fn lock(&self) -> MutexGuard<'_, Content> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Sets one part of a source: a named state or a function's result. Returns `false` if the value is unchanged.
     pub(super) fn set(&self, source: &Address, part: Part, value: Data) -> bool {
-        let mut content = self.lock();
+        let mut content = self.0.lock();
         let parts = content.value.entry(source.clone()).or_default();
         let has_changed = parts.get(&part) != Some(&value);
         parts.insert(part, value);
@@ -34,28 +31,28 @@ impl SourceOverrides {
 
     /// Returns whether any part of the source was set.
     pub(super) fn has(&self, source: &Address) -> bool {
-        self.lock().value.contains_key(source)
+        self.0.lock().value.contains_key(source)
     }
 
     /// Returns whether the source is a reactive function whose result was set.
     pub(super) fn is_function(&self, source: &Address) -> bool {
-        let content = self.lock();
+        let content = self.0.lock();
         let parts = content.value.get(source);
         parts.is_some_and(|parts| parts.contains_key(&Part::Result))
     }
 
     pub(super) fn value(&self, source: &Address, part: &Part) -> Data {
-        let content = self.lock();
+        let content = self.0.lock();
         let parts = content.value.get(source);
         let value = parts.and_then(|parts| parts.get(part));
         value.cloned().unwrap_or_else(undefined_update)
     }
 
     pub(super) fn store_caller(&self, call: CallId, caller: &Address) {
-        self.lock().callers.insert(call, caller.clone());
+        self.0.lock().callers.insert(call, caller.clone());
     }
 
     pub(super) fn take_caller(&self, call: CallId) -> Option<Address> {
-        self.lock().callers.remove(&call)
+        self.0.lock().callers.remove(&call)
     }
 }

@@ -12,6 +12,7 @@ use vm::{CallId, Data, Program, Worker};
 use super::TestError;
 use super::options::TestOptions;
 use super::overrides::SourceOverrides;
+use super::service_errors::http_error;
 use super::services::Services;
 use super::stand_in::{self, TestEngine};
 use crate::run::{RunError, instance, start};
@@ -106,6 +107,7 @@ impl Running {
         };
         open.is_due = false;
         let request = open.request.stamp.id;
+        let report = http_error(&open.request, &report).map_or(report, RequestEvent::Error);
         self.sandbox.report(request, report)?;
         // A reply or a permanent error closes the call. A call in backoff stays open.
         if !read(query::is_open_request(self.sandbox.state(), request)) {

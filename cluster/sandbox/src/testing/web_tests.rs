@@ -240,3 +240,23 @@ fn random_values_differ_between_calls() {
         json!([2, true, [false, true, true, false]])
     );
 }
+
+#[test]
+fn a_mocked_status_is_retried_and_checked_as_on_a_node() {
+    let mut worker = start(
+        "const { status } = await fetch(url, { retry: { attempts: 3, backoff: 10 } });
+         return [status, await call(Http, { url, ok: true }).catch(error => error.code)]",
+    );
+    worker
+        .reply(
+            "Http",
+            json!({ "status": 503, "headers": { "retry-after": "2" } }),
+        )
+        .unwrap();
+    worker.advance(1000).unwrap();
+    assert_eq!(worker.open_calls()[0].attempt, 1);
+    worker.advance(1500).unwrap();
+    worker.reply("Http", json!({ "status": 200 })).unwrap();
+    worker.reply("Http", json!({ "status": 404 })).unwrap();
+    assert_eq!(result(&worker), json!([200, "E-http-status"]));
+}

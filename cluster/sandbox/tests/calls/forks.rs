@@ -48,6 +48,7 @@ fn an_unchanged_fork_equals_history() {
             was_sent: false,
             replacement: Replacement::Same,
             is_idle_end: false,
+            is_external_start: false,
             waited_ms: 0,
         });
         let instance = ForkedInstance {
@@ -57,6 +58,7 @@ fn an_unchanged_fork_equals_history() {
             timers: vec![(0, start.time + 1)],
             sources: Vec::new(),
             mailbox: Vec::new(),
+            watcher: None,
             later: later.collect(),
         };
         let fork = ForkSetup {

@@ -1,9 +1,11 @@
 //! Generates programs from the ways in which people write payments. Each payment states what its author means by it.
 
+use serde::{Deserialize, Serialize};
+
 use crate::payments::random::Random;
 
 /// The result that the author of a piece of code intends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Intent {
     /// Charge this often if the code completes, and no more often if it fails.
     Pay(u32),
@@ -189,6 +191,7 @@ const PRELUDE: &str = "const late = () => { throw Object.assign(new Error('late'
 /// The expression that throws, and its fix.
 pub(crate) const BUG: [&str; 2] = ["order.coupon.code;", "order.coupon?.code;"];
 
+#[derive(Serialize, Deserialize)]
 pub(crate) struct Payment {
     pub id: u64,
     pub intent: Intent,
@@ -199,6 +202,7 @@ pub(crate) struct Payment {
 }
 
 /// A worker that makes payments when it gets a message, and sends the id of each that completes to its outbox.
+#[derive(Serialize, Deserialize)]
 pub(crate) struct Order {
     pub name: String,
     pub line: usize,
@@ -206,7 +210,9 @@ pub(crate) struct Order {
 }
 
 /// Several orders share a script, because compiling takes longer than running.
+#[derive(Serialize, Deserialize)]
 pub(crate) struct Script {
+    #[serde(skip)]
     random: Random,
     edition: u32,
     has_library: bool,

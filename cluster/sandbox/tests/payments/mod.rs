@@ -2,6 +2,9 @@
 //! of a bank, not Troupe's rules for keys: the ledger is right, or the run is visibly suspended or unresolved.
 //!
 //! `TROUPE_TEST_SEED=N` sets the first seed, and `TROUPE_TEST_CASES=N` the number of programs.
+//!
+//! Each line of `regressions.jsonl` has a situation that once went wrong, the seed of its faults, and its [`Script`]. A
+//! seed alone would mean another script whenever the generator changes.
 
 mod bank;
 #[allow(
@@ -89,23 +92,11 @@ fn edition_2_pays_as_intended() {
     check(2, 300);
 }
 
-/// If the generator changes, find new seeds for these.
 #[test]
 fn rare_programs_pay_as_intended() {
-    for (seed, situation) in [
-        (43, "a library retries in a cancelled handler"),
-        (178, "an equal request is sent during a library's backoff"),
-        (841, "a new leader repeats a request that is in progress"),
-        (1410, "an equal step starts during the backoff of another"),
-        (8355, "an undo gets a 503 after a timeout"),
-        (484, "a library retries after its step has timed out"),
-    ] {
-        let world = World::run(
-            Script::generate(seed, 2, PROGRAMS_PER_SEED),
-            seed,
-            LATEST,
-            false,
-        );
+    for line in include_str!("regressions.jsonl").lines() {
+        let (situation, seed, script): (String, u64, Script) = serde_json::from_str(line).unwrap();
+        let world = World::run(script, seed, LATEST, false);
         for (verdict, description) in verdict::judge(&world, 2) {
             assert!(!verdict.is_violation(), "{situation}\n{description}");
         }

@@ -1,5 +1,6 @@
 //! A seeded generator (SplitMix64).
 
+#[derive(Default)]
 pub(crate) struct Random(pub u64);
 
 impl Random {

@@ -70,11 +70,7 @@ fn check(workers: &mut Workers, activate: &Activate) -> Result<Option<Rejection>
         if let Err(error) = Address::bare(activate.namespace.clone(), name.as_str()) {
             return Ok(Some(Rejection::new(codes::BAD_ADDRESS, error.to_string())));
         }
-        let Some(program) = workers
-            .routing
-            .programs
-            .get(&*workers.routing.records.store, *id)?
-        else {
+        let Some(program) = workers.routing.program(*id)? else {
             return Ok(Some(Rejection::new(
                 codes::UNKNOWN_PROGRAM,
                 format!(
@@ -103,8 +99,7 @@ fn serve(workers: &mut Workers, name: &Address, program: ProgramId) -> Result<()
     }
     let facts = workers
         .routing
-        .programs
-        .get(&*workers.routing.records.store, program)?
+        .program(program)?
         .and_then(|program| program.worker(name.name()))
         .unwrap_or_default();
     if facts.reactive {

@@ -27,7 +27,7 @@ const SWEEP_ROWS: usize = 1024;
 pub(crate) fn apply(workers: &mut Workers, control: &Control) -> Result<Outcome, ShardError> {
     let routing = &mut workers.routing;
     for name in &control.names {
-        let serving = routing.programs.serving(&*routing.records.store, name)?;
+        let serving = routing.serving(name)?;
         let acts = matches!(
             control.change,
             ControlChange::Pause | ControlChange::Stop { .. }

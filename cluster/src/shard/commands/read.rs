@@ -16,7 +16,7 @@ pub(crate) fn apply(shard: &mut Shard, request: &ReadRequest) -> Result<Outcome,
             return Ok(Some(rejection));
         }
         let source = &request.source;
-        let serving = workers.routing.programs.serving(&*workers.routing.records.store, source)?;
+        let serving = workers.routing.serving(source)?;
         let Some((_, _, facts)) = serving else {
             return Ok(Some(Rejection::new(
                 codes::UNKNOWN_WORKER,

@@ -91,15 +91,13 @@ fn message(workers: &mut Workers, request: &SendRequest, intent: Intent) -> Mess
     let stamp = routing.stamp_after_stop(&request.to, &gateway.stamp);
     let cause = routing.records.client_cause(gateway, &request.to);
     let span = routing.records.request_span(&gateway.stamp);
-    Message {
+    Message::new(
         stamp,
-        from: request.from.clone(),
-        to: request.to.clone(),
-        program: None,
-        hops: 0,
-        body: request.body.clone().with_cause(cause).with_span(span),
+        request.from.clone(),
+        request.to.clone(),
+        request.body.clone().with_cause(cause).with_span(span),
         intent,
-    }
+    )
 }
 
 /// Returns why the shard does not accept a client's message.
@@ -139,10 +137,7 @@ pub(super) fn rejection(
 
 /// Rejects a message to a reactive function, if this shard knows the name.
 fn reactive(workers: &mut Workers, to: &Address) -> Result<Option<Rejection>, ShardError> {
-    let serving = workers
-        .routing
-        .programs
-        .serving(&*workers.routing.records.store, to)?;
+    let serving = workers.routing.serving(to)?;
     if !serving.is_some_and(|(_, _, facts)| facts.reactive) {
         return Ok(None);
     }

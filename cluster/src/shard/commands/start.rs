@@ -124,14 +124,14 @@ fn first_message(
 ) -> Option<Message> {
     let cause = records.client_cause(&request.gateway, &request.to);
     let span = records.request_span(&request.gateway.stamp);
-    request.message.clone().map(|body| Message {
-        stamp: stamp.caused(MessageId::first_of(stamp.id), records.tick()),
-        from: None,
-        to: instance.clone(),
-        program: None,
-        hops: 0,
-        body: body.with_cause(cause).with_span(span),
-        intent,
+    request.message.clone().map(|body| {
+        Message::new(
+            stamp.caused(MessageId::first_of(stamp.id), records.tick()),
+            None,
+            instance.clone(),
+            body.with_cause(cause).with_span(span),
+            intent,
+        )
     })
 }
 
@@ -141,10 +141,7 @@ fn prepare(
     request: &StartRequest,
 ) -> Result<Result<(Address, ProgramId), Rejection>, ShardError> {
     let to = &request.to;
-    let serving = workers
-        .routing
-        .programs
-        .serving(&*workers.routing.records.store, to)?;
+    let serving = workers.routing.serving(to)?;
     let Some((program, _, facts)) = serving else {
         return Ok(Err(Rejection::new(
             codes::UNKNOWN_WORKER,

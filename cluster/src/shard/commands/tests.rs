@@ -27,6 +27,7 @@ mod migrations;
 mod next_runs;
 mod parents;
 mod pauses;
+mod program_users;
 mod properties;
 mod random;
 mod random_scripts;

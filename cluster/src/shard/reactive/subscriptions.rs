@@ -99,15 +99,13 @@ impl Routing {
             run: record.run.0,
             number: read.watch,
         };
-        self.send(Parcel::Message(Message {
+        self.send(Parcel::Message(Message::new(
             stamp,
-            from: Some(record.address.clone()),
-            to: read.source,
-            program: None,
-            hops: 0,
-            body: read.request,
-            intent: Intent::Unsubscribe(id),
-        }))
+            Some(record.address.clone()),
+            read.source,
+            read.request,
+            Intent::Unsubscribe(id),
+        )))
     }
 
     /// Sends an error value to a reader whose subscription is invalid.
@@ -133,15 +131,13 @@ impl Routing {
             return Ok(());
         };
         let stamp = self.records.own_stamp(Some(&message.stamp));
-        self.send(Parcel::Message(Message {
+        self.send(Parcel::Message(Message::new(
             stamp,
-            from: Some(message.to),
-            to: source,
-            program: None,
-            hops: 0,
-            body: Body::default(),
-            intent: Intent::Unsubscribe(watch),
-        }))
+            Some(message.to),
+            source,
+            Body::default(),
+            Intent::Unsubscribe(watch),
+        )))
     }
 
     pub(crate) fn is_reactive(&mut self, instance: &Instance) -> Result<bool, ShardError> {
@@ -170,10 +166,7 @@ impl Workers {
 
     /// Routes a subscription without a key to the `default` instance. Rejects it if the worker has a `key` function.
     fn route_subscription(&mut self, message: Message) -> Result<(), ShardError> {
-        let serving = self
-            .routing
-            .programs
-            .serving(&*self.routing.records.store, &message.to)?;
+        let serving = self.routing.serving(&message.to)?;
         if serving.is_some_and(|(_, _, facts)| facts.keyed) {
             let reason = self
                 .routing
@@ -263,10 +256,7 @@ impl Workers {
         cause: &Stamp,
         hops: u32,
     ) -> Result<(), ShardError> {
-        let serving = self
-            .routing
-            .programs
-            .serving(&*self.routing.records.store, source)?;
+        let serving = self.routing.serving(source)?;
         let Some((program, _, facts)) = serving else {
             return Ok(());
         };

@@ -278,14 +278,12 @@ impl Routing {
             Some(_) if status == InstanceStatus::Completed => exit::reply(result),
             Some(_) => exit::failure_reply(&record.address, error),
         };
-        self.send(Parcel::Message(Message {
+        self.send(Parcel::Message(Message::new(
             stamp,
-            from: Some(record.address.clone()),
-            to: watcher,
-            program: None,
-            hops: 0,
+            Some(record.address.clone()),
+            watcher,
             body,
-            intent: call.map_or(Intent::Send, Intent::Reply),
-        }))
+            call.map_or(Intent::Send, Intent::Reply),
+        )))
     }
 }

@@ -3,6 +3,7 @@
 //! A message has the same outcome whether it arrived before or after the end of the previous run. Mailbox messages
 //! reach the next run in order.
 
+use transport::MessageId;
 use vm::Intent;
 
 use crate::codes;
@@ -12,7 +13,9 @@ use crate::message::{Message, ProgramId, Spawn};
 use crate::record::{Failure, InstanceRecord, InstanceStatus, TurnInput, TurnOutcome};
 use crate::shard::runs::new_records::StartedBy;
 use crate::shard::state::cache::{CacheHandle, Instance};
-use crate::shard::turns::deliver::{is_generated, key_of_call};
+use crate::shard::turns::deliver::{
+    GENERATED_KEY_PREFIX, generated_key, is_generated, key_of_call,
+};
 use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{Records, ShardError, Workers};
 
@@ -126,11 +129,7 @@ impl Workers {
             return self.deliver_unserved(message);
         }
         let program_id = named.unwrap_or(last.program);
-        let facts = match self
-            .routing
-            .programs
-            .get(&*self.routing.records.store, program_id)?
-        {
+        let facts = match self.routing.program(program_id)? {
             Some(program) => program.worker(&last.worker),
             None => None,
         };
@@ -180,7 +179,7 @@ impl Workers {
         let known = message
             .program
             .or_else(|| self.routing.programs.active(&message.to));
-        if let Some(program) = known {
+        if let Some(program) = known.filter(|_| !self.routing.records.names_lost_run(&message)) {
             let worker = message.to.name().to_owned();
             return self.start_by_message(message, program, &worker, None);
         }
@@ -207,10 +206,7 @@ impl Workers {
         let program = self
             .routing
             .redirected(&message.to, &message.stamp, program)?;
-        let known = self
-            .routing
-            .programs
-            .get(&*self.routing.records.store, program)?;
+        let known = self.routing.program(program)?;
         let facts = known.and_then(|program| program.worker(worker));
         if facts.is_some_and(|facts| facts.reactive) {
             return self.routing.records.reject_for_reactive(message);
@@ -279,6 +275,17 @@ impl Workers {
 }
 
 impl Records {
+    /// Returns whether a message to a missing instance names a child, or the run of another message, that has been
+    /// deleted. A new run would repeat that work without its config.
+    fn names_lost_run(&self, message: &Message) -> bool {
+        let key = message.to.key().unwrap_or_default();
+        let id = key.strip_prefix(GENERATED_KEY_PREFIX);
+        self.semantics.never_reruns_children()
+            && id.is_some_and(|id| id.parse::<MessageId>().is_ok())
+            && key != generated_key(message.stamp.id)
+            && (message.intent.call_id()).is_none_or(|call| key != key_of_call(call))
+    }
+
     /// Returns whether a failed worker ignores messages until it is started or deployed again, as in version 1.
     fn stays_failed(&self, last: &LastRun, facts: &WorkerFacts) -> bool {
         last.status == InstanceStatus::Failed && facts.restarts && !self.carries_over()

@@ -18,7 +18,7 @@ use crate::message::ProgramId;
 use crate::program::storage;
 use crate::program::{check_semantics, invalid};
 use crate::record::{NameRecord, Tick};
-use crate::shard::ShardError;
+use crate::shard::{Routing, ShardError};
 use crate::store::{StateRead, StateStore};
 
 /// The program and worker that serve a name.
@@ -155,22 +155,6 @@ impl Programs {
         record.is_some_and(|record| record.program.is_none())
     }
 
-    /// Returns the program and worker that serve the name of an address.
-    pub(crate) fn serving(
-        &mut self,
-        store: &dyn StateRead,
-        address: &Address,
-    ) -> Result<Option<Serving>, ShardError> {
-        let Some(id) = self.active(address) else {
-            return Ok(None);
-        };
-        let Some(program) = self.get(store, id)? else {
-            return Ok(None);
-        };
-        let facts = program.worker(address.name());
-        Ok(facts.map(|facts| (id, program, facts)))
-    }
-
     /// Returns the timer of a name's schedule.
     pub(crate) fn tick(&self, address: &Address) -> Option<Tick> {
         let names = self.names.get(address.namespace())?;
@@ -222,5 +206,27 @@ impl Programs {
     /// Adds the names to the state hash. Programs need no hashing, because their ids are content hashes.
     pub(crate) fn hash(&self, hasher: &mut blake3::Hasher) {
         hasher.update(&keys::encode_record(&self.names));
+    }
+}
+
+impl Routing {
+    /// Returns an installed program.
+    pub(crate) fn program(
+        &mut self,
+        id: ProgramId,
+    ) -> Result<Option<Arc<dyn Program>>, ShardError> {
+        self.programs.get(&*self.records.store, id)
+    }
+
+    /// Returns the program and worker that serve the name of `address`.
+    pub(crate) fn serving(&mut self, address: &Address) -> Result<Option<Serving>, ShardError> {
+        let Some(id) = self.programs.active(address) else {
+            return Ok(None);
+        };
+        let program = self.program(id)?;
+        let facts = program.as_ref().and_then(|it| it.worker(address.name()));
+        Ok(program
+            .zip(facts)
+            .map(|(program, facts)| (id, program, facts)))
     }
 }

@@ -52,10 +52,7 @@ impl Routing {
             let reason = format!("the program {id} is not installed in this shard");
             Failure::new(codes::UNKNOWN_PROGRAM, reason)
         };
-        Ok(self
-            .programs
-            .get(&*self.records.store, id)?
-            .ok_or_else(missing))
+        Ok(self.program(id)?.ok_or_else(missing))
     }
 }
 

@@ -145,15 +145,13 @@ impl Routing {
 
     /// Notifies the watcher of a start that will not happen, and records a dead letter.
     fn reject_spawn(&mut self, spawn: Spawn, cause: Failure) -> Result<(), ShardError> {
-        let notice = Message {
-            stamp: spawn.stamp,
-            from: None,
-            to: spawn.child,
-            program: None,
-            hops: 0,
-            body: Body::default(),
-            intent: Intent::Send,
-        };
+        let notice = Message::new(
+            spawn.stamp,
+            None,
+            spawn.child,
+            Body::default(),
+            Intent::Send,
+        );
         let is_killed = cause.code == codes::KILLED;
         if let Some(watcher) = spawn.watcher {
             let (status, error) = if is_killed {

@@ -55,7 +55,7 @@ impl Routing {
         ended: &InstanceRecord,
         config: &mut Body,
     ) -> Result<(), ShardError> {
-        let program = self.programs.get(&*self.records.store, ended.program)?;
+        let program = self.program(ended.program)?;
         if let Some((program, snapshot)) = program.zip(ended.snapshot.as_ref())
             && let Ok(run) = program.resume(snapshot)
         {

@@ -160,11 +160,7 @@ impl Workers {
             let home = self.routing.records.shard_of(&message.to);
             return self.routing.send_to(home, Parcel::Message(message));
         }
-        let Some((id, program, facts)) = self
-            .routing
-            .programs
-            .serving(&*self.routing.records.store, &message.to)?
-        else {
+        let Some((id, program, facts)) = self.routing.serving(&message.to)? else {
             return self.hand_to_service(message);
         };
         if facts.reactive {
@@ -214,11 +210,7 @@ impl Workers {
         if home != self.routing.records.identity.shard {
             return self.routing.send_to(owner, Parcel::Message(message));
         }
-        match self
-            .routing
-            .programs
-            .serving(&*self.routing.records.store, &message.to)?
-        {
+        match self.routing.serving(&message.to)? {
             Some((id, _, _)) => {
                 let routed = Message {
                     program: Some(id),
@@ -348,7 +340,7 @@ impl Routing {
 }
 
 /// Returns whether the runtime generated the address's key.
-pub(in crate::shard) fn is_generated(address: &Address) -> bool {
+pub fn is_generated(address: &Address) -> bool {
     let key = address.key();
     key.is_some_and(|key| key.starts_with(GENERATED_KEY_PREFIX))
 }

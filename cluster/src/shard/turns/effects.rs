@@ -118,15 +118,13 @@ impl Records {
         body: Body,
         cause: Failure,
     ) -> Result<(), ShardError> {
-        let message = Message {
+        let message = Message::new(
             stamp,
-            from: Some(record.address.clone()),
-            to: record.address.clone(),
-            program: None,
-            hops: 0,
+            Some(record.address.clone()),
+            record.address.clone(),
             body,
-            intent: Intent::Send,
-        };
+            Intent::Send,
+        );
         self.dead_letter(message, cause, None)
     }
 }

@@ -130,7 +130,7 @@ impl Routing {
         if self.records.events.is_none() {
             return Ok(());
         }
-        let program = self.programs.get(&*self.records.store, record.program)?;
+        let program = self.program(record.program)?;
         let facts = program.and_then(|program| program.worker(&record.worker));
         if facts.is_some_and(|facts| facts.class) {
             self.records.emit_event(|| Event::Responded {

@@ -146,7 +146,7 @@ impl Routing {
         if target.key().is_some() || !self.records.is_home_of(target) {
             return Ok(Some(target.clone()));
         }
-        let serving = self.programs.serving(&*self.records.store, target)?;
+        let serving = self.serving(target)?;
         let is_single = serving.is_some_and(|(_, _, facts)| !facts.keyed);
         Ok(is_single
             .then(|| target.with_key(DEFAULT_KEY).ok())

@@ -153,7 +153,7 @@ impl Routing {
         &mut self,
         name: &Address,
     ) -> Result<Option<(ProgramId, Schedule)>, ShardError> {
-        let serving = self.programs.serving(&*self.records.store, name)?;
+        let serving = self.serving(name)?;
         Ok(serving.and_then(|(id, program, _)| {
             let schedule = program.schedule(name.name())?;
             Some((id, schedule.clone()))

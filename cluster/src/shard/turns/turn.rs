@@ -442,8 +442,7 @@ impl Routing {
         instance: &Instance,
     ) -> Result<Arc<dyn Program>, ShardError> {
         let id = instance.record.program;
-        self.programs
-            .get(&*self.records.store, id)?
+        self.program(id)?
             .ok_or_else(|| corrupt(&instance.record, "its program is missing"))
     }
 

@@ -8,7 +8,7 @@ use cluster::store::{GroupId, StoreError};
 use fjall::{Keyspace, PersistMode};
 
 use super::damage::{io_error, open_error};
-use super::engine::{Engine, lock};
+use super::engine::Engine;
 use super::group::Group;
 use super::record::{RECORDS, Record, STARTED, record_group, record_key};
 
@@ -48,7 +48,7 @@ pub(super) fn update(
     changes: &[(GroupId, Option<&Record>)],
     switch: impl FnOnce(),
 ) -> Result<(), StoreError> {
-    let _catalog = lock(&engine.catalog);
+    let _catalog = engine.catalog.lock();
     let mut records = all_records(engine)
         .map_err(|error| engine.fail(format!("could not {operation}: {error}")))?;
     let batch = engine.database.batch();
@@ -111,7 +111,7 @@ pub(super) fn open(engine: &Engine, name: &str) -> Option<Keyspace> {
 /// Creates an empty keyspace for a group, and returns it with its record, which is not stored yet. Skips the names of
 /// the group's earlier keyspaces that a set-aside copy or the other half of a split still uses.
 pub(super) fn create(engine: &Engine, group: &Group) -> Result<(Keyspace, Record), StoreError> {
-    let _catalog = lock(&engine.catalog);
+    let _catalog = engine.catalog.lock();
     let records = all_records(engine)?;
     let named: BTreeSet<String> = records.values().map(Record::keyspace_name).collect();
     loop {

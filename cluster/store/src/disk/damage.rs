@@ -4,10 +4,11 @@
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use cluster::store::{GroupId, StoreError};
 use fjall::LsmError;
+use parking_lot::Mutex;
 
 /// The `errno` of an unreadable sector.
 const EIO: i32 = 5;
@@ -17,13 +18,9 @@ const EIO: i32 = 5;
 pub(super) struct DamagedGroups(Arc<Mutex<BTreeMap<GroupId, Arc<str>>>>);
 
 impl DamagedGroups {
-    fn reasons(&self) -> MutexGuard<'_, BTreeMap<GroupId, Arc<str>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records the damage and returns the error for the caller.
     pub(super) fn record(&self, group: GroupId, reason: Arc<str>) -> StoreError {
-        self.reasons().entry(group).or_insert_with(|| {
+        self.0.lock().entry(group).or_insert_with(|| {
             tracing::error!(code = "E-store-corrupt", %group, %reason, "state files are damaged");
             Arc::clone(&reason)
         });
@@ -48,11 +45,11 @@ impl DamagedGroups {
     }
 
     pub(super) fn reason(&self, group: GroupId) -> Option<Arc<str>> {
-        self.reasons().get(&group).cloned()
+        self.0.lock().get(&group).cloned()
     }
 
     pub(super) fn clear(&self, group: GroupId) {
-        self.reasons().remove(&group);
+        self.0.lock().remove(&group);
     }
 }
 

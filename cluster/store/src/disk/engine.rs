@@ -6,12 +6,13 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use cluster::store::{GroupId, StoreError};
 use fjall::compaction::Leveled;
 use fjall::config::CompressionPolicy;
 use fjall::{CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode};
+use parking_lot::{Condvar, Mutex};
 
 use super::checksums::find_damage;
 use super::damage::{DamagedGroups, describe};
@@ -110,7 +111,7 @@ impl Engine {
 
     /// Notifies the writer thread that a commit of `bytes` bytes is waiting to be persisted.
     pub(super) fn committed(&self, bytes: u64) {
-        let mut signal = lock(&self.signal);
+        let mut signal = self.signal.lock();
         signal.bytes += bytes;
         let first = !signal.dirty;
         signal.dirty = true;
@@ -124,7 +125,7 @@ impl Engine {
 
     /// Makes the writer thread start its next round immediately.
     pub(super) fn request_flush(&self) {
-        let mut signal = lock(&self.signal);
+        let mut signal = self.signal.lock();
         signal.dirty = true;
         signal.urgent = true;
         drop(signal);
@@ -133,7 +134,7 @@ impl Engine {
 
     /// Waits until `group` is durable up to `index`.
     pub(super) fn wait_for_flush(&self, group: &Group, index: u64) -> Result<(), StoreError> {
-        let mut rounds = lock(&self.rounds);
+        let mut rounds = self.rounds.lock();
         loop {
             drop(group.read()?);
             self.check()?;
@@ -143,16 +144,13 @@ impl Engine {
             // A writer round already in progress may miss the last commit, so request a new one on every iteration.
             group.want_flush();
             self.request_flush();
-            rounds = self
-                .round_ended
-                .wait(rounds)
-                .unwrap_or_else(PoisonError::into_inner);
+            self.round_ended.wait(&mut rounds);
         }
     }
 
     /// Counts a completed round of the writer thread, and wakes the threads that wait for a flush.
     pub(super) fn end_round(&self) {
-        *lock(&self.rounds) += 1;
+        *self.rounds.lock() += 1;
         self.round_ended.notify_all();
     }
 
@@ -217,9 +215,4 @@ impl Counters {
     pub(super) fn add(counter: &AtomicU64, count: u64) {
         counter.fetch_add(count, Ordering::Relaxed);
     }
-}
-
-/// Locks a mutex, ignoring poisoning: every critical section is a few assignments, so the data stays consistent.
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

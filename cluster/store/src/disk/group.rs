@@ -3,13 +3,14 @@
 //! While the overlay is locked, applying its `frozen` and then its `active` changes to the keyspace yields exactly the
 //! committed state, regardless of the writer thread's progress.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Instant;
 
 use bytes::Bytes;
 use cluster::store::{GroupId, Layer, StoreError};
 use fjall::Keyspace;
+use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use super::damage::DamagedGroups;
 use super::record::Record;
@@ -133,7 +134,7 @@ impl Group {
     ///
     /// `Closed` once the group is removed or its store dropped.
     pub(super) fn read(&self) -> Result<RwLockReadGuard<'_, Overlay>, StoreError> {
-        let overlay = self.overlay.read().unwrap_or_else(|held| held.into_inner());
+        let overlay = self.overlay.read();
         if overlay.closed {
             return Err(StoreError::Closed { group: self.id });
         }
@@ -141,9 +142,7 @@ impl Group {
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, Overlay> {
-        self.overlay
-            .write()
-            .unwrap_or_else(|held| held.into_inner())
+        self.overlay.write()
     }
 
     pub(super) fn unflushed_bytes(&self) -> u64 {

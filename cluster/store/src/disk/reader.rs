@@ -17,38 +17,18 @@ pub(super) struct DiskReader {
     pub(super) group: Arc<Group>,
 }
 
-impl DiskReader {
-    fn scan(&self, range: &Range<'_>) -> Result<Vec<Pair>, StoreError> {
+impl StateRead for DiskReader {
+    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        get(&self.group, key)
+    }
+
+    fn scan_range(&self, range: &Range<'_>) -> Result<Vec<Pair>, StoreError> {
         match self.engine.upgrade() {
             Some(engine) => scan(&engine, &self.group, None, range),
             None => Err(StoreError::Closed {
                 group: self.group.id,
             }),
         }
-    }
-}
-
-impl StateRead for DiskReader {
-    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        get(&self.group, key)
-    }
-
-    fn scan(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.scan(&Range::forward(from, until, limit))
-    }
-
-    fn scan_back(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.scan(&Range::backward(from, until, limit))
     }
 }
 

@@ -9,7 +9,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use fjall::{AbstractTree, Keyspace, LsmError};
 
 use super::catalog;
-use super::engine::{Engine, lock};
+use super::engine::Engine;
 use super::unused::Gap;
 use super::writer::prune_table_lists;
 use crate::limits::RECLAIM_REWRITE_FACTOR;
@@ -36,7 +36,7 @@ pub(super) fn run(engine: &Engine, stop: &Receiver<()>) {
 
 fn keyspaces_with_gaps(engine: &Engine) -> Vec<(Keyspace, Vec<Gap>)> {
     // The lock prevents a new keyspace of the same name from being paired with its predecessor's gaps.
-    let _catalog = lock(&engine.catalog);
+    let _catalog = engine.catalog.lock();
     let unused = engine.unused.all().into_iter();
     unused
         .filter_map(|(name, gaps)| Some((catalog::open(engine, &name)?, gaps)))

@@ -8,7 +8,7 @@ use fjall::Keyspace;
 
 use super::catalog::{self, discard};
 use super::damage::io_error;
-use super::engine::{Engine, lock};
+use super::engine::Engine;
 use super::group::Group;
 use super::key;
 use super::record::encode_index;
@@ -25,7 +25,7 @@ pub(super) fn replace(
     let (base, record) = catalog::create(engine, group)?;
     // Filling takes long, so it holds no lock. The group may be closed meanwhile, which is checked afterwards.
     let filled = fill(&base, index, pairs);
-    let _writing = lock(&group.writing);
+    let _writing = group.writing.lock();
     if let Err(error) = filled.and_then(|()| group.read().map(drop)) {
         discard(engine, base);
         return Err(error);

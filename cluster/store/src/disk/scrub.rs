@@ -8,7 +8,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use super::checksums::{CHUNK_BYTES, find_damage};
-use super::engine::{Engine, lock};
+use super::engine::Engine;
 use super::group::Group;
 use crate::limits::SCRUB_BYTES_PER_SECOND;
 
@@ -24,9 +24,9 @@ pub(super) fn run(engine: &Engine, stop: &Receiver<()>) {
     };
     let settings = &engine.settings;
     while wait(settings.scrub_delay).is_continue() {
-        let groups: Vec<Arc<Group>> = lock(&engine.groups).values().cloned().collect();
+        let groups: Vec<Arc<Group>> = engine.groups.lock().values().cloned().collect();
         for group in groups {
-            let scrubbed = *lock(&group.scrubbed);
+            let scrubbed = *group.scrubbed.lock();
             if scrubbed.is_none_or(|at| at.elapsed() >= settings.scrub_interval) {
                 scrub(engine, &group, || wait(PAUSE));
             }
@@ -42,12 +42,12 @@ fn scrub(engine: &Engine, group: &Group, pace: impl FnMut() -> ControlFlow<()>) 
         return;
     };
     let damage = find_damage(&keyspace, pace);
-    let groups: Vec<Arc<Group>> = lock(&engine.groups).values().cloned().collect();
+    let groups: Vec<Arc<Group>> = engine.groups.lock().values().cloned().collect();
     // This leaves out a group whose keyspace a snapshot replaced during the check.
     let is_sharing =
         |group: &Group| keyspace_of(group).is_some_and(|now| now.id() == keyspace.id());
     for group in groups.iter().filter(|group| is_sharing(group)) {
-        *lock(&group.scrubbed) = Some(Instant::now());
+        *group.scrubbed.lock() = Some(Instant::now());
         if let Some(reason) = &damage {
             group.damaged.record(group.id, reason.as_str().into());
         }

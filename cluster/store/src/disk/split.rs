@@ -5,7 +5,7 @@
 use cluster::store::{GroupId, StoreError};
 
 use super::catalog::{self, record_of};
-use super::engine::{Engine, lock};
+use super::engine::Engine;
 use super::group::Group;
 use super::record::Record;
 use super::replace::replace;
@@ -28,8 +28,8 @@ pub(super) fn split(
         replace(engine, group, 0, &mut std::iter::empty())?;
     }
     // Keep `groups` locked, so that the child cannot be opened before it has its record.
-    let groups = lock(&engine.groups);
-    let _writing = lock(&group.writing);
+    let groups = engine.groups.lock();
+    let _writing = group.writing.lock();
     let whole = group.read()?.record.clone();
     let child = match child {
         // A child that exists already, as after a snapshot, must keep its own state.

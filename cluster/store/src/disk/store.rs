@@ -11,7 +11,6 @@ use cluster::store::{
 };
 
 use super::Running;
-use super::engine::lock;
 use super::group::Group;
 use super::read::{get, scan};
 use super::reader::DiskReader;
@@ -43,11 +42,6 @@ impl DiskStore {
             Ok(())
         }
     }
-
-    fn scan(&self, range: &Range<'_>) -> Result<Vec<Pair>, StoreError> {
-        let unit = Some(self.unit.changes());
-        scan(&self.running.engine, &self.group, unit, range)
-    }
 }
 
 impl StateRead for DiskStore {
@@ -58,22 +52,9 @@ impl StateRead for DiskStore {
         }
     }
 
-    fn scan(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.scan(&Range::forward(from, until, limit))
-    }
-
-    fn scan_back(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.scan(&Range::backward(from, until, limit))
+    fn scan_range(&self, range: &Range<'_>) -> Result<Vec<Pair>, StoreError> {
+        let unit = Some(self.unit.changes());
+        scan(&self.running.engine, &self.group, unit, range)
     }
 }
 
@@ -127,7 +108,7 @@ impl StateStore for DiskStore {
     }
 
     fn close(&mut self) {
-        let mut groups = lock(&self.running.engine.groups);
+        let mut groups = self.running.engine.groups.lock();
         // The group may have been removed and opened again by another store.
         let id = self.group.id;
         if groups
@@ -137,7 +118,7 @@ impl StateStore for DiskStore {
             groups.remove(&id);
         }
         // Keep `groups` locked, so that the group cannot be reopened during a write.
-        let _writing = lock(&self.group.writing);
+        let _writing = self.group.writing.lock();
         self.group.close();
     }
 

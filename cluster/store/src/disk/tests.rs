@@ -21,7 +21,7 @@ fn opened(settings: DiskSettings) -> (TempDir, DiskStores, Box<dyn StateStore>) 
 }
 
 fn group(stores: &DiskStores) -> Arc<Group> {
-    Arc::clone(&lock(&stores.running.engine.groups)[&GROUP])
+    Arc::clone(&stores.running.engine.groups.lock()[&GROUP])
 }
 
 fn tables(stores: &DiskStores) -> usize {
@@ -47,7 +47,7 @@ fn a_stalled_disk_blocks_neither_commits_nor_reads() {
     store.commit(1).unwrap();
     store.flush().unwrap();
     let group = group(&stores);
-    let stalled = lock(&group.writing);
+    let stalled = group.writing.lock();
     for index in 2..=2000_u64 {
         store.put(&index.to_be_bytes(), Bytes::from(vec![1; 100]));
         store.commit(index).unwrap();

@@ -8,7 +8,7 @@ use cluster::store::{GroupId, KeyRange, Pair, StateRead, StoreError, StoreView, 
 use fjall::{Keyspace, Readable, Snapshot};
 
 use super::damage::DamagedGroups;
-use super::engine::{Engine, lock};
+use super::engine::Engine;
 use super::group::Group;
 use super::key;
 use super::read::pairs;
@@ -26,7 +26,7 @@ impl DiskView {
     /// Takes a view of the group's durable state. The data and the log index come from the same fjall snapshot.
     pub(super) fn take(engine: &Engine, group: &Group) -> Result<Self, StoreError> {
         // Wait for any table being written. It could get a sequence number below the snapshot's and appear in it later.
-        let _writing = lock(&group.writing);
+        let _writing = group.writing.lock();
         let overlay = group.read()?;
         let (base, record) = (overlay.base.clone(), overlay.record.clone());
         // A keyspace without a record is empty: the group's first write failed.
@@ -73,26 +73,8 @@ impl StateRead for DiskView {
         Ok(value.map(|value| Bytes::copy_from_slice(&value)))
     }
 
-    fn scan(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.pairs(&Range::forward(from, until, limit))
-            .take(limit)
-            .collect()
-    }
-
-    fn scan_back(
-        &self,
-        from: &[u8],
-        until: Option<&[u8]>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.pairs(&Range::backward(from, until, limit))
-            .take(limit)
-            .collect()
+    fn scan_range(&self, range: &Range<'_>) -> Result<Vec<Pair>, StoreError> {
+        self.pairs(range).take(range.limit).collect()
     }
 }
 

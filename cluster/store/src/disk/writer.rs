@@ -5,15 +5,15 @@
 //! it delays neither commits nor other groups.
 
 use std::cmp::Reverse;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
 use std::time::Instant;
 
 use cluster::store::StoreError;
 use fjall::{AbstractTree, Keyspace, PersistMode};
 
 use super::catalog;
-use super::engine::{Counters, Engine, lock};
+use super::engine::{Counters, Engine};
 use super::group::{FrozenChanges, Group, PendingUnits};
 use super::key;
 use super::record::encode_index;
@@ -58,21 +58,18 @@ fn wait_for_signal(engine: &Engine, next: &NextRound) -> bool {
         .behind
         .then(|| Instant::now() + settings.retry_interval);
     let mut due = retry.into_iter().chain(next.due).min();
-    let mut signal = lock(&engine.signal);
+    let mut signal = engine.signal.lock();
     // If a group was postponed, its compaction needs time, so wait even if a flush is urgent.
     while !(signal.stop || signal.urgent && !next.behind) {
         if signal.dirty && due.is_none() {
             due = Some(Instant::now() + settings.flush_interval);
         }
         let left = due.map(|due| due.saturating_duration_since(Instant::now()));
-        signal = match left {
-            None => (engine.signalled.wait(signal)).unwrap_or_else(PoisonError::into_inner),
+        match left {
+            None => engine.signalled.wait(&mut signal),
             Some(left) if left.is_zero() => break,
-            Some(left) => {
-                let woken = engine.signalled.wait_timeout(signal, left);
-                woken.unwrap_or_else(PoisonError::into_inner).0
-            }
-        };
+            Some(left) => drop(engine.signalled.wait_for(&mut signal, left)),
+        }
     }
     signal.dirty = false;
     signal.urgent = false;
@@ -83,7 +80,7 @@ fn wait_for_signal(engine: &Engine, next: &NextRound) -> bool {
 /// Writes the groups that requested a flush or reached the flush interval. Then writes the groups with the most pending
 /// bytes, until less than `flush_bytes` remain in total.
 fn round(engine: &Engine) -> Result<NextRound, StoreError> {
-    let groups: Vec<Arc<Group>> = lock(&engine.groups).values().cloned().collect();
+    let groups: Vec<Arc<Group>> = engine.groups.lock().values().cloned().collect();
     let (mut waiting, behind) = waiting(engine, &groups);
     let now = Instant::now();
     let is_due = |pending: &PendingUnits| {
@@ -104,7 +101,7 @@ fn round(engine: &Engine) -> Result<NextRound, StoreError> {
         .persist(PersistMode::Buffer)
         .map_err(|error| engine.poison("merge tables", &error))?;
     engine.end_round();
-    let mut signal = lock(&engine.signal);
+    let mut signal = engine.signal.lock();
     let remaining = groups.iter().filter_map(|group| group.waiting());
     let remaining: Vec<PendingUnits> = remaining.collect();
     signal.bytes = remaining.iter().map(|pending| pending.bytes).sum();
@@ -145,7 +142,7 @@ fn waiting<'a>(
 }
 
 fn write_group(engine: &Engine, group: &Group) -> Result<(), StoreError> {
-    let _writing = lock(&group.writing);
+    let _writing = group.writing.lock();
     let Some(pending) = group.waiting() else {
         return Ok(());
     };
@@ -215,7 +212,7 @@ fn is_behind(engine: &Engine, base: &Keyspace) -> bool {
 
 /// Stops the writer after its current round.
 pub(super) fn stop(engine: &Engine) {
-    lock(&engine.signal).stop = true;
+    engine.signal.lock().stop = true;
     engine.signalled.notify_all();
     tracing::debug!(
         writes = engine.counters.writes.load(Ordering::Relaxed),

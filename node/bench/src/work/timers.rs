@@ -3,11 +3,11 @@
 //! The client measures how much longer than that the request takes, including the network round trip. The run itself
 //! returns how late its timer fired according to the shard's clock.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
 use hdrhistogram::Histogram;
+use parking_lot::Mutex;
 use serde_json::json;
 
 use super::workflow::result;
@@ -29,7 +29,7 @@ impl Timers {
 
     /// Returns the 99th percentile and the maximum of how late timers fired by the shard's clock, in milliseconds.
     pub(crate) fn late_ms(&self) -> (u64, u64) {
-        let late = self.late_ms.lock().unwrap_or_else(PoisonError::into_inner);
+        let late = self.late_ms.lock();
         (late.value_at_quantile(0.99), late.max())
     }
 }
@@ -54,7 +54,7 @@ impl Workload for Timers {
     fn done(&self, _number: u64, response: &Bytes) -> Result<(), String> {
         match result(response) {
             Some(late) if late >= 0.0 => {
-                let mut all = self.late_ms.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut all = self.late_ms.lock();
                 // Recording cannot fail, because the histogram resizes automatically.
                 let _ = all.record(late as u64);
                 Ok(())
@@ -74,7 +74,7 @@ impl Workload for Timers {
 
     async fn check(&self, _servers: &Servers) -> anyhow::Result<String> {
         let (p99, max) = self.late_ms();
-        let late = self.late_ms.lock().unwrap_or_else(PoisonError::into_inner);
+        let late = self.late_ms.lock();
         Ok(format!(
             "{} timers fired, none early; lateness in shard time: p99 {p99} ms, maximum {max} ms",
             late.len()

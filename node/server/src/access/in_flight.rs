@@ -1,7 +1,8 @@
 //! Counts the in-flight requests of each namespace that has a limit.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 /// The number of in-flight requests by namespace.
 #[derive(Debug, Default)]
@@ -29,7 +30,7 @@ impl InFlight {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, u32>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

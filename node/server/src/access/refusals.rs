@@ -1,8 +1,9 @@
 //! Logs why tokens and webhook deliveries are refused. Anyone can send them, so the number of records is limited.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 /// In each window, a reason is logged once, and at most [`REASONS_MAX`] reasons are.
 const WINDOW: Duration = Duration::from_secs(10);
@@ -20,7 +21,7 @@ impl RefusalLog {
     }
 
     fn admits(&self, reason: &str, now: Instant) -> bool {
-        let (start, logged) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (start, logged) = &mut *self.0.lock();
         if start.is_none_or(|start| now >= start + WINDOW) {
             *start = Some(now);
             logged.clear();

@@ -14,7 +14,7 @@ use transport::{Namespace, ShardId};
 
 use super::Administration;
 use crate::gateway::queries::DeadLetters;
-use crate::gateway::{Consistency, Delivery, GatewayError};
+use crate::gateway::{Delivery, GatewayError};
 
 /// The number of dead letters read from a shard per query.
 const PAGE: usize = 1_000;
@@ -60,10 +60,7 @@ impl Administration {
                     from: next,
                     limit: PAGE,
                 };
-                let page = self
-                    .gateway
-                    .query_shard(shard, query, Consistency::Linearisable)
-                    .await?;
+                let page = self.gateway.read(shard, query).await?;
                 // A page also ends at a size limit, so only an empty page proves that nothing follows.
                 let Some((last, _)) = page.last() else { break };
                 next = last + 1;

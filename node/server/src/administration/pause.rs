@@ -9,8 +9,8 @@ use transport::Address;
 use vm::Semantics;
 
 use super::Administration;
+use crate::gateway::GatewayError;
 use crate::gateway::queries::RequestCounts;
-use crate::gateway::{Consistency, GatewayError};
 
 /// The time that a silent service is given anyway.
 const GRACE_MS: u64 = 30_000;
@@ -26,10 +26,11 @@ impl Administration {
         if !self.gateway.supports(Semantics::pauses_restores) {
             return Err(self.gateway.upgrade_in_progress());
         }
-        let reads = self.gateway.shards().into_iter().map(|shard| {
-            self.gateway
-                .query_shard(shard, RequestCounts, Consistency::Linearisable)
-        });
+        let reads = self
+            .gateway
+            .shards()
+            .into_iter()
+            .map(|shard| self.gateway.read(shard, RequestCounts));
         let mut sums = BTreeMap::<Address, u64>::new();
         for (service, count) in try_join_all(reads).await?.into_iter().flatten() {
             *sums.entry(service).or_default() += count;

@@ -182,21 +182,14 @@ impl Administration {
         name: Address,
         schedule: Schedule,
     ) -> Result<ScheduleStatus, GatewayError> {
-        const FRESH: Consistency = Consistency::Linearisable;
         let home = self.gateway.shard_of(&name)?;
-        let is_paused = self
-            .gateway
-            .query_shard(home, IsPaused(name.clone()), FRESH)
-            .await?;
+        let is_paused = self.gateway.read(home, IsPaused(name.clone())).await?;
         let now_ms = self.gateway.groups().wall_ms();
         let last = match schedule.last_until(now_ms) {
             Some(last_ms) => {
                 let run = name.with_key(tick_name(last_ms))?;
                 let shard = self.gateway.shard_of(&run)?;
-                let found = self
-                    .gateway
-                    .query_shard(shard, Instance(run), FRESH)
-                    .await?;
+                let found = self.gateway.read(shard, Instance(run)).await?;
                 let is_of_worker =
                     found.is_some() || was_installed(&self.gateway.system(), &name, last_ms);
                 is_of_worker.then_some((last_ms, found))
@@ -210,9 +203,7 @@ impl Administration {
             _ => None,
         };
         let missed = if self.gateway.supports(Semantics::records_missed_times) {
-            self.gateway
-                .query_shard(home, Missed(name.clone()), FRESH)
-                .await?
+            self.gateway.read(home, Missed(name.clone())).await?
         } else {
             Vec::new()
         };
@@ -236,10 +227,7 @@ impl Administration {
         time_ms: u64,
     ) -> Option<Address> {
         let query = ScheduledRun(name.clone());
-        let active = self
-            .gateway
-            .query_shard(home, query, Consistency::Linearisable)
-            .await;
+        let active = self.gateway.read(home, query).await;
         let active = active.ok().flatten()?;
         // Run keys are timestamps that sort lexicographically.
         (active.key()? < tick_name(time_ms).as_str()).then_some(active)

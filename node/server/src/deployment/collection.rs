@@ -16,8 +16,8 @@ use transport::ShardId;
 
 use super::Deployment;
 use super::versions::VERSIONS_MAX;
+use crate::gateway::GatewayError;
 use crate::gateway::queries::{self, ProgramsInUse, RecentPrograms, SharedProgram};
-use crate::gateway::{Consistency, GatewayError};
 
 const POLL_EVERY: Duration = Duration::from_secs(2);
 /// The time after which a pass is repeated without a deploy, because runs have ended and history has expired.
@@ -91,10 +91,7 @@ impl Deployment {
         if system.programs.len() <= VERSIONS_MAX {
             return Ok(Vec::new());
         }
-        let recent = |count| {
-            self.gateway
-                .query_shard(ShardId(0), RecentPrograms(count), Consistency::Linearisable)
-        };
+        let recent = |count| self.gateway.read(ShardId(0), RecentPrograms(count));
         let (deployed, mut kept) = (recent(usize::MAX).await?, recent(VERSIONS_MAX).await?);
         kept.extend(system.names.values().map(|name| name.program));
         let candidates = system.programs.iter().filter(|(id, program)| {
@@ -119,10 +116,7 @@ impl Deployment {
                 Instant::now(),
             );
             let used;
-            (used, next) = self
-                .gateway
-                .query_shard(shard, query, Consistency::Linearisable)
-                .await?;
+            (used, next) = self.gateway.read(shard, query).await?;
             programs.retain(|id| !used.contains(id));
             // Leave the disk and the processor to clients for half of the time.
             sleep(started.elapsed()).await;
@@ -139,13 +133,11 @@ impl Deployment {
                 continue;
             }
             for first in system.groups.keys() {
-                let version =
-                    gateway.query_shard(*first, SharedProgram(*id), Consistency::Linearisable);
+                let version = gateway.read(*first, SharedProgram(*id));
                 if version.await?.is_some() {
                     continue;
                 }
-                let copy =
-                    gateway.query_shard(*first, queries::Program(*id), Consistency::Linearisable);
+                let copy = gateway.read(*first, queries::Program(*id));
                 if let Some(program) = copy.await? {
                     self.install(program, true).await?;
                 }

@@ -9,8 +9,8 @@ use futures::future::try_join_all;
 use transport::ShardId;
 
 use super::Deployment;
+use crate::gateway::GatewayError;
 use crate::gateway::queries::SharedProgram;
-use crate::gateway::{Consistency, GatewayError};
 
 impl Deployment {
     /// Installs a program. That is idempotent, and decoding a large one can outlast a request on a busy node.
@@ -56,9 +56,7 @@ impl Deployment {
         .await?;
         // The shard map may not have a recent split yet.
         for shard in self.gateway.shards() {
-            let stored =
-                self.gateway
-                    .query_shard(shard, SharedProgram(id), Consistency::Linearisable);
+            let stored = self.gateway.read(shard, SharedProgram(id));
             if stored.await? < Some(version) {
                 self.propose(shard, &command).await?;
             }

@@ -24,7 +24,7 @@ use super::{Deployed, Deployment};
 use crate::gateway::queries::PreviewMigration;
 use crate::gateway::queries::migration_check::{BEGINNING, CheckedInstance, MigrationTarget};
 use crate::gateway::queries::migration_preview::{MigrationPreview, PreviewPage};
-use crate::gateway::{Consistency, Delivery, GatewayError};
+use crate::gateway::{Delivery, GatewayError};
 use crate::telemetry::{operation, traced};
 use checked::CheckedMigration;
 
@@ -420,10 +420,7 @@ impl Deployment {
                 after,
                 by: by.cloned(),
             };
-            let page: PreviewPage = self
-                .gateway
-                .query_shard(shard, moving, Consistency::Linearisable)
-                .await?;
+            let page: PreviewPage = self.gateway.read(shard, moving).await?;
             let next = page.next.clone();
             all.add_page(page);
             match next {

@@ -14,7 +14,6 @@ use transport::{Address, Namespace, ShardId};
 use vm::options::WorkerOptions;
 
 use super::{Deployed, Deployment};
-use crate::gateway::Consistency;
 use crate::gateway::queries::Instances;
 
 /// The time limit for counting instances, of which there may be millions.
@@ -169,9 +168,7 @@ impl Deployment {
                 after,
                 limit: PAGE,
             };
-            let read = self
-                .gateway
-                .query_shard(shard, query, Consistency::Linearisable);
+            let read = self.gateway.read(shard, query);
             let Ok(Ok(page)) = tokio::time::timeout_at(deadline, read).await else {
                 counted.is_more = true;
                 return counted;

@@ -10,8 +10,8 @@ use vm::Program;
 
 use super::Deployment;
 use super::migrate::{Migration, MigrationOptions};
+use crate::gateway::GatewayError;
 use crate::gateway::queries::ServedBefore;
-use crate::gateway::{Consistency, GatewayError};
 
 impl Deployment {
     /// Reverts the last deploy of a worker, or previews that if `dry_run` is set. Returns the restored program and the
@@ -29,10 +29,7 @@ impl Deployment {
         self.gateway.require_worker(name).await?;
         let query = ServedBefore { name: name.clone() };
         let home = self.gateway.shard_of(name)?;
-        let before = self
-            .gateway
-            .query_shard(home, query, Consistency::Linearisable)
-            .await?;
+        let before = self.gateway.read(home, query).await?;
         let before = before.filter(|id| self.gateway.system().programs.contains_key(id));
         let before = before.ok_or_else(|| {
             let detail = format!(

@@ -13,8 +13,8 @@ use vm::Semantics;
 
 use super::Deployment;
 use super::replaced::COUNT_WITHIN;
+use crate::gateway::GatewayError;
 use crate::gateway::queries::Deploys;
-use crate::gateway::{Consistency, GatewayError};
 
 /// The number of listed versions without running instances. Each must be decoded for its file name. Older
 /// versions are removed once nothing refers to them.
@@ -131,8 +131,6 @@ impl Deployment {
             return Ok(Vec::new());
         }
         let home = self.gateway.shard_of(name)?;
-        self.gateway
-            .query_shard(home, Deploys(name.clone()), Consistency::Linearisable)
-            .await
+        self.gateway.read(home, Deploys(name.clone())).await
     }
 }

@@ -77,7 +77,6 @@ impl Gateway {
         shard: ShardId,
         in_channel: impl ShardQuery<Response = u64>,
     ) -> Result<u64, GatewayError> {
-        self.query_shard(shard, in_channel, Consistency::Linearisable)
-            .await
+        self.read(shard, in_channel).await
     }
 }

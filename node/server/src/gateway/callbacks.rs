@@ -12,7 +12,7 @@ use vm::Semantics;
 use vm::{Data, StepKey};
 
 use super::queries::{CallbackToken, InterimCondition};
-use super::{Consistency, Gateway, GatewayError};
+use super::{Gateway, GatewayError};
 
 struct CallbackAddress {
     shard: ShardId,
@@ -72,11 +72,7 @@ impl Gateway {
         if !self.shards().contains(&callback.shard) {
             return Err(unknown());
         }
-        let read = self.query_shard(
-            callback.shard,
-            CallbackToken(callback.step),
-            Consistency::Linearisable,
-        );
+        let read = self.read(callback.shard, CallbackToken(callback.step));
         let (token, request) = read.await?;
         // `blake3::Hash` compares in constant time.
         if token.map(blake3::Hash::from) != Some(callback.token.into()) {
@@ -104,8 +100,7 @@ impl Gateway {
         /// Exceeds the difference between a node's clock and shard time, so that the wait is never shortened.
         const CLOCK_MARGIN_MS: u64 = 1_000;
         let condition = if self.supports(Semantics::accepts_interim_callbacks) {
-            self.query_shard(shard, InterimCondition(request), Consistency::Linearisable)
-                .await?
+            self.read(shard, InterimCondition(request)).await?
         } else {
             None
         };

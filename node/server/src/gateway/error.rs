@@ -193,7 +193,7 @@ impl GatewayError {
             GatewayError::NoReply(..) => (422, "the worker did not reply"),
             GatewayError::HandlerFailed(..) => (422, "the worker's handler failed"),
             GatewayError::Script(_) => (422, "the script does not compile"),
-            GatewayError::Recording(_) => (422, "recording failed"),
+            GatewayError::Recording(_) => (422, "the recording or fork failed"),
             GatewayError::ReplayDiffers(_) => (500, "replay differs from history"),
             GatewayError::NotReady | GatewayError::Starting(_) => (503, "node not ready"),
             GatewayError::Unavailable { .. } => (503, "no leader responded in time"),

@@ -168,18 +168,8 @@ impl Gateway {
         search: Search,
     ) -> Result<SearchResult, GatewayError> {
         match problem.map(str::to_owned) {
-            Some(id) => {
-                self.query_shard(
-                    shard,
-                    ProblemMembers { id, search },
-                    Consistency::Linearisable,
-                )
-                .await
-            }
-            None => {
-                self.query_shard(shard, Find(search), Consistency::Linearisable)
-                    .await
-            }
+            Some(id) => self.read(shard, ProblemMembers { id, search }).await,
+            None => self.read(shard, Find(search)).await,
         }
     }
 
@@ -237,9 +227,7 @@ impl Gateway {
                     limit: limit + 1 - found.len(),
                     work_max: WORK_MAX - work,
                 };
-                let more = self
-                    .query_shard(shard, Find(search), Consistency::Linearisable)
-                    .await?;
+                let more = self.read(shard, Find(search)).await?;
                 found.extend(more.positions.into_iter().map(|one| (one.address, None)));
                 (after, work) = (more.stopped_at.map(|last| last.address), work + more.work);
             } else {
@@ -327,9 +315,7 @@ impl Gateway {
                 namespace: namespace.clone(),
                 after,
             };
-            let page = self
-                .query_shard(shard, counts, Consistency::Linearisable)
-                .await?;
+            let page = self.read(shard, counts).await?;
             let Some(page) = page else {
                 return Err(GatewayError::Refused(Rejection::new(
                     codes::SEMANTICS,

@@ -67,8 +67,7 @@ impl Gateway {
         // This node's copy of the system state may miss the latest deploy, so ask the shard that routes the name.
         let bare = to.without_key();
         let home = self.shard_of(&bare)?;
-        self.query_shard(home, Serving(bare), Consistency::Linearisable)
-            .await
+        self.read(home, Serving(bare)).await
     }
 
     /// Returns a decoded program, from the cache or from the shard that routes the worker name in `of`.
@@ -80,7 +79,7 @@ impl Gateway {
             return Ok(known);
         }
         let shard = self.shard_of(&of.without_key())?;
-        let read = self.query_shard(shard, queries::Program(id), Consistency::Linearisable);
+        let read = self.read(shard, queries::Program(id));
         let bytes = read.await?;
         let decode = || match bytes {
             Some(bytes) => {

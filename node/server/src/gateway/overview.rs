@@ -15,7 +15,7 @@ use transport::{Address, Namespace};
 use vm::Semantics;
 
 use super::queries::{CountLetters, Minutes, Problems, ShardQuery};
-use super::{Consistency, Delivery, Gateway, GatewayError};
+use super::{Delivery, Gateway, GatewayError};
 
 /// The maximum number of dead letter groups in a response.
 const LETTER_GROUPS_MAX: usize = 100;
@@ -147,7 +147,7 @@ impl Gateway {
         if !self.supports(feature) {
             return Err(self.upgrade_in_progress());
         }
-        let read = |shard| self.query_shard(shard, query.clone(), Consistency::Linearisable);
+        let read = |shard| self.read(shard, query.clone());
         try_join_all(self.shards().into_iter().map(read)).await
     }
 }

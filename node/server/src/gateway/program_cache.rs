@@ -3,9 +3,10 @@
 //! Programs are keyed by content hash, so entries never become stale.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use cluster::message::ProgramId;
+use parking_lot::Mutex;
 
 const COUNT_MAX: usize = 64;
 /// The maximum total encoded size. A single larger program is still cached.
@@ -41,12 +42,8 @@ impl<T> Default for ProgramCache<T> {
 }
 
 impl<T> ProgramCache<T> {
-    fn state(&self) -> MutexGuard<'_, CacheState<T>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn known(&self, id: ProgramId) -> Option<Arc<T>> {
-        self.state().used(id)
+        self.state.lock().used(id)
     }
 
     /// Returns the program, calling `decode` on a cache miss. `decode` returns the program and its encoded size, or
@@ -56,14 +53,14 @@ impl<T> ProgramCache<T> {
         id: ProgramId,
         decode: impl FnOnce() -> Result<Option<(T, usize)>, E>,
     ) -> Result<Option<Arc<T>>, E> {
-        if let Some(known) = self.state().used(id) {
+        if let Some(known) = self.state.lock().used(id) {
             return Ok(Some(known));
         }
         // Decode outside the lock, so that cache hits are not blocked.
         let Some((value, bytes)) = decode()? else {
             return Ok(None);
         };
-        Ok(Some(self.state().insert(id, Arc::new(value), bytes)))
+        Ok(Some(self.state.lock().insert(id, Arc::new(value), bytes)))
     }
 }
 
@@ -141,6 +138,6 @@ mod tests {
             "one entry is cached regardless of its size"
         );
         assert!(get(&programs, 0, 1));
-        assert!(programs.state().bytes <= BYTES_MAX);
+        assert!(programs.state.lock().bytes <= BYTES_MAX);
     }
 }

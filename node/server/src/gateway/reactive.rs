@@ -7,7 +7,7 @@ use transport::Address;
 
 use super::Admitted;
 use super::queries::Computed;
-use super::{Consistency, Delivery, Gateway, GatewayError};
+use super::{Delivery, Gateway, GatewayError};
 
 impl Gateway {
     /// Requests that a reactive function be computed and kept up to date for a minute, and waits for the commit.
@@ -42,7 +42,6 @@ impl Gateway {
         source: &Address,
     ) -> Result<Option<(InstanceView, Body)>, GatewayError> {
         let shard = self.shard_of(source)?;
-        self.query_shard(shard, Computed(source.clone()), Consistency::Linearisable)
-            .await
+        self.read(shard, Computed(source.clone())).await
     }
 }

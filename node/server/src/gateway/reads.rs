@@ -39,6 +39,19 @@ impl Gateway {
         Ok(pending.response())
     }
 
+    /// Executes a query that reflects every write acknowledged before it.
+    ///
+    /// # Errors
+    /// As for [`Gateway::query_shard`].
+    pub async fn read<Q: ShardQuery>(
+        &self,
+        shard: ShardId,
+        query: Q,
+    ) -> Result<Q::Response, GatewayError> {
+        self.query_shard(shard, query, Consistency::Linearisable)
+            .await
+    }
+
     async fn query_with_retries(
         &self,
         shard: ShardId,

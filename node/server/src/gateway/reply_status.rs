@@ -162,7 +162,7 @@ mod tests {
 
     use bytes::Bytes;
     use cluster::record::ReplyRecord;
-    use cluster::store::{Pair, StoreError};
+    use cluster::store::{Pair, Range, StoreError};
 
     use super::*;
 
@@ -181,11 +181,7 @@ mod tests {
                 .then(|| transport::codec::encode(&reply, usize::MAX).unwrap()))
         }
 
-        fn scan(&self, _: &[u8], _: Option<&[u8]>, _: usize) -> Result<Vec<Pair>, StoreError> {
-            Ok(Vec::new())
-        }
-
-        fn scan_back(&self, _: &[u8], _: Option<&[u8]>, _: usize) -> Result<Vec<Pair>, StoreError> {
+        fn scan_range(&self, _: &Range<'_>) -> Result<Vec<Pair>, StoreError> {
             Ok(Vec::new())
         }
     }

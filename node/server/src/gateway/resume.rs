@@ -107,9 +107,7 @@ impl Gateway {
             // The run's own shard knows of a deploy that this node's system state may still lack.
             let name =
                 super::queries::Serving(Address::bare(view.address.namespace().clone(), name)?);
-            if let Some(id) = self
-                .query_shard(shard, name, Consistency::Linearisable)
-                .await?
+            if let Some(id) = self.read(shard, name).await?
                 && id != view.program
             {
                 let new = self.program(id, &view.address).await?;
@@ -135,9 +133,7 @@ impl Gateway {
             by,
             is_busy: false,
         };
-        let page = self
-            .query_shard(self.shard_of(target)?, query, Consistency::Linearisable)
-            .await?;
+        let page = self.read(self.shard_of(target)?, query).await?;
         let Some(checked) = page.instances.into_iter().next() else {
             return Ok(None);
         };

@@ -13,7 +13,7 @@ use transport::{Address, Listeners, Namespace, ShardId};
 use vm::Semantics;
 
 use super::queries::{BacklogOf, OpenRequests};
-use super::{Consistency, Gateway, GatewayError, outcomes};
+use super::{Gateway, GatewayError, outcomes};
 
 /// How long a list of services waits for their backlogs. A shard without a quorum must not hide the subscribers.
 const BACKLOG_DEADLINE: Duration = Duration::from_secs(2);
@@ -86,8 +86,7 @@ impl Gateway {
         name: &str,
     ) -> Result<ServiceBacklog, GatewayError> {
         let service = Address::bare(namespace.clone(), name)?;
-        let read =
-            |shard| self.query_shard(shard, BacklogOf(service.clone()), Consistency::Linearisable);
+        let read = |shard| self.read(shard, BacklogOf(service.clone()));
         let mut sum = ServiceBacklog::default();
         for backlog in try_join_all(self.request_shards(&service)?.into_iter().map(read)).await? {
             sum.add(backlog);
@@ -118,9 +117,7 @@ impl Gateway {
                 from: std::mem::take(&mut from),
                 limit: limit - requests.len(),
             };
-            let page = self
-                .query_shard(shard, query, Consistency::Linearisable)
-                .await?;
+            let page = self.read(shard, query).await?;
             requests.extend(page.requests);
             if let Some(next) = page.next {
                 return Ok((

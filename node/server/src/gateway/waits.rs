@@ -82,9 +82,7 @@ impl Gateway {
         let deadline = Instant::now() + ARRIVAL_MAX;
         loop {
             let message = Message(receipt.message);
-            let record = self
-                .query_shard(shard, message, Consistency::Linearisable)
-                .await?;
+            let record = self.read(shard, message).await?;
             match record.map(|(record, _)| record.fate) {
                 Some(fate @ MessageFate::DeadLetter { .. }) => {
                     return self.outcome_of(&fate, shard).await;
@@ -162,9 +160,7 @@ impl Gateway {
         if let MessageFate::DeadLetter { number, .. } = fate {
             let (from, limit) = (*number, 1);
             let letters = DeadLetters { from, limit };
-            let page = self
-                .query_shard(shard, letters, Consistency::Linearisable)
-                .await?;
+            let page = self.read(shard, letters).await?;
             if let Some((_, letter)) = page.into_iter().find(|(found, _)| found == number) {
                 outcome.error = Some(outcomes::failure(&letter.cause));
             }
@@ -236,8 +232,7 @@ impl Gateway {
             return Ok(false);
         }
         let query = DefersMailbox(instance.clone());
-        self.query_shard(shard, query, Consistency::Linearisable)
-            .await
+        self.read(shard, query).await
     }
 
     /// Reads the status and result of an instance's latest run. The view may lack its snapshot.

@@ -9,8 +9,9 @@ mod intake;
 mod reports;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use transport::Address;
 
 use crate::gateway::Gateway;
@@ -36,7 +37,7 @@ impl ServiceHosts {
 
     /// Returns a service whose hosts on this node are handling a request, if there is one.
     pub(crate) fn busy_service(&self) -> Option<Address> {
-        let work = self.work.lock().unwrap_or_else(PoisonError::into_inner);
+        let work = self.work.lock();
         work.iter()
             .find(|(_, token)| Arc::strong_count(token) > 1)
             .map(|(service, _)| service.clone())
@@ -44,7 +45,7 @@ impl ServiceHosts {
 
     /// Returns a token that marks a service as busy until it is dropped.
     fn work_token(&self, service: &Address) -> Arc<()> {
-        let mut work = self.work.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut work = self.work.lock();
         if let Some(token) = work.get(service) {
             return Arc::clone(token);
         }

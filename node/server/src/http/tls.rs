@@ -6,10 +6,11 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use parking_lot::{Mutex, RwLock};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
@@ -64,10 +65,7 @@ impl ClientCertificate {
     /// can outlive both.
     pub(super) fn names(&self) -> &[String] {
         let chain = &*self.0;
-        let mut verified = chain
-            .verified
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut verified = chain.verified.lock();
         if verified.elapsed() >= VERIFY_EVERY {
             let verifier = chain
                 .encryption
@@ -148,8 +146,7 @@ impl Encryption {
     }
 
     fn accepted(&self) -> Option<ActiveConfig> {
-        let accepted = self.accepted.read();
-        accepted.unwrap_or_else(PoisonError::into_inner).clone()
+        self.accepted.read().clone()
     }
 
     pub(super) fn acceptor(&self) -> Option<TlsAcceptor> {
@@ -162,8 +159,7 @@ impl Encryption {
         match made {
             Ok(accepted) => {
                 tracing::info!(directory = %self.directory.display(), "TLS certificate reloaded");
-                let shown = self.accepted.write();
-                *shown.unwrap_or_else(PoisonError::into_inner) = Some(accepted);
+                *self.accepted.write() = Some(accepted);
             }
             Err(error) => tracing::error!(
                 "cannot load the TLS certificate in {}; keeping the previous one: {error:#}",

@@ -116,7 +116,7 @@ impl Calls {
                 from: Some(from),
                 call,
                 ..
-            } if call.run == step.run.0 && !is_limiter(from) => {
+            } if call.run == step.run.0 && !cluster::is_limiter(from) => {
                 let at = self
                     .by_number
                     .get(&call.number)
@@ -189,12 +189,6 @@ impl Calls {
         });
         at
     }
-}
-
-fn is_limiter(address: &Address) -> bool {
-    address
-        .key()
-        .is_some_and(|key| key.starts_with(vm::worker::LIMITER_PREFIX))
 }
 
 fn abandon(call: &mut CallRecordView, at_ms: u64) {

@@ -109,9 +109,7 @@ impl Inspection {
         };
         let shard = self.gateway.shard_of(&address)?;
         let gone = format!("step {step} of {address} is not retained");
-        let taken =
-            self.gateway
-                .query_shard(shard, StepTime { address, step }, Consistency::Linearisable);
+        let taken = self.gateway.read(shard, StepTime { address, step });
         taken.await?.ok_or(GatewayError::NotFound(gone))
     }
 

@@ -94,9 +94,7 @@ impl Inspection {
             until,
         };
         let shard = self.gateway.shard_of(address)?;
-        self.gateway
-            .query_shard(shard, last, Consistency::Linearisable)
-            .await
+        self.gateway.read(shard, last).await
     }
 }
 

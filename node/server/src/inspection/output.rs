@@ -8,8 +8,8 @@ use cluster::query::OutputPage;
 use transport::{Address, RunId};
 
 use super::Inspection;
+use crate::gateway::GatewayError;
 use crate::gateway::queries::Output;
-use crate::gateway::{Consistency, GatewayError};
 
 impl Inspection {
     /// Returns whether a run (by default the latest) may have emitted values before `page`, the oldest retained ones.
@@ -50,10 +50,7 @@ impl Inspection {
             limit: 1,
         };
         let shard = self.gateway.shard_of(address)?;
-        let newest = self
-            .gateway
-            .query_shard(shard, query, Consistency::Linearisable)
-            .await?;
+        let newest = self.gateway.read(shard, query).await?;
         let newest = newest.and_then(|mut page| page.items.pop());
         let expiry_ms = started_ms.saturating_add(limits.output_age_ms);
         Ok(newest.is_none_or(|item| item.record.time_ms >= expiry_ms))

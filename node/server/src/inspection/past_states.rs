@@ -195,9 +195,7 @@ impl Inspection {
         visit: StepVisitor<S>,
     ) -> Result<(Replay<'static>, S), GatewayError> {
         let _permit = self.replay_permits.acquire().await;
-        let since = self
-            .gateway
-            .query_shard(shard, LimitsSince, Consistency::Linearisable);
+        let since = self.gateway.read(shard, LimitsSince);
         replay.set_past_limits(since.await?);
         let mut known = BTreeSet::new();
         loop {
@@ -255,9 +253,7 @@ impl Inspection {
         shard: ShardId,
         program: ProgramId,
     ) -> Result<Option<Bytes>, GatewayError> {
-        self.gateway
-            .query_shard(shard, Program(program), Consistency::Linearisable)
-            .await
+        self.gateway.read(shard, Program(program)).await
     }
 
     pub(super) async fn resume(
@@ -283,9 +279,7 @@ impl Inspection {
             address: address.clone(),
             at,
         };
-        self.gateway
-            .query_shard(shard, frame, Consistency::Linearisable)
-            .await
+        self.gateway.read(shard, frame).await
     }
 
     /// Returns the length of a page that has no snapshot before it. If history was pruned, the page ends at the oldest

@@ -10,9 +10,9 @@ use transport::{MessageId, ShardId, Stamp, TraceContext};
 use vm::Semantics;
 
 use super::Inspection;
+use crate::gateway::GatewayError;
 use crate::gateway::MessageInfo;
 use crate::gateway::queries::{self, CallNames, Message, StoryCalls};
-use crate::gateway::{Consistency, GatewayError};
 
 /// The maximum number of messages collected per story. A daemon's story may never end.
 pub(super) const STORY_MESSAGES_MAX: usize = 10_000;
@@ -45,9 +45,7 @@ impl Inspection {
 
     async fn message_everywhere(&self, id: MessageId) -> Result<Vec<MessageInfo>, GatewayError> {
         let read = self.gateway.shards().into_iter().map(|shard| async move {
-            let read = self
-                .gateway
-                .query_shard(shard, Message(id), Consistency::Linearisable);
+            let read = self.gateway.read(shard, Message(id));
             let known = |(record, kind)| MessageInfo {
                 shard,
                 record,
@@ -112,11 +110,7 @@ impl Inspection {
         for (shard, steps) in steps {
             for page in steps.chunks(STEPS_PER_QUERY) {
                 let query = StoryCalls(page.to_vec());
-                names.extend(
-                    self.gateway
-                        .query_shard(shard, query, Consistency::Linearisable)
-                        .await?,
-                );
+                names.extend(self.gateway.read(shard, query).await?);
             }
         }
         Ok(names)
@@ -163,10 +157,7 @@ impl Inspection {
                 id: stamp.id,
                 after,
             };
-            let page = self
-                .gateway
-                .query_shard(shard, story, Consistency::Linearisable)
-                .await?;
+            let page = self.gateway.read(shard, story).await?;
             after = page.last().map(|(record, _)| record.stamp.id);
             let full = page.len() == cluster::limits::PAGE_ROWS_MAX;
             // Unrelated requests may share an id prefix, so compare the root message too.

@@ -3,10 +3,11 @@
 //! A secret is sent only to the hosts listed for it in `access.toml`, and only over HTTPS or to the local machine.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::Arc;
 
 use cluster_raft::ports::bus_permissions::BusPermissions;
 use cluster_raft::ports::http::HttpError;
+use parking_lot::RwLock;
 use transport::{Namespace, Subject};
 use url::Url;
 use vm::options::Subscription;
@@ -56,10 +57,7 @@ impl EgressPolicy {
 
     /// Replaces the secrets of `troupe dev`. A secret that `access.toml` names takes precedence.
     pub fn set_development_secrets(&self, secrets: BTreeMap<String, String>) {
-        *self
-            .development
-            .write()
-            .unwrap_or_else(PoisonError::into_inner) = secrets;
+        *self.development.write() = secrets;
     }
 
     /// Returns a secret of a namespace.
@@ -69,7 +67,7 @@ impl EgressPolicy {
             .flatten();
         let text = match (&rule, &self.access) {
             (Some(_), Some(access)) => access.secret(name),
-            _ => self.development_secrets().get(name).cloned(),
+            _ => self.development.read().get(name).cloned(),
         };
         let unknown = || HttpError::SecretUnknown {
             namespace: namespace.to_string(),
@@ -91,16 +89,11 @@ impl EgressPolicy {
         });
         let name = "AWS_SECRET_ACCESS_KEY";
         (configured.flatten()).or_else(|| {
-            self.development_secrets()
+            self.development
+                .read()
                 .contains_key(name)
                 .then(|| name.to_owned())
         })
-    }
-
-    fn development_secrets(&self) -> RwLockReadGuard<'_, BTreeMap<String, String>> {
-        self.development
-            .read()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns whether a namespace's workers may use a subscription.

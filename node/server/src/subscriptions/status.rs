@@ -3,9 +3,10 @@
 //! Each change of status is logged once, however often a subscription is retried.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use transport::Address;
 use vm::options::Subscription;
 
@@ -63,17 +64,19 @@ impl Subscriptions {
             is_refused: AtomicBool::new(false),
             counters: Arc::clone(&self.counters),
         });
-        lock(&self.served).insert(worker.clone(), Arc::clone(&status));
+        self.served
+            .lock()
+            .insert(worker.clone(), Arc::clone(&status));
         status
     }
 
     pub(super) fn unregister(&self, worker: &Address) {
-        lock(&self.served).remove(worker);
+        self.served.lock().remove(worker);
     }
 
     /// Records whether the NATS server rejects a worker's subscription.
     pub(super) fn set_refused(&self, worker: &Address, is_refused: bool) {
-        if let Some(status) = lock(&self.served).get(worker) {
+        if let Some(status) = self.served.lock().get(worker) {
             status.is_refused.store(is_refused, Ordering::Relaxed);
         }
     }
@@ -81,7 +84,7 @@ impl Subscriptions {
     /// Returns the failing subscriptions, ordered by worker.
     #[must_use]
     pub fn failing(&self) -> Vec<FailingSubscription> {
-        let served = lock(&self.served);
+        let served = self.served.lock();
         let failing = served.values().filter_map(|one| {
             Some(FailingSubscription {
                 worker: one.worker.clone(),
@@ -89,7 +92,7 @@ impl Subscriptions {
                 reason: if one.is_refused.load(Ordering::Relaxed) {
                     REFUSED.to_owned()
                 } else {
-                    lock(&one.failure).clone()?
+                    one.failure.lock().clone()?
                 },
             })
         });
@@ -99,7 +102,7 @@ impl Subscriptions {
     /// Returns the number of subscriptions on this node.
     #[must_use]
     pub fn served(&self) -> u64 {
-        lock(&self.served).len() as u64
+        self.served.lock().len() as u64
     }
 
     /// Returns the number of recreated consumers.
@@ -127,22 +130,18 @@ impl SubscriptionStatus {
     }
 
     pub(super) fn set_healthy(&self) {
-        if lock(&self.failure).take().is_some() {
+        if self.failure.lock().take().is_some() {
             tracing::info!(worker = %self.worker, source = self.source, "subscription recovered");
         }
     }
 
     pub(super) fn set_failing(&self, reason: &str) {
-        let mut failure = lock(&self.failure);
+        let mut failure = self.failure.lock();
         if failure.as_deref() != Some(reason) {
             tracing::warn!(worker = %self.worker, source = self.source, reason, "subscription failed");
             *failure = Some(reason.to_owned());
         }
     }
-}
-
-fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

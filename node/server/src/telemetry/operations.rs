@@ -4,13 +4,14 @@
 //! the log records of one operation share a trace id.
 
 use std::fmt::Display;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use opentelemetry::Context;
 use opentelemetry::trace::{Status, TraceContextExt, TraceId, TracerProvider};
 use opentelemetry_sdk::error::OTelSdkResult;
 use opentelemetry_sdk::trace::{SdkTracerProvider, SpanData, SpanProcessor};
+use parking_lot::Mutex;
 use tracing::{Instrument, Level, Span, Subscriber};
 use tracing_opentelemetry::OpenTelemetrySpanExt;
 use tracing_subscriber::Layer;
@@ -59,7 +60,7 @@ pub(super) fn current_trace() -> Option<TraceId> {
 }
 
 pub(super) fn export_to(queue: Arc<Queue<QueuedSpan>>) {
-    *QUEUE.lock().unwrap_or_else(PoisonError::into_inner) = Some(queue);
+    *QUEUE.lock() = Some(queue);
 }
 
 /// Returns the layer that turns operation spans into OpenTelemetry spans.
@@ -81,7 +82,7 @@ impl SpanProcessor for Enqueue {
     fn on_start(&self, _span: &mut opentelemetry_sdk::trace::Span, _context: &Context) {}
 
     fn on_end(&self, span: SpanData) {
-        if let Some(queue) = &*QUEUE.lock().unwrap_or_else(PoisonError::into_inner) {
+        if let Some(queue) = &*QUEUE.lock() {
             queue.push(QueuedSpan::Converted(Box::new(span), None), 0);
         }
     }

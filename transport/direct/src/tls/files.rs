@@ -3,9 +3,10 @@
 //! Unreadable or mismatched files are ignored, and the previous ones stay in use.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -62,7 +63,7 @@ impl Certificates {
     }
 
     pub(super) fn current(&self) -> Current {
-        self.lock().clone()
+        self.current.lock().clone()
     }
 
     pub(super) async fn watch(&self) {
@@ -92,13 +93,9 @@ impl Certificates {
         } else {
             old.is_revoked.send_replace(true);
         }
-        *self.lock() = new;
+        *self.current.lock() = new;
         tracing::info!("certificates for direct connections reloaded");
         Ok(())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Current> {
-        self.current.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -17,7 +17,7 @@ use vm::text::Text;
 
 use super::examples;
 use super::misuse::{self, noun};
-use super::tables::{Kind, OperandSpec};
+use super::tables::{Action, Kind, OperandSpec};
 use crate::stage::Stage;
 
 pub(super) struct Arguments<'a, 's, 'm, 'p> {
@@ -32,6 +32,11 @@ pub(super) struct Arguments<'a, 's, 'm, 'p> {
 const LITERAL_DEPTH_MAX: u32 = 100;
 
 impl<'p> Arguments<'_, '_, '_, 'p> {
+    /// Creates the command that this call returns.
+    pub(super) fn command(&self, action: Action<'p>) -> Value<'p> {
+        self.stage.tables.borrow_mut().command(action, self.span)
+    }
+
     /// Returns an argument, treating `undefined` as absent.
     pub(super) fn optional(&self, index: usize) -> Option<Value<'p>> {
         self.values

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 use std::pin::pin;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
@@ -38,10 +38,6 @@ const INSTRUCTIONS_MIN: u64 = 4_000;
 const INSTRUCTIONS_MAX: u64 = 2_000_000;
 const INSTRUCTIONS_FIRST: u64 = 20_000;
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// The limits on background work that all groups of a node share.
 pub struct Pacer {
     backlogs: Semaphore,
@@ -61,15 +57,20 @@ impl Default for Pacer {
 
 impl Pacer {
     pub(super) fn note_client(&self) {
-        *lock(&self.last_client) = Some(Instant::now());
+        *self.last_client.lock() = Some(Instant::now());
     }
 
     fn has_clients(&self) -> bool {
-        lock(&self.last_client).is_some_and(|at| at.elapsed() < CLIENTS_LINGER)
+        self.last_client
+            .lock()
+            .is_some_and(|at| at.elapsed() < CLIENTS_LINGER)
     }
 
     fn slice_time(&self) -> Duration {
-        let quiet = lock(&self.last_client).map_or(Duration::MAX, |at| at.elapsed());
+        let quiet = self
+            .last_client
+            .lock()
+            .map_or(Duration::MAX, |at| at.elapsed());
         (quiet / QUIET_DIVISOR).clamp(SLICE, LONG_SLICE)
     }
 
@@ -101,7 +102,7 @@ impl Pacer {
                 proposed.await?
             }
         };
-        lock(&meter.measurements).last.insert(kind, cost);
+        meter.measurements.lock().last.insert(kind, cost);
         if matches!(kind, Background::Migration | Background::Pruning) && self.has_clients() {
             // Pause for twice the apply time, which leaves two thirds of the apply thread to clients.
             let backoff = Duration::from_nanos(cost.nanos.saturating_mul(2));
@@ -134,11 +135,11 @@ struct Measurements {
 
 impl Meter {
     pub(super) fn note_foreground(&self, cost: Cost) {
-        lock(&self.measurements).foreground = Duration::from_nanos(cost.nanos);
+        self.measurements.lock().foreground = Duration::from_nanos(cost.nanos);
     }
 
     fn budget(&self, kind: Background, mut target: Duration) -> u64 {
-        let mut measured = lock(&self.measurements);
+        let mut measured = self.measurements.lock();
         if kind == Background::Backlog {
             // Under heavy load, queued work gets as much time as the entries that add to it, or it would never shrink.
             target = std::mem::take(&mut measured.foreground).clamp(target, LONG_SLICE);

@@ -32,7 +32,7 @@ impl RaftSnapshotBuilder<Config> for Machine {
     type SnapshotData = ();
 
     async fn build_snapshot(&mut self) -> Result<Snapshotted, io::Error> {
-        let mut applied = self.0.lock().unwrap();
+        let mut applied = self.0.lock();
         let meta = Meta {
             last_log_id: applied.last,
             last_membership: applied.membership.clone(),
@@ -47,7 +47,7 @@ impl RaftStateMachine<Config> for Machine {
     type SnapshotBuilder = Self;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), io::Error> {
-        let applied = self.0.lock().unwrap();
+        let applied = self.0.lock();
         Ok((applied.last, applied.membership.clone()))
     }
 
@@ -57,7 +57,7 @@ impl RaftStateMachine<Config> for Machine {
     {
         while let Some(next) = entries.next().await {
             let (entry, responder) = next?;
-            let mut applied = self.0.lock().unwrap();
+            let mut applied = self.0.lock();
             applied.last = Some(entry.log_id);
             if let Payload::Membership(members) = entry.payload {
                 applied.membership = StoredMembership::new(Some(entry.log_id), members);
@@ -74,7 +74,7 @@ impl RaftStateMachine<Config> for Machine {
     }
 
     async fn install_snapshot(&mut self, meta: &Meta, _data: ()) -> Result<(), io::Error> {
-        let mut applied = self.0.lock().unwrap();
+        let mut applied = self.0.lock();
         applied.last = meta.last_log_id;
         applied.membership = meta.last_membership.clone();
         applied.snapshot = Some(meta.clone());
@@ -82,7 +82,7 @@ impl RaftStateMachine<Config> for Machine {
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshotted>, io::Error> {
-        let snapshot = self.0.lock().unwrap().snapshot.clone();
+        let snapshot = self.0.lock().snapshot.clone();
         Ok(snapshot.map(|meta| Snapshotted { meta, snapshot: () }))
     }
 }

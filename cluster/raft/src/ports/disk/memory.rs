@@ -4,13 +4,14 @@
 //! flush or a write, run out of space, and flip a bit.
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 use super::{Disk, DiskFile, Fill};
 
 mod medium;
 
 use medium::Medium;
+use parking_lot::{Mutex, MutexGuard};
 
 /// A disk in memory. Clones share the same files.
 #[derive(Clone)]
@@ -92,9 +93,7 @@ impl MemoryDisk {
 
     fn lock(&self) -> MutexGuard<'_, Medium> {
         // Ignore poisoning: a test thread that panics between two calls leaves the disk consistent.
-        self.medium
-            .lock()
-            .unwrap_or_else(std::sync::PoisonError::into_inner)
+        self.medium.lock()
     }
 
     fn fenced(&self) -> io::Result<MutexGuard<'_, Medium>> {

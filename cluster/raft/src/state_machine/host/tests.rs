@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cluster::SystemState;
 use cluster::store::memory::{FlushMode, MemoryStores};
-use cluster::store::{GroupId, Pair, StateRead, StateStore, StoreError, StoreProvider};
+use cluster::store::{GroupId, Pair, Range, StateRead, StateStore, StoreError, StoreProvider};
 
 use super::*;
 use crate::clock::{NodeTime, ShardTime};
@@ -65,22 +65,8 @@ macro_rules! reads_as_inner {
                 self.inner.get(key)
             }
 
-            fn scan(
-                &self,
-                from: &[u8],
-                until: Option<&[u8]>,
-                limit: usize,
-            ) -> Result<Vec<Pair>, StoreError> {
-                self.inner.scan(from, until, limit)
-            }
-
-            fn scan_back(
-                &self,
-                from: &[u8],
-                until: Option<&[u8]>,
-                limit: usize,
-            ) -> Result<Vec<Pair>, StoreError> {
-                self.inner.scan_back(from, until, limit)
+            fn scan_range(&self, range: &Range<'_>) -> Result<Vec<Pair>, StoreError> {
+                self.inner.scan_range(range)
             }
         }
     };
@@ -95,7 +81,7 @@ impl StateReader for BlockingReader {
     }
 
     fn view(&self) -> Result<Box<dyn StoreView>, StoreError> {
-        let view = self.view.lock().unwrap();
+        let view = self.view.lock();
         view.0.send(()).unwrap();
         view.1.recv().unwrap();
         self.inner.view()

@@ -5,7 +5,7 @@ use crate::codes;
 use crate::entries::action::ChannelBatch;
 use crate::entries::command::{ChannelAcked, Deliver};
 
-fn key_in(shard: u32) -> String {
+pub(super) fn key_in(shard: u32) -> String {
     let keys = (0..).map(|at| at.to_string());
     let mut keys = keys.into_iter();
     keys.find(|key| crate::shard_of(&address(&format!("Counter/{key}")), 2) == ShardId(shard))

@@ -74,15 +74,13 @@ impl Routing {
         let stamp = self.records.own_stamp(Some(&called.spawn.stamp));
         let child = &called.spawn.child;
         let thrown = cause.clone().into();
-        self.send(Parcel::Message(Message {
+        self.send(Parcel::Message(Message::new(
             stamp,
-            from: Some(child.clone()),
-            to: parent,
-            program: None,
-            hops: 0,
-            body: exit::failure_reply(child, Some(&thrown)),
-            intent: Intent::Reply(called.call),
-        }))
+            Some(child.clone()),
+            parent,
+            exit::failure_reply(child, Some(&thrown)),
+            Intent::Reply(called.call),
+        )))
     }
 }
 

@@ -177,15 +177,13 @@ impl Workers {
         self.routing
             .records
             .note(&waiting.stamp, from, address, fate);
-        self.routing.send(Parcel::Message(Message {
+        self.routing.send(Parcel::Message(Message::new(
             stamp,
-            from: Some(address.clone()),
-            to: waiting.from,
-            program: None,
-            hops: 0,
-            body: limiter.rule.release_body(),
-            intent: Intent::Reply(waiting.call),
-        }))
+            Some(address.clone()),
+            waiting.from,
+            limiter.rule.release_body(),
+            Intent::Reply(waiting.call),
+        )))
     }
 
     /// Frees concurrency slots after a shard recovery: the slots of runs in shard `of`, or, if `of` is `None` because
@@ -269,15 +267,13 @@ impl Routing {
     ) -> Result<(), ShardError> {
         for intent in [Intent::Withdraw(*call), Intent::Call(*call)] {
             let stamp = self.records.own_stamp(Some(cause));
-            self.send(Parcel::Message(Message {
+            self.send(Parcel::Message(Message::new(
                 stamp,
-                from: Some(requester.clone()),
-                to: limiter.clone(),
-                program: None,
-                hops: 0,
-                body: body.clone(),
+                Some(requester.clone()),
+                limiter.clone(),
+                body.clone(),
                 intent,
-            }))?;
+            )))?;
         }
         Ok(())
     }
@@ -292,15 +288,13 @@ impl Routing {
             return Ok(());
         };
         let stamp = self.records.own_stamp(Some(&message.stamp));
-        self.send(Parcel::Message(Message {
+        self.send(Parcel::Message(Message::new(
             stamp,
-            from: Some(message.to),
-            to: limiter,
-            program: None,
-            hops: 0,
-            body: message.body,
-            intent: Intent::Withdraw(call),
-        }))
+            Some(message.to),
+            limiter,
+            message.body,
+            Intent::Withdraw(call),
+        )))
     }
 
     /// Releases the slot of a run that ends or restarts.
@@ -313,15 +307,13 @@ impl Routing {
         self.records.store.delete(&key);
         let stamp = self.records.own_stamp(Some(&record.cause));
         let run = record.run.0;
-        self.send(Parcel::Message(Message {
+        self.send(Parcel::Message(Message::new(
             stamp,
-            from: Some(record.address.clone()),
-            to: limiter,
-            program: None,
-            hops: 0,
+            Some(record.address.clone()),
+            limiter,
             body,
-            intent: Intent::Withdraw(CallId { run, number: 0 }),
-        }))
+            Intent::Withdraw(CallId { run, number: 0 }),
+        )))
     }
 }
 

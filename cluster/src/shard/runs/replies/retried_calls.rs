@@ -61,15 +61,13 @@ impl Workers {
             return Ok(());
         };
         let stamp = self.routing.records.own_stamp(Some(&reply.stamp));
-        self.routing.send(Parcel::Message(Message {
+        self.routing.send(Parcel::Message(Message::new(
             stamp,
-            from: Some(reply.to),
-            to: callee,
-            program: None,
-            hops: 0,
-            body: Body::default(),
-            intent: Intent::Reopen(call),
-        }))
+            Some(reply.to),
+            callee,
+            Body::default(),
+            Intent::Reopen(call),
+        )))
     }
 
     /// Returns whether an unanswered request is in the mailbox or in progress.

@@ -55,14 +55,8 @@ impl Workers {
             let reason = format!("{caller} is no longer waiting for this call");
             return Ok(Some(Rejection::new(NOT_FOUND, reason)));
         };
-        let message = |stamp, body, intent| Message {
-            stamp,
-            from: Some(service.clone()),
-            to: caller.clone(),
-            program: None,
-            hops: 0,
-            body,
-            intent,
+        let message = |stamp, body, intent| {
+            Message::new(stamp, Some(service.clone()), caller.clone(), body, intent)
         };
         let line = Body::from_data(Data::text(line));
         self.deliver_report(message(cause.clone(), line, Intent::Report))?;

@@ -95,15 +95,13 @@ impl Routing {
         let Some(to) = to else { return Ok(None) };
         let stamp = self.records.own_stamp(Some(&request.stamp));
         let id = stamp.id;
-        self.send(Parcel::Message(Message {
+        self.send(Parcel::Message(Message::new(
             stamp,
-            from: Some(request.to.without_key()),
+            Some(request.to.without_key()),
             to,
-            program: None,
-            hops: 0,
             body,
             intent,
-        }))?;
+        )))?;
         Ok(Some(id))
     }
 }

@@ -58,15 +58,13 @@ impl Routing {
                 continue;
             };
             let stamp = self.records.own_stamp(Some(&caller.cause));
-            self.send(Parcel::Message(Message {
+            self.send(Parcel::Message(Message::new(
                 stamp,
-                from: Some(caller.address.clone()),
+                Some(caller.address.clone()),
                 to,
-                program: None,
-                hops: 0,
-                body: Body::default(),
-                intent: Intent::Withdraw(call),
-            }))?;
+                Body::default(),
+                Intent::Withdraw(call),
+            )))?;
         }
         Ok(())
     }

@@ -5,11 +5,12 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use api::SignInProvider;
+use parking_lot::Mutex;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::issuer::{Discovered, Issuer, IssuerClient, is_safe};
@@ -72,21 +73,21 @@ impl Providers {
         directory: &Path,
         issuer: &Issuer,
     ) -> Result<Discovered, String> {
-        let remote = Arc::clone(lock(&self.0).entry(issuer.url.clone()).or_default());
+        let remote = Arc::clone(self.0.lock().entry(issuer.url.clone()).or_default());
         remote.get(directory, &issuer.url).await
     }
 }
 
 impl Remote {
     async fn get(self: Arc<Self>, directory: &Path, url: &str) -> Result<Discovered, String> {
-        let is_known = matches!(*lock(&self.cache), Some((Ok(_), _)));
+        let is_known = matches!(*self.cache.lock(), Some((Ok(_), _)));
         let fetching = Arc::clone(&self.fetching);
         let guard = if is_known {
             fetching.try_lock_owned().ok()
         } else {
             Some(fetching.lock_owned().await)
         };
-        let due = lock(&self.cache).as_ref().map(|(_, due)| *due);
+        let due = self.cache.lock().as_ref().map(|(_, due)| *due);
         if guard.is_some() && due.is_none_or(|due| due <= Instant::now()) {
             let (remote, directory, url) =
                 (Arc::clone(&self), directory.to_owned(), url.to_owned());
@@ -98,7 +99,7 @@ impl Remote {
                 fetched.await.map_err(|error| error.to_string())?;
             }
         }
-        let cached = lock(&self.cache).clone();
+        let cached = self.cache.lock().clone();
         cached.map_or_else(
             || Err("the issuer has not responded yet".to_owned()),
             |(found, _)| found,
@@ -110,7 +111,7 @@ impl Remote {
         if let Err(error) = &fetched {
             tracing::warn!(target: "audit", issuer = url, "cannot discover the endpoints for console sign-in: {error}");
         }
-        let mut cache = lock(&self.cache);
+        let mut cache = self.cache.lock();
         let (found, lifetime) = match (fetched, cache.take()) {
             (Ok(found), _) | (Err(_), Some((Ok(found), _))) => (Ok(found), REFRESH_AFTER),
             (Err(error), _) => (Err(error), RETRY_AFTER),
@@ -131,8 +132,4 @@ fn fetch(directory: &Path, url: &str) -> anyhow::Result<Discovered> {
         ensure!(is_safe(endpoint), "`{endpoint}` does not use HTTPS");
     }
     Ok(found)
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -5,11 +5,12 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use jsonwebtoken::jwk::Jwk;
+use parking_lot::Mutex;
 use serde::Deserialize;
 
 use super::issuer::{Issuer, IssuerClient};
@@ -78,9 +79,9 @@ impl Keys {
             })?;
             return find(&keys, id).cloned().ok_or_else(unknown);
         }
-        let remote = Arc::clone(lock(&self.0).entry(issuer.url.clone()).or_default());
+        let remote = Arc::clone(self.0.lock().entry(issuer.url.clone()).or_default());
         let (needs_fetch, can_use_stale) = {
-            let cache = lock(&remote.cache);
+            let cache = remote.cache.lock();
             let is_known = find(&cache.keys, id).is_some();
             (
                 cache.needs_fetch(id, now),
@@ -95,7 +96,7 @@ impl Keys {
             } else {
                 Some(fetching.lock_owned().await)
             };
-            if guard.is_some() && lock(&remote.cache).needs_fetch(id, now) {
+            if guard.is_some() && remote.cache.lock().needs_fetch(id, now) {
                 let (remote, url) = (Arc::clone(&remote), issuer.url.clone());
                 let directory = directory.to_owned();
                 // Fetch in a separate task, so that the keys are cached even if the client disconnects.
@@ -108,7 +109,7 @@ impl Keys {
                 }
             }
         }
-        let cache = lock(&remote.cache);
+        let cache = remote.cache.lock();
         find(&cache.keys, id)
             .cloned()
             .ok_or_else(|| match &cache.failure {
@@ -121,7 +122,7 @@ impl Keys {
 impl Remote {
     fn refresh(&self, directory: &Path, url: &str, now: Instant) {
         let fetched = fetch(directory, url);
-        let mut cache = lock(&self.cache);
+        let mut cache = self.cache.lock();
         cache.fetched_at = Some(now);
         cache.failure = fetched.as_ref().err().map(|error| format!("{error:#}"));
         match fetched {
@@ -132,10 +133,6 @@ impl Remote {
             }
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn find<'a>(keys: &'a [Jwk], id: &str) -> Option<&'a Jwk> {

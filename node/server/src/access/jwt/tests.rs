@@ -1,13 +1,14 @@
 //! Tests of token validation and key caching, with locally generated keys.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::routing::get;
 use axum::{Json, Router};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use parking_lot::Mutex;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair};
 use serde_json::{Value, json};
@@ -168,7 +169,7 @@ async fn a_withdrawn_key_expires_from_the_cache_and_an_outage_keeps_the_last_key
     let served = Arc::clone(&published);
     let found = json!({ "jwks_uri": format!("{url}/keys") });
     let keys = move || async move {
-        let keys = served.lock().unwrap().clone();
+        let keys = served.lock().clone();
         ([("cache-control", "public, max-age=10")], Json(keys))
     };
     let router = Router::new()
@@ -191,11 +192,11 @@ async fn a_withdrawn_key_expires_from_the_cache_and_an_outage_keeps_the_last_key
         keys.find(Path::new("/"), &issuer, id, now).await.is_ok()
     };
     assert!(has("1", 0).await);
-    *published.lock().unwrap() = json!({ "keys": [{ "kid": "3", "kty": 7 }, second] });
+    *published.lock() = json!({ "keys": [{ "kid": "3", "kty": 7 }, second] });
     assert!(has("1", 9).await, "it is still cached");
     assert!(!has("1", 10).await, "the first use after expiry is refused");
     assert!(has("2", 10).await);
-    *published.lock().unwrap() = json!("maintenance");
+    *published.lock() = json!("maintenance");
     assert!(has("2", 100).await && has("2", 200).await);
     assert!(!has("1", 200).await);
 }

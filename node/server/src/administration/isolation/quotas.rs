@@ -108,13 +108,7 @@ impl Administration {
         if !self.gateway.supports(Semantics::schedules_fairly) {
             return Err(self.gateway.upgrade_in_progress());
         }
-        let read = |shard| {
-            self.gateway.query_shard(
-                shard,
-                QuotaUsage(namespace.clone()),
-                Consistency::Linearisable,
-            )
-        };
+        let read = |shard| self.gateway.read(shard, QuotaUsage(namespace.clone()));
         try_join_all(self.gateway.shards().into_iter().map(read)).await
     }
 
@@ -138,11 +132,7 @@ impl Administration {
     async fn scan(&self, namespace: &Namespace) -> Result<Option<Vec<Scanned>>, GatewayError> {
         let mut all = Vec::new();
         for shard in self.gateway.shards() {
-            let usage = self.gateway.query_shard(
-                shard,
-                QuotaUsage(namespace.clone()),
-                Consistency::Linearisable,
-            );
+            let usage = self.gateway.read(shard, QuotaUsage(namespace.clone()));
             let record = usage.await?.record;
             let Some(record) = record.filter(|record| record.quota.stored_bytes.is_some()) else {
                 return Ok(None);

@@ -15,7 +15,7 @@ use crate::gateway::queries::migration_check::{
     CheckMigration, CheckedInstance, CheckedPage, MigrationTarget,
 };
 use crate::gateway::queries::migration_preview::MigrationPreview;
-use crate::gateway::{Consistency, Gateway, GatewayError};
+use crate::gateway::{Gateway, GatewayError};
 
 /// The number of times that a run is replayed. Further checks ignore its history, so their verdicts outlast a turn.
 const REPLAYS_MAX: usize = 4;
@@ -63,9 +63,7 @@ impl CheckedMigration<'_> {
             by: self.by.clone(),
             is_busy,
         };
-        self.gateway
-            .query_shard(self.shard, query, Consistency::Linearisable)
-            .await
+        self.gateway.read(self.shard, query).await
     }
 
     /// Migrates the instances that can migrate, and reports the others. Returns those that have advanced since their check.

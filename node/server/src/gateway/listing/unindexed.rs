@@ -34,8 +34,7 @@ impl Gateway {
             (found, next)
         } else {
             let labels = filter.labels.clone();
-            self.query_shard(shard, Labelled { labels, of }, Consistency::Linearisable)
-                .await?
+            self.read(shard, Labelled { labels, of }).await?
         };
         found.retain(|instance| filter.matches(instance));
         Ok((found, next))

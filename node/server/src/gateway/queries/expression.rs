@@ -3,10 +3,11 @@
 //! An expression runs in the VM with an instruction limit and can have no side effects.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use cluster::query::InstanceView;
 use cluster::record::{HistoryRecord, KeptState, TurnInput, TurnOutcome, shown_status};
+use parking_lot::Mutex;
 use vm::data::PropertyTable;
 use vm::{BuildLimits, Data, Identity, Limits, Outcome, Program, Source, TurnContext, Worker};
 
@@ -159,7 +160,7 @@ pub(in crate::gateway) struct ExpressionCache(Mutex<VecDeque<(String, Arc<StateE
 impl ExpressionCache {
     /// Returns the compiled expression, compiling it on a cache miss.
     pub(super) fn get(&self, expression: &str) -> Result<Arc<StateExpression>, GatewayError> {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         if let Some((_, compiled)) = known.iter().find(|(text, _)| text == expression) {
             return Ok(Arc::clone(compiled));
         }

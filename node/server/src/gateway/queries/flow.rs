@@ -4,14 +4,12 @@ use std::time::Duration;
 
 use cluster::deadlock::{self, Blocked, Deadlock, Node, Search, Step};
 use cluster::engine::script;
-use cluster::query::{self, InstanceView, QueryError};
+use cluster::query::{self, InstanceView};
 use cluster::record::{InstanceStatus, MissedTimes};
-use cluster::store::StateRead;
 use serde::{Deserialize, Serialize};
 use transport::Address;
 use vm::Semantics;
 
-use super::ShardQuery;
 use super::wire::Consistency;
 use crate::gateway::Gateway;
 
@@ -22,38 +20,22 @@ const SEARCH_TIME_MAX: Duration = Duration::from_secs(2);
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Missed(pub Address);
 
-impl ShardQuery for Missed {
-    type Response = Vec<MissedTimes>;
-    const QUERY_TAG: u32 = 50;
-    const RESPONSE_TAG: u32 = 50;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        MissedTimes::of(reader, &self.0)
-    }
-}
+query!(Missed -> Vec<MissedTimes>, tags(50, 50), |this, _, reader| {
+    MissedTimes::of(reader, &this.0)
+});
 
 /// Queries what a blocked run or concurrency limiter is waiting for, to detect deadlocks.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct WaitsFor(pub Node);
 
-impl ShardQuery for WaitsFor {
-    type Response = Option<Blocked>;
-    const QUERY_TAG: u32 = 51;
-    const RESPONSE_TAG: u32 = 51;
-
-    fn execute(
-        &self,
-        gateway: &Gateway,
-        reader: &dyn StateRead,
-    ) -> Result<Self::Response, QueryError> {
-        let program = |id| {
-            gateway
-                .programs
-                .get(id, || query::decoded_program(reader, id))
-        };
-        deadlock::read(reader, &self.0, program)
-    }
-}
+query!(WaitsFor -> Option<Blocked>, tags(51, 51), |this, gateway, reader| {
+    let program = |id| {
+        gateway
+            .programs
+            .get(id, || query::decoded_program(reader, id))
+    };
+    deadlock::read(reader, &this.0, program)
+});
 
 impl Gateway {
     /// Describes the deadlock that an instance is stuck in. None if there is none, or a shard does not respond in time.

@@ -17,7 +17,6 @@ use sandbox::recording::SourceLine;
 use serde::{Deserialize, Serialize};
 use transport::{Address, Namespace};
 
-use super::ShardQuery;
 use crate::gateway::Gateway;
 
 /// The maximum length of an error's message or value, or of a source line, in a row, in bytes.
@@ -29,15 +28,9 @@ const FRAMES_MAX: usize = 5;
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Find(pub Search);
 
-impl ShardQuery for Find {
-    type Response = SearchResult;
-    const QUERY_TAG: u32 = 70;
-    const RESPONSE_TAG: u32 = 70;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        listing::search(reader, &self.0)
-    }
-}
+query!(Find -> SearchResult, tags(70, 70), |this, _, reader| {
+    listing::search(reader, &this.0)
+});
 
 /// An instance in a list.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -91,30 +84,20 @@ pub struct ListRows {
     pub snapshot_bytes_max: usize,
 }
 
-impl ShardQuery for ListRows {
-    type Response = Vec<ListRow>;
-    const QUERY_TAG: u32 = 71;
-    const RESPONSE_TAG: u32 = 71;
-
-    fn execute(
-        &self,
-        gateway: &Gateway,
-        reader: &dyn StateRead,
-    ) -> Result<Self::Response, QueryError> {
-        let mut rows = Vec::with_capacity(self.addresses.len());
-        for address in &self.addresses {
-            let found = listing::labelled_instance(reader, address)?;
-            if let Some((view, labels)) = found.filter(|(view, _)| self.filter.matches(view)) {
-                rows.push(ListRow {
-                    labels,
-                    waits_at: self.waits_at(gateway, reader, &view)?,
-                    ..ListRow::new(view)
-                });
-            }
+query!(ListRows -> Vec<ListRow>, tags(71, 71), |this, gateway, reader| {
+    let mut rows = Vec::with_capacity(this.addresses.len());
+    for address in &this.addresses {
+        let found = listing::labelled_instance(reader, address)?;
+        if let Some((view, labels)) = found.filter(|(view, _)| this.filter.matches(view)) {
+            rows.push(ListRow {
+                labels,
+                waits_at: this.waits_at(gateway, reader, &view)?,
+                ..ListRow::new(view)
+            });
         }
-        Ok(rows)
     }
-}
+    Ok(rows)
+});
 
 impl ListRows {
     fn waits_at(
@@ -155,15 +138,9 @@ pub struct Problems {
     pub worker: Option<String>,
 }
 
-impl ShardQuery for Problems {
-    type Response = overview::Problems;
-    const QUERY_TAG: u32 = 72;
-    const RESPONSE_TAG: u32 = 72;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        overview::problems(reader, &self.namespace, self.worker.as_deref())
-    }
-}
+query!(Problems -> overview::Problems, tags(72, 72), |this, _, reader| {
+    overview::problems(reader, &this.namespace, this.worker.as_deref())
+});
 
 /// Queries the activity per minute of a namespace or worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -176,58 +153,33 @@ pub struct Minutes {
     pub first: u64,
 }
 
-impl ShardQuery for Minutes {
-    type Response = BTreeMap<u64, Activity>;
-    const QUERY_TAG: u32 = 73;
-    const RESPONSE_TAG: u32 = 73;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        overview::activity(reader, &self.namespace, self.worker.as_deref(), self.first)
-    }
-}
+query!(Minutes -> BTreeMap<u64, Activity>, tags(73, 73), |this, _, reader| {
+    overview::activity(reader, &this.namespace, this.worker.as_deref(), this.first)
+});
 
 /// Counts dead letters by worker and error code.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct CountLetters(pub LetterFilter);
 
-impl ShardQuery for CountLetters {
-    type Response = LetterCounts;
-    const QUERY_TAG: u32 = 74;
-    const RESPONSE_TAG: u32 = 74;
-    const IS_LONG: bool = true;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::count_dead_letters(reader, &self.0)
-    }
-}
+query!(CountLetters -> LetterCounts, tags(74, 74), long, |this, _, reader| {
+    query::count_dead_letters(reader, &this.0)
+});
 
 /// Queries a summary of the open requests to a service.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct BacklogOf(pub Address);
 
-impl ShardQuery for BacklogOf {
-    type Response = ServiceBacklog;
-    const QUERY_TAG: u32 = 75;
-    const RESPONSE_TAG: u32 = 75;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::service_backlog(reader, &self.0)
-    }
-}
+query!(BacklogOf -> ServiceBacklog, tags(75, 75), |this, _, reader| {
+    query::service_backlog(reader, &this.0)
+});
 
 /// Queries the number of open requests to each service. Requires `Semantics::pauses_restores`.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct RequestCounts;
 
-impl ShardQuery for RequestCounts {
-    type Response = Vec<(Address, u64)>;
-    const QUERY_TAG: u32 = 184;
-    const RESPONSE_TAG: u32 = 184;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::requests_waiting(reader)
-    }
-}
+query!(RequestCounts -> Vec<(Address, u64)>, tags(184, 184), |_, _, reader| {
+    query::requests_waiting(reader)
+});
 
 /// Queries a page of the open requests to a service.
 #[derive(Debug, Serialize, Deserialize)]
@@ -240,12 +192,6 @@ pub struct OpenRequests {
     pub limit: usize,
 }
 
-impl ShardQuery for OpenRequests {
-    type Response = RequestPage;
-    const QUERY_TAG: u32 = 76;
-    const RESPONSE_TAG: u32 = 76;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::open_requests(reader, &self.service, &self.from, self.limit)
-    }
-}
+query!(OpenRequests -> RequestPage, tags(76, 76), |this, _, reader| {
+    query::open_requests(reader, &this.service, &this.from, this.limit)
+});

@@ -14,7 +14,6 @@ use transport::Address;
 use vm::Program;
 use vm::migration::{Blocker, Checked, Checker, Difference, Migrated, Plan, waits_at};
 
-use super::ShardQuery;
 use crate::gateway::Gateway;
 
 /// The number of instances scanned per query.
@@ -105,37 +104,26 @@ pub struct CheckedPage {
     pub next: Option<Address>,
 }
 
-impl ShardQuery for CheckMigration {
-    type Response = CheckedPage;
-    const QUERY_TAG: u32 = 160;
-    const RESPONSE_TAG: u32 = 160;
-    const IS_LONG: bool = true;
-
-    fn execute(
-        &self,
-        gateway: &Gateway,
-        reader: &dyn StateRead,
-    ) -> Result<CheckedPage, QueryError> {
-        let views = match &self.only {
-            Some(address) => Vec::from_iter(query::instance(reader, address)?),
-            None => query::instances(
-                reader,
-                self.name.namespace(),
-                Some(&self.name),
-                self.after.as_ref(),
-                PAGE,
-            )?,
-        };
-        let (instances, count) = gateway.check_instances(reader, &views, &self.by, self.is_busy)?;
-        let last = views[..count]
-            .last()
-            .filter(|_| count < views.len() || count == PAGE);
-        Ok(CheckedPage {
-            instances,
-            next: last.map(|last| last.address.clone()),
-        })
-    }
-}
+query!(CheckMigration -> CheckedPage, tags(160, 160), long, |this, gateway, reader| {
+    let views = match &this.only {
+        Some(address) => Vec::from_iter(query::instance(reader, address)?),
+        None => query::instances(
+            reader,
+            this.name.namespace(),
+            Some(&this.name),
+            this.after.as_ref(),
+            PAGE,
+        )?,
+    };
+    let (instances, count) = gateway.check_instances(reader, &views, &this.by, this.is_busy)?;
+    let last = views[..count]
+        .last()
+        .filter(|_| count < views.len() || count == PAGE);
+    Ok(CheckedPage {
+        instances,
+        next: last.map(|last| last.address.clone()),
+    })
+});
 
 fn unreadable(reason: String) -> QueryError {
     QueryError::Corrupt {

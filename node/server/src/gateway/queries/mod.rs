@@ -2,6 +2,30 @@
 //!
 //! Nodes identify queries and responses by numeric tags, which must never change.
 
+/// Implements [`ShardQuery`] from a query's response type, its two tags, and a function of the query, the gateway and
+/// the shard's state. `long` marks a query that may take milliseconds of CPU time.
+macro_rules! query {
+    (@is_long long) => { true };
+    ($name:ident -> $response:ty, tags($query_tag:literal, $response_tag:literal), $($long:ident,)?
+        |$this:pat_param, $gateway:pat_param, $reader:pat_param| $body:block) => {
+        impl $crate::gateway::queries::ShardQuery for $name {
+            type Response = $response;
+            const QUERY_TAG: u32 = $query_tag;
+            const RESPONSE_TAG: u32 = $response_tag;
+            $(const IS_LONG: bool = query!(@is_long $long);)?
+
+            fn execute(
+                &self,
+                $gateway: &$crate::gateway::Gateway,
+                $reader: &dyn cluster::store::StateRead,
+            ) -> Result<$response, cluster::query::QueryError> {
+                let $this = self;
+                $body
+            }
+        }
+    };
+}
+
 mod details;
 pub(crate) mod expression;
 mod flow;
@@ -79,32 +103,22 @@ pub struct DecodedInstance {
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Instance(pub Address);
 
-impl ShardQuery for Instance {
-    type Response = Option<Box<DecodedInstance>>;
-    const QUERY_TAG: u32 = 0;
-    const RESPONSE_TAG: u32 = 0;
-
-    fn execute(
-        &self,
-        gateway: &Gateway,
-        reader: &dyn StateRead,
-    ) -> Result<Self::Response, QueryError> {
-        let Some(view) = query::instance(reader, &self.0)? else {
-            return Ok(None);
-        };
-        let decode = || query::decoded_program(reader, view.program);
-        let (mut state, mut computed) = (Vec::new(), None);
-        if let Some(program) = gateway.programs.get(view.program, decode)? {
-            state = query::open_states(&program, &view)?;
-            computed = query::shown_result(&program, &view)?;
-        }
-        Ok(Some(Box::new(DecodedInstance {
-            view,
-            state: state.into_iter().map(Body::from_data).collect(),
-            computed: computed.map(Body::from_data),
-        })))
+query!(Instance -> Option<Box<DecodedInstance>>, tags(0, 0), |this, gateway, reader| {
+    let Some(view) = query::instance(reader, &this.0)? else {
+        return Ok(None);
+    };
+    let decode = || query::decoded_program(reader, view.program);
+    let (mut state, mut computed) = (Vec::new(), None);
+    if let Some(program) = gateway.programs.get(view.program, decode)? {
+        state = query::open_states(&program, &view)?;
+        computed = query::shown_result(&program, &view)?;
     }
-}
+    Ok(Some(Box::new(DecodedInstance {
+        view,
+        state: state.into_iter().map(Body::from_data).collect(),
+        computed: computed.map(Body::from_data),
+    })))
+});
 
 /// Queries a page of the instances of a namespace or worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -119,16 +133,10 @@ pub struct Instances {
     pub limit: usize,
 }
 
-impl ShardQuery for Instances {
-    type Response = Vec<InstanceView>;
-    const QUERY_TAG: u32 = 1;
-    const RESPONSE_TAG: u32 = 1;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        let (name, after) = (self.name.as_ref(), self.after.as_ref());
-        query::instances(reader, &self.namespace, name, after, self.limit)
-    }
-}
+query!(Instances -> Vec<InstanceView>, tags(1, 1), |this, _, reader| {
+    let (name, after) = (this.name.as_ref(), this.after.as_ref());
+    query::instances(reader, &this.namespace, name, after, this.limit)
+});
 
 /// Queries a page of an instance's history steps, with their numbers.
 #[derive(Debug, Serialize, Deserialize)]
@@ -141,15 +149,9 @@ pub struct History {
     pub limit: usize,
 }
 
-impl ShardQuery for History {
-    type Response = Vec<(u64, HistoryRecord)>;
-    const QUERY_TAG: u32 = 2;
-    const RESPONSE_TAG: u32 = 2;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::history(reader, &self.address, self.from, self.limit)
-    }
-}
+query!(History -> Vec<(u64, HistoryRecord)>, tags(2, 2), |this, _, reader| {
+    query::history(reader, &this.address, this.from, this.limit)
+});
 
 /// Queries a page of an instance's outbox. The response is `None` if the instance does not exist.
 #[derive(Debug, Serialize, Deserialize)]
@@ -162,49 +164,27 @@ pub struct Output {
     pub limit: usize,
 }
 
-impl ShardQuery for Output {
-    type Response = Option<OutputPage>;
-    const QUERY_TAG: u32 = 3;
-    const RESPONSE_TAG: u32 = 3;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::output(reader, &self.address, self.from, self.limit)
-    }
-}
+query!(Output -> Option<OutputPage>, tags(3, 3), |this, _, reader| {
+    query::output(reader, &this.address, this.from, this.limit)
+});
 
 /// Queries an instance of a reactive function and its current result.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Computed(pub Address);
 
-impl ShardQuery for Computed {
-    type Response = Option<(InstanceView, Body)>;
-    const QUERY_TAG: u32 = 4;
-    const RESPONSE_TAG: u32 = 4;
-
-    fn execute(
-        &self,
-        gateway: &Gateway,
-        reader: &dyn StateRead,
-    ) -> Result<Self::Response, QueryError> {
-        let decoded = Instance(self.0.clone()).execute(gateway, reader)?;
-        Ok(decoded.and_then(|decoded| Some((decoded.view, decoded.computed?))))
-    }
-}
+query!(Computed -> Option<(InstanceView, Body)>, tags(4, 4), |this, gateway, reader| {
+    let decoded = Instance(this.0.clone()).execute(gateway, reader)?;
+    Ok(decoded.and_then(|decoded| Some((decoded.view, decoded.computed?))))
+});
 
 /// Queries the shard's record of a message, and the message's `type` or kind of input.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Message(pub MessageId);
 
-impl ShardQuery for Message {
-    type Response = Option<(MessageRecord, String)>;
-    const QUERY_TAG: u32 = 5;
-    const RESPONSE_TAG: u32 = 5;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        let found = query::message(reader, self.0)?;
-        found.map(|one| with_kind(reader, one)).transpose()
-    }
-}
+query!(Message -> Option<(MessageRecord, String)>, tags(5, 5), |this, _, reader| {
+    let found = query::message(reader, this.0)?;
+    found.map(|one| with_kind(reader, one)).transpose()
+});
 
 /// Queries a page of the messages of a story (all messages that follow from one request).
 #[derive(Debug, Serialize, Deserialize)]
@@ -215,17 +195,11 @@ pub struct Story {
     pub after: Option<MessageId>,
 }
 
-impl ShardQuery for Story {
-    type Response = Vec<(MessageRecord, String)>;
-    const QUERY_TAG: u32 = 6;
-    const RESPONSE_TAG: u32 = 6;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        let limit = cluster::limits::PAGE_ROWS_MAX;
-        let page = query::story(reader, self.id, self.after, limit)?;
-        page.into_iter().map(|one| with_kind(reader, one)).collect()
-    }
-}
+query!(Story -> Vec<(MessageRecord, String)>, tags(6, 6), |this, _, reader| {
+    let limit = cluster::limits::PAGE_ROWS_MAX;
+    let page = query::story(reader, this.id, this.after, limit)?;
+    page.into_iter().map(|one| with_kind(reader, one)).collect()
+});
 
 fn with_kind(
     reader: &dyn StateRead,
@@ -239,29 +213,17 @@ fn with_kind(
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Serving(pub Address);
 
-impl ShardQuery for Serving {
-    type Response = Option<ProgramId>;
-    const QUERY_TAG: u32 = 7;
-    const RESPONSE_TAG: u32 = 7;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::active_program(reader, self.0.namespace(), self.0.name())
-    }
-}
+query!(Serving -> Option<ProgramId>, tags(7, 7), |this, _, reader| {
+    query::active_program(reader, this.0.namespace(), this.0.name())
+});
 
 /// Queries an encoded program. The response is `None` if it is not installed in the shard.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Program(pub ProgramId);
 
-impl ShardQuery for Program {
-    type Response = Option<Bytes>;
-    const QUERY_TAG: u32 = 8;
-    const RESPONSE_TAG: u32 = 8;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::installed_program(reader, self.0)
-    }
-}
+query!(Program -> Option<Bytes>, tags(8, 8), |this, _, reader| {
+    query::installed_program(reader, this.0)
+});
 
 /// Queries a page of the shard's dead letters, with their numbers.
 #[derive(Debug, Serialize, Deserialize)]
@@ -272,15 +234,9 @@ pub struct DeadLetters {
     pub limit: usize,
 }
 
-impl ShardQuery for DeadLetters {
-    type Response = Vec<(u64, DeadLetter)>;
-    const QUERY_TAG: u32 = 9;
-    const RESPONSE_TAG: u32 = 9;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::dead_letters(reader, self.from, self.limit)
-    }
-}
+query!(DeadLetters -> Vec<(u64, DeadLetter)>, tags(9, 9), |this, _, reader| {
+    query::dead_letters(reader, this.from, this.limit)
+});
 
 /// Queries the sequence number of the last message that the shard sent to another shard; 0 if none.
 #[derive(Debug, Serialize, Deserialize)]
@@ -289,15 +245,9 @@ pub struct Sent {
     pub to: ShardId,
 }
 
-impl ShardQuery for Sent {
-    type Response = u64;
-    const QUERY_TAG: u32 = 10;
-    const RESPONSE_TAG: u32 = 10;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::sent(reader, self.to)
-    }
-}
+query!(Sent -> u64, tags(10, 10), |this, _, reader| {
+    query::sent(reader, this.to)
+});
 
 /// Queries the sequence number of the last message that the shard received from another shard; 0 if none.
 #[derive(Debug, Serialize, Deserialize)]
@@ -306,15 +256,9 @@ pub struct Received {
     pub from: ShardId,
 }
 
-impl ShardQuery for Received {
-    type Response = u64;
-    const QUERY_TAG: u32 = 11;
-    const RESPONSE_TAG: u32 = 10;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::received(reader, self.from)
-    }
-}
+query!(Received -> u64, tags(11, 10), |this, _, reader| {
+    query::received(reader, this.from)
+});
 
 /// Queries the last frame (a snapshot from which a replay can start) at or before a step, with its step number.
 #[derive(Debug, Serialize, Deserialize)]
@@ -325,33 +269,17 @@ pub struct Frame {
     pub at: u64,
 }
 
-impl ShardQuery for Frame {
-    type Response = Option<(u64, FrameRecord)>;
-    const QUERY_TAG: u32 = 12;
-    const RESPONSE_TAG: u32 = 11;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::frame(reader, &self.address, self.at)
-    }
-}
+query!(Frame -> Option<(u64, FrameRecord)>, tags(12, 11), |this, _, reader| {
+    query::frame(reader, &this.address, this.at)
+});
 
 /// Queries whether the worker has replied to a client's message.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Reply(pub MessageId);
 
-impl ShardQuery for Reply {
-    type Response = ReplyStatus;
-    const QUERY_TAG: u32 = 13;
-    const RESPONSE_TAG: u32 = 13;
-
-    fn execute(
-        &self,
-        gateway: &Gateway,
-        reader: &dyn StateRead,
-    ) -> Result<Self::Response, QueryError> {
-        reply_status(gateway, reader, self.0)
-    }
-}
+query!(Reply -> ReplyStatus, tags(13, 13), |this, gateway, reader| {
+    reply_status(gateway, reader, this.0)
+});
 
 /// Counts one page of a worker's running instances by program, and optionally previews their migration.
 #[derive(Debug, Serialize, Deserialize)]
@@ -364,20 +292,9 @@ pub struct PreviewMigration {
     pub by: Option<MigrationTarget>,
 }
 
-impl ShardQuery for PreviewMigration {
-    type Response = PreviewPage;
-    const QUERY_TAG: u32 = 14;
-    const RESPONSE_TAG: u32 = 12;
-    const IS_LONG: bool = true;
-
-    fn execute(
-        &self,
-        gateway: &Gateway,
-        reader: &dyn StateRead,
-    ) -> Result<Self::Response, QueryError> {
-        gateway.preview_page(reader, &self.name, self.after.as_ref(), self.by.as_ref())
-    }
-}
+query!(PreviewMigration -> PreviewPage, tags(14, 12), long, |this, gateway, reader| {
+    gateway.preview_page(reader, &this.name, this.after.as_ref(), this.by.as_ref())
+});
 
 /// Queries a page of the instances with a status. The response is `None` if that status is not fully indexed.
 #[derive(Debug, Serialize, Deserialize)]
@@ -388,17 +305,11 @@ pub struct InstancesByStatus {
     pub of: Instances,
 }
 
-impl ShardQuery for InstancesByStatus {
-    type Response = Option<Vec<InstanceView>>;
-    const QUERY_TAG: u32 = 16;
-    const RESPONSE_TAG: u32 = 15;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        let of = &self.of;
-        let scope = (&of.namespace, of.name.as_ref());
-        query::instances_by_status(reader, self.status, scope, of.after.as_ref(), of.limit)
-    }
-}
+query!(InstancesByStatus -> Option<Vec<InstanceView>>, tags(16, 15), |this, _, reader| {
+    let of = &this.of;
+    let scope = (&of.namespace, of.name.as_ref());
+    query::instances_by_status(reader, this.status, scope, of.after.as_ref(), of.limit)
+});
 
 /// Queries a page of the instances with the given labels, and the cursor of the next page.
 #[derive(Debug, Serialize, Deserialize)]
@@ -409,31 +320,19 @@ pub struct Labelled {
     pub of: Instances,
 }
 
-impl ShardQuery for Labelled {
-    type Response = (Vec<InstanceView>, Option<Address>);
-    const QUERY_TAG: u32 = 24;
-    const RESPONSE_TAG: u32 = 23;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        let of = &self.of;
-        let scope = (&of.namespace, of.name.as_ref());
-        query::labelled(reader, &self.labels, scope, of.after.as_ref(), of.limit)
-    }
-}
+query!(Labelled -> (Vec<InstanceView>, Option<Address>), tags(24, 23), |this, _, reader| {
+    let of = &this.of;
+    let scope = (&of.namespace, of.name.as_ref());
+    query::labelled(reader, &this.labels, scope, of.after.as_ref(), of.limit)
+});
 
 /// Queries the labels of an instance.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct LabelsOf(pub Address);
 
-impl ShardQuery for LabelsOf {
-    type Response = LabelsRecord;
-    const QUERY_TAG: u32 = 25;
-    const RESPONSE_TAG: u32 = 24;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::labels(reader, &self.0)
-    }
-}
+query!(LabelsOf -> LabelsRecord, tags(25, 24), |this, _, reader| {
+    query::labels(reader, &this.0)
+});
 
 /// Queries a page of instance counts by worker and status; `None` while the shard recounts after an upgrade.
 #[derive(Debug, Serialize, Deserialize)]
@@ -444,15 +343,9 @@ pub struct Counts {
     pub after: Option<Address>,
 }
 
-impl ShardQuery for Counts {
-    type Response = Option<Vec<(Address, InstanceCounts)>>;
-    const QUERY_TAG: u32 = 17;
-    const RESPONSE_TAG: u32 = 16;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::instance_counts(reader, Some(&self.namespace), self.after.as_ref())
-    }
-}
+query!(Counts -> Option<Vec<(Address, InstanceCounts)>>, tags(17, 16), |this, _, reader| {
+    query::instance_counts(reader, Some(&this.namespace), this.after.as_ref())
+});
 
 /// Queries the number of an instance's last retained step at or before a point in time.
 #[derive(Debug, Serialize, Deserialize)]
@@ -463,15 +356,9 @@ pub struct LastUntil {
     pub until: PointInTime,
 }
 
-impl ShardQuery for LastUntil {
-    type Response = Option<u64>;
-    const QUERY_TAG: u32 = 18;
-    const RESPONSE_TAG: u32 = 17;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::last_step_at(reader, &self.address, self.until)
-    }
-}
+query!(LastUntil -> Option<u64>, tags(18, 17), |this, _, reader| {
+    query::last_step_at(reader, &this.address, this.until)
+});
 
 /// Queries the time at which a history step was executed; `None` if the step is not retained.
 #[derive(Debug, Serialize, Deserialize)]
@@ -482,29 +369,17 @@ pub struct StepTime {
     pub step: u64,
 }
 
-impl ShardQuery for StepTime {
-    type Response = Option<HybridTime>;
-    const QUERY_TAG: u32 = 19;
-    const RESPONSE_TAG: u32 = 18;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::executed_at(reader, &self.address, self.step)
-    }
-}
+query!(StepTime -> Option<HybridTime>, tags(19, 18), |this, _, reader| {
+    query::executed_at(reader, &this.address, this.step)
+});
 
 /// Queries the script limits that the shard has used, each with the time at which it took effect.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct LimitsSince;
 
-impl ShardQuery for LimitsSince {
-    type Response = Vec<(u64, vm::Limits)>;
-    const QUERY_TAG: u32 = 20;
-    const RESPONSE_TAG: u32 = 19;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::limits_since(reader)
-    }
-}
+query!(LimitsSince -> Vec<(u64, vm::Limits)>, tags(20, 19), |_, _, reader| {
+    query::limits_since(reader)
+});
 
 /// Queries the program that was deployed for a worker at a point in time, if that is still known.
 #[derive(Debug, Serialize, Deserialize)]
@@ -515,15 +390,9 @@ pub struct ServedAt {
     pub at: HybridTime,
 }
 
-impl ShardQuery for ServedAt {
-    type Response = Option<Option<ProgramId>>;
-    const QUERY_TAG: u32 = 21;
-    const RESPONSE_TAG: u32 = 20;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::served_at(reader, &self.name, self.at)
-    }
-}
+query!(ServedAt -> Option<Option<ProgramId>>, tags(21, 20), |this, _, reader| {
+    query::served_at(reader, &this.name, this.at)
+});
 
 /// Queries the program that was deployed for a worker before the current one, if that is still known.
 #[derive(Debug, Serialize, Deserialize)]
@@ -532,135 +401,74 @@ pub struct ServedBefore {
     pub name: Address,
 }
 
-impl ShardQuery for ServedBefore {
-    type Response = Option<ProgramId>;
-    const QUERY_TAG: u32 = 22;
-    const RESPONSE_TAG: u32 = 21;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::served_before(reader, &self.name)
-    }
-}
+query!(ServedBefore -> Option<ProgramId>, tags(22, 21), |this, _, reader| {
+    query::served_before(reader, &this.name)
+});
 
 /// Queries whether a worker's schedule is paused.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct IsPaused(pub Address);
 
-impl ShardQuery for IsPaused {
-    type Response = bool;
-    const QUERY_TAG: u32 = 23;
-    const RESPONSE_TAG: u32 = 22;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::schedule_is_paused(reader, &self.0)
-    }
-}
+query!(IsPaused -> bool, tags(23, 22), |this, _, reader| {
+    query::schedule_is_paused(reader, &this.0)
+});
 
 /// Queries the still-active run that a worker's schedule started, if any.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ScheduledRun(pub Address);
 
-impl ShardQuery for ScheduledRun {
-    type Response = Option<Address>;
-    const QUERY_TAG: u32 = 29;
-    const RESPONSE_TAG: u32 = 25;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::scheduled_run(reader, &self.0)
-    }
-}
+query!(ScheduledRun -> Option<Address>, tags(29, 25), |this, _, reader| {
+    query::scheduled_run(reader, &this.0)
+});
 
 /// Queries the time at which the next timer of an instance fires.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct NextTimer(pub Address);
 
-impl ShardQuery for NextTimer {
-    type Response = Option<u64>;
-    const QUERY_TAG: u32 = 26;
-    const RESPONSE_TAG: u32 = 17;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::next_timer(reader, &self.0)
-    }
-}
+query!(NextTimer -> Option<u64>, tags(26, 17), |this, _, reader| {
+    query::next_timer(reader, &this.0)
+});
 
 /// Queries whether an instance has set aside every message in its mailbox until the script is ready for it.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct DefersMailbox(pub Address);
 
-impl ShardQuery for DefersMailbox {
-    type Response = bool;
-    const QUERY_TAG: u32 = 27;
-    const RESPONSE_TAG: u32 = 22;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        query::has_only_deferred_messages(reader, &self.0)
-    }
-}
+query!(DefersMailbox -> bool, tags(27, 22), |this, _, reader| {
+    query::has_only_deferred_messages(reader, &this.0)
+});
 
 /// Queries the secret token in the webhook address of a script step, and the id of that step's last request.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct CallbackToken(pub vm::StepKey);
 
-impl ShardQuery for CallbackToken {
-    type Response = (Option<[u8; 32]>, Option<MessageId>);
-    const QUERY_TAG: u32 = 28;
-    const RESPONSE_TAG: u32 = 23;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        Ok((
-            query::webhook_secrets(reader)?.token(reader, self.0)?,
-            query::request_of_step(reader, self.0)?,
-        ))
-    }
-}
+query!(CallbackToken -> (Option<[u8; 32]>, Option<MessageId>), tags(28, 23), |this, _, reader| {
+    let token = query::webhook_secrets(reader)?.token(reader, this.0)?;
+    Ok((token, query::request_of_step(reader, this.0)?))
+});
 
 /// Queries the `interim` field of an open `Http` request, and the time until which it waits for its callback. Requires
 /// `Semantics::accepts_interim_callbacks`.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct InterimCondition(pub MessageId);
 
-impl ShardQuery for InterimCondition {
-    type Response = Option<(Body, u64)>;
-    const QUERY_TAG: u32 = 120;
-    const RESPONSE_TAG: u32 = 120;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        Ok(
-            query::calls::awaited(reader, self.0)?.and_then(|(request, until_ms)| {
-                let condition = request.data().ok()?.property("interim")?.clone();
-                Some((Body::from_data(condition), until_ms))
-            }),
-        )
-    }
-}
+query!(InterimCondition -> Option<(Body, u64)>, tags(120, 120), |this, _, reader| {
+    Ok(
+        query::calls::awaited(reader, this.0)?.and_then(|(request, until_ms)| {
+            let condition = request.data().ok()?.property("interim")?.clone();
+            Some((Body::from_data(condition), until_ms))
+        }),
+    )
+});
 
 /// Queries the status of the stored service request of each call.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Requests(pub Vec<vm::CallId>);
 
-impl ShardQuery for Requests {
-    type Response = Vec<Option<query::calls::RequestStatus>>;
-    const QUERY_TAG: u32 = 40;
-    const RESPONSE_TAG: u32 = 40;
+query!(Requests -> Vec<Option<query::calls::RequestStatus>>, tags(40, 40), |this, _, reader| {
+    let status = |call| query::calls::status(reader, call);
+    this.0.iter().map(status).collect()
+});
 
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        let status = |call| query::calls::status(reader, call);
-        self.0.iter().map(status).collect()
-    }
-}
-
-impl ShardQuery for Select {
-    type Response = Selected;
-    const QUERY_TAG: u32 = 15;
-    const RESPONSE_TAG: u32 = 14;
-    const IS_LONG: bool = true;
-
-    fn execute(
-        &self,
-        gateway: &Gateway,
-        reader: &dyn StateRead,
-    ) -> Result<Self::Response, QueryError> {
-        gateway.select_local(reader, self)
-    }
-}
+query!(Select -> Selected, tags(15, 14), long, |this, gateway, reader| {
+    gateway.select_local(reader, this)
+});

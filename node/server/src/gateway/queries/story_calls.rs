@@ -1,13 +1,10 @@
 //! The query for the names of the calls that the turns of a story have made. It requires semantics version 6.
 
-use cluster::query::{self, QueryError};
+use cluster::query;
 use cluster::record::{CallRecord, Fact, RecordedRequest};
-use cluster::store::StateRead;
 use serde::{Deserialize, Serialize};
 use transport::{Address, MessageId};
 
-use super::ShardQuery;
-use crate::gateway::Gateway;
 use crate::telemetry::names;
 
 /// Queries the calls of these steps of history.
@@ -38,21 +35,15 @@ fn names_of(call: &CallRecord) -> CallNames {
     CallNames { name, within }
 }
 
-impl ShardQuery for StoryCalls {
-    type Response = Vec<(MessageId, CallNames)>;
-    const QUERY_TAG: u32 = 190;
-    const RESPONSE_TAG: u32 = 190;
-
-    fn execute(&self, _: &Gateway, reader: &dyn StateRead) -> Result<Self::Response, QueryError> {
-        let mut calls = Vec::new();
-        for (instance, step) in &self.0 {
-            let steps = query::history(reader, instance, *step, 1)?;
-            let facts = steps.iter().flat_map(|(_, step)| &step.details.facts);
-            calls.extend(facts.filter_map(|fact| match fact {
-                Fact::Call(call) => Some((call.message, names_of(call))),
-                _ => None,
-            }));
-        }
-        Ok(calls)
+query!(StoryCalls -> Vec<(MessageId, CallNames)>, tags(190, 190), |this, _, reader| {
+    let mut calls = Vec::new();
+    for (instance, step) in &this.0 {
+        let steps = query::history(reader, instance, *step, 1)?;
+        let facts = steps.iter().flat_map(|(_, step)| &step.details.facts);
+        calls.extend(facts.filter_map(|fact| match fact {
+            Fact::Call(call) => Some((call.message, names_of(call))),
+            _ => None,
+        }));
     }
-}
+    Ok(calls)
+});

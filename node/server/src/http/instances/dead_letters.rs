@@ -16,7 +16,7 @@ use transport::{Namespace, ShardId};
 
 use crate::administration::{DeadLetterAction, DeadLetterId};
 use crate::gateway::queries::DeadLetters;
-use crate::gateway::{Consistency, GatewayError, outcomes};
+use crate::gateway::{GatewayError, outcomes};
 use crate::http::Context;
 use crate::http::request::{
     Body, PAGE_MAX, Parameters, PathParameters, WaitName, delivery, page_default,
@@ -226,9 +226,7 @@ async fn letter(
     let wanted = DeadLetters { from, limit };
     let gateway = context.gateway()?;
     let found = if gateway.shards().contains(&shard) {
-        gateway
-            .query_shard(shard, wanted, Consistency::Linearisable)
-            .await?
+        gateway.read(shard, wanted).await?
     } else {
         Vec::new()
     };

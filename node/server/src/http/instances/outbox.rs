@@ -18,7 +18,7 @@ use transport::{Address, Incarnation, ShardId};
 
 use super::instance_address;
 use crate::gateway::queries::Output;
-use crate::gateway::{Consistency, GatewayError, Listener};
+use crate::gateway::{GatewayError, Listener};
 use crate::http::pages::{self, Items, Order, Until};
 use crate::http::request::{PAGE_MAX, Parameters, PathParameters, page_default, run_id};
 use crate::http::sse::Event;
@@ -164,7 +164,7 @@ impl Reader {
             limit,
         };
         let gateway = self.context.gateway()?;
-        let response = gateway.query_shard(self.shard, query, Consistency::Linearisable);
+        let response = gateway.read(self.shard, query);
         match response.await? {
             Some(page) => Ok(page),
             None => Err(gateway.unknown_instance(&self.address).await),

@@ -101,11 +101,7 @@ pub(in crate::http) async fn mailbox(
         from: parameters.cursor.unwrap_or(0),
         limit: parameters.limit.clamp(1, PAGE_MAX),
     };
-    let read = gateway.query_shard(
-        gateway.shard_of(&address)?,
-        query,
-        Consistency::Linearisable,
-    );
+    let read = gateway.read(gateway.shard_of(&address)?, query);
     let Some((queued, has_more)) = read.await? else {
         return Err(gateway.unknown_instance(&address).await);
     };

@@ -3,11 +3,12 @@
 //! Connections use at most half of the descriptors; the log, stores and peers need the rest. The server accepts
 //! connections even if all regular slots are taken, because only the request shows whether it is a probe.
 
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hyper::{Request, header};
+use parking_lot::Mutex;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -96,7 +97,7 @@ impl Slot {
 
     /// Returns whether the connection may stay open after a response.
     pub(super) fn is_regular(&self) -> bool {
-        self.lock().0 == Tier::Regular
+        self.held.lock().0 == Tier::Regular
     }
 
     /// Finds a slot for a request. Returns false if the request must be rejected.
@@ -118,21 +119,17 @@ impl Slot {
     }
 
     fn is_spare(&self) -> bool {
-        self.lock().0 == Tier::Spare
+        self.held.lock().0 == Tier::Spare
     }
 
     fn move_to(&self, tier: Tier, free: &Arc<Semaphore>) -> bool {
-        let mut held = self.lock();
+        let mut held = self.held.lock();
         if held.0 != tier
             && let Ok(permit) = Arc::clone(free).try_acquire_owned()
         {
             *held = (tier, permit);
         }
         held.0 == tier
-    }
-
-    fn lock(&self) -> MutexGuard<'_, (Tier, OwnedSemaphorePermit)> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

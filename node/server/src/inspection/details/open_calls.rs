@@ -94,10 +94,7 @@ impl Inspection {
     ) -> Result<Vec<CallView>, GatewayError> {
         let shard = self.gateway.shard_of(holder(&view.address, service))?;
         let query = Requests(calls.to_vec());
-        let requests = self
-            .gateway
-            .query_shard(shard, query, Consistency::Linearisable)
-            .await?;
+        let requests = self.gateway.read(shard, query).await?;
         let is_pending = |request: &RequestStatus| request.state == RequestState::Ready;
         let note = if requests.iter().flatten().any(is_pending) {
             self.missing_listener(service).await

@@ -5,13 +5,14 @@ use std::collections::BTreeSet;
 use cluster::engine::script;
 use cluster::message::ProgramId;
 use cluster::query::PointInTime;
-use cluster::record::{HistoryRecord, MessageFate, TurnInput};
+use cluster::record::{HistoryRecord, MessageFate, TurnInput, TurnOutcome};
+use cluster::shard::is_generated;
 use sandbox::recording::{self, ForkedInstance, LaterInput, Replacement, Subscription};
-use transport::{Address, MessageId, Stamp};
+use transport::{Address, MessageId, Namespace, Stamp};
 use vm::worker::Phase;
 
 use super::{Cut, plain};
-use crate::gateway::queries::Mailbox;
+use crate::gateway::queries::{Links, Mailbox};
 use crate::gateway::replaying::program_of;
 use crate::gateway::{Consistency, GatewayError};
 use crate::inspection::recordings::Part;
@@ -22,7 +23,7 @@ const LATER_MAX: u64 = 2000;
 const TRANSIT_MS_MAX: u64 = 1000;
 
 impl Inspection {
-    /// Returns the recipients of messages that were in flight at the fork point.
+    /// Returns the recipients of messages that were in flight at the fork point, in the order of sending.
     pub(super) async fn in_flight_recipients(
         &self,
         id: MessageId,
@@ -34,10 +35,10 @@ impl Inspection {
             let record = known.record;
             let comes_later = record.time_ms >= cut.at_ms && record.to.key().is_some();
             if comes_later && self.was_sent(&record.stamp, cut).await? {
-                to.insert(record.to);
+                to.insert((record.stamp.time, record.to));
             }
         }
-        Ok(to.into_iter().collect())
+        Ok(to.into_iter().map(|(_, to)| to).collect())
     }
 
     /// Returns whether a message was sent at or before the fork point. Its timestamp is slightly later than the step
@@ -78,13 +79,23 @@ impl Inspection {
         else {
             return Ok(None);
         };
-        let after = match after {
+        let mut after = match after {
             Some(after) => after,
             None => {
                 let first = shown.view.history_first;
                 self.last_before(address, first, cut).await?
             }
         };
+        // A suspended run keeps the input of the turn that was rolled back, so the fork must receive that again.
+        let is_suspended = |it: HistoryRecord| matches!(it.outcome, TurnOutcome::Suspended(_));
+        while after > 1
+            && self
+                .retained_step(address, after)
+                .await?
+                .is_some_and(is_suspended)
+        {
+            after -= 1;
+        }
         let until = self
             .step_at(address, HistoryPoint::Time(cut.until_ms))
             .await?;
@@ -105,7 +116,9 @@ impl Inspection {
             first: (after + 1).to_string(),
         };
         // A run that was killed or became idle has no state, although its history is retained.
-        let is_stateless = ran.before.is_none() && self.ends_at(address, after).await?;
+        let ends = |it: HistoryRecord| matches!(it.input, TurnInput::Kill { .. } | TurnInput::Idle);
+        let is_stateless =
+            ran.before.is_none() && self.retained_step(address, after).await?.is_some_and(ends);
         let first = ran.steps.first().and_then(|(_, first)| program_of(first));
         let last = is_stateless.then_some(shown.view.program);
         let id = ran.program.or(first).or(last).ok_or_else(gone)?;
@@ -120,6 +133,7 @@ impl Inspection {
         Ok(Some(ForkedInstance {
             instance: plain(address),
             later: self.later(address, &ran.steps, id, cut).await?,
+            watcher: self.watcher(address).await?,
             mailbox: self.mailbox(address, cut).await?,
             program,
             worker: worker.filter(|worker| worker.phase() == Phase::Waiting),
@@ -132,14 +146,26 @@ impl Inspection {
         }))
     }
 
-    /// Returns whether this step has ended a run from outside.
-    async fn ends_at(&self, address: &Address, step: u64) -> Result<bool, GatewayError> {
-        let steps = self
-            .history(self.gateway.shard_of(address)?, address, step, 1)
+    /// Returns the instance that is notified of the end of `of`, in the namespace of the sandbox.
+    async fn watcher(&self, of: &Address) -> Result<Option<Address>, GatewayError> {
+        if !self.gateway.supports(vm::Semantics::exposes_details) {
+            return Ok(None);
+        }
+        let shard = self.gateway.shard_of(of)?;
+        let watcher = self.gateway.read(shard, Links(of.clone())).await?.watcher;
+        Ok(watcher.and_then(|it| Address::new(Namespace::default(), it.name(), it.key()).ok()))
+    }
+
+    /// Returns a step of an instance, if it is retained.
+    async fn retained_step(
+        &self,
+        of: &Address,
+        step: u64,
+    ) -> Result<Option<HistoryRecord>, GatewayError> {
+        let mut steps = self
+            .history(self.gateway.shard_of(of)?, of, step, 1)
             .await?;
-        Ok(steps.first().is_some_and(|(number, record)| {
-            *number == step && matches!(record.input, TurnInput::Kill { .. } | TurnInput::Idle)
-        }))
+        Ok(steps.pop().filter(|it| it.0 == step).map(|it| it.1))
     }
 
     /// Returns the instance's last step at or before the fork point; 0 if it started later.
@@ -170,10 +196,7 @@ impl Inspection {
             limit: LATER_MAX as usize,
         };
         let shard = self.gateway.shard_of(of)?;
-        let page = self
-            .gateway
-            .query_shard(shard, query, Consistency::Linearisable)
-            .await?;
+        let page = self.gateway.read(shard, query).await?;
         for queued in page.into_iter().flat_map(|(queued, _)| queued) {
             let message = queued.message;
             if queued.is_deferred && message.stamp.time.millis() <= cut.until_ms {
@@ -181,6 +204,7 @@ impl Inspection {
                     was_sent: self.was_sent(&message.stamp, cut).await?,
                     replacement: Replacement::Same,
                     is_idle_end: false,
+                    is_external_start: false,
                     waited_ms: 0,
                     step: recording::step_of_message(&message),
                 });
@@ -211,7 +235,7 @@ impl Inspection {
             if kept == Some(record.stamp.id) {
                 continue;
             }
-            if let cluster::record::TurnOutcome::Suspended(_) = record.outcome {
+            if let TurnOutcome::Suspended(_) = record.outcome {
                 kept = Some(record.stamp.id);
             }
             // If the next message caused this run to start, use that message's send time for the start too.
@@ -223,6 +247,7 @@ impl Inspection {
                     was_sent: self.was_sent(stamp, cut).await?,
                     replacement: Replacement::Same,
                     is_idle_end: matches!(record.input, TurnInput::Idle),
+                    is_external_start: next.is_none() && !is_generated(of),
                     waited_ms: waited_ms(record),
                     step,
                 });

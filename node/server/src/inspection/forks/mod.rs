@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use cluster::shard::GENERATED_KEY_PREFIX;
+use cluster::shard::{GENERATED_KEY_PREFIX, is_generated};
 use sandbox::recording::{
     ForkResult, ForkSetup, ForkedInstance, Input, RecordedValue, RecordingError, Replacement,
 };
@@ -17,8 +17,8 @@ use transport::{Address, HybridTime, MessageId};
 
 use super::recordings::MayRead;
 use super::{HistoryPoint, Inspection};
+use crate::gateway::GatewayError;
 use crate::gateway::queries::{ServedAt, StepTime};
-use crate::gateway::{Consistency, GatewayError};
 
 /// The maximum number of instances in a fork.
 const INSTANCES_MAX: usize = 1000;
@@ -88,9 +88,7 @@ impl Inspection {
             address: address.clone(),
             step,
         };
-        let at = self
-            .gateway
-            .query_shard(shard, query, Consistency::Linearisable);
+        let at = self.gateway.read(shard, query);
         let (Some((_, record)), Some(at)) = (steps.first(), at.await?) else {
             let detail = format!("step {step} of {address} is not retained");
             return Err(GatewayError::NotFound(detail));
@@ -229,7 +227,7 @@ impl Inspection {
                     self.join(&mut forking, &address, cut).await?;
                 } else {
                     // Other addresses may be services; `load_programs` warns if they are workers.
-                    if has_generated_key(&address) {
+                    if is_generated(&address) {
                         cut.warnings.insert(withheld(&address));
                     }
                     forking.external.insert(plain(&address));
@@ -250,7 +248,21 @@ impl Inspection {
         let (of, at) = (scope.root, cut.at);
         let mut is_new = false;
         for (name, now) in self.gateway.names(of.namespace()) {
-            if forked.names.contains(&name) && !forking.names.contains_key(&name) {
+            // The run that answered a call by name cannot be simulated if it was deleted, or if its key was generated
+            // and would differ. The recorded replies of such a worker are used, unless a call has none.
+            let is_lost_run = |from: &str| {
+                from.split_once('/').is_some_and(|(worker, key)| {
+                    worker == name
+                        && (key.starts_with(GENERATED_KEY_PREFIX)
+                            || forking.external.contains(from))
+                })
+            };
+            let is_answered = !forked
+                .unanswered_calls
+                .iter()
+                .any(|it| it.to.name() == name)
+                && senders(forking).any(is_lost_run);
+            if forked.names.contains(&name) && !forking.names.contains_key(&name) && !is_answered {
                 let worker = Address::bare(of.namespace().clone(), &name)?;
                 if !(scope.may_read)(&worker) {
                     cut.warnings.insert(withheld(&worker));
@@ -261,10 +273,7 @@ impl Inspection {
                     at,
                 };
                 let home = self.gateway.shard_of(&worker)?;
-                let then = self
-                    .gateway
-                    .query_shard(home, served, Consistency::Linearisable)
-                    .await?;
+                let then = self.gateway.read(home, served).await?;
                 let id = then.flatten().unwrap_or(now);
                 forking
                     .names
@@ -286,11 +295,18 @@ impl Inspection {
         if forking.loaded.iter().any(|entry| entry.instance == text) {
             return Ok(());
         }
-        let is_generated = has_generated_key(address);
+        let is_generated = is_generated(address);
         let entry = self.reconstruct(address, None, cut).await?;
         match entry.filter(|entry| !is_generated || !starts_later(entry)) {
             Some(entry) => forking.loaded.push(entry),
             None if is_generated => drop(forking.external.insert(text)),
+            None if senders(forking).any(|from| from == text) => {
+                cut.warnings.insert(format!(
+                    "{text} has been deleted; only its recorded messages are used"
+                ));
+                forking.names.remove(address.name());
+                forking.external.insert(text);
+            }
             None => drop(forking.fresh.insert(text)),
         }
         Ok(())
@@ -315,6 +331,12 @@ fn unknown<'a>(
     reached.filter(|address| !is_known(address)).collect()
 }
 
+/// Iterates over the senders of the inputs after the fork point.
+fn senders(forking: &ForkSetup) -> impl Iterator<Item = &str> {
+    let later = forking.loaded.iter().flat_map(|loaded| &loaded.later);
+    later.filter_map(|later| later.step.input.from())
+}
+
 fn withheld(address: &Address) -> String {
     let (namespace, name) = (address.namespace(), address.name());
     format!(
@@ -322,17 +344,10 @@ fn withheld(address: &Address) -> String {
     )
 }
 
+/// Returns whether an instance's start was requested after the fork point.
 fn starts_later(entry: &ForkedInstance) -> bool {
-    entry
-        .later
-        .first()
-        .is_some_and(|first| first.step.step == 1)
-}
-
-/// Returns whether the key was generated by the runtime. A message cannot start such an instance.
-fn has_generated_key(address: &Address) -> bool {
-    let key = address.key();
-    key.is_some_and(|key| key.starts_with(GENERATED_KEY_PREFIX))
+    let first = entry.later.first();
+    first.is_some_and(|first| first.step.step == 1 && !first.was_sent)
 }
 
 /// Returns `NAME/KEY` without the namespace, as scripts see it.

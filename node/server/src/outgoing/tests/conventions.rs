@@ -1,10 +1,10 @@
 //! Tests of connection reuse, proxies and compressed responses.
 
 use std::io::Write;
-use std::sync::Mutex;
 
 use flate2::Compression;
 use flate2::write::{DeflateEncoder, GzEncoder, ZlibEncoder};
+use parking_lot::Mutex;
 use tokio::net::TcpStream;
 
 use super::*;
@@ -34,7 +34,7 @@ async fn raw_server(per_connection: usize, tunnel: Option<SocketAddr>) -> (Socke
             tokio::spawn(async move {
                 for answered in 0.. {
                     let head = read_head(&mut stream).await?;
-                    heads.lock().unwrap().push((number, head.clone()));
+                    heads.lock().push((number, head.clone()));
                     if answered == per_connection {
                         break;
                     }
@@ -55,7 +55,7 @@ async fn raw_server(per_connection: usize, tunnel: Option<SocketAddr>) -> (Socke
 }
 
 fn connections(received: &Received) -> Vec<usize> {
-    received.lock().unwrap().iter().map(|one| one.0).collect()
+    received.lock().iter().map(|one| one.0).collect()
 }
 
 #[tokio::test]
@@ -105,7 +105,7 @@ async fn a_proxy_forwards_http_and_tunnels_https() {
     ] {
         let response = client.send(request(url.to_owned())).await.unwrap();
         assert_eq!(text(&response), body);
-        let (_, head) = received.lock().unwrap().pop().unwrap();
+        let (_, head) = received.lock().pop().unwrap();
         assert!(head.starts_with(line), "{head}");
         assert!(head.contains("Basic bWU6cEBzcw=="), "{head}");
     }

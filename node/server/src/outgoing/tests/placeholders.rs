@@ -1,9 +1,8 @@
 //! Tests where a placeholder is replaced with its secret.
 
-use std::sync::Mutex;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use parking_lot::Mutex;
 
 use super::*;
 
@@ -27,7 +26,7 @@ impl Vendor {
             .fallback(
                 move |uri: Uri, headers: HeaderMap, body: String| async move {
                     let text = format!("{uri} {headers:?} {body}");
-                    record.lock().unwrap().clone_from(&text);
+                    record.lock().clone_from(&text);
                     text
                 },
             );
@@ -63,7 +62,7 @@ impl Vendor {
             .await
             .map_err(|error| error.code())?;
         assert!(!format!("{response:?}").contains("s3cret-text"));
-        Ok(self.received.lock().unwrap().clone())
+        Ok(self.received.lock().clone())
     }
 }
 

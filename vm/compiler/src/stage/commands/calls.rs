@@ -33,11 +33,7 @@ pub(super) fn call<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, 
         retry: timing.retry,
         progress: timing.progress,
     });
-    Ok(arguments
-        .stage
-        .tables
-        .borrow_mut()
-        .command(action, arguments.span))
+    Ok(arguments.command(action))
 }
 
 pub(super) fn reply<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {

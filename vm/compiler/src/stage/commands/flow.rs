@@ -86,11 +86,7 @@ pub(super) fn for_each<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
         body,
         concurrent_each: at_once,
     };
-    Ok(arguments
-        .stage
-        .tables
-        .borrow_mut()
-        .command(action, arguments.span))
+    Ok(arguments.command(action))
 }
 
 /// Reads the options of `forEach`. Returns `None` for a plain loop, which has neither options nor a `done` parameter.
@@ -157,11 +153,7 @@ pub(super) fn when_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value
         then,
         otherwise,
     };
-    Ok(arguments
-        .stage
-        .tables
-        .borrow_mut()
-        .command(action, arguments.span))
+    Ok(arguments.command(action))
 }
 
 pub(super) fn delay<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {

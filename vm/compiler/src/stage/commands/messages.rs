@@ -90,11 +90,7 @@ pub(super) fn wait_for<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'
         others: timing.others,
         debounce: timing.debounce,
     });
-    Ok(arguments
-        .stage
-        .tables
-        .borrow_mut()
-        .command(action, arguments.span))
+    Ok(arguments.command(action))
 }
 
 pub(super) fn when<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, Trap> {

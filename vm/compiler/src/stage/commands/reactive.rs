@@ -173,11 +173,7 @@ pub(super) fn wait_for_value<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<V
         then,
         timeout: timing.timeout,
     });
-    Ok(arguments
-        .stage
-        .tables
-        .borrow_mut()
-        .command(action, arguments.span))
+    Ok(arguments.command(action))
 }
 
 /// Reads the first argument as a source that a worker can wait for.

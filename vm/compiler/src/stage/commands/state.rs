@@ -104,11 +104,7 @@ pub(super) fn modify_state<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Val
         updater,
         two_steps,
     };
-    Ok(arguments
-        .stage
-        .tables
-        .borrow_mut()
-        .command(action, arguments.span))
+    Ok(arguments.command(action))
 }
 
 fn state_handle<'p>(arguments: &Arguments<'_, '_, '_, 'p>, value: &Value<'p>) -> Option<HostRef> {

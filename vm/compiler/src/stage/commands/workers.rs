@@ -48,11 +48,7 @@ pub(super) fn spawn<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>,
         watch,
         end,
     });
-    Ok(arguments
-        .stage
-        .tables
-        .borrow_mut()
-        .command(action, arguments.span))
+    Ok(arguments.command(action))
 }
 
 /// Reads the options of `spawn`: the `watch` flag, and the result handlers if the parent waits for the child.

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -14,6 +13,7 @@ use bytes::{Bytes, BytesMut};
 use cluster::dispatch::{Dispatch, HostEvent, HostReport, ServiceError};
 use cluster::{Body, Command, Outcome, query};
 use futures::StreamExt;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 use vm::Data;
@@ -46,7 +46,7 @@ pub struct OpenStreams {
 
 impl OpenStreams {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, watch::Sender<u64>>> {
-        self.read.lock().unwrap_or_else(PoisonError::into_inner)
+        self.read.lock()
     }
 
     /// Applies a message `{ stream, read }`. Returns false for any other message.

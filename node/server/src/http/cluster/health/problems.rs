@@ -2,13 +2,14 @@
 //! Nodes exchange these lists, so that `troupe doctor` and `troupe cluster status` can get them from any node.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use cluster::BuiltIn;
 use cluster_raft::status::ProblemSource;
 use cluster_raft::types::Problem;
 use cluster_store::DiskStores;
+use parking_lot::Mutex;
 
 use crate::gateway::Gateway;
 use crate::http::SharedState;
@@ -103,7 +104,7 @@ struct LatestRead {
 impl ServiceProblems {
     /// Returns the known problems, and starts the next read if it is due.
     fn latest(self: &Arc<Self>, gateway: &Arc<Gateway>) -> Vec<Problem> {
-        let mut read = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut read = self.0.lock();
         let is_due = read
             .ended
             .is_none_or(|at| at.elapsed() >= READ_SERVICES_EVERY);
@@ -116,7 +117,7 @@ impl ServiceProblems {
                     ended: Some(Instant::now()),
                     is_running: false,
                 };
-                *cache.0.lock().unwrap_or_else(PoisonError::into_inner) = finished;
+                *cache.0.lock() = finished;
             }));
         }
         read.problems.clone()
