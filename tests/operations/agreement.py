@@ -31,6 +31,7 @@ EDITIONS_DIFFER = {
     "a request that is too large": SUSPENDS,
     "the largest part of a message": SUSPENDS,
     "a retry with another random value is suspended": "edition 1 sends the other request with a new key",
+    "a call that times out is retried while its handler runs": "edition 1 makes a new call in each try",
 }
 HEADING_OR_BLOCK = re.compile(r"^#+ (.*?)$|^```(\w+) ?(\S*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 SIMULATED_START_MS = 946_684_800_000

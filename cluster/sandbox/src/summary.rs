@@ -53,10 +53,9 @@ impl Status {
             Status::Cancelled => "cancelled",
         }
     }
-}
 
-impl Status {
-    fn of(status: InstanceStatus, error: Option<&Failure>) -> Status {
+    /// Returns the status of an instance that has this stored status and error.
+    pub fn of(status: InstanceStatus, error: Option<&Failure>) -> Status {
         match status {
             InstanceStatus::Running => Status::Waiting,
             InstanceStatus::Completed => Status::Completed,

@@ -49,6 +49,8 @@ pub(super) struct Runs {
     pub(super) fired: BTreeMap<(Bytes16, u64), u64>,
     /// The updates that recorded runs received from their subscriptions, as (run, subscription number, version).
     pub(super) source_updates: BTreeSet<(Bytes16, u64, u64)>,
+    /// The calls that were accepted before a fork. The sandbox's shard does not know that their retries are duplicates.
+    pub(super) accepted_calls: BTreeSet<CallId>,
     /// The calls that were open when the recording began.
     pub(super) pending_calls: BTreeSet<CallId>,
 }
@@ -84,8 +86,15 @@ impl Runs {
         }
     }
 
-    /// Returns `false` for a subscription update that is neither recorded nor sent by a simulated instance.
+    /// Returns `false` for a duplicate call, and for a subscription update that is neither recorded nor sent by a
+    /// simulated instance.
     fn is_genuine(&self, run: Bytes16, input: &TurnInput) -> bool {
+        if let TurnInput::Message {
+            call: Some(call), ..
+        } = input
+        {
+            return !self.accepted_calls.contains(call);
+        }
         let TurnInput::SourceUpdate {
             watch,
             version,

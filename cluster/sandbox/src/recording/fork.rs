@@ -16,7 +16,7 @@ use vm::{CallId, Data, Program, Worker};
 
 use super::comparison::diverging;
 use super::engine::Runs;
-use super::fork_point::run_starts;
+use super::fork_point::{accepted_calls, run_starts};
 use super::replay::Replay;
 use super::replies::{ExternalCall, RecordedReplies};
 use super::results::{Emitted, FinalState, PlaybackResult, emitted, states};
@@ -36,6 +36,8 @@ pub struct ForkedInstance {
     pub worker: Option<Worker>,
     /// The instance that is notified when this one ends, without awaiting its result.
     pub watcher: Option<Address>,
+    /// How it has ended, if its last step is among `later`. Steps alone do not show that a restart or an undo gave up.
+    pub ended_as: Option<Status>,
     /// The pending timers at the fork point, as (timer number, due time in milliseconds since 1970).
     pub timers: Vec<(u64, u64)>,
     /// The subscriptions that were open at the fork point.
@@ -137,8 +139,8 @@ pub struct ForkSetup {
     pub reply_overrides: BTreeMap<String, Data>,
     /// Whether to also deliver the recorded inputs that clients and unsimulated instances sent after the fork point.
     pub is_live: bool,
-    /// Whether the fork stops at the last recorded step, so that its final state can be compared with history.
-    pub stops_with_history: bool,
+    /// The time until which history is known. If it is set, the fork stops there, so that the two can be compared.
+    pub history_until_ms: Option<u64>,
     /// Set by the caller to abort the fork.
     pub is_aborted: Arc<AtomicBool>,
 }
@@ -289,6 +291,7 @@ impl ForkSetup {
                 (step.outcome, step.sent) = (done.outcome, done.sent);
                 steps.push(step);
             }
+            let status = loaded.ended_as.unwrap_or(status);
             let found = replay.worker(&loaded.instance);
             forked.then.instances.push(FinalState {
                 instance: loaded.instance.clone(),
@@ -372,11 +375,10 @@ impl ForkSetup {
             sandbox,
             inputs,
             started_ms: self.at_ms,
-            ends_ms: if self.stops_with_history {
-                self.for_ms.min(recorded_ms)
-            } else {
+            ends_ms: self.history_until_ms.map_or(self.for_ms, |until_ms| {
                 self.for_ms
-            },
+                    .min(recorded_ms.max(until_ms.saturating_sub(self.at_ms)))
+            }),
             names,
             runs,
             programs: programs.collect(),
@@ -472,6 +474,7 @@ impl ForkSetup {
             .iter()
             .map(|loaded| (loaded.instance.clone(), run_starts(loaded)));
         runs.starts = Mutex::new(begun.collect());
+        runs.accepted_calls = self.loaded.iter().flat_map(accepted_calls).collect();
         let workers = self
             .loaded
             .iter()

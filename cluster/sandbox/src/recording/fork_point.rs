@@ -81,15 +81,27 @@ impl ForkSetup {
     /// the recorded reply can answer it, even if that reply bears the name of a simulated instance.
     pub(super) fn can_answer(&self, call: CallId) -> bool {
         self.loaded.iter().any(|loaded| {
-            let mut inputs = loaded.later.iter().chain(&loaded.mailbox);
             let is_live = loaded.worker.is_some() || !loaded.later.is_empty();
             loaded.worker.as_ref().is_some_and(|run| run.holds(call))
                 || is_live && self.caller_of(loaded).is_some_and(|(_, it)| it == call)
-                || inputs.any(|later| {
-                    matches!(later.step.input, Input::Message { call: Some(it), .. } if it.0 == call)
-                })
+                || loaded.receives(call)
         })
     }
+}
+
+impl ForkedInstance {
+    /// Returns whether it has received a call after the fork point.
+    fn receives(&self, call: CallId) -> bool {
+        let mut inputs = self.later.iter().chain(&self.mailbox);
+        inputs.any(|later| matches!(later.step.input, Input::Message { call: Some(it), .. } if it.0 == call))
+    }
+}
+
+/// Iterates over the calls that an instance had accepted at the fork point, and whose retries its shard has dropped.
+pub(super) fn accepted_calls(loaded: &ForkedInstance) -> impl Iterator<Item = CallId> {
+    let held = loaded.worker.iter().flat_map(vm::Worker::unanswered);
+    held.map(|(call, _)| call)
+        .filter(|call| !loaded.receives(*call))
 }
 
 /// Returns the effects that restore an instance's timers and subscriptions.

@@ -94,6 +94,7 @@ fn fork_after(step: usize) -> ForkSetup {
             sources: Vec::new(),
             mailbox: Vec::new(),
             watcher: None,
+            ended_as: None,
             later: later.collect(),
         }],
         is_live: true,

@@ -139,6 +139,7 @@ impl MigratedWorker {
             sources: Vec::new(),
             mailbox: Vec::new(),
             watcher: None,
+            ended_as: None,
             later: later.into_iter().map(unchanged_input).collect(),
         });
         let mut instances: Vec<ForkedInstance> = instances.collect();

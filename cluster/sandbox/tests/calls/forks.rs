@@ -59,6 +59,7 @@ fn an_unchanged_fork_equals_history() {
             sources: Vec::new(),
             mailbox: Vec::new(),
             watcher: None,
+            ended_as: None,
             later: later.collect(),
         };
         let fork = ForkSetup {

@@ -7,6 +7,7 @@ use cluster::message::ProgramId;
 use cluster::query::PointInTime;
 use cluster::record::{HistoryRecord, MessageFate, TurnInput, TurnOutcome};
 use cluster::shard::is_generated;
+use sandbox::Status;
 use sandbox::recording::{self, ForkedInstance, LaterInput, Replacement, Subscription};
 use transport::{Address, MessageId, Namespace, Stamp};
 use vm::worker::Phase;
@@ -105,6 +106,9 @@ impl Inspection {
                 until - after
             ));
         }
+        cut.is_partial |= until < shown.view.step;
+        let status = Status::of(shown.view.status, shown.view.error.as_ref());
+        let ends_later = after < until && until == shown.view.step && status != Status::Waiting;
         let part = Part {
             of: address.clone(),
             first: after + 1,
@@ -133,6 +137,7 @@ impl Inspection {
         Ok(Some(ForkedInstance {
             instance: plain(address),
             later: self.later(address, &ran.steps, id, cut).await?,
+            ended_as: ends_later.then_some(status),
             watcher: self.watcher(address).await?,
             mailbox: self.mailbox(address, cut).await?,
             program,

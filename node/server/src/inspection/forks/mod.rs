@@ -55,6 +55,8 @@ struct Cut {
     at: HybridTime,
     /// Caches, for messages in the same millisecond as the fork point, whether they were processed before it.
     processed: BTreeMap<MessageId, bool>,
+    /// Whether an instance that has been loaded has steps after `until_ms`.
+    is_partial: bool,
     /// Warnings about omissions from the fork.
     warnings: BTreeSet<String>,
 }
@@ -99,6 +101,7 @@ impl Inspection {
         let mut cut = Cut {
             at_ms,
             until_ms: at_ms.saturating_add(for_ms),
+            is_partial: false,
             warnings: BTreeSet::from_iter(shortened),
             at,
             processed: BTreeMap::from([(record.stamp.id, true)]),
@@ -109,6 +112,11 @@ impl Inspection {
                 format!("cannot fork {address} at step {step}: its run has ended or has not begun");
             return Err(GatewayError::NotFound(detail));
         };
+        if changes.is_live && cut.is_partial {
+            cut.warnings.insert(format!(
+                "the history of {address} continues after the end of the fork; choose a longer time"
+            ));
+        }
         let mut changed = own.clone();
         change(&mut changed, &changes)?;
         let mut forking = ForkSetup {
@@ -134,7 +142,7 @@ impl Inspection {
             injected: given.map(|message| (plain(address), message)).collect(),
             reply_overrides: changes.answers,
             is_live: changes.is_live,
-            stops_with_history: false,
+            history_until_ms: None,
             ..forking
         };
         let (_, mut forked) = self.expand(forking, scope, &mut cut).await?;
@@ -152,7 +160,8 @@ impl Inspection {
     ) -> Option<ForkSetup> {
         let unchanged = ForkSetup {
             is_live: true,
-            stops_with_history: true,
+            // A timer that is due now may not have fired yet.
+            history_until_ms: Some(self.gateway.now_ms().saturating_sub(1000)),
             is_aborted: Arc::default(),
             ..forking.clone()
         };
