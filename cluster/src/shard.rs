@@ -31,6 +31,7 @@ pub(crate) use turns::deliver::generated_key;
 pub use turns::deliver::{GENERATED_KEY_PREFIX, is_generated};
 pub(crate) use turns::effects::effects_hash;
 pub use turns::events::Event;
+pub use turns::idle::IDLE_SENDER_KEY;
 pub use turns::monitor::TurnMonitor;
 
 use crate::engine::Engine;
@@ -441,6 +442,20 @@ impl Shard {
     /// A replica must never call this.
     pub fn mock_workers(&mut self, is_mocked: fn(&transport::Address) -> bool) {
         self.workers.routing.records.is_mocked_worker = is_mocked;
+    }
+
+    /// Dates a run's last input and the setting of its timers back, so that a run that a sandbox has restored becomes
+    /// idle when the original would. The next entry stores the change. A replica must never call this.
+    ///
+    /// # Errors
+    /// Fails if the instance cannot be read.
+    pub fn backdate(
+        &mut self,
+        instance: &transport::Address,
+        input_ms: u64,
+        timers_ms: u64,
+    ) -> Result<(), ShardError> {
+        self.workers.backdate(instance, input_ms, timers_ms)
     }
 
     /// Sets the memory budget for decoded instances, from the next entry on. It affects only speed.

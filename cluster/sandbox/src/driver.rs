@@ -182,6 +182,17 @@ impl<O: ExternalServices> Sandbox<O> {
         })
     }
 
+    /// See [`Shard::backdate`].
+    pub(crate) fn backdate(
+        &mut self,
+        instance: &Address,
+        input_ms: u64,
+        timers_ms: u64,
+    ) -> Result<(), SandboxError> {
+        self.shard.backdate(instance, input_ms, timers_ms)?;
+        self.apply_entry(Vec::new()).map(drop)
+    }
+
     pub(crate) fn start_in(
         &mut self,
         program: ProgramId,

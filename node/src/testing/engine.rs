@@ -268,7 +268,8 @@ impl Engine<'_> {
         if failed.is_ok() && !unhandled.is_empty() {
             failed = Err(Failure {
                 message: format!(
-                    "a promise of a worker was rejected and never handled; await it or add a `catch`\n{}",
+                    "a promise of a worker was rejected and never handled; await it or add a `catch`. If a handler \
+                     without a caller is expected to throw, read `worker.deadLetters`\n{}",
                     unhandled.join("\n")
                 ),
                 ..Failure::default()

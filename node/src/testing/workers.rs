@@ -97,6 +97,22 @@ impl Shared {
         unhandled
     }
 
+    /// Exempts the errors of handlers without a caller from [`Shared::take_unhandled`], because the test has read the
+    /// dead letters that report them.
+    fn accept_dead_letters(&self, id: u32) {
+        if let Some(tested) = self.workers.borrow_mut().get_mut(id as usize) {
+            let letters = tested.worker.dead_letters();
+            let mut rejections = tested.worker.unhandled_rejections();
+            rejections.retain(|it| {
+                let error = it.splitn(3, ": ").last().unwrap_or_default();
+                letters
+                    .iter()
+                    .any(|letter| letter.cause.message.contains(error))
+            });
+            tested.reported_rejections.append(&mut rejections);
+        }
+    }
+
     /// Calls `act` on a worker, then prints the worker's new log lines.
     pub(super) fn with<T>(
         &self,
@@ -456,6 +472,7 @@ fn install_status<'js>(ctx: &Ctx<'js>, native: &Object<'js>, shared: &Rc<Shared>
     let own = shared.clone();
     let dead_letters = move |ctx: Ctx<'js>, id: u32| {
         let letters = own.inspect(&ctx, id, |worker| worker.dead_letters().to_vec())?;
+        own.accept_dead_letters(id);
         let list = Array::new(ctx.clone())?;
         for (at, letter) in letters.iter().enumerate() {
             let object = Object::new(ctx.clone())?;

@@ -18,6 +18,7 @@ export const Counter = act(class {
   }
   get double() { return 2 * this.total; }
   forget() { Promise.reject(new Error('lost')); }
+  async burn() { await sleep('1s'); throw new Error('burnt'); }
   ask(key) { return remote(Counter, key).ask('a'); }
 }, { labels: s => ({ size: s.total > 2 ? 'large' : 'small' }) });
 
@@ -165,18 +166,18 @@ fn a_suspended_function_is_inspected_debugged_forked_and_recorded() {
         Some(troupe("get Order/o1"))
             .filter(|shown| shown.stdout.contains("waits for a message, until"))
     });
-    waiting.prints(&["at shipment (shop.js:15)", "shop.js:21"]);
+    waiting.prints(&["at shipment (shop.js:16)", "shop.js:22"]);
     troupe(r#"send Order/o1 {"type":"shipped","carrier":"ship"} --wait outcome"#)
         .expect_code(0)
         .prints(&["o1 by ship"]);
 
     let debug = |words: &str| troupe(&format!("debug|Order/o1|--do|{words}")).expect_code(0);
     debug("at 2; print [order, price, config.id]")
-        .prints(&["at shipment (shop.js:15)", r#"["o1",40,"o1"]"#]);
+        .prints(&["at shipment (shop.js:16)", r#"["o1",40,"o1"]"#]);
     debug("at 3; in; print carrier + '!'; next").prints(&[
-        "1 of 2  shop.js:16",
+        "1 of 2  shop.js:17",
         r#""ship!""#,
-        "2 of 2  shop.js:22",
+        "2 of 2  shop.js:23",
     ]);
     troupe("debug|Counter/sold|--do|at 2; in; next; print this.total + amount + calls")
         .expect_code(0)
@@ -215,6 +216,12 @@ test('stubs', async () => {
   await quote.answer('Bank', { rate: currency => currency.length });
   expect(quote.result).toBe(4);
 });
+test('throws without a caller', async () => {
+  const counter = new Counter({ key: 'a' });
+  await counter.processMessage({ type: 'burn' });
+  await counter.advance(2000);
+  expect(counter.deadLetters.length).toBe(1);
+});
 test('forgets', () => new Counter({ key: 'a' }).call({ type: 'forget' }));
 ";
 
@@ -240,5 +247,5 @@ fn classes_and_functions_run_and_are_tested_without_a_cluster() {
     write("shop.test.js", TESTS);
     troupe("test")
         .expect_code(1)
-        .prints(&["2 passed", "1 failed", "never handled", "lost"]);
+        .prints(&["3 passed", "1 failed", "never handled", "lost"]);
 }

@@ -1,7 +1,7 @@
 //! Tests the output, errors and reports of `troupe test` and `troupe new`. The JavaScript tests in `testing/` cover the
 //! test API itself.
 
-mod clock;
+pub(crate) mod clock;
 
 use std::path::Path;
 use std::process::{Command, Stdio};

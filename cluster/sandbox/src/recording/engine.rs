@@ -278,6 +278,30 @@ struct RecordedRun {
     runs: Arc<Runs>,
 }
 
+impl RecordedRun {
+    /// Adapts an effect of the script to the sandbox's shard.
+    fn adapt(&self, effect: &mut Effect) {
+        match effect {
+            // A limiter grants its slots only to runs that the shard knows.
+            Effect::Send {
+                to: Some(to),
+                intent: Intent::Call(call),
+                ..
+            } if (to.key.as_ref()).is_some_and(|key| key.starts_with(LIMITER_PREFIX)) => {
+                let shard_ids = self.runs.shard_ids.lock();
+                call.run = *shard_ids.get(&self.run).unwrap_or(&self.run);
+            }
+            // A timer fires as late as it did in history.
+            Effect::SetTimer { timer, at_ms } => {
+                let fired = self.runs.fired.get(&(self.run, *timer)).copied();
+                let fired = fired.filter(|fired| (*at_ms..*at_ms + LATE_MS_MAX).contains(fired));
+                *at_ms = fired.unwrap_or(*at_ms);
+            }
+            _ => {}
+        }
+    }
+}
+
 impl Run for RecordedRun {
     fn turn(&mut self, input: &TurnInput, context: &Context<'_>) -> TurnResult {
         if let Some(effects) = self.pending_effects.take() {
@@ -331,26 +355,7 @@ impl Run for RecordedRun {
         }
         let mut ran = inner.turn(&input, &context);
         for effect in &mut ran.effects {
-            // A limiter grants its slots only to runs that the shard knows.
-            if let Effect::Send {
-                to: Some(to),
-                intent: Intent::Call(call),
-                ..
-            } = effect
-                && (to.key.as_ref()).is_some_and(|key| key.starts_with(LIMITER_PREFIX))
-            {
-                call.run = *self
-                    .runs
-                    .shard_ids
-                    .lock()
-                    .get(&self.run)
-                    .unwrap_or(&self.run);
-            }
-            if let Effect::SetTimer { timer, at_ms } = effect {
-                let fired = self.runs.fired.get(&(self.run, *timer)).copied();
-                let fired = fired.filter(|fired| (*at_ms..*at_ms + LATE_MS_MAX).contains(fired));
-                *at_ms = fired.unwrap_or(*at_ms);
-            }
+            self.adapt(effect);
         }
         if !ran.end.is_rolled_back() {
             self.turns += 1;

@@ -7,8 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use cluster::Body;
-use cluster::engine::Target;
 use cluster::shard::GENERATED_KEY_PREFIX;
 use parking_lot::Mutex;
 use transport::{Address, MessageId, RunId};
@@ -16,107 +14,13 @@ use vm::{CallId, Data, Program, Worker};
 
 use super::comparison::diverging;
 use super::engine::Runs;
-use super::fork_point::{accepted_calls, run_starts};
+use super::forked_instance::{ForkedInstance, LaterInput, Replacement, accepted_calls, run_starts};
 use super::replay::Replay;
 use super::replies::{ExternalCall, RecordedReplies};
 use super::results::{Emitted, FinalState, PlaybackResult, emitted, states};
 use super::simulate::{address, sandbox};
 use super::{Call, Input, Outcome, RecordedValue, Recording, RecordingError, Simulation, Step};
-use crate::event::data;
 use crate::{Event, Status};
-
-/// An instance at the fork point, and its later history.
-#[derive(Clone)]
-pub struct ForkedInstance {
-    /// `NAME/KEY`.
-    pub instance: String,
-    /// The program that the instance runs.
-    pub program: Arc<Program>,
-    /// The VM state of the instance at the fork point; `None` if the instance started later.
-    pub worker: Option<Worker>,
-    /// The instance that is notified when this one ends, without awaiting its result.
-    pub watcher: Option<Address>,
-    /// How it has ended, if its last step is among `later`. Steps alone do not show that a restart or an undo gave up.
-    pub ended_as: Option<Status>,
-    /// The pending timers at the fork point, as (timer number, due time in milliseconds since 1970).
-    pub timers: Vec<(u64, u64)>,
-    /// The subscriptions that were open at the fork point.
-    pub sources: Vec<Subscription>,
-    /// The inputs that the instance actually received after the fork point.
-    pub later: Vec<LaterInput>,
-    /// The messages that it has not processed even now, each at the time at which it was sent.
-    pub mailbox: Vec<LaterInput>,
-}
-
-/// A run's subscription to a source, such as the state of another instance.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Subscription {
-    /// The subscription's number within the run.
-    pub watch: u64,
-    /// The address of the source.
-    pub to: vm::Address,
-    /// The part of the source that is read.
-    pub request: Data,
-}
-
-impl From<(u64, (Target, Body))> for Subscription {
-    fn from((watch, (to, request)): (u64, (Target, Body))) -> Subscription {
-        let Target { name, key } = to;
-        Subscription {
-            watch,
-            to: vm::Address { name, key },
-            request: data(&request),
-        }
-    }
-}
-
-/// A recorded input after the fork point.
-#[derive(Clone)]
-pub struct LaterInput {
-    /// The history step that processed the input.
-    pub step: Step,
-    /// Whether the input was already in flight at the fork point.
-    pub was_sent: bool,
-    /// How the fork changes the input.
-    pub replacement: Replacement,
-    /// Whether the input is an idle timeout. `step` cannot show this: it stores idle timeouts and kills as `End`.
-    pub is_idle_end: bool,
-    /// Whether the input is a start that a client or a schedule requested, so that nothing in the fork causes it.
-    pub is_external_start: bool,
-    /// The time that the input spent in the mailbox. The fork receives it that much earlier than its step.
-    pub waited_ms: u64,
-}
-
-/// The replacement of a recorded input in a fork.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub enum Replacement {
-    /// The input is unchanged.
-    #[default]
-    Same,
-    /// The input is dropped.
-    Dropped,
-    /// The input has a different body.
-    Message(RecordedValue),
-}
-
-impl LaterInput {
-    /// Returns the step with its replacement applied, or `None` if it is dropped.
-    fn replaced_step(&self) -> Option<Step> {
-        let mut step = self.step.clone();
-        step.time -= self.waited_ms;
-        match (&self.replacement, &mut step.input) {
-            (Replacement::Same, _) => {}
-            (
-                Replacement::Message(other),
-                Input::Message { message, .. } | Input::Reply { message, .. },
-            ) => {
-                message.clone_from(other);
-            }
-            (Replacement::Dropped | Replacement::Message(_), _) => return None,
-        }
-        Some(step)
-    }
-}
 
 /// The starting point and options of a fork.
 #[derive(Clone, Default)]
@@ -450,7 +354,12 @@ impl ForkSetup {
                         || self.is_live && !later.step.input.from().is_some_and(is_simulated)
                 }
                 // Skip recorded idle timeouts, because the sandbox runs its own idle timer.
-                Input::End | Input::Cancel => self.is_live && !later.is_idle_end,
+                Input::End | Input::Cancel if later.is_idle_end => false,
+                // A simulated parent decides anew whether to stop its child.
+                Input::End | Input::Cancel => match &later.stopped_by {
+                    Some(by) if is_simulated(by) => later.was_sent,
+                    _ => self.is_live,
+                },
                 Input::Start { .. } => later.is_external_start && (self.is_live || later.was_sent),
                 Input::Restart { .. } | Input::Timer { .. } => false,
             }

@@ -1,11 +1,8 @@
 //! Restores the instances of a fork as they were at the fork point, with their timers, subscriptions and parents.
 
-use cluster::Body;
-use cluster::engine::{Effect, Target};
 use cluster::shard::is_generated;
 use vm::{CallId, Data};
 
-use super::engine::RunStart;
 use super::replies::CallCollector;
 use super::simulate::address;
 use super::{ForkSetup, ForkedInstance, Input, RecordingError};
@@ -24,6 +21,9 @@ impl ForkSetup {
             if let Some(worker) = &loaded.worker {
                 let outbox = worker.outbox().map(ToString::to_string);
                 self.start(sandbox, loaded, Data::Undefined, outbox.as_deref())?;
+                if let Some((input_ms, step_ms)) = loaded.last_active_ms {
+                    sandbox.backdate(&address(&loaded.instance)?, input_ms, step_ms)?;
+                }
             }
         }
         Ok(())
@@ -87,56 +87,4 @@ impl ForkSetup {
                 || loaded.receives(call)
         })
     }
-}
-
-impl ForkedInstance {
-    /// Returns whether it has received a call after the fork point.
-    fn receives(&self, call: CallId) -> bool {
-        let mut inputs = self.later.iter().chain(&self.mailbox);
-        inputs.any(|later| matches!(later.step.input, Input::Message { call: Some(it), .. } if it.0 == call))
-    }
-}
-
-/// Iterates over the calls that an instance had accepted at the fork point, and whose retries its shard has dropped.
-pub(super) fn accepted_calls(loaded: &ForkedInstance) -> impl Iterator<Item = CallId> {
-    let held = loaded.worker.iter().flat_map(vm::Worker::unanswered);
-    held.map(|(call, _)| call)
-        .filter(|call| !loaded.receives(*call))
-}
-
-/// Returns the effects that restore an instance's timers and subscriptions.
-fn pending_effects(loaded: &ForkedInstance) -> Vec<Effect> {
-    let timers = loaded.timers.iter();
-    let timers = timers.map(|(timer, at_ms)| Effect::SetTimer {
-        timer: *timer,
-        at_ms: *at_ms,
-    });
-    let sources = loaded.sources.iter().map(|source| Effect::Subscribe {
-        watch: source.watch,
-        to: Target {
-            name: source.to.name.clone(),
-            key: source.to.key.clone(),
-        },
-        request: Body::from_data(source.request.clone()),
-    });
-    timers.chain(sources).collect()
-}
-
-/// Returns the runs of an instance: the one in progress, then those that started later.
-pub(super) fn run_starts(loaded: &ForkedInstance) -> Vec<RunStart> {
-    let first = loaded.worker.as_ref().map(|worker| RunStart {
-        run: worker.identity().run,
-        carried_over: None,
-        in_progress: Some((
-            worker.encode(&loaded.program).into(),
-            pending_effects(loaded),
-        )),
-    });
-    let later = loaded.later.iter().map(|later| &later.step);
-    let later = later.filter(|step| matches!(step.input, Input::Start { .. }));
-    let later = later.map(|step| RunStart {
-        run: step.run.0,
-        ..RunStart::default()
-    });
-    first.into_iter().chain(later).collect()
 }

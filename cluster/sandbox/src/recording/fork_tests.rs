@@ -76,6 +76,7 @@ fn fork_after(step: usize) -> ForkSetup {
         replacement: Replacement::Same,
         is_idle_end: false,
         is_external_start: false,
+        stopped_by: None,
         waited_ms: 0,
     });
     let programs = |_: &Step, _: &str| Some(Arc::clone(&program));
@@ -95,6 +96,7 @@ fn fork_after(step: usize) -> ForkSetup {
             mailbox: Vec::new(),
             watcher: None,
             ended_as: None,
+            last_active_ms: None,
             later: later.collect(),
         }],
         is_live: true,

@@ -8,7 +8,8 @@ use std::sync::Arc;
 use vm::migration::Migrated;
 use vm::{Effect, Program, Worker};
 
-use super::fork::{ForkSetup, ForkedInstance, LaterInput, Replacement, Subscription};
+use super::fork::ForkSetup;
+use super::forked_instance::{ForkedInstance, LaterInput, Replacement, Subscription};
 use super::replay::track_timers;
 use super::{Call, Input, Recording, Step};
 
@@ -140,6 +141,7 @@ impl MigratedWorker {
             mailbox: Vec::new(),
             watcher: None,
             ended_as: None,
+            last_active_ms: None,
             later: later.into_iter().map(unchanged_input).collect(),
         });
         let mut instances: Vec<ForkedInstance> = instances.collect();
@@ -199,6 +201,7 @@ fn unchanged_input(step: Step) -> LaterInput {
         replacement: Replacement::Same,
         is_idle_end: false,
         is_external_start: false,
+        stopped_by: None,
         waited_ms: 0,
     }
 }

@@ -17,6 +17,7 @@ mod fork;
 mod fork_point;
 #[cfg(test)]
 mod fork_tests;
+mod forked_instance;
 mod in_progress;
 mod late_start;
 mod migrated;
@@ -47,7 +48,8 @@ pub use call::Call;
 pub use comparison::Comparison;
 pub use difference::Difference;
 pub use file::{read, write};
-pub use fork::{ForkResult, ForkSetup, ForkedInstance, LaterInput, Replacement, Subscription};
+pub use fork::{ForkResult, ForkSetup};
+pub use forked_instance::{ForkedInstance, LaterInput, Replacement, Subscription};
 pub use in_progress::RunInProgress;
 pub use late_start::{late_start, resumed_start};
 pub use migration_check::{BlockedWait, MigrationFailure, MigrationOptions, MigrationReport};

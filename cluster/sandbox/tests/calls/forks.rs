@@ -49,6 +49,7 @@ fn an_unchanged_fork_equals_history() {
             replacement: Replacement::Same,
             is_idle_end: false,
             is_external_start: false,
+            stopped_by: None,
             waited_ms: 0,
         });
         let instance = ForkedInstance {
@@ -60,6 +61,7 @@ fn an_unchanged_fork_equals_history() {
             mailbox: Vec::new(),
             watcher: None,
             ended_as: None,
+            last_active_ms: None,
             later: later.collect(),
         };
         let fork = ForkSetup {

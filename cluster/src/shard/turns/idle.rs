@@ -4,7 +4,7 @@
 //! postpones it. A run that would leave work unfinished is cancelled instead of completed, so that its sagas are undone
 //! and it does not look like a success.
 
-use transport::{Address, HopKind};
+use transport::{Address, HopKind, HybridTime};
 use vm::activity::Activity;
 
 use crate::engine::WorkerFacts;
@@ -15,7 +15,7 @@ use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{ShardError, Workers};
 
 /// The key of the sender that history shows when `idle` cancels a run.
-const SENDER_KEY: &str = "~idle";
+pub const IDLE_SENDER_KEY: &str = "~idle";
 
 impl Workers {
     pub(in crate::shard) fn start_idle_timer(
@@ -46,6 +46,37 @@ impl Workers {
             due_ms,
             &record.address,
         );
+    }
+
+    /// Implements [`Shard::backdate`](crate::shard::Shard::backdate).
+    pub(in crate::shard) fn backdate(
+        &mut self,
+        address: &Address,
+        input_ms: u64,
+        timers_ms: u64,
+    ) -> Result<(), ShardError> {
+        let Some((handle, mut instance)) = self.take(address)? else {
+            return Ok(());
+        };
+        if let Some(idle) = instance.record.idle {
+            let (records, record) = (&mut self.routing.records, &mut *instance.record);
+            self.timers.cancel(
+                &mut *records.store,
+                TimerKind::Idle,
+                record.slot,
+                0,
+                idle.due_ms,
+            );
+            // The run has survived every check since that input, and each has restarted its idle time.
+            let since_check_ms = records.now_ms.saturating_sub(input_ms) % idle.after_ms.max(1);
+            record.last_input_ms = records.now_ms - since_check_ms;
+            for timer in &mut record.timers {
+                timer.cause.time = HybridTime::new(timers_ms, 0);
+            }
+            self.reset_idle_timer(&mut instance, idle.after_ms);
+        }
+        self.cache.put(handle, instance);
+        Ok(())
     }
 
     /// Handles the idle timer: ends the instance, or sets the timer again.
@@ -87,7 +118,7 @@ impl Workers {
                 self.check_idle_at(&mut instance.record, idle.after_ms, due_ms);
             }
             self.cache.put(handle, instance);
-            self.cancel(address, (stamp, address.with_key(SENDER_KEY).ok()))?;
+            self.cancel(address, (stamp, address.with_key(IDLE_SENDER_KEY).ok()))?;
             return self.explain_cancellation(address, unfinished);
         } else {
             self.complete_idle_run(&mut instance)?;

@@ -2,7 +2,7 @@
 //! fork with a change must differ only in the effects of that change.
 
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, Options};
+use tests::cluster::{Cluster, HttpClient, Options};
 use tests::wait::{TIMEOUT, assert_eventually};
 
 /// Transfers between accounts, with delays and random ids.
@@ -208,4 +208,65 @@ export const Parent = act(async (self, { config }) => {
         assert_eq!(forked["warnings"], Value::Null, "{key}: {forked:#}");
         assert_eq!(forked["instances"][0]["status"], "completed", "{forked:#}");
     }
+}
+
+const SHARD_STATE: &str = "'use edition 2';
+export const Tab = act(class { n = 0; add() { return ++this.n; } }, { idle: '10s' });
+export const Guest = act(async () => {
+  await remote(Tab, '1').add();
+  await sleep('8s');
+  await sleep(await receive());
+  return remote(Tab, '1').add();
+});
+export const Cart = act(async () => { const { n } = await receive(); await sleep('1s'); return n; }, { key: () => '1' });
+export const Retry = act(async () => { await sleep('1s'); throw new Error('no'); }, { restart: { attempts: 3 } });
+export const Courier = act(async () => { await sleep('20s'); });
+export const Order = act(async () => { await spawn(Courier, null, { result: true }); });";
+
+#[test]
+fn a_fork_keeps_idle_deadlines_the_order_of_a_mailbox_and_the_cause_of_a_cancel() {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("a.js"), SHARD_STATE).unwrap();
+    let workers = ["Tab", "Guest", "Cart", "Retry", "Courier", "Order"];
+    let (_process, url) = crate::testing::clock::dev(directory.path(), "log", &workers);
+    let node = HttpClient::new(&url);
+    let post = |path: &str, body: Value| node.post(&format!("/v1/workers/{path}"), &body);
+    let advance = |time: &str| {
+        node.post("/v1/dev/clock", &json!({ "advance": time }))
+            .expect(200)
+    };
+    for name in ["Guest", "Retry", "Order"] {
+        post(&format!("{name}/instances"), json!({ "key": "1" })).expect(202);
+    }
+    for n in 1..=3 {
+        post("Cart/messages", json!({ "n": n })).expect(202);
+    }
+    advance("9s");
+    post("Guest/instances/1/messages", json!(0)).expect(202);
+    post("Order/instances/1/cancel", json!({}));
+    advance("30s");
+    let fork = |of: &str, mut request: Value| {
+        (request["live"], request["for_ms"]) = (json!(true), json!(60_000));
+        post(&format!("{}/fork", of.replace('/', "/instances/")), request)
+            .expect(200)
+            .body
+    };
+
+    // The tab was last used 9 seconds before this message, so it ends before a call 3 seconds later.
+    let late = fork("Guest/1", json!({ "at": "3", "replace": { "4": 3000 } }));
+    assert_eq!(late["instances"][0]["result"], 1, "{late:#}");
+    let couriers = node.get("/v1/workers/Courier/instances").expect(200).body;
+    let courier = format!(
+        "Courier/{}",
+        couriers["instances"][0]["key"].as_str().unwrap()
+    );
+    for (of, at) in [("Guest/1", "3"), ("Cart/1", "2"), (&courier, "1")] {
+        let forked = fork(of, json!({ "at": at }));
+        assert_eq!(forked["warnings"], Value::Null, "{of}: {forked:#}");
+    }
+    let warnings = fork("Retry/1", json!({ "at": "2" }))["warnings"].to_string();
+    assert!(
+        warnings.contains("has failed before the fork point"),
+        "{warnings}"
+    );
 }

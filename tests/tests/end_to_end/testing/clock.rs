@@ -24,7 +24,7 @@ export const Ticker = act(async () => {
 });
 "#;
 
-fn dev(directory: &Path, log: &str) -> (Process, String) {
+pub(crate) fn dev(directory: &Path, log: &str, workers: &[&str]) -> (Process, String) {
     let mut command = Command::new(troupe_binary());
     command.args([
         "dev",
@@ -44,7 +44,7 @@ fn dev(directory: &Path, log: &str) -> (Process, String) {
     });
     assert_eq!(
         (&event["event"], &event["workers"]),
-        (&json!("ready"), &json!(["Echo", "Ticker"]))
+        (&json!("ready"), &json!(workers))
     );
     (dev, event["url"].as_str().unwrap().to_owned())
 }
@@ -53,7 +53,7 @@ fn dev(directory: &Path, log: &str) -> (Process, String) {
 fn the_clock_fires_timers_in_order_waits_for_services_and_survives_a_kill() {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("a.js"), SCRIPT).unwrap();
-    let (mut process, url) = dev(directory.path(), "first.log");
+    let (mut process, url) = dev(directory.path(), "first.log", &["Echo", "Ticker"]);
     let advance = |url: &str, body: Value| HttpClient::new(url).post("/v1/dev/clock", &body);
     HttpClient::new(&url)
         .post("/v1/workers/Ticker/instances", &json!({ "key": "a" }))
@@ -61,7 +61,7 @@ fn the_clock_fires_timers_in_order_waits_for_services_and_survives_a_kill() {
     let before = advance(&url, json!({ "advance": "59m" })).expect(200).body;
     process.kill();
 
-    let (_process, url) = dev(directory.path(), "second.log");
+    let (_process, url) = dev(directory.path(), "second.log", &["Echo", "Ticker"]);
     assert_eq!(
         HttpClient::new(&url).get("/v1/dev/clock").expect(200).body,
         before

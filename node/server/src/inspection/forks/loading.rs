@@ -1,70 +1,26 @@
-//! Loads an instance for a fork: its state at the fork point, and the inputs that it received afterwards.
-
-use std::collections::BTreeSet;
+//! Loads an instance for a fork: its state at the fork point, from the VM and from the shard.
 
 use cluster::engine::script;
-use cluster::message::ProgramId;
 use cluster::query::PointInTime;
-use cluster::record::{HistoryRecord, MessageFate, TurnInput, TurnOutcome};
-use cluster::shard::is_generated;
+use cluster::record::{HistoryRecord, TurnInput, TurnOutcome};
 use sandbox::Status;
-use sandbox::recording::{self, ForkedInstance, LaterInput, Replacement, Subscription};
-use transport::{Address, MessageId, Namespace, Stamp};
+use sandbox::recording::{ForkedInstance, Subscription};
+use transport::{Address, Namespace};
+use vm::Program;
+use vm::options::{RestartFrom, RestartPolicy};
 use vm::worker::Phase;
 
-use super::{Cut, plain};
-use crate::gateway::queries::{Links, Mailbox};
+use super::{Cut, LATER_MAX, plain};
+use crate::gateway::queries::Links;
 use crate::gateway::replaying::program_of;
 use crate::gateway::{Consistency, GatewayError};
 use crate::inspection::recordings::Part;
 use crate::inspection::{HistoryPoint, Inspection};
 
-/// The maximum number of steps after the fork point that are read per instance.
-const LATER_MAX: u64 = 2000;
-const TRANSIT_MS_MAX: u64 = 1000;
+/// The number of steps per read when history is searched backwards.
+const PAGE: u64 = 64;
 
 impl Inspection {
-    /// Returns the recipients of messages that were in flight at the fork point, in the order of sending.
-    pub(super) async fn in_flight_recipients(
-        &self,
-        id: MessageId,
-        cut: &mut Cut,
-    ) -> Result<Vec<Address>, GatewayError> {
-        let story = self.story(id).await?;
-        let mut to = BTreeSet::new();
-        for known in story.into_iter().flat_map(|story| story.messages) {
-            let record = known.record;
-            let comes_later = record.time_ms >= cut.at_ms && record.to.key().is_some();
-            if comes_later && self.was_sent(&record.stamp, cut).await? {
-                to.insert((record.stamp.time, record.to));
-            }
-        }
-        Ok(to.into_iter().map(|(_, to)| to).collect())
-    }
-
-    /// Returns whether a message was sent at or before the fork point. Its timestamp is slightly later than the step
-    /// that sent it, so near the fork point this checks whether that step had been executed.
-    async fn was_sent(&self, stamp: &Stamp, cut: &mut Cut) -> Result<bool, GatewayError> {
-        let Some(cause) = stamp.cause.filter(|_| stamp.time > cut.at) else {
-            return Ok(stamp.time <= cut.at);
-        };
-        if stamp.time.millis() > cut.at.millis() {
-            return Ok(cut.processed.get(&cause) == Some(&true));
-        }
-        if let Some(taken) = cut.processed.get(&cause) {
-            return Ok(*taken);
-        }
-        let mut is_processed = false;
-        if let Some(known) = self.message(cause).await?
-            && let MessageFate::Applied { step, .. } = known.record.fate
-        {
-            let last = self.last_until(&known.record.to, PointInTime::Turn(cut.at));
-            is_processed = last.await? >= Some(step);
-        }
-        cut.processed.insert(cause, is_processed);
-        Ok(is_processed)
-    }
-
     /// Reconstructs an instance at the fork point; `None` if it did not exist.
     pub(super) async fn reconstruct(
         &self,
@@ -80,32 +36,12 @@ impl Inspection {
         else {
             return Ok(None);
         };
-        let mut after = match after {
+        let after = match after {
             Some(after) => after,
-            None => {
-                let first = shown.view.history_first;
-                self.last_before(address, first, cut).await?
-            }
+            None => (self.last_before(address, shown.view.history_first, cut)).await?,
         };
-        // A suspended run keeps the input of the turn that was rolled back, so the fork must receive that again.
-        let is_suspended = |it: HistoryRecord| matches!(it.outcome, TurnOutcome::Suspended(_));
-        while after > 1
-            && self
-                .retained_step(address, after)
-                .await?
-                .is_some_and(is_suspended)
-        {
-            after -= 1;
-        }
-        let until = self
-            .step_at(address, HistoryPoint::Time(cut.until_ms))
-            .await?;
-        if until > after + LATER_MAX {
-            cut.warnings.insert(format!(
-                "only the first {LATER_MAX} of {} later steps of {address} are used; choose a shorter time",
-                until - after
-            ));
-        }
+        let after = self.before_suspension(address, after).await?;
+        let until = self.last_compared_step(address, after, cut).await?;
         cut.is_partial |= until < shown.view.step;
         let status = Status::of(shown.view.status, shown.view.error.as_ref());
         let ends_later = after < until && until == shown.view.step && status != Status::Waiting;
@@ -134,12 +70,14 @@ impl Inspection {
         if after > 0 && worker.is_none() && !is_stateless {
             return Err(gone());
         }
+        self.warn_of_restarts(address, &program, after, cut).await?;
         Ok(Some(ForkedInstance {
             instance: plain(address),
             later: self.later(address, &ran.steps, id, cut).await?,
             ended_as: ends_later.then_some(status),
             watcher: self.watcher(address).await?,
             mailbox: self.mailbox(address, cut).await?,
+            last_active_ms: self.last_active_ms(address, &program, after).await?,
             program,
             worker: worker.filter(|worker| worker.phase() == Phase::Waiting),
             timers: ran.timers.into_iter().collect(),
@@ -149,6 +87,126 @@ impl Inspection {
                 .map(Subscription::from)
                 .collect(),
         }))
+    }
+
+    /// Returns the last step up to `step` that did not suspend the run. A suspended run keeps the input of the turn that
+    /// was rolled back, so the fork must receive that again.
+    async fn before_suspension(&self, of: &Address, mut step: u64) -> Result<u64, GatewayError> {
+        let is_suspended = |it: HistoryRecord| matches!(it.outcome, TurnOutcome::Suspended(_));
+        while step > 1
+            && self
+                .retained_step(of, step)
+                .await?
+                .is_some_and(is_suspended)
+        {
+            step -= 1;
+        }
+        Ok(step)
+    }
+
+    /// Returns the last step before the end of the fork, and warns if there are too many since the step `after`.
+    async fn last_compared_step(
+        &self,
+        of: &Address,
+        after: u64,
+        cut: &mut Cut,
+    ) -> Result<u64, GatewayError> {
+        let until = self.step_at(of, HistoryPoint::Time(cut.until_ms)).await?;
+        if until > after + LATER_MAX {
+            cut.warnings.insert(format!(
+                "only the first {LATER_MAX} of {} later steps of {of} are used; choose a shorter time",
+                until - after
+            ));
+        }
+        Ok(until)
+    }
+
+    /// Returns the retained steps among the [`PAGE`] steps up to `last`.
+    async fn page_until(
+        &self,
+        of: &Address,
+        last: u64,
+    ) -> Result<Vec<HistoryRecord>, GatewayError> {
+        let (shard, count) = (self.gateway.shard_of(of)?, last.min(PAGE));
+        let steps = self
+            .history(shard, of, last + 1 - count, count as usize)
+            .await?;
+        Ok(steps
+            .into_iter()
+            .filter(|it| it.0 <= last)
+            .map(|it| it.1)
+            .collect())
+    }
+
+    /// Returns the times of the last input and the last step up to `step`, if the worker has an idle timeout.
+    async fn last_active_ms(
+        &self,
+        of: &Address,
+        program: &Program,
+        step: u64,
+    ) -> Result<Option<(u64, u64)>, GatewayError> {
+        if program
+            .worker(of.name())
+            .is_none_or(|it| it.options.idle_ms.is_none())
+        {
+            return Ok(None);
+        }
+        let mut times = None;
+        for last in (1..=step)
+            .rev()
+            .step_by(PAGE as usize)
+            .take((LATER_MAX / PAGE) as usize)
+        {
+            for record in self.page_until(of, last).await?.iter().rev() {
+                let (_, step_ms) = times.unwrap_or((0, record.time_ms));
+                times = Some((record.time_ms, step_ms));
+                match record.input {
+                    TurnInput::Timer { .. }
+                    | TurnInput::Attempt { .. }
+                    | TurnInput::Migrated { .. } => {}
+                    _ => return Ok(times),
+                }
+            }
+        }
+        Ok(times)
+    }
+
+    /// Warns if the shard was counting consecutive failures of an instance at `step`. The fork starts without them.
+    async fn warn_of_restarts(
+        &self,
+        of: &Address,
+        program: &Program,
+        step: u64,
+        cut: &mut Cut,
+    ) -> Result<(), GatewayError> {
+        let restart = program.worker(of.name()).map(|it| &it.options.restart);
+        let Some(restart) = restart.filter(|it| it.policy == RestartPolicy::OnFailure && step > 0)
+        else {
+            return Ok(());
+        };
+        let has_failed = |it: &HistoryRecord| {
+            matches!(it.outcome, TurnOutcome::Failed(_) | TurnOutcome::Trapped(_))
+                && !matches!(it.input, TurnInput::Message { .. })
+        };
+        // A run that restarts from its beginning keeps the count through successful turns.
+        let counted = if restart.from == RestartFrom::Start {
+            PAGE as usize
+        } else {
+            1
+        };
+        if self
+            .page_until(of, step)
+            .await?
+            .iter()
+            .rev()
+            .take(counted)
+            .any(has_failed)
+        {
+            cut.warnings.insert(format!(
+                "{of} has failed before the fork point, and the fork lacks its backoff and count of restarts; choose an earlier step"
+            ));
+        }
+        Ok(())
     }
 
     /// Returns the instance that is notified of the end of `of`, in the namespace of the sandbox.
@@ -188,84 +246,4 @@ impl Inspection {
             }),
         }
     }
-
-    /// Returns the messages that an instance has deferred and still holds. History has no record of them.
-    async fn mailbox(&self, of: &Address, cut: &mut Cut) -> Result<Vec<LaterInput>, GatewayError> {
-        let mut inputs = Vec::new();
-        if !self.gateway.supports(vm::Semantics::exposes_details) {
-            return Ok(inputs);
-        }
-        let query = Mailbox {
-            address: of.clone(),
-            from: 0,
-            limit: LATER_MAX as usize,
-        };
-        let shard = self.gateway.shard_of(of)?;
-        let page = self.gateway.read(shard, query).await?;
-        for queued in page.into_iter().flat_map(|(queued, _)| queued) {
-            let message = queued.message;
-            if queued.is_deferred && message.stamp.time.millis() <= cut.until_ms {
-                inputs.push(LaterInput {
-                    was_sent: self.was_sent(&message.stamp, cut).await?,
-                    replacement: Replacement::Same,
-                    is_idle_end: false,
-                    is_external_start: false,
-                    waited_ms: 0,
-                    step: recording::step_of_message(&message),
-                });
-            }
-        }
-        Ok(inputs)
-    }
-
-    /// Returns the instance's inputs after the fork point, up to the first change of program.
-    async fn later(
-        &self,
-        of: &Address,
-        steps: &[(u64, HistoryRecord)],
-        program: ProgramId,
-        cut: &mut Cut,
-    ) -> Result<Vec<LaterInput>, GatewayError> {
-        let mut later = Vec::new();
-        let mut kept = None;
-        for (at, (number, record)) in steps.iter().enumerate() {
-            let begins = program_of(record);
-            if begins.is_some_and(|other| other != program) {
-                cut.warnings.insert(format!(
-                    "{of} changed its program at step {number}; that step and later ones are not used"
-                ));
-                break;
-            }
-            // A resumed run received its kept input again, which is still one input.
-            if kept == Some(record.stamp.id) {
-                continue;
-            }
-            if let TurnOutcome::Suspended(_) = record.outcome {
-                kept = Some(record.stamp.id);
-            }
-            // If the next message caused this run to start, use that message's send time for the start too.
-            let next = steps.get(at + 1).map(|(_, next)| &next.stamp);
-            let next = next.filter(|next| begins.is_some() && record.stamp.cause == Some(next.id));
-            let stamp = next.unwrap_or(&record.stamp);
-            if let Some(step) = recording::step_of(of, *number, record)? {
-                later.push(LaterInput {
-                    was_sent: self.was_sent(stamp, cut).await?,
-                    replacement: Replacement::Same,
-                    is_idle_end: matches!(record.input, TurnInput::Idle),
-                    is_external_start: next.is_none() && !is_generated(of),
-                    waited_ms: waited_ms(record),
-                    step,
-                });
-            }
-        }
-        Ok(later)
-    }
-}
-
-/// Returns how long a message has waited in the mailbox. A short time may be its transit, and counts as none.
-fn waited_ms(record: &HistoryRecord) -> u64 {
-    let waited_ms = record.time_ms.saturating_sub(record.stamp.time.millis());
-    let has_waited =
-        matches!(record.input, TurnInput::Message { .. }) && waited_ms > TRANSIT_MS_MAX;
-    if has_waited { waited_ms } else { 0 }
 }

@@ -2,6 +2,7 @@
 //!
 //! Each instance starts in its state at the fork point. If that state is no longer retained, the fork fails.
 
+mod inputs;
 mod loading;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,6 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use cluster::record::HistoryRecord;
 use cluster::shard::{GENERATED_KEY_PREFIX, is_generated};
 use sandbox::recording::{
     ForkResult, ForkSetup, ForkedInstance, Input, RecordedValue, RecordingError, Replacement,
@@ -24,6 +26,8 @@ use crate::gateway::queries::{ServedAt, StepTime};
 const INSTANCES_MAX: usize = 1000;
 /// The maximum number of children, spawned after the fork point, that are compared with their history.
 const CHILDREN_MAX: usize = 100;
+/// The maximum number of steps before or after the fork point that are read per instance.
+const LATER_MAX: u64 = 2000;
 /// The time limit for one sandbox run.
 const SANDBOX_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum duration of a fork in virtual time: 30 days.
@@ -61,6 +65,21 @@ struct Cut {
     warnings: BTreeSet<String>,
 }
 
+impl Cut {
+    /// Returns the fork point directly after `step`, which ran at `at`.
+    fn new(step: &HistoryRecord, at: HybridTime, for_ms: u64) -> Cut {
+        let shortened = (for_ms > FOR_MS_MAX).then(|| "the fork stops after 30 days".into());
+        Cut {
+            at_ms: step.time_ms,
+            until_ms: step.time_ms.saturating_add(for_ms.min(FOR_MS_MAX)),
+            is_partial: false,
+            warnings: BTreeSet::from_iter(shortened),
+            at,
+            processed: BTreeMap::from([(step.stamp.id, true)]),
+        }
+    }
+}
+
 /// The forked instance and the client's read permissions.
 #[derive(Clone, Copy)]
 struct Scope<'a> {
@@ -95,21 +114,17 @@ impl Inspection {
             let detail = format!("step {step} of {address} is not retained");
             return Err(GatewayError::NotFound(detail));
         };
-        let at_ms = record.time_ms;
-        let for_ms = changes.for_ms.min(FOR_MS_MAX);
-        let shortened = (changes.for_ms > for_ms).then(|| "the fork stops after 30 days".into());
-        let mut cut = Cut {
-            at_ms,
-            until_ms: at_ms.saturating_add(for_ms),
-            is_partial: false,
-            warnings: BTreeSet::from_iter(shortened),
-            at,
-            processed: BTreeMap::from([(record.stamp.id, true)]),
-        };
+        let mut cut = Cut::new(record, at, changes.for_ms);
         let own = self.reconstruct(address, Some(step), &mut cut).await?;
         let Some(own) = own.filter(|own| own.worker.is_some()) else {
-            let detail =
-                format!("cannot fork {address} at step {step}: its run has ended or has not begun");
+            let last = if matches!(when, HistoryPoint::Step(asked) if asked > step) {
+                ", its last"
+            } else {
+                ""
+            };
+            let detail = format!(
+                "cannot fork {address} at step {step}{last}: its run has ended or has not begun"
+            );
             return Err(GatewayError::NotFound(detail));
         };
         if changes.is_live && cut.is_partial {
@@ -120,8 +135,8 @@ impl Inspection {
         let mut changed = own.clone();
         change(&mut changed, &changes)?;
         let mut forking = ForkSetup {
-            at_ms,
-            for_ms,
+            at_ms: cut.at_ms,
+            for_ms: cut.until_ms - cut.at_ms,
             loaded: vec![own],
             ..ForkSetup::default()
         };
