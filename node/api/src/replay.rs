@@ -273,7 +273,7 @@ pub struct ForkInstanceView {
     pub then: Vec<JsonText>,
     /// The values of the open `withState` blocks in the fork.
     pub now: Vec<JsonText>,
-    /// The status in the fork: `waiting`, `completed`, `failed`, `killed` or `cancelled`.
+    /// The status in the fork: `waiting`, `completed`, `failed`, `killed`, `cancelled`, or `absent` if it never starts.
     pub status: String,
     /// The status in the real history, with the same values as `status`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -24,6 +24,7 @@ use vm::spans::{EndedSpan, Ending, SpanError};
 use vm::worker::LIMITER_PREFIX;
 use vm::{CallId, Counts, Intent, Limits, Worker};
 
+use super::replay::TIMER;
 use super::{Input as RecordedInput, Step};
 
 /// The placeholder snapshot of an instance that is not in the recording.
@@ -41,12 +42,18 @@ pub(super) struct Runs {
     pub(super) starts: Mutex<BTreeMap<String, Vec<RunStart>>>,
     /// The instances with generated keys that have started without a recorded run.
     pub(super) started: Mutex<BTreeSet<String>>,
+    /// The instances that a run has killed or cancelled. The shard reports that only if they exist.
+    pub(super) stopped: Mutex<BTreeSet<String>>,
+    /// The workers of which a run has requested a `limit` slot.
+    pub(super) limited: Mutex<BTreeSet<String>>,
     /// The id that the sandbox's shard has given to each recorded run.
     pub(super) shard_ids: Mutex<BTreeMap<Bytes16, Bytes16>>,
     /// Seed, input id and semantics version of each turn, by run and number of preceding turns.
     pub(super) seeds: BTreeMap<(Bytes16, u64), (Bytes16, Bytes16, Semantics)>,
     /// Actual firing time of each timer, by run and timer number. Timers fire slightly after they are due.
     pub(super) fired: BTreeMap<(Bytes16, u64), u64>,
+    /// In a fork, the timers that history has set. A timer that the fork has changed is not late like the recorded one.
+    pub(super) set_timers: Option<BTreeSet<SetTimer>>,
     /// The updates that recorded runs received from their subscriptions, as (run, subscription number, version).
     pub(super) source_updates: BTreeSet<(Bytes16, u64, u64)>,
     /// The calls that were accepted before a fork. The sandbox's shard does not know that their retries are duplicates.
@@ -57,6 +64,19 @@ pub(super) struct Runs {
 
 /// A recorded timer that fired within this time after a simulated timer is due counts as the same timer.
 const LATE_MS_MAX: u64 = 1000;
+
+/// How much earlier than in history a fork may set the same timer, because its messages take no time.
+const DRIFT_MS_MAX: u64 = 100;
+
+/// A timer that a run has set: the run, the due time and the duration.
+pub(super) type SetTimer = (Bytes16, u64, u64);
+
+/// Iterates over the timers that a step has set.
+pub(super) fn timers_of(step: &Step) -> impl Iterator<Item = SetTimer> {
+    let timers = step.sent.iter().filter(|sent| sent.kind == TIMER);
+    let durations = timers.filter_map(|timer| timer.to.strip_suffix(" ms")?.parse().ok());
+    durations.map(|after_ms| (step.run.0, step.time.saturating_add(after_ms), after_ms))
+}
 
 #[derive(Clone, Default)]
 pub(super) struct RunStart {
@@ -84,6 +104,15 @@ impl Runs {
             }
             _ => {}
         }
+    }
+
+    /// Returns whether history has set this timer too, for the same time or the same duration.
+    fn has_set(&self, (run, due_ms, after_ms): SetTimer) -> bool {
+        self.set_timers.as_ref().is_none_or(|timers| {
+            let mut near =
+                timers.range((run, due_ms, 0)..(run, due_ms.saturating_add(DRIFT_MS_MAX), 0));
+            near.any(|it| it.1 == due_ms || it.2 == after_ms)
+        })
     }
 
     /// Returns `false` for a duplicate call, and for a subscription update that is neither recorded nor sent by a
@@ -280,7 +309,7 @@ struct RecordedRun {
 
 impl RecordedRun {
     /// Adapts an effect of the script to the sandbox's shard.
-    fn adapt(&self, effect: &mut Effect) {
+    fn adapt(&self, effect: &mut Effect, now_ms: u64) {
         match effect {
             // A limiter grants its slots only to runs that the shard knows.
             Effect::Send {
@@ -288,14 +317,31 @@ impl RecordedRun {
                 intent: Intent::Call(call),
                 ..
             } if (to.key.as_ref()).is_some_and(|key| key.starts_with(LIMITER_PREFIX)) => {
+                self.runs.limited.lock().insert(to.name.clone());
                 let shard_ids = self.runs.shard_ids.lock();
                 call.run = *shard_ids.get(&self.run).unwrap_or(&self.run);
+            }
+            Effect::Kill { target }
+            | Effect::Cancel { target, .. }
+            | Effect::Send {
+                to: Some(target),
+                intent: Intent::Withdraw(_),
+                ..
+            } => {
+                let instance = target
+                    .key
+                    .as_ref()
+                    .map(|key| format!("{}/{key}", target.name));
+                self.runs.stopped.lock().extend(instance);
             }
             // A timer fires as late as it did in history.
             Effect::SetTimer { timer, at_ms } => {
                 let fired = self.runs.fired.get(&(self.run, *timer)).copied();
                 let fired = fired.filter(|fired| (*at_ms..*at_ms + LATE_MS_MAX).contains(fired));
-                *at_ms = fired.unwrap_or(*at_ms);
+                let is_unchanged =
+                    self.runs
+                        .has_set((self.run, *at_ms, at_ms.saturating_sub(now_ms)));
+                *at_ms = fired.filter(|_| is_unchanged).unwrap_or(*at_ms);
             }
             _ => {}
         }
@@ -355,7 +401,7 @@ impl Run for RecordedRun {
         }
         let mut ran = inner.turn(&input, &context);
         for effect in &mut ran.effects {
-            self.adapt(effect);
+            self.adapt(effect, context.now_ms);
         }
         if !ran.end.is_rolled_back() {
             self.turns += 1;

@@ -13,7 +13,7 @@ use transport::{Address, MessageId, RunId};
 use vm::{CallId, Data, Program, Worker};
 
 use super::comparison::diverging;
-use super::engine::Runs;
+use super::engine::{Runs, timers_of};
 use super::forked_instance::{ForkedInstance, LaterInput, Replacement, accepted_calls, run_starts};
 use super::replay::Replay;
 use super::replies::{ExternalCall, RecordedReplies};
@@ -56,6 +56,8 @@ pub struct ForkResult {
     pub then: PlaybackResult,
     /// The result in the fork.
     pub now: PlaybackResult,
+    /// The instances of the history that never start in the fork.
+    pub absent: BTreeSet<String>,
     /// Instances that received a message but were not loaded.
     pub instances: BTreeSet<Address>,
     /// The children that were spawned in the fork.
@@ -106,13 +108,40 @@ impl ForkSetup {
             let end = simulation
                 .sandbox
                 .summary_of(&loaded.program, &address(&loaded.instance)?)?;
-            // The instance ended before the fork point and did not run in the fork, so omit it from both results.
-            if !has_history && end.is_none() {
-                for side in [&mut forked.then, &mut forked.now] {
-                    side.instances.retain(|one| one.instance != loaded.instance);
-                }
+            let is_other = |one: &FinalState| one.instance != loaded.instance;
+            // Without history, the instance ended before the fork point. It is listed only if it runs in the fork.
+            if !has_history {
+                forked.then.instances.retain(is_other);
+            }
+            match end {
+                None if has_history => drop(forked.absent.insert(loaded.instance.clone())),
+                None => forked.now.instances.retain(is_other),
+                Some(_) => {}
             }
         }
+        if self.has_changes() {
+            let limited = simulation.runs.limited.lock();
+            forked.warnings.extend(limited.iter().map(|name| {
+                format!("`{name}` has a `limit`, and the fork does not know the slots that other runs held")
+            }));
+        }
+        self.add_reached(&simulation, &mut forked)?;
+        Ok(forked)
+    }
+
+    fn has_changes(&self) -> bool {
+        let mut later = self.loaded.iter().flat_map(|loaded| &loaded.later);
+        !self.injected.is_empty()
+            || !self.reply_overrides.is_empty()
+            || later.any(|it| it.replacement != Replacement::Same)
+    }
+
+    /// Lists the children, instances and names that the fork has reached, which the caller may load for another run.
+    fn add_reached(
+        &self,
+        simulation: &Simulation,
+        forked: &mut ForkResult,
+    ) -> Result<(), RecordingError> {
         let mut known = simulation.runs.instances.clone();
         known.extend(self.external.iter().cloned());
         // The key of a run that a message to a bare name has started is new, and has no history to load.
@@ -129,10 +158,13 @@ impl ForkSetup {
                 _ => {}
             }
         }
+        for stopped in simulation.runs.stopped.lock().difference(&known) {
+            forked.instances.insert(address(stopped)?);
+        }
         forked
             .names
             .clone_from(&simulation.sandbox.services().names);
-        Ok(forked)
+        Ok(())
     }
 
     /// Describes the requested changes that had no effect. `called` has the names that were called in the fork.
@@ -202,9 +234,14 @@ impl ForkSetup {
                 status,
                 result,
                 error: None,
-                // Match the fork, in which the shard discards the state of a cancelled run.
+                // Match the fork, in which a cancelled command tree has no state.
                 states: found
-                    .filter(|_| status != Status::Cancelled)
+                    .filter(|(run, program)| {
+                        status != Status::Cancelled
+                            || program
+                                .worker(run.name())
+                                .is_some_and(vm::WorkerDefinition::is_async)
+                    })
                     .map(|(worker, program)| states(worker, program))
                     .unwrap_or_default(),
             });
@@ -358,7 +395,7 @@ impl ForkSetup {
                 // A simulated parent decides anew whether to stop its child.
                 Input::End | Input::Cancel => match &later.stopped_by {
                     Some(by) if is_simulated(by) => later.was_sent,
-                    _ => self.is_live,
+                    _ => self.is_live || later.was_sent,
                 },
                 Input::Start { .. } => later.is_external_start && (self.is_live || later.was_sent),
                 Input::Restart { .. } | Input::Timer { .. } => false,
@@ -390,6 +427,7 @@ impl ForkSetup {
             .filter_map(|loaded| loaded.worker.as_ref());
         let turns = workers.map(|worker| (worker.identity().run, worker.counts().turns));
         let mut turns: BTreeMap<[u8; 16], u64> = turns.collect();
+        runs.set_timers = Some(recording.steps.iter().flat_map(timers_of).collect());
         for step in &recording.steps {
             let turn = turns.entry(step.run.0).or_default();
             runs.add_step(step, *turn);

@@ -221,13 +221,32 @@ export const Guest = act(async () => {
 export const Cart = act(async () => { const { n } = await receive(); await sleep('1s'); return n; }, { key: () => '1' });
 export const Retry = act(async () => { await sleep('1s'); throw new Error('no'); }, { restart: { attempts: 3 } });
 export const Courier = act(async () => { await sleep('20s'); });
-export const Order = act(async () => { await spawn(Courier, null, { result: true }); });";
+export const Order = act(async () => { await spawn(Courier, null, { result: true }); });
+export const Slow = act(async (self, { outbox }) => saga(async undo => {
+  undo(async () => { await sleep('4s'); send(outbox, 'undone'); });
+  await sleep('1h');
+}));
+export const Boss = act(async () => {
+  const { within, pause } = await receive();
+  if (!within) return 'no child';
+  const child = spawn(Slow);
+  const first = await Promise.race([sleep(pause).then(() => 'pause'), sleep(500).then(() => 'limit')]);
+  cancel(child, { within });
+  return [first, await receive(() => true, { timeout: '9s' }).catch(() => 'not undone')];
+});
+export const Owner = act(async () => {
+  const child = spawn(Slow);
+  cancel(child, { within: await receive() });
+  return receive(() => true, { timeout: '9s' }).catch(() => 'not undone');
+});";
 
 #[test]
 fn a_fork_keeps_idle_deadlines_the_order_of_a_mailbox_and_the_cause_of_a_cancel() {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("a.js"), SHARD_STATE).unwrap();
-    let workers = ["Tab", "Guest", "Cart", "Retry", "Courier", "Order"];
+    let workers = [
+        "Tab", "Guest", "Cart", "Retry", "Courier", "Order", "Slow", "Boss", "Owner",
+    ];
     let (_process, url) = crate::testing::clock::dev(directory.path(), "log", &workers);
     let node = HttpClient::new(&url);
     let post = |path: &str, body: Value| node.post(&format!("/v1/workers/{path}"), &body);
@@ -235,14 +254,20 @@ fn a_fork_keeps_idle_deadlines_the_order_of_a_mailbox_and_the_cause_of_a_cancel(
         node.post("/v1/dev/clock", &json!({ "advance": time }))
             .expect(200)
     };
-    for name in ["Guest", "Retry", "Order"] {
+    for name in ["Guest", "Retry", "Order", "Boss", "Owner"] {
         post(&format!("{name}/instances"), json!({ "key": "1" })).expect(202);
     }
     for n in 1..=3 {
         post("Cart/messages", json!({ "n": n })).expect(202);
     }
+    post(
+        "Boss/instances/1/messages",
+        json!({ "within": "2s", "pause": 900 }),
+    )
+    .expect(202);
     advance("9s");
     post("Guest/instances/1/messages", json!(0)).expect(202);
+    post("Owner/instances/1/messages", json!("2s")).expect(202);
     post("Order/instances/1/cancel", json!({}));
     advance("30s");
     let fork = |of: &str, mut request: Value| {
@@ -255,6 +280,22 @@ fn a_fork_keeps_idle_deadlines_the_order_of_a_mailbox_and_the_cause_of_a_cancel(
     // The tab was last used 9 seconds before this message, so it ends before a call 3 seconds later.
     let late = fork("Guest/1", json!({ "at": "3", "replace": { "4": 3000 } }));
     assert_eq!(late["instances"][0]["result"], 1, "{late:#}");
+    // Neither the recorded time limit of the undo nor the recorded time of a timer applies to other values.
+    let boss = |message: Value| fork("Boss/1", json!({ "at": "1", "replace": { "2": message } }));
+    let patient = boss(json!({ "within": "8s", "pause": 200 }));
+    assert_eq!(
+        patient["instances"][0]["result"],
+        json!(["pause", "undone"]),
+        "{patient:#}"
+    );
+    let owner = fork("Owner/1", json!({ "at": "1", "replace": { "2": "8s" } }));
+    assert_eq!(owner["instances"][0]["result"], "undone", "{owner:#}");
+    let childless = boss(json!({}));
+    assert_eq!(
+        childless["instances"][1]["status"], "absent",
+        "{childless:#}"
+    );
+    assert_eq!(childless["warnings"], Value::Null, "{childless:#}");
     let couriers = node.get("/v1/workers/Courier/instances").expect(200).body;
     let courier = format!(
         "Courier/{}",

@@ -5,7 +5,7 @@
 use api::{ForkInstanceView, ForkMessageView, ForkRequest, ForkView, JsonText};
 use axum::Json;
 use axum::extract::State;
-use sandbox::recording::{Comparison, Emitted, FinalState, ForkResult};
+use sandbox::recording::{Comparison, Emitted, ExternalCall, FinalState, ForkResult};
 use transport::Address;
 use vm::Data;
 
@@ -69,13 +69,26 @@ fn view(step: u64, forked: &ForkResult) -> ForkView {
         instance: now.instance.clone(),
         then: then_of(&now.instance).map(states).unwrap_or_default(),
         now: states(now),
-        status: now.status.as_str().to_owned(),
+        status: if forked.absent.contains(&now.instance) {
+            "absent"
+        } else {
+            now.status.as_str()
+        }
+        .to_owned(),
         status_then: then_of(&now.instance).map(|then| then.status.as_str().to_owned()),
         result: result(now),
         result_then: then_of(&now.instance).and_then(result),
     });
+    let mut calls = Vec::from_iter(forked.now.emitted.iter().filter(|sent| sent.kind == "call"));
+    let mut time_of = |call: &ExternalCall| {
+        let (from, message) = (call.from.to_string(), call.message.to_plain());
+        let at = calls
+            .iter()
+            .position(|sent| sent.from == from && sent.message.to_plain() == message);
+        at.map_or(0, |at| calls.remove(at).at_ms)
+    };
     let unanswered = forked.unanswered_calls.iter().map(|call| ForkMessageView {
-        at_ms: 0,
+        at_ms: time_of(call),
         from: call.from.to_string(),
         to: call.to.to_string(),
         kind: "call".to_owned(),

@@ -6,7 +6,7 @@ use cluster::message::ProgramId;
 use cluster::query::PointInTime;
 use cluster::record::{HistoryRecord, MessageFate, TurnInput, TurnOutcome};
 use cluster::shard::{IDLE_SENDER_KEY, is_generated};
-use sandbox::recording::{self, LaterInput, Replacement};
+use sandbox::recording::{self, Input, LaterInput, Replacement};
 use transport::{Address, MessageId, Stamp};
 
 use super::{Cut, LATER_MAX, plain};
@@ -174,5 +174,24 @@ fn is_idle_end(record: &HistoryRecord) -> bool {
     match &record.input {
         TurnInput::Cancel { from: Some(from) } => from.key() == Some(IDLE_SENDER_KEY),
         input => *input == TurnInput::Idle,
+    }
+}
+
+/// If a cancelled run ends with a kill, its undos have exceeded their time. That kill is part of the cancellation, and
+/// happens in a fork only if the recorded cancellation does.
+pub(super) fn attribute_overdue_kill(later: &mut [LaterInput]) {
+    let Some((kill, earlier)) = later
+        .split_last_mut()
+        .filter(|(last, _)| last.step.input == Input::End)
+    else {
+        return;
+    };
+    let mut own = earlier.iter().filter(|it| it.step.run == kill.step.run);
+    match own.rfind(|it| it.step.input == Input::Cancel) {
+        Some(cancel) => {
+            kill.stopped_by.clone_from(&cancel.stopped_by);
+            (kill.was_sent, kill.is_idle_end) = (cancel.was_sent, cancel.is_idle_end);
+        }
+        None => kill.was_sent = true,
     }
 }

@@ -10,6 +10,7 @@ use vm::Program;
 use vm::options::{RestartFrom, RestartPolicy};
 use vm::worker::Phase;
 
+use super::inputs::attribute_overdue_kill;
 use super::{Cut, LATER_MAX, plain};
 use crate::gateway::queries::Links;
 use crate::gateway::replaying::program_of;
@@ -71,9 +72,13 @@ impl Inspection {
             return Err(gone());
         }
         self.warn_of_restarts(address, &program, after, cut).await?;
+        let mut later = self.later(address, &ran.steps, id, cut).await?;
+        if ends_later && status == Status::Cancelled {
+            attribute_overdue_kill(&mut later);
+        }
         Ok(Some(ForkedInstance {
             instance: plain(address),
-            later: self.later(address, &ran.steps, id, cut).await?,
+            later,
             ended_as: ends_later.then_some(status),
             watcher: self.watcher(address).await?,
             mailbox: self.mailbox(address, cut).await?,
@@ -81,11 +86,7 @@ impl Inspection {
             program,
             worker: worker.filter(|worker| worker.phase() == Phase::Waiting),
             timers: ran.timers.into_iter().collect(),
-            sources: ran
-                .subscriptions
-                .into_iter()
-                .map(Subscription::from)
-                .collect(),
+            sources: Vec::from_iter(ran.subscriptions.into_iter().map(Subscription::from)),
         }))
     }
 

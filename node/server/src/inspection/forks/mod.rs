@@ -78,6 +78,22 @@ impl Cut {
             processed: BTreeMap::from([(step.stamp.id, true)]),
         }
     }
+
+    /// Warns of the history and the changes that the fork of `root` does not use.
+    fn warn_of_ignored(&mut self, root: &Address, changes: &ForkChanges) {
+        if changes.is_live && self.is_partial {
+            self.warnings.insert(format!(
+                "the history of {root} continues after the end of the fork; choose a longer time"
+            ));
+        }
+        let both = changes
+            .without
+            .iter()
+            .filter(|it| changes.replaced.contains_key(it));
+        self.warnings.extend(
+            both.map(|step| format!("step {step} is replaced, and therefore not left out")),
+        );
+    }
 }
 
 /// The forked instance and the client's read permissions.
@@ -117,21 +133,17 @@ impl Inspection {
         let mut cut = Cut::new(record, at, changes.for_ms);
         let own = self.reconstruct(address, Some(step), &mut cut).await?;
         let Some(own) = own.filter(|own| own.worker.is_some()) else {
-            let last = if matches!(when, HistoryPoint::Step(asked) if asked > step) {
-                ", its last"
-            } else {
-                ""
+            let detail = match when {
+                HistoryPoint::Step(asked) if asked > step => {
+                    format!("{address} has no step {asked}; it ended at step {step}")
+                }
+                _ => format!(
+                    "cannot fork {address} at step {step}: its run has ended or has not begun"
+                ),
             };
-            let detail = format!(
-                "cannot fork {address} at step {step}{last}: its run has ended or has not begun"
-            );
             return Err(GatewayError::NotFound(detail));
         };
-        if changes.is_live && cut.is_partial {
-            cut.warnings.insert(format!(
-                "the history of {address} continues after the end of the fork; choose a longer time"
-            ));
-        }
+        cut.warn_of_ignored(address, &changes);
         let mut changed = own.clone();
         change(&mut changed, &changes)?;
         let mut forking = ForkSetup {
