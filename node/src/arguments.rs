@@ -355,7 +355,7 @@ pub struct RunArguments {
     #[arg(long, value_name = "JSON")]
     pub config: Option<String>,
     /// File of messages to send to the instance: JSON values that each start on a new line, or one JSON array of
-    /// messages; `-` reads standard input
+    /// messages, in a .json file or over several lines; `-` reads standard input
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub messages: Option<PathBuf>,
     /// Stop after this many milliseconds of simulated time [default: an hour after the last message]

@@ -4,11 +4,12 @@ use std::rc::Rc;
 
 use rquickjs::{Ctx, Exception, Object, Result};
 use sandbox::testing::{MockError, TestWorker, WorkReport};
-use vm::CallId;
+use vm::data::ErrorKind;
+use vm::{CallId, Data};
 
 use super::workers::{Shared, call_name, data, define};
 
-/// Defines `refuseTo` and `leaveOpen`.
+/// Defines `refuseTo`, `throwTo` and `leaveOpen`.
 pub(super) fn install<'js>(
     ctx: &Ctx<'js>,
     native: &Object<'js>,
@@ -34,6 +35,17 @@ pub(super) fn install<'js>(
     };
     define(ctx, native, "refuseTo", refuse)?;
     let own = shared.clone();
+    let throw = move |ctx: Ctx<'js>, id: u32, call: String, fields: String| {
+        let error = handler_error(data(&ctx, &fields)?);
+        let error =
+            error.ok_or_else(|| Exception::throw_type(&ctx, "the error is nested too deeply"))?;
+        own.with(&ctx, id, |worker| match open(worker, &call) {
+            Some(call) => worker.reply_to(call, error),
+            None => Ok(false),
+        })
+    };
+    define(ctx, native, "throwTo", throw)?;
+    let own = shared.clone();
     let leave = move |ctx: Ctx<'js>,
                       id: u32,
                       call: String,
@@ -55,6 +67,20 @@ pub(super) fn install<'js>(
         })
     };
     define(ctx, native, "leaveOpen", leave)
+}
+
+/// Returns the reply of a handler that throws an error with these fields. `value` marks its outcome as definite.
+fn handler_error(fields: Data) -> Option<Data> {
+    let Data::Object(object) = &fields else {
+        return None;
+    };
+    let mut properties = object.properties().clone();
+    for (name, value) in [("code", Data::text("E0301")), ("value", fields)] {
+        if !properties.contains(&name.into()) {
+            properties.insert(name.into(), value);
+        }
+    }
+    Data::error(ErrorKind::Error, properties).ok()
 }
 
 /// Returns the pending call with this name.

@@ -203,7 +203,7 @@ fn a_suspended_function_is_inspected_debugged_forked_and_recorded() {
     failed.prints(&["at step 3 ends its turn with a different outcome", "o1 via"]);
 }
 
-const TESTS: &str = "import { Counter, Quote } from './shop.js';
+const TESTS: &str = "import { Counter, Order, Quote } from './shop.js';
 test('calls', async () => {
   const counter = new Counter({ key: 'a' });
   expect(await counter.call({ type: 'add', args: [3] })).toBe(3);
@@ -221,6 +221,11 @@ test('throws without a caller', async () => {
   await counter.processMessage({ type: 'burn' });
   await counter.advance(2000);
   expect(counter.deadLetters.length).toBe(1);
+});
+test('is refused by a worker', async () => {
+  const order = new Order({ config: { cents: -1 } });
+  await order.answer('Counter', { add: amount => refuse(Object.assign(new RangeError('negative'), { amount })) });
+  expect([order.status, order.error.code, order.error.message]).toEqual(['failed', 'E0330', 'negative']);
 });
 test('forgets', () => new Counter({ key: 'a' }).call({ type: 'forget' }));
 ";
@@ -247,5 +252,5 @@ fn classes_and_functions_run_and_are_tested_without_a_cluster() {
     write("shop.test.js", TESTS);
     troupe("test")
         .expect_code(1)
-        .prints(&["3 passed", "1 failed", "never handled", "lost"]);
+        .prints(&["4 passed", "1 failed", "never handled", "lost"]);
 }

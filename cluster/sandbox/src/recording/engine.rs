@@ -46,6 +46,8 @@ pub(super) struct Runs {
     pub(super) stopped: Mutex<BTreeSet<String>>,
     /// The workers of which a run has requested a `limit` slot.
     pub(super) limited: Mutex<BTreeSet<String>>,
+    /// The latest snapshot of each instance, which outlives the instance's retention in the shard.
+    pub(super) snapshots: Mutex<BTreeMap<String, Bytes>>,
     /// The id that the sandbox's shard has given to each recorded run.
     pub(super) shard_ids: Mutex<BTreeMap<Bytes16, Bytes16>>,
     /// Seed, input id and semantics version of each turn, by run and number of preceding turns.
@@ -175,9 +177,16 @@ struct Recorded {
 }
 
 impl Recorded {
-    fn run(&self, inner: Option<Box<dyn Run>>, run: [u8; 16], turns: u64) -> RecordedRun {
+    fn run(
+        &self,
+        instance: String,
+        inner: Option<Box<dyn Run>>,
+        run: [u8; 16],
+        turns: u64,
+    ) -> RecordedRun {
         RecordedRun {
             inner,
+            instance,
             run,
             turns,
             carried_over: None,
@@ -245,26 +254,36 @@ impl Program for Recorded {
 
     fn start(&self, worker: &str, address: &Address, run: [u8; 16]) -> Option<Box<dyn Run>> {
         if !self.runs.has(address) {
-            return Some(Box::new(self.run(None, run, 0)));
+            return Some(Box::new(self.run(address.to_string(), None, run, 0)));
         }
         let Some(start) = self.runs.next(address) else {
             if is_generated(address) {
                 self.runs.started.lock().insert(address.to_string());
             }
             let inner = self.script.start(worker, address, run)?;
-            return Some(Box::new(self.run(Some(inner), run, 0)));
+            return Some(Box::new(self.run(address.to_string(), Some(inner), run, 0)));
         };
         self.runs.shard_ids.lock().insert(start.run, run);
         if let Some((snapshot, pending_effects)) = start.in_progress {
             let worker = script::run(&self.program, &snapshot).ok()?;
             let inner = self.script.resume(&snapshot).ok()?;
-            let mut run = self.run(Some(inner), start.run, worker.counts().turns);
+            let mut run = self.run(
+                address.to_string(),
+                Some(inner),
+                start.run,
+                worker.counts().turns,
+            );
             run.pending_effects = Some(pending_effects);
             return Some(Box::new(run));
         }
         let Some((states, counts)) = start.carried_over else {
             let inner = self.script.start(worker, address, start.run)?;
-            return Some(Box::new(self.run(Some(inner), start.run, 0)));
+            return Some(Box::new(self.run(
+                address.to_string(),
+                Some(inner),
+                start.run,
+                0,
+            )));
         };
         let identity = vm::Identity {
             address: super::replay::address(&address.to_string()),
@@ -273,19 +292,20 @@ impl Program for Recorded {
         let fresh = Worker::new(&self.program, worker, identity).ok()?;
         let snapshot = fresh.counting_from(counts).encode(&self.program);
         let inner = self.script.resume(&snapshot).ok()?;
-        let mut run = self.run(Some(inner), start.run, counts.turns);
+        let mut run = self.run(address.to_string(), Some(inner), start.run, counts.turns);
         run.carried_over = Some(states);
         Some(Box::new(run))
     }
 
     fn resume(&self, snapshot: &[u8]) -> Result<Box<dyn Run>, String> {
         if snapshot == UNRECORDED {
-            return Ok(Box::new(self.run(None, [0; 16], 0)));
+            return Ok(Box::new(self.run(String::new(), None, [0; 16], 0)));
         }
         let worker = script::run(&self.program, snapshot)?;
         let inner = self.script.resume(snapshot)?;
         let turns = worker.counts().turns;
         Ok(Box::new(self.run(
+            worker.identity().address.to_string(),
             Some(inner),
             worker.identity().run,
             turns,
@@ -296,6 +316,8 @@ impl Program for Recorded {
 /// A run of the recording. `inner` is `None` for an unrecorded instance.
 struct RecordedRun {
     inner: Option<Box<dyn Run>>,
+    /// `NAME/KEY`.
+    instance: String,
     run: [u8; 16],
     turns: u64,
     /// The oldest semantics version that can run its program.
@@ -432,12 +454,18 @@ impl Run for RecordedRun {
 
     fn snapshot(&self) -> Bytes {
         let inner = self.inner.as_ref();
-        inner.map_or(Bytes::from_static(UNRECORDED), |run| run.snapshot())
+        let snapshot = inner.map_or(Bytes::from_static(UNRECORDED), |run| run.snapshot());
+        self.runs
+            .snapshots
+            .lock()
+            .insert(self.instance.clone(), snapshot.clone());
+        snapshot
     }
 
     fn copy(&self) -> Box<dyn Run> {
         Box::new(RecordedRun {
             inner: self.inner.as_ref().map(|run| run.copy()),
+            instance: self.instance.clone(),
             run: self.run,
             turns: self.turns,
             semantics_min: self.semantics_min,

@@ -76,6 +76,20 @@ impl ForkResult {
     pub fn diverging(&self) -> BTreeSet<String> {
         diverging(&self.then, &self.now)
     }
+
+    /// Warns where a change has led to something that history cannot tell.
+    fn warn_of_unknowns(&mut self, runs: &Runs) {
+        self.warnings.extend(runs.limited.lock().iter().map(|name| {
+            format!(
+                "`{name}` has a `limit`, and the fork does not know the slots that other runs held"
+            )
+        }));
+        let unanswered =
+            BTreeSet::from_iter(self.unanswered_calls.iter().map(|call| call.to.name()));
+        self.warnings.extend(unanswered.into_iter().map(|name| {
+            format!("a call to `{name}` has no recorded reply, and got none in the fork; supply one with `--answer`")
+        }));
+    }
 }
 
 impl ForkSetup {
@@ -120,10 +134,7 @@ impl ForkSetup {
             }
         }
         if self.has_changes() {
-            let limited = simulation.runs.limited.lock();
-            forked.warnings.extend(limited.iter().map(|name| {
-                format!("`{name}` has a `limit`, and the fork does not know the slots that other runs held")
-            }));
+            forked.warn_of_unknowns(&simulation.runs);
         }
         self.add_reached(&simulation, &mut forked)?;
         Ok(forked)

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use cluster::dispatch::RequestEvent;
+use cluster::engine::script;
 use cluster::query;
 use cluster::record::{InstanceStatus, KeptState};
 use cluster::{Body, ShardError};
@@ -349,7 +350,8 @@ impl Simulation {
             let program = other.as_ref().unwrap_or(program);
             let run = view.map(|view| query::run(program, &view)).transpose();
             let run = run.map_err(ShardError::from).map_err(SandboxError::from)?;
-            let states = run.flatten().map(|run| states(&run, program));
+            let expired = || script::run(program, self.runs.snapshots.lock().get(instance)?).ok();
+            let states = run.unwrap_or_else(expired).map(|run| states(&run, program));
             Ok(FinalState {
                 instance: instance.clone(),
                 status: end.status,

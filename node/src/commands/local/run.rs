@@ -218,12 +218,23 @@ fn prepare(arguments: &RunArguments) -> anyhow::Result<(RunOptions, Vec<TimedMes
 
 /// Reads messages from a file. If it holds one array, in a `.json` file or over several lines, each item is a message.
 fn messages(path: &Path, limits: &Limits) -> anyhow::Result<Vec<TimedMessage>> {
-    let shown = || path.display().to_string();
+    let shown = || match path.to_str() {
+        Some("-") => "standard input".to_owned(),
+        _ => path.display().to_string(),
+    };
     let text = crate::commands::json::read(path)?;
     let messages = parse_messages(&text, limits).with_context(shown)?;
     let extension = path.extension().and_then(|extension| extension.to_str());
     let is_pretty = text.trim().contains('\n') && !matches!(extension, Some("jsonl" | "ndjson"));
     if !is_pretty && extension != Some("json") {
+        if !matches!(extension, Some("jsonl" | "ndjson"))
+            && matches!(listed(&messages), Ok(Some(_)))
+        {
+            eprintln!(
+                "note: {} is one line, so its array is sent as one message; to send each item, put it on its own line",
+                shown()
+            );
+        }
         return Ok(messages);
     }
     let Some(items) = listed(&messages).with_context(shown)? else {
@@ -231,7 +242,7 @@ fn messages(path: &Path, limits: &Limits) -> anyhow::Result<Vec<TimedMessage>> {
     };
     eprintln!(
         "note: {} is one JSON array, so each of its {} items is a message; write `[[…]]` to send an array",
-        path.display(),
+        shown(),
         items.len()
     );
     Ok(items)

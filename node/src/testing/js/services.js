@@ -5,7 +5,7 @@ import { show } from "troupe:format";
 export class Refusal {
   constructor(status, message, body) {
     if (!(Number.isInteger(status) && status >= 100 && status < 600)) {
-      throw new TypeError(`\`refuse\` needs a code such as 404, got ${show(status)}`);
+      throw new TypeError(`\`refuse\` needs a code such as 404, or an Error, got ${show(status)}`);
     }
     Object.assign(this, { status, message: message ?? `the service said ${status}`, body });
   }
@@ -18,8 +18,16 @@ export class Work {
   }
 }
 
-/** Returns a service error: `refuse(404, "gone")`. */
-export const refuse = (status, message, body) => new Refusal(status, message, body);
+/** An error that a mocked worker throws. Like a real one, it passes on its name, its message and its own properties. */
+export class Thrown {
+  constructor(error) {
+    this.fields = { ...error, name: error.name, message: error.message };
+  }
+}
+
+/** Returns the error of a service, `refuse(404, "gone")`, or that of a worker, `refuse(new RangeError("sold out"))`. */
+export const refuse = (status, message, body) =>
+  status instanceof Error ? new Thrown(status) : new Refusal(status, message, body);
 
 /** Reports that the request is in progress, so that it is not retried for `time`: `working("30s", { percent: 10 })`. */
 export const working = (time, progress) => new Work(time, progress);

@@ -2,7 +2,7 @@
 
 import { show } from "troupe:format";
 import { strict } from "troupe:names";
-import { handlerOf, Refusal, Work } from "troupe:services";
+import { handlerOf, Refusal, Thrown, Work } from "troupe:services";
 import { addressText, reactiveFunction, sourceText } from "troupe:sources";
 
 const native = globalThis.__troupe;
@@ -185,7 +185,8 @@ class WorkerUnderTest {
       else if (answer instanceof Refusal) {
         const body = answer.body === undefined ? undefined : json(answer.body, "the body of an error");
         native.refuseTo(this.#id, next.id, answer.status, answer.message, body);
-      } else native.replyTo(this.#id, next.id, json(answer, "an answer"));
+      } else if (answer instanceof Thrown) native.throwTo(this.#id, next.id, json(answer.fields, "an error"));
+      else native.replyTo(this.#id, next.id, json(answer, "an answer"));
     }
   }
 

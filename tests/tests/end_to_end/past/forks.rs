@@ -290,6 +290,13 @@ fn a_fork_keeps_idle_deadlines_the_order_of_a_mailbox_and_the_cause_of_a_cancel(
     );
     let owner = fork("Owner/1", json!({ "at": "1", "replace": { "2": "8s" } }));
     assert_eq!(owner["instances"][0]["result"], "undone", "{owner:#}");
+    let request = json!({ "at": "1", "live": true, "for_ms": 8 * 86_400_000 });
+    let expired = post("Guest/instances/1/fork", request).expect(200).body;
+    assert_eq!(
+        expired["instances"][1]["now"],
+        json!([{ "n": 2 }]),
+        "{expired:#}"
+    );
     let childless = boss(json!({}));
     assert_eq!(
         childless["instances"][1]["status"], "absent",
