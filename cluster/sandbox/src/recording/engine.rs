@@ -40,12 +40,14 @@ pub(super) struct Runs {
     pub(super) external: BTreeSet<String>,
     /// The recorded runs of each instance that have yet to start in the simulation, in order.
     pub(super) starts: Mutex<BTreeMap<String, Vec<RunStart>>>,
-    /// The instances with generated keys that have started without a recorded run.
+    /// The instances that have started without a recorded run.
     pub(super) started: Mutex<BTreeSet<String>>,
     /// The instances that a run has killed or cancelled. The shard reports that only if they exist.
     pub(super) stopped: Mutex<BTreeSet<String>>,
     /// The workers of which a run has requested a `limit` slot.
     pub(super) limited: Mutex<BTreeSet<String>>,
+    /// The time of each instance's latest turn.
+    pub(super) last_turns_ms: Mutex<BTreeMap<String, u64>>,
     /// The latest snapshot of each instance, which outlives the instance's retention in the shard.
     pub(super) snapshots: Mutex<BTreeMap<String, Bytes>>,
     /// The id that the sandbox's shard has given to each recorded run.
@@ -257,9 +259,7 @@ impl Program for Recorded {
             return Some(Box::new(self.run(address.to_string(), None, run, 0)));
         }
         let Some(start) = self.runs.next(address) else {
-            if is_generated(address) {
-                self.runs.started.lock().insert(address.to_string());
-            }
+            self.runs.started.lock().insert(address.to_string());
             let inner = self.script.start(worker, address, run)?;
             return Some(Box::new(self.run(address.to_string(), Some(inner), run, 0)));
         };
@@ -422,6 +422,10 @@ impl Run for RecordedRun {
             _ => {}
         }
         let mut ran = inner.turn(&input, &context);
+        self.runs
+            .last_turns_ms
+            .lock()
+            .insert(self.instance.clone(), context.now_ms);
         for effect in &mut ran.effects {
             self.adapt(effect, context.now_ms);
         }

@@ -77,6 +77,43 @@ impl ForkResult {
         diverging(&self.then, &self.now)
     }
 
+    /// Warns if a change has moved the end of a run, because that decides which inputs history has.
+    fn warn_of_unrecorded_inputs(&mut self, loaded: &ForkedInstance, runs: &Runs) {
+        let instance = &loaded.instance;
+        let from_clients = || {
+            loaded
+                .later
+                .iter()
+                .any(|it| matches!(it.step.input, Input::Message { from: None, .. }))
+        };
+        if runs.started.lock().contains(instance) && from_clients() {
+            self.warnings.push(format!(
+                "a message starts another run of {instance}, which it would not if it was sent with `--existing`"
+            ));
+        }
+        // Clients rarely know the address of a child.
+        let is_child = instance.contains(&format!("/{GENERATED_KEY_PREFIX}"));
+        let Some(end) = loaded
+            .later
+            .last()
+            .filter(|_| loaded.ended_as.is_some() && !is_child)
+        else {
+            return;
+        };
+        let mut now = self
+            .now
+            .instances
+            .iter()
+            .filter(|it| it.instance == *instance);
+        let is_running =
+            now.any(|it| it.status == Status::Waiting) && !self.absent.contains(instance);
+        if is_running || runs.last_turns_ms.lock().get(instance) > Some(&end.step.time) {
+            self.warnings.push(format!(
+                "{instance} runs longer than in history, which lacks the inputs that it did not read or that came after its end"
+            ));
+        }
+    }
+
     /// Warns where a change has led to something that history cannot tell.
     fn warn_of_unknowns(&mut self, runs: &Runs) {
         self.warnings.extend(runs.limited.lock().iter().map(|name| {
@@ -135,6 +172,9 @@ impl ForkSetup {
         }
         if self.has_changes() {
             forked.warn_of_unknowns(&simulation.runs);
+            for loaded in self.loaded.iter().filter(|_| self.is_live) {
+                forked.warn_of_unrecorded_inputs(loaded, &simulation.runs);
+            }
         }
         self.add_reached(&simulation, &mut forked)?;
         Ok(forked)
@@ -156,7 +196,7 @@ impl ForkSetup {
         let mut known = simulation.runs.instances.clone();
         known.extend(self.external.iter().cloned());
         // The key of a run that a message to a bare name has started is new, and has no history to load.
-        known.append(&mut simulation.runs.started.lock());
+        known.extend(simulation.runs.started.lock().iter().cloned());
         for event in simulation.events() {
             match event {
                 Event::Spawned { child, .. } => {

@@ -1,8 +1,11 @@
 //! Tests forks, which re-run recorded history from a chosen step. A fork without changes must match the history, and a
 //! fork with a change must differ only in the effects of that change.
 
+use std::path::Path;
+
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
+use tests::services::Process;
 use tests::wait::{TIMEOUT, assert_eventually};
 
 /// Transfers between accounts, with delays and random ids.
@@ -240,14 +243,13 @@ export const Owner = act(async () => {
   return receive(() => true, { timeout: '9s' }).catch(() => 'not undone');
 });";
 
-#[test]
-fn a_fork_keeps_idle_deadlines_the_order_of_a_mailbox_and_the_cause_of_a_cancel() {
-    let directory = tempfile::tempdir().unwrap();
-    std::fs::write(directory.path().join("a.js"), SHARD_STATE).unwrap();
+/// Starts a node on a manual clock, and lets the workers of [`SHARD_STATE`] run to their end.
+fn past_runs(directory: &Path) -> (Process, HttpClient) {
+    std::fs::write(directory.join("a.js"), SHARD_STATE).unwrap();
     let workers = [
         "Tab", "Guest", "Cart", "Retry", "Courier", "Order", "Slow", "Boss", "Owner",
     ];
-    let (_process, url) = crate::testing::clock::dev(directory.path(), "log", &workers);
+    let (process, url) = crate::testing::clock::dev(directory, "log", &workers);
     let node = HttpClient::new(&url);
     let post = |path: &str, body: Value| node.post(&format!("/v1/workers/{path}"), &body);
     let advance = |time: &str| {
@@ -270,51 +272,70 @@ fn a_fork_keeps_idle_deadlines_the_order_of_a_mailbox_and_the_cause_of_a_cancel(
     post("Owner/instances/1/messages", json!("2s")).expect(202);
     post("Order/instances/1/cancel", json!({}));
     advance("30s");
-    let fork = |of: &str, mut request: Value| {
-        (request["live"], request["for_ms"]) = (json!(true), json!(60_000));
-        post(&format!("{}/fork", of.replace('/', "/instances/")), request)
-            .expect(200)
-            .body
-    };
+    (process, node)
+}
 
-    // The tab was last used 9 seconds before this message, so it ends before a call 3 seconds later.
-    let late = fork("Guest/1", json!({ "at": "3", "replace": { "4": 3000 } }));
-    assert_eq!(late["instances"][0]["result"], 1, "{late:#}");
-    // Neither the recorded time limit of the undo nor the recorded time of a timer applies to other values.
-    let boss = |message: Value| fork("Boss/1", json!({ "at": "1", "replace": { "2": message } }));
-    let patient = boss(json!({ "within": "8s", "pause": 200 }));
-    assert_eq!(
-        patient["instances"][0]["result"],
-        json!(["pause", "undone"]),
-        "{patient:#}"
-    );
-    let owner = fork("Owner/1", json!({ "at": "1", "replace": { "2": "8s" } }));
-    assert_eq!(owner["instances"][0]["result"], "undone", "{owner:#}");
-    let request = json!({ "at": "1", "live": true, "for_ms": 8 * 86_400_000 });
-    let expired = post("Guest/instances/1/fork", request).expect(200).body;
-    assert_eq!(
-        expired["instances"][1]["now"],
-        json!([{ "n": 2 }]),
-        "{expired:#}"
-    );
-    let childless = boss(json!({}));
-    assert_eq!(
-        childless["instances"][1]["status"], "absent",
-        "{childless:#}"
-    );
-    assert_eq!(childless["warnings"], Value::Null, "{childless:#}");
+/// Forks with the later inputs, for longer than the retention.
+fn live_fork(node: &HttpClient, of: &str, mut request: Value) -> Value {
+    (request["live"], request["for_ms"]) = (json!(true), json!(8 * 86_400_000));
+    let path = format!("/v1/workers/{}/fork", of.replace('/', "/instances/"));
+    node.post(&path, &request).expect(200).body
+}
+
+#[test]
+fn an_unchanged_fork_keeps_the_order_of_a_mailbox_and_the_cause_of_a_cancel() {
+    let directory = tempfile::tempdir().unwrap();
+    let (_process, node) = past_runs(directory.path());
     let couriers = node.get("/v1/workers/Courier/instances").expect(200).body;
     let courier = format!(
         "Courier/{}",
         couriers["instances"][0]["key"].as_str().unwrap()
     );
     for (of, at) in [("Guest/1", "3"), ("Cart/1", "2"), (&courier, "1")] {
-        let forked = fork(of, json!({ "at": at }));
+        let forked = live_fork(&node, of, json!({ "at": at }));
         assert_eq!(forked["warnings"], Value::Null, "{of}: {forked:#}");
     }
-    let warnings = fork("Retry/1", json!({ "at": "2" }))["warnings"].to_string();
+    let expired = live_fork(&node, "Guest/1", json!({ "at": "1" }));
+    assert_eq!(
+        expired["instances"][1]["now"],
+        json!([{ "n": 2 }]),
+        "{expired:#}"
+    );
+    let warnings = live_fork(&node, "Retry/1", json!({ "at": "2" }))["warnings"].to_string();
     assert!(
         warnings.contains("has failed before the fork point"),
         "{warnings}"
     );
+}
+
+#[test]
+fn a_changed_fork_has_the_deadlines_that_a_node_would_have() {
+    let directory = tempfile::tempdir().unwrap();
+    let (_process, node) = past_runs(directory.path());
+    let replaced = |of: &str, at: u64, message: Value| {
+        let request = json!({ "at": at.to_string(), "replace": { (at + 1).to_string(): message } });
+        live_fork(&node, of, request)
+    };
+    // The tab was last used 9 seconds before this message, so it ends before a call 3 seconds later.
+    let late = replaced("Guest/1", 3, json!(3000));
+    assert_eq!(late["instances"][0]["result"], 1, "{late:#}");
+    // Neither the recorded time limit of the undo nor the recorded time of a timer applies to other values.
+    let patient = replaced("Boss/1", 1, json!({ "within": "8s", "pause": 200 }));
+    assert_eq!(
+        patient["instances"][0]["result"],
+        json!(["pause", "undone"]),
+        "{patient:#}"
+    );
+    let owner = replaced("Owner/1", 1, json!("8s"));
+    assert_eq!(owner["instances"][0]["result"], "undone", "{owner:#}");
+    assert!(
+        late["warnings"].to_string().contains("Guest/1 runs longer"),
+        "{late:#}"
+    );
+    let childless = replaced("Boss/1", 1, json!({}));
+    assert_eq!(
+        childless["instances"][1]["status"], "absent",
+        "{childless:#}"
+    );
+    assert_eq!(childless["warnings"], Value::Null, "{childless:#}");
 }

@@ -59,7 +59,7 @@ impl Inspection {
         Ok(is_processed)
     }
 
-    /// Returns the messages that an instance has deferred and still holds. History has no record of them.
+    /// Returns the messages that an instance has not processed even now. History has no record of them.
     pub(super) async fn mailbox(
         &self,
         of: &Address,
@@ -78,7 +78,7 @@ impl Inspection {
         let page = self.gateway.read(shard, query).await?;
         for queued in page.into_iter().flat_map(|(queued, _)| queued) {
             let message = queued.message;
-            if queued.is_deferred && message.stamp.time.millis() <= cut.until_ms {
+            if message.stamp.time.millis() <= cut.until_ms {
                 inputs.push(LaterInput {
                     was_sent: self.was_sent(&message.stamp, cut).await?,
                     replacement: Replacement::Same,
