@@ -37,6 +37,7 @@
 mod backup;
 mod driver;
 mod event;
+mod http_status;
 mod leader;
 mod migration;
 mod operator;

@@ -14,7 +14,7 @@ use super::bundle::Bundle;
 use super::language::{COMMANDS, LANGUAGE, language_names};
 
 /// The built-in modules. Their names cannot collide with file paths.
-const BUILT_IN: [(&str, &str); 14] = [
+const BUILT_IN: [(&str, &str); 15] = [
     ("troupe:main", include_str!("js/main.js")),
     ("troupe:platform", include_str!("js/platform.js")),
     ("troupe:forwarding", include_str!("js/forwarding.js")),
@@ -28,6 +28,7 @@ const BUILT_IN: [(&str, &str); 14] = [
     ("troupe:names", include_str!("js/names.js")),
     ("troupe:recording", include_str!("js/recording.js")),
     ("troupe:sources", include_str!("js/sources.js")),
+    ("troupe:tagged", include_str!("js/tagged.js")),
     ("troupe:worker", include_str!("js/worker.js")),
 ];
 

@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use rquickjs::function::IntoJsFunc;
 use rquickjs::{Array, Ctx, Exception, Function, Object, Result, Value};
+use sandbox::recording::RecordedValue;
 use sandbox::testing::{
     CALLER_RUN, Emitted, Failure, TestError, TestOptions, TestSource, TestWorker,
 };
@@ -204,6 +205,16 @@ pub(super) fn data(ctx: &Ctx<'_>, json: &str) -> Result<Data> {
         .map_err(|error| Exception::throw_type(ctx, &format!("invalid message: {error}")))
 }
 
+/// Parses the reply of a mock, which has the tags of `js/tagged.js` if it stands for a worker.
+fn mock_reply(ctx: &Ctx<'_>, json: &str) -> Result<Data> {
+    if !json.contains(vm::data::tagged::TAG_PROPERTY) {
+        return data(ctx, json);
+    }
+    let value = serde_json::from_str(json).map_err(|error| error.to_string());
+    let reply = value.and_then(|value| RecordedValue(value).data());
+    reply.map_err(|error| Exception::throw_type(ctx, &format!("invalid message: {error}")))
+}
+
 /// Parses the optional address of a child.
 fn child(text: Option<String>) -> Option<Address> {
     Address::parse(Namespace::default(), &text?).ok()
@@ -363,13 +374,13 @@ fn install_calls<'js>(ctx: &Ctx<'js>, native: &Object<'js>, shared: &Rc<Shared>)
     define(ctx, native, "openCalls", open)?;
     let own = shared.clone();
     let reply = move |ctx: Ctx<'js>, id: u32, service: String, json: String| {
-        let body = data(&ctx, &json)?;
+        let body = mock_reply(&ctx, &json)?;
         own.with(&ctx, id, |worker| worker.reply_data(&service, body))
     };
     define(ctx, native, "reply", reply)?;
     let own = shared.clone();
     let reply_to = move |ctx: Ctx<'js>, id: u32, call: String, json: String| {
-        let body = data(&ctx, &json)?;
+        let body = mock_reply(&ctx, &json)?;
         own.with(&ctx, id, |worker| {
             let open = worker.open_calls();
             let call = open
@@ -533,14 +544,21 @@ fn emitted(all: &[Emitted]) -> String {
 fn open_calls(worker: &TestWorker) -> String {
     let open = worker.open_calls();
     let each = open.iter().map(|open| {
+        let recorded = (open.to.contains('/') && open.message.has_tags())
+            .then(|| RecordedValue::of(open.message).0);
+        // A recording encodes what its JSON would not reproduce exactly.
+        let tagged = recorded
+            .filter(|it| it.get("$value").is_none())
+            .map(|it| format!(",\"tagged\":{it}"));
         format!(
-            "{{\"id\":{},\"attempt\":{},\"due\":{},\"from\":{},\"to\":{},\"message\":{}}}",
+            "{{\"id\":{},\"attempt\":{},\"due\":{},\"from\":{},\"to\":{},\"message\":{}{}}}",
             quoted(&call_name(open.call)),
             open.attempt,
             open.is_due,
             quoted(&open.from.to_string()),
             quoted(open.to),
-            open.message.to_json()
+            open.message.to_json(),
+            tagged.unwrap_or_default()
         )
     });
     format!("[{}]", each.collect::<Vec<_>>().join(","))

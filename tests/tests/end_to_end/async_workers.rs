@@ -254,3 +254,29 @@ fn classes_and_functions_run_and_are_tested_without_a_cluster() {
         .expect_code(1)
         .prints(&["4 passed", "1 failed", "never handled", "lost"]);
 }
+
+#[test]
+fn the_mock_of_a_worker_receives_and_returns_the_types_that_the_worker_would() {
+    let directory = tempfile::tempdir().unwrap();
+    let script = "'use edition 2';
+export const Echo = act(class { echo(value) { return value; } });
+export const Main = act(async () => {
+  const sent = [new Date(0), Infinity, 5n, new Map([[1, new Set([2])]]), new Uint8Array([7]), new RangeError('no'), undefined];
+  const [date, limit, big, map, bytes, error, nothing] = await remote(Echo, 'a').echo(sent);
+  return [date.getTime(), limit > 1, big === 5n, map.get(1).has(2), bytes[0], error.name, nothing === undefined];
+});";
+    let tests = "import { Main } from './a.js';
+test('types', async () => {
+  const main = new Main();
+  await main.answer('Echo/a', { echo: value => (expect(value[0]).toEqual(new Date(0)), value) });
+  console.log(JSON.stringify(main.result));
+});";
+    std::fs::write(directory.path().join("a.js"), script).unwrap();
+    std::fs::write(directory.path().join("a.test.js"), tests).unwrap();
+    for command in ["run a.js --worker Main", "test"] {
+        let output = troupe(None, directory.path(), command);
+        output
+            .expect_code(0)
+            .prints(&[r#"[0,true,true,true,7,"RangeError",true]"#]);
+    }
+}

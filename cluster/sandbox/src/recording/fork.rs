@@ -76,57 +76,6 @@ impl ForkResult {
     pub fn diverging(&self) -> BTreeSet<String> {
         diverging(&self.then, &self.now)
     }
-
-    /// Warns if a change has moved the end of a run, because that decides which inputs history has.
-    fn warn_of_unrecorded_inputs(&mut self, loaded: &ForkedInstance, runs: &Runs) {
-        let instance = &loaded.instance;
-        let from_clients = || {
-            loaded
-                .later
-                .iter()
-                .any(|it| matches!(it.step.input, Input::Message { from: None, .. }))
-        };
-        if runs.started.lock().contains(instance) && from_clients() {
-            self.warnings.push(format!(
-                "a message starts another run of {instance}, which it would not if it was sent with `--existing`"
-            ));
-        }
-        // Clients rarely know the address of a child.
-        let is_child = instance.contains(&format!("/{GENERATED_KEY_PREFIX}"));
-        let Some(end) = loaded
-            .later
-            .last()
-            .filter(|_| loaded.ended_as.is_some() && !is_child)
-        else {
-            return;
-        };
-        let mut now = self
-            .now
-            .instances
-            .iter()
-            .filter(|it| it.instance == *instance);
-        let is_running =
-            now.any(|it| it.status == Status::Waiting) && !self.absent.contains(instance);
-        if is_running || runs.last_turns_ms.lock().get(instance) > Some(&end.step.time) {
-            self.warnings.push(format!(
-                "{instance} runs longer than in history, which lacks the inputs that it did not read or that came after its end"
-            ));
-        }
-    }
-
-    /// Warns where a change has led to something that history cannot tell.
-    fn warn_of_unknowns(&mut self, runs: &Runs) {
-        self.warnings.extend(runs.limited.lock().iter().map(|name| {
-            format!(
-                "`{name}` has a `limit`, and the fork does not know the slots that other runs held"
-            )
-        }));
-        let unanswered =
-            BTreeSet::from_iter(self.unanswered_calls.iter().map(|call| call.to.name()));
-        self.warnings.extend(unanswered.into_iter().map(|name| {
-            format!("a call to `{name}` has no recorded reply, and got none in the fork; supply one with `--answer`")
-        }));
-    }
 }
 
 impl ForkSetup {
@@ -147,6 +96,10 @@ impl ForkSetup {
             }
         }
         forked.unanswered_calls.append(&mut simulation.unanswered);
+        called.extend(simulation.sandbox.services().names.get("Http").cloned());
+        if self.has_changes() {
+            self.list_new_instances(&mut simulation)?;
+        }
         forked.warnings = self.ineffective(called, &|text| {
             simulation.names.contains(text) || simulation.runs.instances.contains(text)
         });
@@ -171,13 +124,30 @@ impl ForkSetup {
             }
         }
         if self.has_changes() {
-            forked.warn_of_unknowns(&simulation.runs);
-            for loaded in self.loaded.iter().filter(|_| self.is_live) {
-                forked.warn_of_unrecorded_inputs(loaded, &simulation.runs);
-            }
+            self.warn_of_gaps(&mut forked, &simulation.runs);
         }
         self.add_reached(&simulation, &mut forked)?;
         Ok(forked)
+    }
+
+    /// Makes the simulation report the instances that have run only in the fork.
+    fn list_new_instances(&self, simulation: &mut Simulation) -> Result<(), RecordingError> {
+        for instance in &self.fresh {
+            let address = address(instance)?;
+            let mut programs = self
+                .names
+                .get(address.name())
+                .into_iter()
+                .chain(self.loaded.iter().map(|it| &it.program));
+            if let Some(program) = programs.find(|it| it.worker(address.name()).is_some())
+                && simulation.sandbox.summary_of(program, &address)?.is_some()
+            {
+                simulation
+                    .programs
+                    .insert(instance.clone(), Arc::clone(program));
+            }
+        }
+        Ok(())
     }
 
     fn has_changes(&self) -> bool {
@@ -216,39 +186,6 @@ impl ForkSetup {
             .names
             .clone_from(&simulation.sandbox.services().names);
         Ok(())
-    }
-
-    /// Describes the requested changes that had no effect. `called` has the names that were called in the fork.
-    fn ineffective(
-        &self,
-        mut called: BTreeSet<String>,
-        is_simulated: &dyn Fn(&str) -> bool,
-    ) -> Vec<String> {
-        let mut warnings = Vec::new();
-        for loaded in &self.loaded {
-            let pending = loaded.worker.iter().flat_map(Worker::requests);
-            called.extend(pending.map(|(_, service)| service.name));
-            for later in &loaded.later {
-                let sender = later.step.input.from().filter(|from| is_simulated(from));
-                if let Some(sender) =
-                    sender.filter(|_| later.replacement != Replacement::Same && !later.was_sent)
-                {
-                    warnings.push(format!(
-                        "step {} of {} was not changed: its sender {sender} runs in the fork and produces its own \
-                         messages",
-                        later.step.step, loaded.instance
-                    ));
-                }
-            }
-        }
-        let unused = self
-            .reply_overrides
-            .keys()
-            .filter(|name| !called.contains(*name));
-        warnings.extend(unused.map(|name| {
-            format!("the answer for `{name}` was not used: no service of that name was called")
-        }));
-        warnings
     }
 
     /// Replays the actual history after the fork point, and returns its steps with their sent messages.
@@ -326,6 +263,7 @@ impl ForkSetup {
     pub(super) fn simulation(&self, recording: &Recording) -> Result<Simulation, RecordingError> {
         let (mut sandbox, runs) = sandbox(self.runs(recording), self.at_ms)?;
         let names: BTreeSet<String> = self.names.keys().cloned().collect();
+        sandbox.services_mut().http_response = self.reply_overrides.get("Http").cloned();
         self.restore(&mut sandbox)?;
         // A child that is not simulated must still exist, or a call to it would fail instead of getting its recorded reply.
         for instance in &runs.external {

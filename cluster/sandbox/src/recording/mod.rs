@@ -17,6 +17,7 @@ mod fork;
 mod fork_point;
 #[cfg(test)]
 mod fork_tests;
+mod fork_warnings;
 mod forked_instance;
 mod in_progress;
 mod late_start;

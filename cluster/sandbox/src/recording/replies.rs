@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cluster::Body;
 use cluster::dispatch::{Dispatch, RequestEvent};
 use transport::{Address, MessageId};
 use vm::{CallId, Data, Intent};
@@ -12,6 +13,7 @@ use vm::{CallId, Data, Intent};
 use super::{Input, Recording, RecordingError};
 use crate::ExternalServices;
 use crate::event::data;
+use crate::http_status::http_error;
 
 /// A call to a service or instance that is not simulated.
 #[derive(Clone, Debug, PartialEq)]
@@ -155,6 +157,8 @@ pub(super) struct CallCollector {
     pub(super) calls: Vec<ExternalCall>,
     /// Names that received a message and belong to no deployed worker.
     pub(super) names: BTreeSet<String>,
+    /// The response to all requests of `Http`, if a fork overrides it.
+    pub(super) http_response: Option<Data>,
 }
 
 impl ExternalServices for CallCollector {
@@ -163,6 +167,14 @@ impl ExternalServices for CallCollector {
         let (Some(call), Some(from)) = (request.call, request.from.clone()) else {
             return Some(RequestEvent::Answer(None));
         };
+        // A status that is an error gets here once for each attempt. Any other response is supplied like a reply.
+        let response = self
+            .http_response
+            .clone()
+            .map(|it| RequestEvent::Answer(Some(Body::from_data(it))));
+        if let Some(error) = response.and_then(|response| http_error(request, &response)) {
+            return Some(RequestEvent::Error(error));
+        }
         // Collect only the first attempt. Its recorded reply is already scheduled when the shard retries the call.
         let external_call = ExternalCall {
             from,

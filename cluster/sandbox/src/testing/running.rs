@@ -12,9 +12,9 @@ use vm::{CallId, Data, Program, Worker};
 use super::TestError;
 use super::options::TestOptions;
 use super::overrides::SourceOverrides;
-use super::service_errors::http_error;
 use super::services::Services;
 use super::stand_in::{self, TestEngine};
+use crate::http_status::http_error;
 use crate::run::{RunError, instance, start};
 use crate::{InstanceSummary, Sandbox, Settings};
 

@@ -119,7 +119,8 @@ fn changes_of(one: &ForkInstanceView) -> String {
     match &one.status_then {
         Some(then) if *then != one.status => parts.push(format!("status {then} → {}", one.status)),
         Some(_) if !result.is_empty() => parts.push(format!("result {result}")),
-        _ => {}
+        None => parts.push("starts only in the fork".to_owned()),
+        Some(_) => {}
     }
     parts.retain(|part| !part.is_empty());
     if parts.is_empty() {

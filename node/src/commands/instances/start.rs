@@ -18,6 +18,15 @@ pub(in crate::commands) fn run(arguments: &StartArguments) -> anyhow::Result<()>
             .map(|text| crate::commands::json::argument("--message", text))
             .transpose()?,
     };
+    if request
+        .message
+        .as_ref()
+        .is_some_and(|it| it.as_str() == "null")
+    {
+        bail!(
+            "the first message cannot be `null`, which a start takes for no message\nhint: start the run, then use `troupe send`"
+        );
+    }
     if arguments.delivery.wait == Wait::Reply {
         bail!(
             "`--wait reply` does not apply to a start; use `troupe call` to send a message and wait for its reply"

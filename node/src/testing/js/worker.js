@@ -4,6 +4,7 @@ import { show } from "troupe:format";
 import { strict } from "troupe:names";
 import { handlerOf, Refusal, Thrown, Work } from "troupe:services";
 import { addressText, reactiveFunction, sourceText } from "troupe:sources";
+import { revived, tagged } from "troupe:tagged";
 
 const native = globalThis.__troupe;
 delete globalThis.__troupe;
@@ -77,7 +78,7 @@ class WorkerUnderTest {
 
   /** Replies to the oldest pending call to a service. */
   reply(service, body) {
-    native.reply(this.#id, addressText(service), json(body, "an answer"));
+    native.reply(this.#id, addressText(service), replyText(addressText(service), body));
     return this.#served();
   }
 
@@ -175,7 +176,8 @@ class WorkerUnderTest {
         .find(call => call.due && !this.#offered.has(attemptOf(call)) && this.#serviceOf(call));
       if (next === undefined) return;
       this.#offered.add(attemptOf(next));
-      const answer = this.#serviceOf(next)(next.message, { from: next.from, to: next.to, attempt: next.attempt });
+      const request = next.tagged === undefined ? next.message : revived(next.tagged);
+      const answer = this.#serviceOf(next)(request, { from: next.from, to: next.to, attempt: next.attempt });
       if (typeof answer?.then === "function") throw new TypeError(`the mock of ${next.to} returned a promise; mock services must reply synchronously`);
       if (answer === undefined) native.leaveOpen(this.#id, next.id, undefined, undefined);
       else if (answer instanceof Work) {
@@ -186,7 +188,7 @@ class WorkerUnderTest {
         const body = answer.body === undefined ? undefined : json(answer.body, "the body of an error");
         native.refuseTo(this.#id, next.id, answer.status, answer.message, body);
       } else if (answer instanceof Thrown) native.throwTo(this.#id, next.id, json(answer.fields, "an error"));
-      else native.replyTo(this.#id, next.id, json(answer, "an answer"));
+      else native.replyTo(this.#id, next.id, replyText(next.to, answer));
     }
   }
 
@@ -303,6 +305,11 @@ function errorOf({ name, message, ...properties }) {
 
 // Converts the optional sender of a message to an address.
 const sender = from => (from === undefined ? undefined : addressText(from));
+
+// Serializes a mock's reply. An address with a key is a worker, whose replies keep their types.
+function replyText(from, value) {
+  return json(from.includes("/") ? tagged(value) : value, "an answer");
+}
 
 // Serializes a message, with the same restrictions as in scripts.
 function json(value, what) {

@@ -339,3 +339,33 @@ fn a_changed_fork_has_the_deadlines_that_a_node_would_have() {
     );
     assert_eq!(childless["warnings"], Value::Null, "{childless:#}");
 }
+
+#[test]
+fn a_changed_fork_checks_an_http_status_and_lists_a_new_child() {
+    let cluster = Cluster::single(&Options::default());
+    let script = "'use edition 2';
+export const Refund = act(async (self, { config }) => config);
+export const Order = act(async () => {
+  const url = await receive();
+  const options = { retry: { attempts: 3, backoff: '10s' } }, start = Date.now();
+  return call(Http, { url, ok: true }, options).catch(error => spawn(Refund, [error.status, Date.now() - start], { result: true }));
+});";
+    cluster.deploy(&[("order.js", script)]);
+    let start = json!({ "key": "1" });
+    cluster
+        .any()
+        .http()
+        .post("/v1/workers/Order/instances?wait=turn", &start)
+        .expect(200);
+    for (status, after_ms) in [(402, 0), (503, 20_000)] {
+        let answers = json!({ "Http": { "status": status } });
+        let request = json!({ "at": "1", "for_ms": 60_000, "messages": ["http://127.0.0.1/"], "answers": answers });
+        let forked = fork(&cluster, "Order/1", &request);
+        assert_eq!(forked["warnings"], Value::Null, "{forked:#}");
+        assert_eq!(
+            forked["instances"][1]["result"],
+            json!([status, after_ms]),
+            "{forked:#}"
+        );
+    }
+}
