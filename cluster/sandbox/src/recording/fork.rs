@@ -179,6 +179,12 @@ impl ForkSetup {
                 _ => {}
             }
         }
+        // An instance is also affected by a message that the change has prevented.
+        let is_compared = self.is_live && self.has_changes();
+        let original = forked.then.emitted.iter().filter(|_| is_compared);
+        for sent in original.filter(|sent| sent.to.contains('/') && !known.contains(&sent.to)) {
+            forked.instances.insert(address(&sent.to)?);
+        }
         for stopped in simulation.runs.stopped.lock().difference(&known) {
             forked.instances.insert(address(stopped)?);
         }
