@@ -21,7 +21,7 @@ use vm::{CallId, Data, Program};
 use crate::event::Log;
 use crate::{Event, ExternalServices, InjectedMessage, SandboxError, Settings};
 
-/// What connects a child to its parent.
+/// The links between a child and its parent.
 pub(crate) struct Links {
     /// The recipient of what the child sends to `outbox`.
     pub(crate) outbox: Option<Address>,

@@ -387,7 +387,7 @@ impl ForkSetup {
                 }
                 // Skip recorded idle timeouts, because the sandbox runs its own idle timer.
                 Input::End | Input::Cancel if later.is_idle_end => false,
-                // A simulated parent decides anew whether to stop its child.
+                // A simulated parent sends its own kill or cancellation, so skip the recorded one.
                 Input::End | Input::Cancel => match &later.stopped_by {
                     Some(by) if is_simulated(by) => later.was_sent,
                     _ => self.is_live || later.was_sent,
