@@ -122,7 +122,11 @@ impl<O: ExternalServices> Sandbox<O> {
         let mut reports = Vec::new();
         while let Some(dispatch) = self.pending_requests.pop_front() {
             let request = dispatch.stamp.id;
-            match self.services.request(&dispatch) {
+            let refusal = dispatch.expired_key_error(now_ms).map(RequestEvent::Error);
+            if refusal.is_some() {
+                self.services.abandon(request);
+            }
+            match refusal.or_else(|| self.services.request(&dispatch)) {
                 None | Some(RequestEvent::NoResponse { .. }) => {
                     let due_ms = now_ms
                         .saturating_add(RESPONSE_TIMEOUT_MS)

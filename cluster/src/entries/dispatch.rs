@@ -8,7 +8,12 @@ use vm::data::{ErrorKind, PropertyTable};
 pub use vm::is_retryable;
 use vm::{CallId, Data, StepKey};
 
+use crate::codes;
+use crate::limits::BODY_BYTES_MAX;
 use crate::message::Body;
+
+/// How long servers are assumed to retain idempotency keys: one day, as payment providers do.
+const KEY_RETENTION_MS: u64 = 24 * 60 * 60 * 1000;
 
 /// A request for the leader to send.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,6 +50,27 @@ impl Dispatch {
     pub fn own_deadline_ms(&self) -> Option<u64> {
         self.deadline_ms
             .filter(|deadline_ms| !is_default_deadline(*deadline_ms, &self.stamp, self.attempts))
+    }
+
+    /// Returns the error that takes the place of this attempt if it repeats an HTTP write whose idempotency key the
+    /// server may have forgotten.
+    #[must_use]
+    pub fn expired_key_error(&self, now_ms: u64) -> Option<ServiceError> {
+        let age_ms = now_ms.saturating_sub(self.stamp.time.millis());
+        if !self.may_repeat || age_ms <= KEY_RETENTION_MS || self.service.name() != "Http" {
+            return None;
+        }
+        let request = self.body.data().ok()?;
+        let text = |name| Some(request.property(name)?.as_text()?.to_string_lossy());
+        let (method, url) = (text("method")?.to_ascii_uppercase(), text("url")?);
+        let message = format!(
+            "{method} {url} may have been sent more than a day ago, so the server may no longer recognise its \
+             idempotency key"
+        );
+        matches!(method.as_str(), "POST" | "PATCH").then(|| {
+            ServiceError::new(codes::OUTCOME_UNKNOWN, message, false)
+                .with_error_reply("Http", request.property("tag"))
+        })
     }
 }
 
@@ -199,6 +225,15 @@ fn length(body: Option<&Body>) -> usize {
     body.map_or(0, |body| body.bytes().len())
 }
 
+/// Builds the reply of a built-in service from `fields` and the request's tag. Returns `None` if it is too large.
+#[must_use]
+pub fn built_in_reply(mut fields: Vec<(&'static str, Data)>, tag: Option<&Data>) -> Option<Body> {
+    fields.extend(tag.map(|tag| ("tag", tag.clone())));
+    let named = fields.into_iter().map(|(key, value)| (key.into(), value));
+    let body = Body::from_data(Data::object(named.collect()).ok()?);
+    (body.bytes().len() <= BODY_BYTES_MAX).then_some(body)
+}
+
 /// An error of a service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceError {
@@ -230,6 +265,21 @@ impl ServiceError {
             details: None,
             answer: None,
         }
+    }
+
+    /// Adds the `error` message that the sender of a request to a built-in service receives by default.
+    #[must_use]
+    pub fn with_error_reply(mut self, service: &str, tag: Option<&Data>) -> ServiceError {
+        let fields = vec![
+            ("type", Data::text("error")),
+            ("service", Data::text(service)),
+            ("code", Data::text(self.code.as_str())),
+            ("message", Data::text(self.message.as_str())),
+            ("passing", Data::Boolean(self.passing)),
+        ];
+        // Omit the tag if the message is too large with it.
+        self.answer = built_in_reply(fields.clone(), tag).or_else(|| built_in_reply(fields, None));
+        self
     }
 
     fn bytes(&self) -> usize {

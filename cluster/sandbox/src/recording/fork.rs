@@ -124,7 +124,7 @@ impl ForkSetup {
             }
         }
         if self.has_changes() {
-            self.warn_of_gaps(&mut forked, &simulation.runs);
+            self.warn_of_gaps(&mut forked, &simulation);
         }
         self.add_reached(&simulation, &mut forked)?;
         Ok(forked)

@@ -6,7 +6,7 @@ use cluster::shard::GENERATED_KEY_PREFIX;
 use vm::{Data, Worker};
 
 use super::engine::Runs;
-use super::{ForkResult, ForkSetup, ForkedInstance, Input, Replacement};
+use super::{ForkResult, ForkSetup, ForkedInstance, Input, Replacement, Simulation};
 use crate::Status;
 
 impl ForkSetup {
@@ -44,8 +44,13 @@ impl ForkSetup {
     }
 
     /// Warns of everything that the result of a changed fork may lack.
-    pub(super) fn warn_of_gaps(&self, forked: &mut ForkResult, runs: &Runs) {
+    pub(super) fn warn_of_gaps(&self, forked: &mut ForkResult, simulation: &Simulation) {
+        let runs = &simulation.runs;
         forked.warn_of_unknowns(runs);
+        let changed = simulation.replies.changed_retries.iter();
+        forked.warnings.extend(changed.map(|name| {
+            format!("a call to `{name}` has another `retry` than in history, but got the outcome of the recorded attempts")
+        }));
         for loaded in self.loaded.iter().filter(|_| self.is_live) {
             forked.warn_of_unrecorded_inputs(loaded, runs);
         }

@@ -352,6 +352,9 @@ pub struct Sent {
     /// For a call: the id that its reply carries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub call: Option<Call>,
+    /// For a call that was just replayed: the most attempts that its options allow. Recordings do not store it.
+    #[serde(skip)]
+    pub attempts: Option<u32>,
     /// The location, as `FILE:LINE`, of the script command that produced this entry.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub line: String,

@@ -337,7 +337,7 @@ pub(super) fn sent(
         .is_some_and(|worker| worker.class().is_some());
     let effects = shown.turn.effects.iter().zip(&shown.effect_offsets);
     let sent = effects.filter_map(|(effect, offset)| {
-        let mut call = None;
+        let (mut call, mut attempts) = (None, None);
         let (kind, to, message) = match effect {
             Effect::Send {
                 to,
@@ -345,6 +345,9 @@ pub(super) fn sent(
                 intent,
             } => {
                 call = intent.call_id().map(Call);
+                if let Intent::Request(_, options) = intent {
+                    attempts = options.attempts;
+                }
                 (kind_of(*intent)?, target(to), message.clone())
             }
             Effect::Spawn {
@@ -372,6 +375,7 @@ pub(super) fn sent(
             to,
             message: RecordedValue::of(&message),
             call,
+            attempts,
             line: line(program, *offset),
         })
     });

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster::Body;
 use cluster::dispatch::{Dispatch, RequestEvent};
+use cluster::{Body, BuiltIn};
 use transport::{Address, MessageId};
 use vm::{CallId, Data, Intent};
 
@@ -27,6 +27,8 @@ pub struct ExternalCall {
     pub(super) call: CallId,
     /// The shard's request, if the target is a service.
     pub(super) request: Option<MessageId>,
+    /// The most attempts that the options of a call to a service allow.
+    pub(super) attempts: Option<u32>,
 }
 
 struct RecordedCall {
@@ -36,6 +38,7 @@ struct RecordedCall {
     retry_of: Option<CallId>,
     to: String,
     message: Data,
+    attempts: Option<u32>,
     /// The progress reports and the reply, if any, that the call received, in order.
     responses: Vec<Response>,
 }
@@ -60,7 +63,11 @@ impl ExternalCall {
 }
 
 /// The recorded calls that have not been matched yet.
-pub(super) struct RecordedReplies(Vec<RecordedCall>);
+pub(super) struct RecordedReplies {
+    calls: Vec<RecordedCall>,
+    /// The services of which a call has matched although it allows another number of attempts.
+    pub(super) changed_retries: BTreeSet<String>,
+}
 
 impl RecordedReplies {
     /// Collects the recorded calls whose target is not simulated.
@@ -107,16 +114,20 @@ impl RecordedReplies {
                         .data()
                         .map_err(RecordingError::Unreadable)?
                         .to_plain(),
+                    attempts: sent.attempts,
                     responses,
                 });
             }
         }
-        Ok(RecordedReplies(recorded))
+        Ok(RecordedReplies {
+            calls: recorded,
+            changed_retries: BTreeSet::new(),
+        })
     }
 
     /// Removes the calls to services whose replies are overridden.
     pub(super) fn remove_overridden(&mut self, overrides: &BTreeMap<String, Data>) {
-        self.0
+        self.calls
             .retain(|recorded| !overrides.contains_key(name_of(&recorded.to)));
     }
 
@@ -134,12 +145,20 @@ impl RecordedReplies {
         };
         let from = external_call.from.to_string();
         let own = self
-            .0
+            .calls
             .iter()
             .position(|recorded| recorded.from == from && is_equal(recorded));
-        let at = own.or_else(|| self.0.iter().position(is_equal))?;
-        let taken = self.0.remove(at);
-        for retry in self.0.iter_mut().filter(|other| other.call == taken.call) {
+        let at = own.or_else(|| self.calls.iter().position(is_equal))?;
+        let taken = self.calls.remove(at);
+        let default = BuiltIn::of(name_of(&to)).map(|_| 1);
+        if external_call.request.is_some() && external_call.attempts != taken.attempts.or(default) {
+            self.changed_retries.insert(to);
+        }
+        for retry in self
+            .calls
+            .iter_mut()
+            .filter(|other| other.call == taken.call)
+        {
             retry.retry_of = Some(external_call.call);
         }
         Some(taken.responses)
@@ -182,6 +201,7 @@ impl ExternalServices for CallCollector {
             message: data(&request.body),
             call,
             request: Some(request.stamp.id),
+            attempts: request.attempts,
         };
         if request.attempt == 1 {
             self.calls.push(external_call);

@@ -226,6 +226,7 @@ impl Simulation {
             message: message.clone(),
             call,
             request: None,
+            attempts: None,
         })
     }
 

@@ -134,3 +134,19 @@ fn a_handler_that_threw_runs_again() {
         }
     }
 }
+
+#[test]
+fn an_http_write_is_not_retried_after_its_key_may_have_expired() {
+    for (method, requests, result) in [("POST", 3, "\"E-outcome-unknown\""), ("PUT", 5, "null")] {
+        let script = format!(
+            "export const Main = act(async () => {{
+               const retry = {{ attempts: 5, backoff: '12h' }};
+               const reply = await call(Http, {{ method: '{method}', url: 'http://bank/' }}, {{ retry }}).catch(e => e);
+               return reply.code === 'E-outcome-unknown' ? reply.code : null;
+             }})"
+        );
+        let mut world = World::new(2, &script, |_| Some(RequestEvent::Error(error(503))));
+        assert_eq!(world.at(30 * 86_400_000).result(), result);
+        assert_eq!(world.requests().len(), requests);
+    }
+}

@@ -369,3 +369,24 @@ export const Order = act(async () => {
         );
     }
 }
+
+#[test]
+fn a_fork_warns_if_a_change_alters_the_attempts_of_a_recorded_call() {
+    let cluster = Cluster::single(&Options::default());
+    let script = "'use edition 2';
+export const Order = act(async () => {
+  const { attempts } = await receive();
+  await call(Http, { url: 'not a URL' }, { retry: { attempts } }).catch(() => {});
+});";
+    cluster.deploy(&[("order.js", script)]);
+    let node = cluster.any().http();
+    let path = "/v1/workers/Order/instances/1/messages?wait=outcome";
+    node.post(path, &json!({ "attempts": 2 })).expect(200);
+    for (attempts, warns) in [(2, false), (5, true)] {
+        let request =
+            json!({ "at": "1", "replace": { "2": { "attempts": attempts, "other": 1 } } });
+        let forked = live_fork(&node, "Order/1", request);
+        let warnings = forked["warnings"].to_string();
+        assert_eq!(warnings.contains("another `retry`"), warns, "{forked:#}");
+    }
+}

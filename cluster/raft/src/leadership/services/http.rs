@@ -14,7 +14,6 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
-use cluster::codes;
 use cluster::dispatch::{Dispatch, ServiceError};
 use transport::{HopKind, MessageId, Namespace, TraceContext};
 use vm::{Data, StepKey};
@@ -56,9 +55,6 @@ const OWN_HEADERS: [&str; 10] = [
     "transfer-encoding",
     "upgrade",
 ];
-
-/// How long servers are assumed to retain idempotency keys: one day, as payment providers do.
-const KEY_RETENTION_MS: u64 = 24 * 60 * 60 * 1000;
 
 /// How the body of a response appears in the reply.
 #[derive(Clone, Copy)]
@@ -136,7 +132,13 @@ async fn send_request(
         (Some(_), AcceptedStatuses::Any) => AcceptedStatuses::Success(Vec::new()),
         (_, wanted) => wanted,
     };
-    check_key_age(call, &request, parts.time.now_ms())?;
+    if let Some(error) = call.expired_key_error(parts.time.now_ms()) {
+        return Err(ServiceFault {
+            code: cluster::codes::OUTCOME_UNKNOWN,
+            message: error.message,
+            is_retryable: false,
+        });
+    }
     let is_last = call.attempts.is_none_or(|most| call.attempt >= most);
     match parts.http.open(request, options).await {
         Ok((head, Some(body))) => {
@@ -172,28 +174,6 @@ fn time_of_attempt_ms(call: &Dispatch, now_ms: u64) -> u64 {
     let later = call.attempts.unwrap_or(1).saturating_sub(call.attempt);
     let share_ms = deadline_ms.saturating_sub(now_ms) / (u64::from(later) + 1);
     share_ms.saturating_add(MARGIN_MS)
-}
-
-fn check_key_age(call: &Dispatch, request: &HttpRequest, now_ms: u64) -> Result<(), ServiceFault> {
-    if is_key_expired(call, &request.method, now_ms) {
-        return Err(ServiceFault {
-            code: codes::OUTCOME_UNKNOWN,
-            message: format!(
-                "{} {} may have been sent more than a day ago, so the server may no longer recognise its \
-                 idempotency key",
-                request.method, request.url
-            ),
-            is_retryable: false,
-        });
-    }
-    Ok(())
-}
-
-/// Returns whether a retry is unsafe because the server may have expired the idempotency key.
-fn is_key_expired(call: &Dispatch, method: &str, now_ms: u64) -> bool {
-    let first_ms = call.stamp.time.millis();
-    let changes = matches!(method, "POST" | "PATCH");
-    changes && call.may_repeat && now_ms.saturating_sub(first_ms) > KEY_RETENTION_MS
 }
 
 fn fault(error: &HttpError) -> ServiceFault {

@@ -8,9 +8,9 @@ mod http;
 mod log;
 mod request;
 
-use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
+use cluster::BuiltIn;
+use cluster::dispatch::{Dispatch, RequestEvent, ServiceError, built_in_reply};
 use cluster::limits::BODY_BYTES_MAX;
-use cluster::{Body, BuiltIn};
 use vm::Data;
 
 use super::DriverParts;
@@ -91,13 +91,13 @@ pub(super) async fn perform(
             let span_error = Some(reason.clone());
             (RequestEvent::NoResponse { attempt, reason }, span_error)
         }
-        Ok(Performed::Replied(fields)) => match reply_body(fields, tag) {
+        Ok(Performed::Replied(fields)) => match built_in_reply(fields, tag) {
             Some(answer) => (RequestEvent::Answer(Some(answer)), None),
             None => failed(service, tag, &too_large()),
         },
         Ok(Performed::AwaitingWebhook(fields)) => {
             let for_ms = request.until_ms.saturating_sub(parts.time.now_ms());
-            match fields.map(|fields| reply_body(fields, tag)) {
+            match fields.map(|fields| built_in_reply(fields, tag)) {
                 Some(Some(body)) => (RequestEvent::Progress { for_ms, body }, None),
                 Some(None) => failed(service, tag, &too_large()),
                 None => (RequestEvent::Working { for_ms }, None),
@@ -105,7 +105,7 @@ pub(super) async fn perform(
         }
         Ok(Performed::Failed(mut error, fields)) => {
             if let Some(fields) = fields {
-                error.answer = reply_body(fields, tag);
+                error.answer = built_in_reply(fields, tag);
                 if error.answer.is_none() {
                     return failed(service, tag, &too_large());
                 }
@@ -135,27 +135,8 @@ fn failed(
     tag: Option<&Data>,
     fault: &ServiceFault,
 ) -> (RequestEvent, Option<String>) {
-    let fields = vec![
-        ("type", Data::text("error")),
-        ("service", Data::text(service.name())),
-        ("code", Data::text(fault.code)),
-        ("message", Data::text(fault.message.as_str())),
-        ("passing", Data::Boolean(fault.is_retryable)),
-    ];
-    // Omit the tag if the message is too large with it.
-    let reply = reply_body(fields.clone(), tag).or_else(|| reply_body(fields, None));
     let span_error = format!("{}: {}", fault.code, fault.message);
-    let mut error = ServiceError::new(fault.code, fault.message.as_str(), fault.is_retryable);
-    error.answer = reply;
+    let error = ServiceError::new(fault.code, fault.message.as_str(), fault.is_retryable)
+        .with_error_reply(service.name(), tag);
     (RequestEvent::Error(error), Some(span_error))
-}
-
-/// Builds a reply from `fields` and the request's tag. Returns `None` if it is too large.
-fn reply_body(mut fields: Vec<(&'static str, Data)>, tag: Option<&Data>) -> Option<Body> {
-    if let Some(tag) = tag {
-        fields.push(("tag", tag.clone()));
-    }
-    let named = fields.into_iter().map(|(key, value)| (key.into(), value));
-    let body = Body::from_data(Data::object(named.collect()).ok()?);
-    (body.bytes().len() <= BODY_BYTES_MAX).then_some(body)
 }
