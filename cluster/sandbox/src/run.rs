@@ -214,8 +214,10 @@ pub(crate) fn start<O: ExternalServices>(
     let worker = program.worker(root.name());
     let starts_automatically = root.key() == Some(DEFAULT_KEY)
         && worker.is_some_and(|worker| worker.options.daemon && !worker.options.keyed());
-    if !starts_automatically || !matches!(config, Data::Undefined) {
-        sandbox.start(program, root, config.clone())?;
+    // As in a client's request to a node, `null` is no config.
+    let config = Some(config).filter(|config| !config.is_nullish());
+    if !starts_automatically || config.is_some() {
+        sandbox.start(program, root, config.cloned().unwrap_or_default())?;
         let end = sandbox.summary_of(program, root)?;
         let has_ended = end.is_some_and(|end| end.status != Status::Waiting);
         // The daemon has already ended. Deploying its name now would start it again, without the config.

@@ -216,6 +216,14 @@ fn failures_are_recorded_with_their_script_stack() {
 }
 
 #[test]
+fn a_null_config_is_none_as_on_a_node() {
+    let source = "export const Order = act(async (self, { config = 'default' }) => config);";
+    let script = Script::compile("order.js", source).unwrap();
+    let order = script.worker("Order").config(json!(null)).start().unwrap();
+    assert_eq!(order.result().unwrap(), json!("default"));
+}
+
+#[test]
 fn the_test_sets_seed_time_and_config() {
     let script = Script::compile(
         "chance.js",
