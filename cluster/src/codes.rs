@@ -18,6 +18,12 @@ pub const MAILBOX_LEFT: &str = "E-mailbox-left";
 pub const BUSY: &str = "E-busy";
 /// The state store has too many unflushed bytes to accept client requests; retry later.
 pub const DISK_BEHIND: &str = "E-disk-behind";
+/// The workflow has been started with another input.
+pub const CONFLICT: &str = "E-start-conflict";
+/// The workflow to which a message was sent has not been started.
+pub const NOT_STARTED: &str = "E-not-started";
+/// The source of a deploy does not say what becomes of existing data.
+pub const UNDECIDED: &str = "E-deploy-undecided";
 /// The instance's mailbox is full.
 pub const MAILBOX_FULL: &str = "E-mailbox-full";
 /// The queue of the external service is full.

@@ -152,6 +152,8 @@ pub struct WorkerFacts {
     pub is_async: bool,
     /// Whether the worker receives values that JSON cannot express.
     pub preserves_values: bool,
+    /// Whether it is a workflow of edition 3: only a start begins a run, and an instance has only one.
+    pub workflow: bool,
 }
 
 impl WorkerFacts {
@@ -267,6 +269,10 @@ pub struct TurnResult {
 /// The data that history records for a turn, in addition to its effects and console output.
 #[derive(Clone, Debug, Default)]
 pub struct Remarks {
+    /// The error because of which a step waits for an operator, and the run must be suspended.
+    pub needs_operator: Option<Failure>,
+    /// Whether the run waits in `upgrade()`.
+    pub is_at_upgrade: bool,
     /// Descriptions of the side effects whose outcome is unknown or that were not undone.
     pub unresolved: Vec<String>,
     /// Descriptions of unhandled rejections, and of calls that inherited an idempotency key.

@@ -79,6 +79,10 @@ pub(crate) const PENDING_MIGRATION: u8 = b'Z';
 pub(crate) const INDEX: u8 = b'3';
 pub(crate) const KEPT_INPUT: u8 = b'!';
 pub(crate) const DELAYED: u8 = b'@';
+/// The messages that wait for the start of a workflow.
+pub(crate) const EARLY: u8 = b'^';
+/// The stored results of keyed steps.
+pub(crate) const STEP_RESULT: u8 = b'#';
 pub(crate) const SHARED_PROGRAMS: u8 = b'&';
 pub(crate) const ISOLATION: u8 = b'~';
 
@@ -395,6 +399,22 @@ pub(crate) fn delayed_to(address: &Address) -> Vec<u8> {
 
 pub(crate) fn delayed(address: &Address, number: u64) -> Vec<u8> {
     Key(delayed_to(address)).number(number).0
+}
+
+/// The prefix of an instance's keys in the families [`EARLY`] and [`STEP_RESULT`].
+pub(crate) fn of_instance(family: u8, address: &Address) -> Vec<u8> {
+    Key::new(family).address(address).bytes(&[0, 0]).0
+}
+
+pub(crate) fn early(address: &Address, number: u64) -> Vec<u8> {
+    Key(of_instance(EARLY, address)).number(number).0
+}
+
+pub(crate) fn step_result(address: &Address, [high, low]: [u64; 2]) -> Vec<u8> {
+    Key(of_instance(STEP_RESULT, address))
+        .number(high)
+        .number(low)
+        .0
 }
 
 pub(crate) fn labels(slot: u64) -> Vec<u8> {

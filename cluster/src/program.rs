@@ -26,6 +26,13 @@ pub(crate) fn check_semantics(
     edition: vm::Edition,
     semantics: Semantics,
 ) -> Result<(), Rejection> {
+    if edition.has_workflows() && !semantics.runs_workflows() {
+        let message = format!(
+            "the script has edition 3, which needs semantics version 6, but version {semantics} is active; finish the \
+             upgrade of all nodes and deploy again"
+        );
+        return Err(Rejection::new(codes::SEMANTICS, message));
+    }
     if edition != vm::Edition::First && !semantics.runs_editions() {
         let message = format!(
             "the script has edition {}, which needs semantics version 5, but version {semantics} is active; finish \

@@ -189,6 +189,8 @@ pub(crate) struct Records {
     pub(crate) has_test_seeds: bool,
     /// See [`Shard::mock_workers`].
     pub(crate) is_mocked_worker: fn(&transport::Address) -> bool,
+    /// False in a fork, where history answers the requests for the results of keyed steps.
+    pub(crate) stores_step_results: bool,
     /// Cached, because every `Http` request needs it and its block in the store may also hold a large program.
     pub(crate) webhook_secrets: query::WebhookSecrets,
     /// Whether no turn of the current entry, in any shard of the group, has a seed that reveals the entry's entropy.
@@ -299,6 +301,7 @@ impl Records {
             entropy: [0; 16],
             has_test_seeds: false,
             is_mocked_worker: |_| false,
+            stores_step_results: true,
             webhook_secrets: query::webhook_secrets(&*store)?,
             is_entropy_hidden: false,
             budget: turns::budget::InstructionBudget::new(
@@ -442,6 +445,11 @@ impl Shard {
     /// A replica must never call this.
     pub fn mock_workers(&mut self, is_mocked: fn(&transport::Address) -> bool) {
         self.workers.routing.records.is_mocked_worker = is_mocked;
+    }
+
+    /// Makes a sandbox's service receive the requests for the results of keyed steps. A replica must never call this.
+    pub fn mock_step_results(&mut self) {
+        self.workers.routing.records.stores_step_results = false;
     }
 
     /// Dates a run's last input and the setting of its timers back, so that a run that a sandbox has restored becomes

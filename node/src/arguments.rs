@@ -351,8 +351,8 @@ pub struct RunArguments {
     /// Key that identifies the instance, the KEY in `NAME/KEY`
     #[arg(long, value_name = "KEY")]
     pub key: Option<String>,
-    /// JSON value that the script reads as `config`
-    #[arg(long, value_name = "JSON")]
+    /// The input of a workflow, which `act` calls `config`
+    #[arg(long = "input", visible_alias = "config", value_name = "JSON")]
     pub config: Option<String>,
     /// File of messages to send to the instance: JSON values that each start on a new line, or one JSON array of
     /// messages, in a .json file or over several lines; `-` reads standard input
@@ -452,8 +452,8 @@ pub struct StartArguments {
     /// Key that identifies the instance, the KEY in `NAME/KEY`
     #[arg(long, value_name = "KEY")]
     pub key: Option<String>,
-    /// JSON value that the script reads as `config`
-    #[arg(long, value_name = "JSON")]
+    /// The input of a workflow, which `act` calls `config`
+    #[arg(long = "input", visible_alias = "config", value_name = "JSON")]
     pub config: Option<String>,
     /// JSON message to deliver to the run as soon as it starts
     #[arg(long, value_name = "JSON")]

@@ -47,6 +47,7 @@ pub use js::source::diagnostic::{Diagnostic, Fix, Severity};
 pub use js::source::{Source, Sources};
 pub use js::text::closest;
 pub use program::{Program, ProgramError, ProgramHash, WorkerDefinition};
+pub use protocol::reserved;
 pub use protocol::{CallContext, Cause, FailedMessage, HandlerFailure, KeyOrigin, Renewal};
 pub use snapshot::SnapshotError;
 pub use turn::{

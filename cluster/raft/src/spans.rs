@@ -110,7 +110,9 @@ impl Committed for Command {
             Command::Pause(request) => commit(&request.gateway.stamp, times, sink),
             Command::Schedule(request) => commit(&request.gateway.stamp, times, sink),
             Command::Restart(request) => commit(&request.gateway.stamp, times, sink),
-            Command::Resume(request) => commit(&request.gateway.stamp, times, sink),
+            Command::Resume(request) | Command::Decide(request, _) => {
+                commit(&request.gateway.stamp, times, sink);
+            }
             Command::Deliver(deliver) => {
                 for (bytes, number) in deliver.parcels.iter().zip(deliver.first..) {
                     if let Ok(parcel) = Parcel::decode(bytes) {

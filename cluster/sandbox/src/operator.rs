@@ -47,6 +47,19 @@ impl<O: ExternalServices> Sandbox<O> {
     /// # Errors
     /// Fails if the instance is not running, or the migration is refused.
     pub fn resume(&mut self, target: &Address, plan: Option<&Plan>) -> Result<(), SandboxError> {
+        self.decide(target, plan, None)
+    }
+
+    /// Like [`Sandbox::resume`], with a decision such as `{ "action": "resend" }` about the request in doubt.
+    ///
+    /// # Errors
+    /// As for [`Sandbox::resume`].
+    pub fn decide(
+        &mut self,
+        target: &Address,
+        plan: Option<&Plan>,
+        decision: Option<vm::Data>,
+    ) -> Result<(), SandboxError> {
         let view =
             cluster::query::instance(self.state(), target).map_err(cluster::ShardError::from)?;
         let plan = plan.filter(|plan| view.is_some_and(|view| view.program.0 != plan.to().0));
@@ -59,7 +72,10 @@ impl<O: ExternalServices> Sandbox<O> {
             migration,
         };
         self.turns = 0;
-        self.apply_entry(vec![Command::Resume(request)])?;
+        self.apply_entry(vec![match decision {
+            Some(decision) => Command::Decide(request, cluster::Body::from_data(decision)),
+            None => Command::Resume(request),
+        }])?;
         self.settle()
     }
 

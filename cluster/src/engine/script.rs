@@ -138,6 +138,7 @@ impl Program for Script {
             labelled: worker.has_labels(),
             class: worker.class().is_some(),
             is_async: worker.is_async(),
+            workflow: self.0.is_workflow(worker),
             preserves_values: self.0.edition().preserves_values() && worker.is_async(),
         })
     }
@@ -391,6 +392,11 @@ fn add_note(ran: &mut TurnResult, note: vm::Note) {
             };
             remarks.failed_handlers.push((error, failed.message));
         }
+        vm::Note::NeedsOperator(error) => {
+            let error = remarks.needs_operator.insert(failure(&error));
+            truncate_message(&mut error.message);
+        }
+        vm::Note::AtUpgrade => remarks.is_at_upgrade = true,
         vm::Note::Suspended | vm::Note::Ignored => {}
     }
 }

@@ -133,6 +133,9 @@ pub enum Command {
     /// Tell the replicas that the leader has exported the spans of the group's entries up to this one. It changes no
     /// state. Requires semantics version 6.
     SpansExported(u64),
+    /// Resume a run, with the operator's decision about the request for which a step waits. Requires semantics
+    /// version 6.
+    Decide(ResumeRequest, Body),
 }
 
 /// A request to resume a run.

@@ -270,13 +270,15 @@ impl ServiceError {
     /// Adds the `error` message that the sender of a request to a built-in service receives by default.
     #[must_use]
     pub fn with_error_reply(mut self, service: &str, tag: Option<&Data>) -> ServiceError {
-        let fields = vec![
+        let mut fields = vec![
             ("type", Data::text("error")),
             ("service", Data::text(service)),
             ("code", Data::text(self.code.as_str())),
             ("message", Data::text(self.message.as_str())),
             ("passing", Data::Boolean(self.passing)),
         ];
+        let details = self.details.as_ref().and_then(|body| body.data().ok());
+        fields.extend(details.and_then(|it| Some(("sent", it.property("sent")?.clone()))));
         // Omit the tag if the message is too large with it.
         self.answer = built_in_reply(fields.clone(), tag).or_else(|| built_in_reply(fields, None));
         self

@@ -1,5 +1,6 @@
 //! The lifecycle of runs: starts, replies, failures, restarts, migrations and ends.
 
+mod early_messages;
 pub(super) mod ends;
 pub(super) mod failures;
 pub(super) mod first_messages;
@@ -9,3 +10,4 @@ pub(super) mod programs;
 pub(super) mod replies;
 pub(super) mod starts;
 mod unresolved;
+pub(super) mod workflows;

@@ -21,6 +21,7 @@ pub(super) mod pauses;
 pub(super) mod scheduled_runs;
 pub(super) mod schedules;
 mod spans;
+mod step_results;
 pub(super) mod suspension;
 pub(super) mod trigger;
 pub(super) mod turn;

@@ -17,8 +17,8 @@ pub struct StartRequest {
     /// long-lived worker) uses `default`, and any other worker gets a generated key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
-    /// The value that the script receives as `config`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// The input of a workflow, or the `config` of another worker. The field can also be named `input`.
+    #[serde(default, alias = "input", skip_serializing_if = "Option::is_none")]
     pub config: Option<JsonText>,
     /// The run's first message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -431,4 +431,22 @@ mod tests {
         assert_eq!(value(r#"{"value":null}"#).unwrap().as_str(), "null");
         assert!(value("{}").is_none());
     }
+}
+
+/// An operator's decision about the request because of which a step of edition 3 has suspended its run.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(tag = "action", rename_all = "lowercase", deny_unknown_fields)]
+pub enum ResumeDecision {
+    /// The request has had no effect, so send it again.
+    Resend,
+    /// The request has been performed.
+    Answer {
+        /// The reply of the service, or the JSON body of the HTTP response.
+        value: serde_json::Value,
+    },
+    /// The request has had no effect, and counts as refused.
+    Fail {
+        /// The message of the error.
+        message: String,
+    },
 }

@@ -48,7 +48,7 @@ pub use instances::overview::{ActivityMinute, ActivityPage, ProblemGroup, Proble
 pub use instances::{
     CountPage, CountView, ErrorView, FrameView, HandlerErrorView, HistoryEvent, HistoryPage,
     InstancePage, InstanceSummary, InstanceView, LineView, OpenWaitView, OutboxMessage, OutboxPage,
-    QueryResultView, SizeView, StackFrame, StackView, StartRequest, UnresolvedView,
+    QueryResultView, ResumeDecision, SizeView, StackFrame, StackView, StartRequest, UnresolvedView,
 };
 pub use isolation::{BacklogPage, BacklogView, QuotaLimits, QuotaView, WorkerActionView};
 pub use jobs::{

@@ -68,6 +68,10 @@ pub struct MigrateRequest {
     /// Whether to restart instances that cannot be migrated, keeping states with unchanged names. Default: false.
     #[serde(default, skip_serializing_if = "is_false")]
     pub restart: bool,
+    /// Whether to move only what a deploy without `migrate` moves: the actors of edition 3. It serves to preview such a
+    /// deploy with `dry_run`. Default: false.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub follow: bool,
 }
 
 /// A migration safety check that can be overridden.

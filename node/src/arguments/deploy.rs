@@ -14,12 +14,15 @@ pub struct DeployArguments {
     #[arg(required = crate::sources::manifest_of(".").is_none(), value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub files: Vec<PathBuf>,
     /// Also switch running instances to the new script, if the point where each is waiting can be identified in it. By
-    /// default, running instances keep their old script
+    /// default, actors follow the deploy, and other running instances keep their old script
     #[arg(long)]
     pub migrate: bool,
     /// Report how --migrate would affect running instances, without deploying
     #[arg(long)]
     pub dry_run: bool,
+    /// With --migrate, exit with 1 if some instances could not migrate
+    #[arg(long)]
+    pub strict: bool,
     /// Undeploy the workers that the project no longer defines; their running instances continue
     #[arg(long)]
     pub prune: bool,
@@ -56,6 +59,7 @@ impl MigrationArguments {
             accept: self.accept.clone(),
             place: self.place.clone(),
             restart: self.restart,
+            follow: false,
         }
     }
 

@@ -18,6 +18,15 @@ pub struct ResumeArguments {
     /// Resume a suspended run on its own program, instead of migrating it to the deployed one
     #[arg(long, conflicts_with_all = ["all", "suspended", "at"])]
     pub keep_program: bool,
+    /// Send the request in doubt again, because it has had no effect
+    #[arg(long, conflicts_with_all = ["all", "suspended", "at", "answer", "fail"])]
+    pub resend: bool,
+    /// Give the step this reply or JSON response body, because its request has been performed
+    #[arg(long, value_name = "JSON", conflicts_with_all = ["all", "suspended", "at", "fail"])]
+    pub answer: Option<String>,
+    /// Make the request count as refused, because it has had no effect and is no longer wanted
+    #[arg(long, value_name = "REASON", conflicts_with_all = ["all", "suspended", "at"])]
+    pub fail: Option<String>,
 }
 
 /// `troupe restart`

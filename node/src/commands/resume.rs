@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
-use anyhow::{bail, ensure};
-use api::{BatchAction, InstanceFilter, ProblemGroup, StartBatch};
+use anyhow::{Context, bail, ensure};
+use api::{BatchAction, InstanceFilter, ProblemGroup, ResumeDecision, StartBatch};
 
 use super::deploys::{jobs, suspended};
 use super::instances::{all_instances, pause};
@@ -19,9 +19,22 @@ pub(super) fn run(arguments: &ResumeArguments) -> anyhow::Result<ExitCode> {
         all_instances::resume(instance)?;
         suspended::print_hints(&Client::new(&instance.client), [&instance.instance]);
     } else {
-        pause::resume(instance, arguments.keep_program)?;
+        pause::resume(
+            instance,
+            arguments.keep_program,
+            decision(arguments)?.as_ref(),
+        )?;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+fn decision(arguments: &ResumeArguments) -> anyhow::Result<Option<ResumeDecision>> {
+    if let Some(answer) = &arguments.answer {
+        let value = serde_json::from_str(answer).context("--answer is not valid JSON")?;
+        return Ok(Some(ResumeDecision::Answer { value }));
+    }
+    let refusal = (arguments.fail.clone()).map(|message| ResumeDecision::Fail { message });
+    Ok(refusal.or(arguments.resend.then_some(ResumeDecision::Resend)))
 }
 
 fn resume_suspended(arguments: &InstanceArguments, at: Option<&str>) -> anyhow::Result<ExitCode> {

@@ -48,6 +48,19 @@ pub(super) const COMMANDS: [&str; 41] = [
     "clock",
 ];
 
+/// The names that only edition 3 has. They are not global, so each import is a placeholder of its own.
+pub(super) const IMPORTED: [&str; 9] = [
+    "actor",
+    "emit",
+    "instanceKey",
+    "resultOf",
+    "schedule",
+    "service",
+    "start",
+    "upgrade",
+    "workflow",
+];
+
 /// The names of the test API, which are available as globals and as imports.
 const TEST_NAMES: [&str; 9] = [
     "test",
@@ -63,5 +76,9 @@ const TEST_NAMES: [&str; 9] = [
 
 /// Returns the names that `troupe` exports to tests.
 pub(super) fn language_names() -> impl Iterator<Item = &'static str> {
-    COMMANDS.into_iter().chain(TEST_NAMES)
+    COMMANDS
+        .into_iter()
+        .chain(IMPORTED)
+        .chain(["FinalError"])
+        .chain(TEST_NAMES)
 }

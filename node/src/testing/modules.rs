@@ -165,9 +165,18 @@ fn exported(name: &str, value: &str) -> String {
 
 /// Generates the `troupe` module, which re-exports globals.
 fn language() -> String {
-    language_names()
-        .map(|name| format!("export const {name} = globalThis.{name};\n"))
-        .collect()
+    let export = |name: &str| match name {
+        "FinalError" => {
+            "export class FinalError extends Error { name = 'FinalError' }\n".to_owned()
+        }
+        // A test names a service by the stub that the script exports.
+        "service" => "export const service = name => ({ $address: name });\n".to_owned(),
+        name if super::language::IMPORTED.contains(&name) => {
+            format!("export const {name} = globalThis.act;\n")
+        }
+        name => format!("export const {name} = globalThis.{name};\n"),
+    };
+    language_names().map(export).collect()
 }
 
 /// Generates code that defines placeholder globals for service names (usable as addresses) and for the script

@@ -163,11 +163,18 @@ impl Shared {
     }
 
     /// Resumes a worker's suspended runs, which shows that the test expected their errors.
-    fn resume(&self, ctx: &Ctx<'_>, id: u32, fixed: Option<u32>) -> Result<()> {
+    fn resume(
+        &self,
+        ctx: &Ctx<'_>,
+        id: u32,
+        fixed: Option<u32>,
+        decision: Option<String>,
+    ) -> Result<()> {
+        let decision = decision.map(|json| data(ctx, &json)).transpose()?;
         let script = fixed.and_then(|at| self.bundle.scripts.get(at as usize));
         self.inspect(ctx, id, |_| ())?;
         self.with(ctx, id, |worker| {
-            worker.resume(script.map(|fixed| &fixed.script))
+            worker.decide(script.map(|fixed| &fixed.script), decision.as_ref())
         })?;
         if let (Some(at), Some(tested)) = (fixed, self.workers.borrow_mut().get_mut(id as usize)) {
             tested.script = at as usize;
@@ -233,7 +240,9 @@ pub(super) fn install<'js>(ctx: &Ctx<'js>, shared: &Rc<Shared>) -> Result<Object
     install_views(ctx, &native, shared)?;
     install_status(ctx, &native, shared)?;
     let own = shared.clone();
-    let resume = move |ctx: Ctx<'js>, id: u32, fixed: Option<u32>| own.resume(&ctx, id, fixed);
+    let resume = move |ctx: Ctx<'js>, id: u32, fixed: Option<u32>, decision: Option<String>| {
+        own.resume(&ctx, id, fixed, decision)
+    };
     define(ctx, &native, "resume", resume)?;
     ctx.globals().set("__troupe", native.clone())?;
     let closest = |name: String, names: Vec<String>| {

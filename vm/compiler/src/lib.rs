@@ -11,6 +11,7 @@ mod fixes;
 pub mod functions;
 #[cfg(test)]
 mod fuzz;
+mod keyed_steps;
 mod lints;
 pub mod modules;
 mod portability;
@@ -31,6 +32,7 @@ pub const TYPES: &str = include_str!("../types/troupe.d.ts");
 pub const TESTING_TYPES: &str = include_str!("../types/troupe-testing.d.ts");
 
 pub use fixes::{AppliedFix, FixedFile, apply_fixes};
+pub use keyed_steps::keyed_steps;
 pub use modules::{FileError, Files, Rejected};
 pub use runtime::{LinkedFiles, link};
 pub use stage::{Compiled, PACKAGE_PROGRAM_FACTOR, compile, compile_files};

@@ -91,6 +91,10 @@ codes! {
     NO_HANDLER = "E0351" "unknown handler";
     NOT_RESTORED = "E0352" "state of the previous run cannot be restored";
     AMBIGUOUS_KEY = "E0360" "cannot tell whether a request is a retry";
+    RETRIES_EXHAUSTED = "E0361" "a step has no attempts left";
+    IN_DOUBT = "E0362" "the outcome of a request is unknown";
+    REPEATED_STEP = "E0363" "a step name is used twice";
+    CHANGED_RETRY = "E0364" "a retry makes another request";
 
     LIMIT_INSTRUCTIONS = "E0401" "instruction limit exceeded";
     LIMIT_MEMORY = "E0402" "memory limit exceeded";
@@ -148,6 +152,12 @@ codes! {
     BUILT_IN_DIFFERS = "W0041" "built-in differs from Node.js";
     SKIPPED_STEP = "W0042" "retry skips a step that shares a variable";
     DEPLOY_TIME_CLOCK = "W0043" "time read at deploy time";
+    STEP_NAME_REPEATS = "W0044" "step can run twice under one name";
+    RANDOM_KEY = "W0045" "random idempotency key";
+    INNER_SAGA = "W0046" "inner saga discards its undos";
+    REPEATED_NONCE = "W0047" "retry repeats a nonce or a timestamp";
+    KEYED_STEP = "W0048" "keyed step can run again";
+    MODULE_STATE = "W0049" "module state that a deploy resets";
 }
 
 /// The code of the error with which a cancelled run ends.

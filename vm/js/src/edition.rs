@@ -11,13 +11,15 @@ pub enum Edition {
     /// The edition of programs that name none.
     #[default]
     First,
-    /// The edition of new projects.
+    /// The edition that added `step` to `act`.
     Second,
+    /// The edition of programs that import `workflow` or `actor`.
+    Third,
 }
 
 impl Edition {
     /// The newest edition.
-    pub const LATEST: Edition = Edition::Second;
+    pub const LATEST: Edition = Edition::Third;
 
     /// Returns the edition with a number, if it exists.
     #[must_use]
@@ -25,6 +27,7 @@ impl Edition {
         match number {
             1 => Some(Edition::First),
             2 => Some(Edition::Second),
+            3 => Some(Edition::Third),
             _ => None,
         }
     }
@@ -74,5 +77,13 @@ predicates! {
         preserves_values,
         /// Every difference between a run's past and the new code prevents a migration until it is accepted.
         confirms_migrations,
+    }
+    Third => {
+        /// The API is the module `troupe`, in `runtime/api`. It has no global names, and no name is an address.
+        imports_api,
+        /// A worker is an actor or a workflow. Only a start begins a workflow, and actors follow each deploy.
+        has_workflows,
+        /// Steps record their requests in the heap, and choose their keys. The scheduler infers nothing.
+        records_steps,
     }
 }

@@ -234,6 +234,10 @@ predicates! {
         bounds_patterns_closely,
         /// A program that is too large for a log entry with LZ4 can be stored in format 7.
         deflates_programs,
+        /// Programs can have edition 3.
+        runs_workflows,
+        /// `attempt` and `step` wait at least as long as the `retryAfter` of the error before they try again.
+        honours_retry_after,
         /// Steps, requests and undos find their records by index, and are not charged for the completed ones.
         indexes_ledger,
         /// Discarded changes, collections, and the values that the scheduler copies or compares are charged by their size.

@@ -198,6 +198,17 @@ pub enum Instruction {
     Timeouts(TimeoutOptions),
     /// A declaration: the option `budget`, by which the limits of the worker's turns are multiplied.
     Budget(u32),
+    /// A declaration: how the fields of a class relate to those of its earlier versions.
+    Fields(Box<FieldOptions>),
+}
+
+/// The options `transient` and `formerly`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FieldOptions {
+    /// The fields that a migration initialises again.
+    pub transient: Vec<String>,
+    /// The former and the present name of each renamed field.
+    pub renamed: Vec<(String, String)>,
 }
 
 /// The options that let a timeout take effect without waiting for unfinished work.
@@ -232,6 +243,7 @@ impl Instruction {
                 | Instruction::Labels { .. }
                 | Instruction::Timeouts(_)
                 | Instruction::Budget(_)
+                | Instruction::Fields(_)
                 | Instruction::UsualConfig { .. }
         )
     }

@@ -165,6 +165,7 @@ impl Instruction {
             | I::Labels { .. }
             | I::Timeouts(_)
             | I::Budget(_)
+            | I::Fields(_)
             | I::UsualConfig { .. } => [None; 3],
         };
         operands.into_iter().flatten()

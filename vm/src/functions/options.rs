@@ -148,6 +148,15 @@ impl WorkerDefinition {
             })
     }
 
+    /// Returns the options `transient` and `formerly`, if either is set.
+    pub(crate) fn field_options(&self) -> Option<&crate::commands::instruction::FieldOptions> {
+        self.declarations()
+            .find_map(|instruction| match instruction {
+                Instruction::Fields(options) => Some(&**options),
+                _ => None,
+            })
+    }
+
     /// Returns the option `budget`.
     pub fn budget(&self) -> Option<u32> {
         self.declarations()

@@ -254,6 +254,11 @@ impl Program {
         version == Some(&DEFLATED_PROGRAM_VERSION)
     }
 
+    /// Returns whether one of the program's workers is a workflow: a run that only a start begins, and that ends.
+    pub fn is_workflow(&self, worker: &WorkerDefinition) -> bool {
+        self.edition().has_workflows() && !worker.options.daemon
+    }
+
     /// Returns the program's edition. Editions do not affect restricted programs, which all have the first.
     pub fn edition(&self) -> Edition {
         let standard = self.content.code.standard.as_ref();
@@ -375,7 +380,8 @@ impl Program {
                     Instruction::UndoRecord { .. } => return true,
                     // Its children are not known, so any saga of the program may be one of theirs.
                     Instruction::RunTasks { .. } => {
-                        return self.code().ambients.iter().any(|name| *name == *"saga");
+                        return self.edition().imports_api()
+                            || self.code().ambients.iter().any(|name| *name == *"saga");
                     }
                     Instruction::ActorRun { worker, .. } if !workers.contains(worker) => {
                         workers.push(*worker);

@@ -41,6 +41,12 @@ impl CallId {
     const ANSWERED: u64 = 1 << 60;
     /// Set if the shard ends each attempt of a service request at the call's timeout.
     pub(crate) const ABORTS_ATTEMPTS: u64 = 1 << 59;
+    /// Set if a request to a service precedes those of normal priority.
+    pub(crate) const HIGH_PRIORITY: u64 = 1 << 58;
+    /// Set if a request to a service follows those of normal priority.
+    pub(crate) const LOW_PRIORITY: u64 = 1 << 57;
+    /// Set if the service does not recognise a repeated request, so that not even a new leader may send it again.
+    pub(crate) const AT_MOST_ONCE: u64 = 1 << 56;
 
     /// Adds flags to a call number. The flags travel with the request, so the callee needs to deduplicate only the
     /// calls that can be retried.
@@ -58,7 +64,10 @@ impl CallId {
             & !(CallId::RETRIED
                 | CallId::HANDLES_ERRORS
                 | CallId::ANSWERED
-                | CallId::ABORTS_ATTEMPTS)
+                | CallId::ABORTS_ATTEMPTS
+                | CallId::HIGH_PRIORITY
+                | CallId::LOW_PRIORITY
+                | CallId::AT_MOST_ONCE)
     }
 
     /// Returns whether this is [`CallId::ONE_WAY`], or the id that a reply to it carries.
@@ -88,6 +97,18 @@ impl CallId {
     #[must_use]
     pub const fn aborts_attempts(self) -> bool {
         self.has(CallId::ABORTS_ATTEMPTS)
+    }
+
+    /// Returns the priority of a request to a service: -1 for low, 0 for normal and 1 for high.
+    #[must_use]
+    pub const fn priority(self) -> i8 {
+        self.has(CallId::HIGH_PRIORITY) as i8 - self.has(CallId::LOW_PRIORITY) as i8
+    }
+
+    /// Returns whether a request that may have reached its service must not be sent again.
+    #[must_use]
+    pub const fn is_at_most_once(self) -> bool {
+        self.has(CallId::AT_MOST_ONCE)
     }
 
     pub(crate) const fn is_answered(self) -> bool {

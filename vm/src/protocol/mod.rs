@@ -12,6 +12,7 @@ pub(crate) mod migration;
 mod renewals;
 mod reports;
 mod requests;
+pub mod reserved;
 mod retries;
 mod rows;
 mod run;

@@ -362,6 +362,10 @@ pub enum Note {
     HandlerFailed(Box<HandlerFailure>),
     /// The turn has trapped, and the host must keep its input and suspend the run until an operator resumes it.
     Suspended,
+    /// The turn counts, but a step waits for an operator because of this error, so the host must suspend the run.
+    NeedsOperator(Box<ScriptError>),
+    /// The run waits in `upgrade()`, so the host can move it to the deployed program.
+    AtUpgrade,
 }
 
 /// The resources that a turn used.

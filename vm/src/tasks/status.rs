@@ -21,6 +21,22 @@ impl Tasks {
         }
     }
 
+    /// Returns whether the run waits in `upgrade()` and has no other work, so that its variables are all its state.
+    pub(crate) fn waits_at_upgrade(&self) -> bool {
+        let table = self.table();
+        let is_upgrade = |promise| {
+            let terms = self
+                .node(promise)?
+                .slot(js::image::layout::promise::WAIT)
+                .as_node()?;
+            Some(*self.node(terms)?.slot(wait::DETAIL) == js::image::Slot::from(true))
+        };
+        table.calls.is_empty()
+            && table.sagas.is_empty()
+            && table.handlers.len() <= 1
+            && matches!(&table.waits[..], [open] if open.kind == wait::SLEEP && is_upgrade(open.promise) == Some(true))
+    }
+
     /// Iterates over the open calls, including those of awaited and cancelled children.
     pub(crate) fn calls(&self) -> impl Iterator<Item = &Call> {
         let table = self.table();

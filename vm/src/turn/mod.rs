@@ -117,9 +117,10 @@ fn turn_async(
         Input::Start { .. } | Input::Restart { .. } => input.clone(),
         _ => Input::Cancel,
     };
+    let has_one_cause = script.1.class().is_none() || script.0.is_workflow(script.1);
     let mut started = worker.clone();
     let Worker { core, tree, .. } = &mut started;
-    if core.phase == Phase::New && context.cause.is_some() && script.1.class().is_none() {
+    if core.phase == Phase::New && context.cause.is_some() && has_one_cause {
         (core.cause, core.keys_follow_cause) =
             (context.cause, script.0.edition().never_guesses_keys());
     }

@@ -81,6 +81,24 @@ impl Worker {
         tasks.is_some_and(|tasks| !tasks.table().handlers.is_empty())
     }
 
+    /// Returns whether the worker is an actor that handles a message although it is suspended.
+    pub fn handles_while_suspended(&self, program: &Program, message: &js::data::Data) -> bool {
+        let name = message.property("type").and_then(js::data::Data::as_text);
+        let definition = program.definition(self.core.definition);
+        let actor = definition.filter(|it| program.edition().has_workflows() && it.options.daemon);
+        let concurrent = actor.and_then(|it| it.class()).map(|it| &it.concurrent);
+        self.tasks.is_some()
+            && concurrent
+                .zip(name)
+                .is_some_and(|(all, name)| all.iter().any(|it| *name == **it))
+    }
+
+    /// Returns whether the worker is a workflow.
+    pub fn is_workflow(&self, program: &Program) -> bool {
+        let definition = program.definition(self.core.definition);
+        definition.is_some_and(|it| program.is_workflow(it))
+    }
+
     /// Describes the latest rejected promises that have never had a listener.
     pub fn unhandled_rejections(&self, _: &Program) -> Vec<String> {
         let Some(tasks) = &self.tasks else {

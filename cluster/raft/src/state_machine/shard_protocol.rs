@@ -93,6 +93,10 @@ impl Protocol for ShardProtocol {
                 Command::Slice(slice) if let Work::MigrateChecked(runs) = &slice.work => {
                     runs.bytes()
                 }
+                Command::Decide(resume, decision) => {
+                    decision.bytes().len()
+                        + resume.migration.as_ref().map_or(0, |runs| runs.bytes())
+                }
                 Command::Resume(resume) if let Some(runs) = &resume.migration => runs.bytes(),
                 Command::Call(call) => call.action.bytes(),
                 _ => 0,

@@ -178,7 +178,12 @@ impl Simulation {
         let now_ms = self.sandbox.clock_ms;
         for external_call in calls {
             let Some(responses) = self.replies.take(&external_call) else {
-                self.open.push(external_call);
+                // No result is stored for a step that history does not have.
+                if external_call.to.name() == vm::reserved::STORED_RESULTS {
+                    self.reply(external_call, Data::Null);
+                } else {
+                    self.open.push(external_call);
+                }
                 continue;
             };
             if !responses.iter().any(|response| response.is_final) {
@@ -386,6 +391,7 @@ pub(super) fn sandbox(
     let mut sandbox = Sandbox::with_engine(settings, CallCollector::default(), engine)?;
     // Any name may belong to a worker that is not loaded. If a service refused a value, that reply is recorded.
     sandbox.shard.mock_workers(|_| true);
+    sandbox.shard.mock_step_results();
     Ok((sandbox, runs))
 }
 

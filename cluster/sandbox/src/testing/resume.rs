@@ -16,6 +16,18 @@ impl TestWorker {
     /// # Errors
     /// Fails without a change if no run is suspended, or a run cannot migrate.
     pub fn resume(&mut self, fixed: Option<&Script>) -> Result<(), TestError> {
+        self.decide(fixed, None)
+    }
+
+    /// Like [`TestWorker::resume`], with a decision such as `{ "action": "resend" }` about a request in doubt.
+    ///
+    /// # Errors
+    /// As for [`TestWorker::resume`].
+    pub fn decide(
+        &mut self,
+        fixed: Option<&Script>,
+        decision: Option<&vm::Data>,
+    ) -> Result<(), TestError> {
         let none = || TestError::NotResumed("no run is suspended".to_owned());
         let running = self.running.as_mut().ok_or_else(none)?;
         let all = std::iter::once(&running.root).chain(&self.record.children);
@@ -45,7 +57,9 @@ impl TestWorker {
                 .view(&run.address)
                 .is_some_and(|run| run.display_status() == DisplayStatus::Suspended)
             {
-                running.sandbox.resume(&run.address, None)?;
+                running
+                    .sandbox
+                    .decide(&run.address, None, decision.cloned())?;
             }
         }
         self.settle()

@@ -79,6 +79,21 @@ impl<'a> RunView<'a> {
         self.read(|_, worker| worker.has_running_handler())
     }
 
+    pub(crate) fn is_workflow(self) -> bool {
+        self.read(|program, worker| worker.is_workflow(program))
+    }
+
+    /// Returns the input of a run that has had its first turn.
+    pub(crate) fn input(self) -> vm::Data {
+        self.read(|_, worker| worker.config().clone())
+    }
+
+    /// Returns whether the run is an actor, and the message names one of its concurrent handlers.
+    pub(crate) fn handles_while_suspended(self, message: &crate::Body) -> bool {
+        let message = message.data().unwrap_or_default();
+        self.read(|program, worker| worker.handles_while_suspended(program, &message))
+    }
+
     /// Returns the explicit keys that the instance has undone, which its next run must not use again.
     pub(crate) fn renewals(self) -> &'a [vm::Renewal] {
         self.read(|_, worker| worker.renewals())

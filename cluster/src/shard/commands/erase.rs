@@ -68,10 +68,15 @@ pub(crate) fn apply(workers: &mut Workers, erase: &Erase) -> Result<Outcome, Sha
     Ok(Outcome::Erased(erased))
 }
 
-/// Removes a page of the instance's delayed messages, if it has any. The same step then follows again.
+/// Removes a page of the instance's delayed and early messages and step results, if it has any.
+/// The same step then follows again.
 fn erase_delayed(workers: &mut Workers, erase: &Erase) -> Result<Option<Erased>, ShardError> {
-    let count = workers.withdraw_delayed_to(&erase.target, LETTERS_PER_COMMAND)?;
-    Ok((count > 0).then(|| Erased {
+    let count = workers.withdraw_delayed_to(&erase.target, LETTERS_PER_COMMAND)?
+        + workers
+            .take_all_early(&erase.target, LETTERS_PER_COMMAND)?
+            .len();
+    let results = workers.erase_step_results(&erase.target, LETTERS_PER_COMMAND)?;
+    Ok((count + results > 0).then(|| Erased {
         dead_letters: count as u64,
         next: Some(erase.step),
         ..Erased::default()

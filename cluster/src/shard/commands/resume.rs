@@ -7,7 +7,11 @@ use crate::entries::command::ResumeRequest;
 use crate::entries::outcome::{Outcome, Rejection};
 use crate::shard::{Shard, ShardError};
 
-pub(crate) fn apply(shard: &mut Shard, request: &ResumeRequest) -> Result<Outcome, ShardError> {
+pub(crate) fn apply(
+    shard: &mut Shard,
+    request: &ResumeRequest,
+    decision: Option<&crate::Body>,
+) -> Result<Outcome, ShardError> {
     let target = &request.target;
     shard.request(&request.gateway, target, |workers| {
         if let Some(rejection) =
@@ -23,7 +27,10 @@ pub(crate) fn apply(shard: &mut Shard, request: &ResumeRequest) -> Result<Outcom
             return Ok(Some(Rejection::new(codes::NOT_RESUMED, message)));
         }
         workers.pause(target, false)?;
-        workers.end_suspension(target)?;
+        let decision = decision
+            .cloned()
+            .unwrap_or_else(|| crate::Body::from_data(vm::Data::Null));
+        workers.end_suspension(target, &request.gateway.stamp, decision)?;
         workers.run_queue()?;
         Ok(None)
     })

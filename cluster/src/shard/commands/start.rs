@@ -14,6 +14,7 @@ use crate::entries::outcome::{Outcome, Progress, Rejection};
 use crate::limits::BODY_BYTES_MAX;
 use crate::message::{Message, Parcel, ProgramId, Spawn};
 use crate::record::{InstanceStatus, MessageFate};
+use crate::shard::runs::workflows::Repeat;
 use crate::shard::{
     GENERATED_KEY_PREFIX, Job, Records, Shard, ShardError, StartedBy, Workers, generated_key,
 };
@@ -32,6 +33,18 @@ pub(crate) fn apply(
 ) -> Result<Outcome, ShardError> {
     shard.request(&request.gateway, &request.to, |workers| {
         // Checked first, because attaching to a run needs no capacity.
+        if let Some(repeat) = repeated_start(workers, request)? {
+            return match repeat {
+                Repeat::None => try_start(workers, request, Intent::Send),
+                Repeat::Equal => Ok(Some(Rejection::new(
+                    codes::RUNNING,
+                    format!("{} already has a run", request.to),
+                ))),
+                Repeat::Conflict(failure) => {
+                    Ok(Some(Rejection::new(&failure.code, failure.message)))
+                }
+            };
+        }
         if if_ended == IfEnded::Reject
             && request.to.key().is_some()
             && workers.is_running(&request.to)?.is_some()
@@ -51,7 +64,10 @@ pub(crate) fn or_send(
 ) -> Result<Outcome, ShardError> {
     let (start, intent) = (&request.start, request.mode.intent());
     shard.request(&start.gateway, &start.to, |workers| {
-        let mut latest = None;
+        let (mut latest, repeat) = (None, repeated_start(workers, start)?);
+        if let Some(Repeat::Conflict(failure)) = repeat {
+            return Ok(Some(Rejection::new(&failure.code, failure.message)));
+        }
         if start.to.key().is_some()
             && let Some((handle, instance)) = workers.take(&start.to)?
         {
@@ -76,7 +92,9 @@ pub(crate) fn or_send(
                 }
                 Ok(None)
             }
-            (Some(_), _) if request.mode.is_for_existing_run => {
+            (Some(_), _)
+                if request.mode.is_for_existing_run || matches!(repeat, Some(Repeat::Equal)) =>
+            {
                 let message = format!(
                     "the run of {} has ended; the message was not delivered",
                     start.to
@@ -86,6 +104,25 @@ pub(crate) fn or_send(
             _ => try_start(workers, start, intent),
         }
     })
+}
+
+/// Compares the start of a workflow with the run that its key has. Returns `None` for other workers.
+fn repeated_start(
+    workers: &mut Workers,
+    request: &StartRequest,
+) -> Result<Option<Repeat>, ShardError> {
+    let is_workflow =
+        (workers.routing.serving(&request.to)?).is_some_and(|(_, _, facts)| facts.workflow);
+    if !is_workflow || request.to.key().is_none() {
+        return Ok(None);
+    }
+    let input = request
+        .config
+        .as_ref()
+        .and_then(|config| config.data().ok());
+    workers
+        .compare_start(&request.to, &input.unwrap_or_default())
+        .map(Some)
 }
 
 /// Starts a run unless the request is rejected. `intent` is that of its first message.
@@ -238,7 +275,12 @@ fn start(
         workers.routing.records.track_forwarded();
         return Ok(None);
     }
+    let is_workflow =
+        (workers.routing.program(program)?).is_some_and(|it| it.edition().has_workflows());
     if let Err(failure) = workers.start_run(spawn, StartedBy::Start)? {
+        return Ok(Some(Rejection::new(&failure.code, failure.message)));
+    }
+    if is_workflow && let Some(failure) = workers.refusal_of_input(instance)? {
         return Ok(Some(Rejection::new(&failure.code, failure.message)));
     }
     let first = message.as_ref().map(|message| message.stamp.clone());

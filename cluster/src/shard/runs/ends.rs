@@ -16,6 +16,7 @@ use crate::record::{InstanceRecord, InstanceStatus, TurnInput};
 use crate::shard::runs::first_messages::left_in_mailbox;
 use crate::shard::state::cache::Instance;
 use crate::shard::state::timers::TimerKind;
+use crate::shard::turns::deliver::argument_of;
 use crate::shard::turns::scheduled_runs::is_schedule_call;
 use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{Records, Routing, ShardError, Workers};
@@ -212,9 +213,19 @@ impl Records {
         instance: &mut Instance,
     ) -> Result<(), ShardError> {
         instance.record.mailbox.offered = instance.record.mailbox.first;
-        while let Some((_, message)) = self.mailbox_take(instance)? {
+        let mut awaiting_result = Vec::new();
+        while let Some((number, message)) = self.mailbox_take(instance)? {
+            if instance.view().is_workflow()
+                && argument_of(&message, vm::reserved::RESULT).is_some()
+            {
+                awaiting_result.push((number, message));
+                continue;
+            }
             let cause = left_in_mailbox(&instance.record.address, "cancelled");
             self.dead_letter(message, cause, None)?;
+        }
+        for (number, message) in awaiting_result {
+            self.mailbox_return(instance, number, &message);
         }
         Ok(())
     }

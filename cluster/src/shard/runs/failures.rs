@@ -36,7 +36,7 @@ impl Workers {
             && !facts.restarts_from_start
             && self.routing.records.carries_over()
             && !self.is_fatal(program, instance, &thrown);
-        if !(is_message && restarts) {
+        if !(is_message && (restarts || facts.workflow)) {
             return self.back_off_or_fail(program, instance, trigger, thrown);
         }
         self.routing

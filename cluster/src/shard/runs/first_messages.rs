@@ -134,6 +134,7 @@ impl Workers {
             None => None,
         };
         match facts {
+            Some(facts) if facts.workflow => self.deliver_to_workflow(message, program_id),
             Some(facts) if facts.reactive => self.routing.records.reject_for_reactive(message),
             Some(facts)
                 if (facts.reused || is_retried_call(&message, self.routing.records.semantics))
@@ -210,6 +211,9 @@ impl Workers {
         let facts = known.and_then(|program| program.worker(worker));
         if facts.is_some_and(|facts| facts.reactive) {
             return self.routing.records.reject_for_reactive(message);
+        }
+        if facts.is_some_and(|facts| facts.workflow) {
+            return self.deliver_to_workflow(message, program);
         }
         let spawn = Spawn {
             stamp: message.stamp.clone(),
@@ -310,7 +314,7 @@ impl Records {
         self.reject_or_dead_letter(message, Failure::new(codes::ENDED, reason))
     }
 
-    fn reject_or_dead_letter(
+    pub(super) fn reject_or_dead_letter(
         &mut self,
         message: Message,
         cause: Failure,

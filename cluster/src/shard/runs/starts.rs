@@ -118,12 +118,16 @@ impl Workers {
             self.routing
                 .pass_on_renewals(&last.record, &mut spawn.config)?;
         }
+        let workflow = facts.workflow.then(|| spawn.child.clone());
         let pending = PendingStart {
             spawn,
             started_by,
             carryover,
         };
         self.run_first_turn(pending, &program, existing)?;
+        if let Some(workflow) = workflow {
+            self.after_workflow_start(&workflow)?;
+        }
         Ok(Ok(()))
     }
 

@@ -33,6 +33,10 @@ pub(crate) enum TimerKind {
     Limiter = 9,
     /// The end of a client message's delay.
     Message = 10,
+    /// The end of the time for which a message waits for the start of a workflow.
+    Early = 11,
+    /// The expiry of a step's stored result. The slot and the number together identify it.
+    StepResult = 12,
     /// A wake-up for queued jobs that are blocked until some time, such as by a quota of turns per second.
     Lanes = 16,
 }
@@ -42,6 +46,7 @@ pub(crate) struct DueTimer {
     /// The worker's timer number, the run's end time for `Retire`, the run number for `Overdue`, the key group for
     /// `Limiter`, or the number of a delayed `Message`.
     pub timer: u64,
+    pub slot: u64,
     pub due_ms: u64,
     /// The instance, service or scheduled name.
     pub owner: Address,
@@ -142,12 +147,15 @@ pub(in crate::shard) fn read(key: &[u8], owner: Address) -> Option<DueTimer> {
         8 => TimerKind::Overdue,
         9 => TimerKind::Limiter,
         10 => TimerKind::Message,
+        11 => TimerKind::Early,
+        12 => TimerKind::StepResult,
         16 => TimerKind::Lanes,
         _ => return None,
     };
     Some(DueTimer {
         kind,
         timer: number_at(key, 18)?,
+        slot: number_at(key, 10)?,
         due_ms: number_at(key, 1)?,
         owner,
     })

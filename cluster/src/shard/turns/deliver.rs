@@ -98,6 +98,17 @@ impl Workers {
             return self.routing.refuse(message, &error);
         }
         self.routing.load_run(&mut instance)?;
+        if instance.view().is_workflow() && argument_of(&message, vm::reserved::START).is_some() {
+            let program = instance.record.program;
+            self.cache.put(handle, instance);
+            return self.deliver_to_workflow(message, program);
+        }
+        if instance.record.is_suspended()
+            && !instance.record.is_paused
+            && instance.view().handles_while_suspended(&message.body)
+        {
+            return self.deliver_while_suspended(handle, instance, message);
+        }
         let is_open = instance.record.mailbox.waiting == 0 && instance.is_open();
         if !is_open && self.routing.is_reactive(&instance)? {
             self.cache.put(handle, instance);
@@ -358,4 +369,13 @@ pub(in crate::shard) fn key_of_call(call: CallId) -> String {
     let mut id = [0; 16];
     id.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
     generated_key(transport::MessageId(id))
+}
+
+/// Returns the argument of a message that has one of the [reserved types](vm::reserved).
+pub(in crate::shard) fn argument_of(message: &Message, reserved: &str) -> Option<vm::Data> {
+    let body = message.body.data().ok()?;
+    body.property("type")?
+        .as_text()
+        .filter(|name| **name == *reserved)?;
+    Some(body.property("input").cloned().unwrap_or_default())
 }

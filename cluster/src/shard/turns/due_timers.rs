@@ -101,6 +101,10 @@ impl Workers {
                 run: due.timer,
             },
             TimerKind::Message => return self.release_delayed(&due.owner, due.timer),
+            TimerKind::Early => return self.expire_early(&due.owner, due.timer),
+            TimerKind::StepResult => {
+                return self.remove_step_result(&due.owner, [due.slot, due.timer]);
+            }
             // No job is needed: after every entry, the leader is asked to continue any deferred jobs that can run.
             TimerKind::Lanes => return Ok(()),
             TimerKind::Worker => {

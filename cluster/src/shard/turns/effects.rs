@@ -45,6 +45,15 @@ impl Workers {
                     self.set_timer(record, timer, at_ms, &trigger.stamp);
                 }
                 Effect::CancelTimer { timer } => self.cancel_timer(record, timer),
+                Effect::Send {
+                    to: Some(to),
+                    body,
+                    intent,
+                } if to.name == vm::reserved::STORED_RESULTS
+                    && self.routing.records.stores_step_results =>
+                {
+                    self.access_step_result(&record.address, &trigger.stamp, (body, intent))?;
+                }
                 effect => {
                     let stamp =
                         self.routing

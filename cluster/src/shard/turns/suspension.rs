@@ -12,7 +12,7 @@ use super::events::Event;
 use super::trigger::TurnTrigger;
 use crate::engine::Thrown;
 use crate::keys::{self, decode};
-use crate::message::Message;
+use crate::message::{Body, Message};
 use crate::record::{
     Failure, InstanceRecord, InstanceStatus, MessageFate, TurnInput, UNTIL_CAUGHT_UP, UNTIL_RESUMED,
 };
@@ -45,30 +45,74 @@ impl Workers {
         thrown: Thrown,
     ) {
         let records = &mut self.routing.records;
-        let kept = keys::encode_record(&records.keep_input(&mut instance, trigger));
-        records
-            .store
-            .put(&keys::kept_input(instance.record.slot), kept);
+        // The operator can decide again, and a kept decision could later reach a request for which it was not meant.
+        if !is_from_operator(trigger) {
+            let kept = keys::encode_record(&records.keep_input(&mut instance, trigger));
+            records
+                .store
+                .put(&keys::kept_input(instance.record.slot), kept);
+        }
         records.store_frame(&mut instance);
-        records.emit_event(|| Event::Suspended {
-            instance: instance.record.address.clone(),
-            failure: thrown.failure.clone(),
-        });
-        instance.record.backoff_until_ms = Some(UNTIL_RESUMED);
-        instance.record.error = Some(thrown.failure);
+        records.mark_suspended(&mut instance, thrown.failure);
         self.cache.put(handle, instance);
     }
 
+    /// Runs a concurrent handler of a suspended actor until its first wait. The suspension stays as it is.
+    pub(super) fn deliver_while_suspended(
+        &mut self,
+        handle: CacheHandle,
+        mut instance: Box<Instance>,
+        message: Message,
+    ) -> Result<(), ShardError> {
+        let (address, error) = (
+            instance.record.address.clone(),
+            instance.record.error.clone(),
+        );
+        self.routing.load_for_input(&mut instance)?;
+        let trigger = self.routing.records.trigger(message);
+        self.turn(handle, instance, &trigger)?;
+        if let Some((handle, mut instance)) = self.take(&address)? {
+            if instance.record.is_suspended() && error.is_some() {
+                instance.record.error = error;
+            }
+            self.cache.put(handle, instance);
+        }
+        Ok(())
+    }
+
     /// Resumes a run if it is suspended. The kept input is delivered at once, so that the operator sees its result.
-    pub(crate) fn end_suspension(&mut self, address: &Address) -> Result<(), ShardError> {
+    /// A run of edition 3 first receives the operator's decision, which may be `null`.
+    pub(crate) fn end_suspension(
+        &mut self,
+        address: &Address,
+        stamp: &Stamp,
+        decision: Body,
+    ) -> Result<(), ShardError> {
         let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(());
         };
-        if instance.record.backoff_until_ms == Some(UNTIL_RESUMED) {
-            instance.record.backoff_until_ms = Some(UNTIL_CAUGHT_UP);
-            instance.record.error = None;
+        if instance.record.backoff_until_ms != Some(UNTIL_RESUMED) {
+            return self.catch_up(handle, instance);
         }
-        self.catch_up(handle, instance)
+        instance.record.backoff_until_ms = Some(UNTIL_CAUGHT_UP);
+        instance.record.error = None;
+        let has_steps = self
+            .routing
+            .program_of(&instance)?
+            .edition()
+            .records_steps();
+        if !has_steps || self.routing.records.is_unstarted(&instance.record)? {
+            return self.catch_up(handle, instance);
+        }
+        let operator = Address::bare(address.namespace().clone(), vm::reserved::OPERATOR).ok();
+        let stamp = self.routing.records.own_stamp(Some(stamp));
+        let message = Message::new(stamp, operator, address.clone(), decision, Intent::Send);
+        self.routing.load_for_input(&mut instance)?;
+        self.turn(handle, instance, &TurnTrigger::message(message))?;
+        match self.take(address)? {
+            Some((handle, instance)) => self.catch_up(handle, instance),
+            None => Ok(()),
+        }
     }
 
     /// Delivers the next held input of a resumed run, or ends its suspension if only messages are left.
@@ -135,6 +179,31 @@ impl Routing {
 }
 
 impl Records {
+    pub(super) fn mark_suspended(&mut self, instance: &mut Instance, failure: Failure) {
+        self.emit_event(|| Event::Suspended {
+            instance: instance.record.address.clone(),
+            failure: failure.clone(),
+        });
+        instance.record.backoff_until_ms = Some(UNTIL_RESUMED);
+        instance.record.error = Some(failure);
+    }
+
+    /// Returns the input of a run that was suspended in its first turn.
+    pub(in crate::shard) fn kept_start(
+        &self,
+        record: &InstanceRecord,
+    ) -> Result<Option<vm::Data>, ShardError> {
+        let Some(KeptInput::Other { input, .. }) = self.kept_input(record)? else {
+            return Ok(None);
+        };
+        Ok(match *input {
+            TurnInput::Start { config, .. } | TurnInput::Restart { config, .. } => {
+                config.data().ok()
+            }
+            _ => None,
+        })
+    }
+
     fn keep_input(&mut self, instance: &mut Instance, trigger: &TurnTrigger) -> KeptInput {
         let Some(message) = message_of(trigger, &instance.record.address) else {
             return KeptInput::Other {
@@ -280,6 +349,10 @@ impl Records {
             ..self.trigger(message)
         }))
     }
+}
+
+fn is_from_operator(trigger: &TurnTrigger) -> bool {
+    matches!(&trigger.input, TurnInput::Message { from: Some(from), .. } if from.name() == vm::reserved::OPERATOR)
 }
 
 fn take_reply(record: &mut InstanceRecord) -> Option<TurnTrigger> {

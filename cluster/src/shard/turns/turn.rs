@@ -198,9 +198,13 @@ impl Workers {
             // A late reply is dropped unprocessed, so it must not reset the failure count.
             instance.record.failures = failures;
         }
+        if let Some(failure) = ran.remarks.needs_operator {
+            self.routing.records.mark_suspended(&mut instance, failure);
+        }
         // Readers must not see a state that `after_turn` has rolled back.
         self.publish_state(&mut instance, trigger)?;
-        if before.was_in_handler && ran.offers_again {
+        let has_left_handler = before.was_in_handler && ran.offers_again && !facts.workflow;
+        if has_left_handler || ran.remarks.is_at_upgrade {
             return self.put_after_handler(handle, instance);
         }
         self.cache.put(handle, instance);

@@ -203,6 +203,62 @@ impl Deployment {
         Ok(())
     }
 
+    /// Counts the running instances of a worker by their other programs, and returns those that `new` replaces.
+    pub(super) async fn older_programs(
+        &self,
+        name: &Address,
+        new: &Program,
+    ) -> Result<(Counts, Vec<(ProgramId, Arc<Program>)>), GatewayError> {
+        let mut counts: Counts = self.count_instances(name).await?;
+        counts.remove(&ProgramId(new.hash().0));
+        let mut olds = Vec::new();
+        for program in counts.keys() {
+            let old = self.gateway.program(*program, name).await?;
+            if is_earlier(&old, new) {
+                olds.push((*program, old));
+            }
+        }
+        Ok((counts, olds))
+    }
+
+    /// Gives each shard the plans with which it moves the runs of a workflow that call `upgrade()`.
+    pub(super) async fn offer_upgrade(
+        &self,
+        name: &Address,
+        new: &Program,
+        is_wanted: fn(&Program) -> bool,
+    ) -> Result<(), GatewayError> {
+        let (options, mut plans) = (MigrationOptions::default(), Vec::new());
+        for (id, old) in self
+            .older_programs(name, new)
+            .await?
+            .1
+            .iter()
+            .filter(|(_, old)| is_wanted(old))
+        {
+            plans.push((
+                *id,
+                Bytes::from(plan(old, new, name.name(), &options)?.encode()),
+            ));
+        }
+        for shard in self
+            .gateway
+            .shards()
+            .into_iter()
+            .filter(|_| !plans.is_empty())
+        {
+            self.migrate_in(
+                shard,
+                name,
+                ProgramId(new.hash().0),
+                &plans,
+                &options.progress,
+            )
+            .await?;
+        }
+        Ok(())
+    }
+
     async fn migrate_worker(
         &self,
         name: &Address,
@@ -210,16 +266,7 @@ impl Deployment {
         options: &MigrationOptions,
         dry_run: bool,
     ) -> Result<Option<Migration>, GatewayError> {
-        let to = ProgramId(new.hash().0);
-        let mut before: Counts = self.count_instances(name).await?;
-        before.remove(&to);
-        let mut olds = Vec::new();
-        for program in before.keys() {
-            let old = self.gateway.program(*program, name).await?;
-            if is_earlier(&old, new) {
-                olds.push((*program, old));
-            }
-        }
+        let (before, olds) = self.older_programs(name, new).await?;
         if olds.is_empty() {
             return Ok(None);
         }
@@ -288,11 +335,11 @@ impl Deployment {
         };
         let (to, gateway) = (ProgramId(new.hash().0), &*self.gateway);
         let has_checks = paths.values().any(|path| path.plan.has_checks());
-        // Command trees, and classes between their handlers, follow the plan however busy they are.
+        // Command trees, classes between their handlers, and workflows in `upgrade()` follow the plan however busy they are.
         let is_planned = !has_checks
             || new
                 .worker(name.name())
-                .is_some_and(|worker| worker.class().is_some());
+                .is_some_and(|worker| worker.class().is_some() || new.is_workflow(worker));
         let shards = stream::iter(gateway.shards()).map(|shard| {
             let migration = CheckedMigration {
                 gateway,

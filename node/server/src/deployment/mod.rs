@@ -5,6 +5,7 @@
 
 mod collection;
 mod conversions;
+mod follow;
 mod install;
 mod migrate;
 mod projects;
@@ -47,6 +48,8 @@ pub struct Scripts {
     pub is_whole_project: bool,
     /// Whether to undeploy the workers that the project no longer defines.
     pub prunes: bool,
+    /// Whether to refuse the deploy if the actors of edition 3 could not follow it.
+    pub requires_decisions: bool,
 }
 
 /// The result of a deploy.
@@ -113,6 +116,9 @@ impl Deployment {
             self.check_editions(&programs)?;
             upgraded?;
             let obsolete = self.review(namespace, scripts, &programs).await?;
+            if scripts.requires_decisions {
+                Box::pin(self.check_followers(namespace, &programs)).await?;
+            }
             let pruned = self.pruned(namespace, scripts, &programs);
             try_join_all(programs.iter().map(|each| {
                 self.install(each.program.encode().into(), each.program.is_standard())
@@ -163,7 +169,9 @@ impl Deployment {
         let gateway = &self.gateway;
         for Deployed { file, program, .. } in programs {
             let edition = program.edition();
-            if edition != vm::Edition::First && !gateway.supports(Semantics::runs_editions) {
+            if edition != vm::Edition::First && !gateway.supports(Semantics::runs_editions)
+                || edition.has_workflows() && !gateway.supports(Semantics::runs_workflows)
+            {
                 let subject = format!("`{file}` has edition {}, which", edition.number());
                 return Err(gateway.needs_upgrade(&subject));
             }

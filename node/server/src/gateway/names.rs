@@ -44,6 +44,18 @@ impl Gateway {
         }
     }
 
+    /// Returns whether an address names a deployed workflow.
+    pub(crate) async fn is_workflow(&self, to: &Address) -> bool {
+        let Ok(id) = self.require_worker(to).await else {
+            return false;
+        };
+        let program = self.program(id, to).await;
+        program.is_ok_and(|it| {
+            it.worker(to.name())
+                .is_some_and(|worker| it.is_workflow(worker))
+        })
+    }
+
     /// Returns whether a program may define the worker of an address as a class. It consults only the cache, so that a
     /// message does not depend on the name's home shard. A shard ignores a waiting client for other workers.
     pub(super) fn may_be_class(&self, id: ProgramId, to: &Address) -> bool {

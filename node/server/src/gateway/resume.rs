@@ -37,10 +37,14 @@ impl Gateway {
     pub async fn resume(
         &self,
         target: &Address,
-        plans: Option<&ResumePlans>,
+        (plans, decision): (Option<&ResumePlans>, Option<&api::ResumeDecision>),
         delivery: &Delivery,
     ) -> Result<(), GatewayError> {
         let view = self.latest_run(target, Consistency::Linearisable).await?;
+        let error = view.as_ref().and_then(|view| view.error.as_ref());
+        let decision = decision
+            .map(|it| self.decision_for(target, error, it))
+            .transpose()?;
         let Some(view) = view.filter(|view| view.display_status() == DisplayStatus::Suspended)
         else {
             return self.pause(target, false, delivery).await;
@@ -53,12 +57,44 @@ impl Gateway {
         }
         let gateway = self.header(delivery.trace.as_ref(), None)?;
         let stamp = gateway.stamp.clone();
-        let command = Command::Resume(ResumeRequest {
+        let request = ResumeRequest {
             gateway,
             target: target.clone(),
             migration,
-        });
+        };
+        let command = match decision {
+            Some(decision) => Command::Decide(request, decision),
+            None => Command::Resume(request),
+        };
         self.admit(target, delivery, stamp, command).await.map(drop)
+    }
+
+    /// Converts a decision to the message that a step receives. `error` is that of the run.
+    fn decision_for(
+        &self,
+        target: &Address,
+        error: Option<&cluster::record::Failure>,
+        decision: &api::ResumeDecision,
+    ) -> Result<cluster::Body, GatewayError> {
+        let waiting = [
+            vm::codes::RETRIES_EXHAUSTED,
+            vm::codes::IN_DOUBT,
+            vm::codes::CHANGED_RETRY,
+        ];
+        if !error.is_some_and(|error| waiting.iter().any(|it| it.code == error.code)) {
+            let message =
+                format!("no step of {target} waits for a decision; resume it without one");
+            return Err(GatewayError::Refused(Rejection::new(
+                codes::NOT_RESUMED,
+                message,
+            )));
+        }
+        let invalid = |error: &dyn std::fmt::Display| {
+            GatewayError::BadRequest(format!("invalid decision: {error}"))
+        };
+        let json = serde_json::to_string(decision).map_err(|error| invalid(&error))?;
+        let data = vm::data::parse_foreign_json(&json, &vm::Limits::default(), false);
+        self.body(data.map_err(|error| invalid(&error))?)
     }
 
     async fn fix_for(

@@ -206,7 +206,9 @@ impl Gateway {
                     return Ok(Some((fate, to)));
                 }
                 Some((fate @ MessageFate::Waiting, to))
-                    if wait == Wait::Turn && self.defers_mailbox(follow.shard, &to).await? =>
+                    if wait == Wait::Turn
+                        && (self.defers_mailbox(follow.shard, &to).await?
+                            || self.is_suspended(&to).await?) =>
                 {
                     return Ok(Some((fate, to)));
                 }
@@ -219,6 +221,12 @@ impl Gateway {
                 Wakeup::TimedOut => return Ok(None),
             };
         }
+    }
+
+    async fn is_suspended(&self, instance: &Address) -> Result<bool, GatewayError> {
+        let view = self.latest_run(instance, Consistency::Linearisable).await?;
+        Ok(view
+            .is_some_and(|view| view.display_status() == cluster::record::DisplayStatus::Suspended))
     }
 
     /// Returns whether an instance has set aside all its messages until the script is ready for them. Returns false

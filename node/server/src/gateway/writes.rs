@@ -71,7 +71,7 @@ impl Gateway {
     }
 
     /// Encodes a value for the log. An oversized value is rejected here, before anything is logged.
-    fn body(&self, value: vm::Data) -> Result<Body, GatewayError> {
+    pub(super) fn body(&self, value: vm::Data) -> Result<Body, GatewayError> {
         let of_shards = usize::try_from(self.limits().message_bytes).unwrap_or(usize::MAX);
         let max = of_shards.min(self.message_bytes_max);
         let mut body = Body::from_data(value.clone());

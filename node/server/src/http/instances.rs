@@ -139,13 +139,26 @@ pub(super) async fn resume(
     path: PathParameters,
     Parameters(parameters): Parameters<ResumeParameters>,
     headers: HeaderMap,
+    body: super::request::Body,
 ) -> Result<Json<InstanceView>, GatewayError> {
     let target = instance_address(&context, &path).await?;
     let delivery = delivery(&headers, WaitName::Commit)?;
     let plans = (!parameters.keep_program).then(ResumePlans::default);
+    // Earlier clients send `null` or `{}`.
+    let given: serde_json::Value = if body.is_empty() {
+        serde_json::Value::Null
+    } else {
+        body.json()?
+    };
+    let is_decision = given.as_object().is_some_and(|fields| !fields.is_empty());
+    let decision = is_decision
+        .then(|| serde_json::from_value(given))
+        .transpose();
+    let decision =
+        decision.map_err(|error| GatewayError::BadRequest(format!("invalid decision: {error}")))?;
     context
         .gateway()?
-        .resume(&target, plans.as_ref(), &delivery)
+        .resume(&target, (plans.as_ref(), decision.as_ref()), &delivery)
         .await?;
     show(&context, &target, Consistency::Linearisable).await
 }

@@ -107,7 +107,7 @@ fn instance_routes() -> Vec<Route> {
             post "/workers/{name}/instances/{key}/pause" Operate => instances::pause,
                 pauseInstance "Pauses an instance; its messages queue." [traced];
             post "/workers/{name}/instances/{key}/resume" Operate => instances::resume,
-                resumeInstance "Resumes a paused instance, or a suspended one on the deployed script." [traced];
+                resumeInstance "Resumes a paused instance, or a suspended one on the deployed script." [traced, optional_body::<api::ResumeDecision>];
             post "/workers/{name}/instances/{key}/restart" Operate => instances::restart,
                 restartInstance "Starts a new run in the deployed script, with the last run's state and mailbox."
                 [idempotent];

@@ -267,7 +267,9 @@ impl Jobs {
         match request.action {
             BatchAction::Pause => self.gateway.pause(&target, true, &delivery).await,
             BatchAction::Resume => {
-                self.gateway.resume(&target, Some(plans), &delivery).await?;
+                self.gateway
+                    .resume(&target, (Some(plans), None), &delivery)
+                    .await?;
                 self.require_unsuspended(&target).await
             }
             BatchAction::Dismiss => {

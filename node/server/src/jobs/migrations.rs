@@ -46,6 +46,7 @@ impl Jobs {
             .gateway
             .address(namespace.as_str(), &start.worker, None)?;
         let mut options = MigrateRequest {
+            follow: false,
             dry_run: start.dry_run,
             accept: start.accept,
             place: start.place,

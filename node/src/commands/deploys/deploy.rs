@@ -24,7 +24,11 @@ pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<Ex
     scripts.prune = arguments.prune;
     let wanted = arguments.migrate || arguments.dry_run || !arguments.migration.is_empty();
     scripts.migrate = wanted.then(|| arguments.migration.request(arguments.dry_run));
-    let client = if wanted {
+    let has_actors = scripts.requires_edition >= Some(vm::Edition::Third.number());
+    if let Some(migrate) = &mut scripts.migrate {
+        migrate.follow = has_actors && !arguments.migrate && arguments.migration.is_empty();
+    }
+    let client = if wanted || has_actors {
         Client::for_migration(&arguments.client)
     } else {
         Client::new(&arguments.client)
@@ -33,7 +37,7 @@ pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<Ex
         .post("/programs", &scripts, None)
         .map_err(explain_old_node)?;
     let restart = arguments.migration.restart;
-    let code = if arguments.dry_run {
+    let code = if arguments.dry_run || arguments.strict {
         migration_report::exit_code(&response.migrated, restart)
     } else {
         ExitCode::SUCCESS
@@ -64,8 +68,8 @@ pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<Ex
         })
     });
     output::workers(&["worker", "kind", "file", "program"], rows);
+    migration_report::show(&response.migrated);
     if wanted {
-        migration_report::show(&response.migrated);
         // The migration report already lists the instances that keep the old program.
         response.older.clear();
     }

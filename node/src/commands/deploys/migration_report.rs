@@ -174,7 +174,9 @@ fn advise(workers: &[MigratedView]) {
     }
     let blocked = workers
         .iter()
-        .find(|worker| worker.waits.iter().any(|wait| wait.accept.is_some()));
+        .find(|worker| worker.waits.iter().any(|wait| wait.accept.is_some()))
+        // A command to paste must never discard data.
+        .filter(|_| !risks.contains("lost"));
     let arguments: Vec<String> = std::env::args_os()
         .skip(1)
         .map(|word| word.to_string_lossy().into_owned())

@@ -115,7 +115,7 @@ pub(in crate::commands) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
 }
 
 fn manifest(name: &str, entry: &str) -> String {
-    let (name, edition) = (serde_json::json!(name), vm::Edition::LATEST.number());
+    let (name, edition) = (serde_json::json!(name), vm::Edition::Second.number());
     format!(
         "{{\n  \"name\": {name},\n  \"edition\": {edition},\n  \"entries\": [\"{entry}\"]\n}}\n"
     )

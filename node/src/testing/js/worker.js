@@ -9,7 +9,7 @@ import { revived, tagged } from "troupe:tagged";
 const native = globalThis.__troupe;
 delete globalThis.__troupe;
 
-const OPTIONS = ["config", "key", "seed", "now"];
+const OPTIONS = ["input", "config", "key", "seed", "now"];
 
 /** One instance of a worker and its children, on a virtual clock. */
 class WorkerUnderTest {
@@ -24,7 +24,8 @@ class WorkerUnderTest {
     const now = options.now === undefined ? undefined : new Date(options.now).getTime();
     if (Number.isNaN(now)) throw new TypeError(`\`now\` is not a valid time: ${show(options.now)}`);
     const key = options.key === undefined ? undefined : String(options.key);
-    const config = options.config === undefined ? undefined : json(options.config, "a config");
+    const given = options.input ?? options.config;
+    const config = given === undefined ? undefined : json(given, "a config");
     this.#id = native.start(script, name, key, config, options.seed ?? 0, now);
   }
 
@@ -71,8 +72,13 @@ class WorkerUnderTest {
 
   /** Resumes the suspended runs, after migrating all runs to the script that exports the worker `fixed`. */
   resume(fixed) {
+    const action = typeof fixed === "object" && !owners.has(fixed) ? Object.keys(fixed ?? {})[0] : undefined;
+    if (["resend", "answer", "fail"].includes(action)) {
+      native.resume(this.#id, undefined, json({ action, value: fixed.answer, message: fixed.fail }, "a decision"));
+      return this.#served();
+    }
     if (fixed !== undefined && !owners.has(fixed)) throw new TypeError(`\`resume\` needs a worker of the fixed script, got ${show(fixed)}`);
-    native.resume(this.#id, owners.get(fixed)?.script);
+    native.resume(this.#id, owners.get(fixed)?.script, undefined);
     return this.#served();
   }
 

@@ -221,7 +221,7 @@ impl<'a> Compiler<'a> {
             self.exports.unknown = true;
             return;
         }
-        if export.source.value == "troupe" {
+        if export.source.value == "troupe" && !self.imports_api() {
             let message = "module `troupe` has no default or namespace export";
             let hint = "remove this export; the names in `troupe` are global in every script";
             self.report(Diagnostic::error(codes::IMPORT, span, message).with_hint(hint));

@@ -13,6 +13,7 @@ use vm::source::diagnostic::Diagnostic;
 use vm::text::closest;
 
 use super::Compiler;
+use super::api_hints::replacement;
 use super::exports::{Binding, ambiguous};
 use super::unsupported::Construct;
 
@@ -68,9 +69,14 @@ impl<'a> Compiler<'a> {
         }
     }
 
+    /// Returns whether the API is a module like any other, as in edition 3.
+    pub(super) fn imports_api(&self) -> bool {
+        self.file.imports.contains_key("troupe")
+    }
+
     /// Resolves a name imported from another file or from `troupe`.
     pub(super) fn imported(&mut self, file: &str, wanted: &str, span: Span) -> Binding {
-        if file == "troupe" {
+        if file == "troupe" && !self.imports_api() {
             return self.imported_from_language(wanted, span);
         }
         match self.file.imports.get(file).copied() {
@@ -129,6 +135,16 @@ impl<'a> Compiler<'a> {
             .iter()
             .flat_map(|exports| exports.names.keys().map(String::as_str))
             .collect();
+        if self.file.imports.get("troupe") == Some(&target) {
+            let message = format!("module `troupe` does not export `{wanted}` in edition 3");
+            let hint = replacement(wanted).map(str::to_owned).or_else(|| {
+                closest(wanted, all.iter().copied()).map(|guess| format!("did you mean `{guess}`?"))
+            });
+            return Diagnostic {
+                hint,
+                ..Diagnostic::error(codes::IMPORT, span, message)
+            };
+        }
         let message = if wanted == "default" {
             format!("`{name}` has no default export")
         } else {
@@ -150,7 +166,7 @@ impl<'a> Compiler<'a> {
     }
 
     fn import_namespace(&mut self, file: &str, symbol: SymbolId, span: Span) {
-        if file == "troupe" {
+        if file == "troupe" && !self.imports_api() {
             let binding = self.imported_from_language("default", span);
             return self.bind_import(symbol, binding);
         }

@@ -4,6 +4,7 @@
 //! types are erased. A program is rejected if a table index does not fit its instruction. Every instruction maps to a
 //! source span.
 
+mod api_hints;
 mod assignments;
 mod calls;
 mod closures;
@@ -164,7 +165,7 @@ pub fn compile_as_package(
         Graph::load(entry, files, limits).map_err(|rejected| rejected.diagnostics)?;
     let own = graph.kinds.len();
     if has_runtime {
-        graph.edition = vm::Edition::LATEST;
+        graph.edition = vm::Edition::Second;
         import_errors.extend(crate::runtime::add_to(&mut graph, limits));
     }
     graph.kinds[..own]

@@ -345,6 +345,9 @@ impl<'a> Compiler<'a> {
             || self.read_global(name, span)
         {
             // `read_global` has emitted the read or reported an error.
+        } else if self.imports_api() {
+            self.unknown_name(name, span);
+            self.emit(Instruction::Undefined);
         } else if name.starts_with(|first: char| first.is_uppercase()) {
             if !self
                 .linker
@@ -380,7 +383,12 @@ impl<'a> Compiler<'a> {
             span,
             format!("`{name}` is not defined"),
         );
-        let hint = self.names.hint(name).or_else(|| {
+        let hint = if self.imports_api() {
+            self.import_hint(name)
+        } else {
+            self.names.hint(name)
+        };
+        let hint = hint.or_else(|| {
             if name.starts_with("__") && name.ends_with("__") {
                 return Some(format!(
                     "to read an optional global, write `globalThis.{name}`"

@@ -114,6 +114,8 @@ pub(super) struct Loader<'f> {
     pub(super) diagnostics: Vec<Diagnostic>,
     /// The packages with a reported import. A package that needs Node usually has many such imports.
     reported: BTreeSet<usize>,
+    /// The first import that selects edition 3.
+    workflow_import: Option<Span>,
     /// The edition directives, each with the index of its file.
     directives: Vec<(usize, EditionDirective)>,
     /// The uses of `import(…)` in functions, which are followed last.
@@ -158,6 +160,7 @@ impl Graph {
         loader.add(location, text, true);
         loader.follow_all();
         loader.select_edition();
+        loader.graph.needs_standard |= loader.graph.edition.imports_api();
         if loader.graph.has_platform {
             loader.compare_builds();
         }
@@ -196,6 +199,7 @@ impl<'f> Loader<'f> {
             diagnostics: Vec::new(),
             reported: BTreeSet::new(),
             directives: Vec::new(),
+            workflow_import: None,
             deferred: VecDeque::new(),
         }
     }
@@ -230,6 +234,13 @@ impl<'f> Loader<'f> {
         self.numbers.insert(location.clone(), file);
         for request in &mut requests {
             request.span = request.span.shifted(base);
+        }
+        if let Some(span) = found
+            .workflow_import
+            .filter(|_| self.workflow_import.is_none())
+        {
+            self.workflow_import = Some(span.shifted(base));
+            (self.graph.edition, self.graph.names_edition) = (Edition::Third, true);
         }
         for mut directive in found.editions {
             directive.span = directive.span.shifted(base);
@@ -280,10 +291,17 @@ impl<'f> Loader<'f> {
         for (at, (file, directive)) in self.directives.iter().enumerate() {
             match directive.edition() {
                 Err(error) => self.diagnostics.push(*error),
-                Ok(edition) if (at, *file) == (0, 0) => {
+                Ok(edition) if (at, *file) == (0, 0) && self.workflow_import.is_none() => {
                     (self.graph.edition, self.graph.names_edition) = (edition, true);
                 }
                 Ok(edition) if edition == self.graph.edition => {}
+                Ok(_) if let Some(import) = self.workflow_import => {
+                    let message = "a program that imports `workflow` or `actor` has edition 3";
+                    let error = Diagnostic::error(codes::BAD_EDITION, directive.span, message);
+                    let hint = "remove the directive, and keep the workers that use `act` in another entry file";
+                    self.diagnostics
+                        .push(error.with_related(import, "imported here").with_hint(hint));
+                }
                 Ok(edition) => {
                     let (named, used) = (edition.number(), self.graph.edition.number());
                     let message = format!(

@@ -31,7 +31,7 @@ impl<'f> Linker<'f> {
     /// Creates a linker that has loaded nothing.
     pub fn new(files: &'f dyn Files, limits: &'f BuildLimits) -> Linker<'f> {
         let mut loader = Loader::new(files, limits);
-        (loader.graph.has_platform, loader.graph.edition) = (true, Edition::LATEST);
+        (loader.graph.has_platform, loader.graph.edition) = (true, Edition::Second);
         Linker(loader)
     }
 

@@ -30,6 +30,9 @@ pub(crate) const DECORATORS: &str = "language/decorators.ts";
 pub(crate) const FUNCTION: &str = "language/function.ts";
 pub(crate) const USING: &str = "language/using.ts";
 
+/// The module `troupe` of edition 3.
+const API: &str = "api/index.ts";
+
 /// Returns the globals that a program can lose if its reachable code does not name them.
 fn optional_globals(mentions: &Mentions) -> Vec<&'static str> {
     let globals = CATALOG.iter().flat_map(catalog::Entry::all_globals);
@@ -69,9 +72,17 @@ pub(crate) fn add_to(graph: &mut Graph, limits: &BuildLimits) -> Vec<Diagnostic>
         Vec::new()
     };
     let templates = handlebars::files(graph).filter(|_| graph.compiles_templates);
+    let importers = if graph.edition.imports_api() {
+        0..graph.imports.len()
+    } else {
+        0..0
+    };
     let mut loader = Loader::new(graph, &mentions, limits);
     for path in paths {
         loader.include(path);
+    }
+    for file in importers {
+        loader.redirect(file, "troupe", API);
     }
     for (file, specifier) in built_ins {
         loader.link(file, "", &specifier);

@@ -69,7 +69,8 @@ pub(crate) fn defines(name: &str) -> bool {
 /// Returns whether the source with this name implements the script API, which needs a running worker.
 pub(super) fn is_script_api(name: &str) -> bool {
     let path = name.strip_prefix(vm::source::RUNTIME_PREFIX);
-    (FILES.iter()).any(|file| Some(file.name) == path && file.globals.is_empty())
+    path.is_some_and(|path| path.starts_with("api/"))
+        || (FILES.iter()).any(|file| Some(file.name) == path && file.globals.is_empty())
 }
 
 /// Returns whether a name occurs as a whole word. That also finds `globalThis.crypto` and `globalThis["crypto"]`.
@@ -91,7 +92,7 @@ pub(super) fn text(path: &str) -> Option<&'static str> {
 
 /// Returns the files that a program mentions, directly or through other such files, in the order in which they run.
 pub(super) fn needed(graph: &Graph) -> impl Iterator<Item = &'static str> + use<> {
-    let has_steps = graph.edition.has_steps();
+    let has_steps = graph.edition.has_steps() && !graph.edition.records_steps();
     let is_always =
         |file: &RuntimeFile| file.globals.is_empty() && (has_steps || file.name != STEPS);
     let mut is_needed: Vec<bool> = FILES.iter().map(is_always).collect();

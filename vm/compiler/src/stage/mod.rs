@@ -35,7 +35,7 @@ use vm::machine::freeze::Purpose;
 use vm::machine::memory::Memory;
 use vm::program::{Content, Program, ProgramError, WorkerDefinition};
 use vm::source::diagnostic::{Diagnostic, Severity};
-use vm::source::{Source, Sources, Span};
+use vm::source::{Lookup, Source, Sources, Span};
 
 use crate::fixes;
 use crate::functions::{Module, compile_graph};
@@ -77,6 +77,7 @@ struct Stage<'s, 'p> {
     /// Set once the module has been evaluated. No workers can be added after that.
     sealed: Cell<bool>,
     is_standard: bool,
+    edition: vm::Edition,
     /// The workers of a standard program, once they have their names.
     outlines: RefCell<Vec<lints::tasks::Worker>>,
     randomness: &'s Randomness,
@@ -87,6 +88,11 @@ impl<'s, 'p> Stage<'s, 'p> {
         Stage {
             sources: &code.sources,
             is_standard: code.standard.is_some(),
+            edition: code
+                .standard
+                .as_ref()
+                .map(|it| it.edition)
+                .unwrap_or_default(),
             tables: RefCell::new(Tables::default()),
             lints: RefCell::new(Vec::new()),
             errors: RefCell::new(BuildErrors::default()),
@@ -123,7 +129,15 @@ fn current_span<'p>(machine: &Machine<'p>) -> Span {
         return focus;
     }
     let frames = machine.call_sites();
-    let Some((function, instruction)) = frames.first() else {
+    // `workflow` and `actor` call `act` on behalf of the script.
+    let is_outside_api = |(function, _): &&(vm::data::FunctionIndex, u32)| {
+        let file = machine
+            .code
+            .sources
+            .file_at(machine.code.function(*function).span.start);
+        !file.is_some_and(|(source, _)| source.name.starts_with("troupe:api/"))
+    };
+    let Some((function, instruction)) = frames.iter().find(is_outside_api) else {
         return Span::default();
     };
     machine.code.function(*function).span_of(*instruction)

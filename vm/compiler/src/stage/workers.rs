@@ -135,7 +135,7 @@ fn no_workers<'p>(stage: &Stage<'_, 'p>, workers: &[WorkerSpec<'p>]) -> Diagnost
         _ => "the module does not export a worker",
     };
     Diagnostic::error(codes::NO_WORKERS, span, message).with_hint(
-        "export one: `export const Name = act((self, { complete, fail, outbox, config }) => …)`",
+        "export one, as in `export const Name = workflow(async input => …)`, with `workflow` or `actor` from \"troupe\"",
     )
 }
 

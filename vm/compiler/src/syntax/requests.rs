@@ -13,6 +13,7 @@ use oxc_ast::ast::{
 use oxc_ast_visit::Visit;
 use oxc_parser::{ParseOptions, Parser, ParserReturn};
 use oxc_span::SourceType;
+use oxc_syntax::module_record::ImportImportName;
 use vm::limits::BuildLimits;
 use vm::source::{Source, Span};
 
@@ -55,6 +56,8 @@ pub(crate) struct Requests {
     /// Whether the file has `import`, `export` or `import.meta`.
     pub(crate) has_module_syntax: bool,
     pub(crate) editions: Vec<EditionDirective>,
+    /// The first import of `workflow` or `actor` from `troupe`, which selects edition 3.
+    pub(crate) workflow_import: Option<Span>,
 }
 
 /// Parses a file whose module system is not known yet. Returns `None` if that could overflow the stack.
@@ -88,6 +91,16 @@ pub(crate) fn requests(source: &Source, limits: &BuildLimits) -> Requests {
         return requests;
     }
     requests.editions = edition_directives(&parsed.program, source.is_package());
+    let mut imports = parsed.module_record.import_entries.iter();
+    let is_worker = |name: &str| matches!(name, "workflow" | "actor");
+    requests.workflow_import = imports.find_map(|entry| match &entry.import_name {
+        ImportImportName::Name(it)
+            if entry.module_request.name == "troupe" && !entry.is_type && is_worker(&it.name) =>
+        {
+            Some(it.span.into())
+        }
+        _ => None,
+    });
     let mut scanner = Scanner {
         is_commonjs: may_be_commonjs(source) && !requests.has_module_syntax,
         values: source.is_typescript().then(BTreeSet::new),

@@ -210,6 +210,8 @@ pub(crate) struct Prologue {
     pub(crate) timeouts: Option<vm::commands::instruction::TimeoutOptions>,
     /// The option `budget`, unless it is 1.
     pub(crate) budget: Option<u32>,
+    /// The options `transient` and `formerly`, if either is set.
+    pub(crate) fields: Option<vm::commands::instruction::FieldOptions>,
 }
 
 /// The retry policy of a command.

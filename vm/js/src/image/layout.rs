@@ -110,6 +110,8 @@ pub mod scope {
     pub const CANCELLATION: usize = 1;
     /// The values of `AsyncLocalStorage`, if the scope sets them.
     pub const CONTEXT: usize = 2;
+    /// In edition 3, the runtime's record of the run, handler, step or saga that the scope stands for.
+    pub const TASK: usize = 3;
 
     /// Any scope without special rules.
     pub const PLAIN: u32 = 0;

@@ -72,6 +72,7 @@ impl Checker<'_> {
             | Instruction::Labels { .. }
             | Instruction::Timeouts(_)
             | Instruction::Budget(_)
+            | Instruction::Fields(_)
             | Instruction::UsualConfig { .. }
             | Instruction::ItemsEnter { .. }
             | Instruction::ItemsJoin { .. }
@@ -277,6 +278,7 @@ impl Checker<'_> {
                 | Instruction::Labels { .. }
                 | Instruction::Timeouts(_)
                 | Instruction::Budget(_)
+                | Instruction::Fields(_)
                 | Instruction::UsualConfig { .. }
         );
         let next = self.layout.innermost.get(self.at as usize + 1);

@@ -98,6 +98,11 @@ pub(super) fn plan(
     converted: Option<HeapId>,
 ) -> Vec<ClassMove> {
     let link = |id: HeapId| links.get(id.index() as usize)?.target();
+    let root = old.unit.roots(old.worker).0;
+    let transient = new
+        .worker
+        .field_options()
+        .map_or(&[][..], |it| &it.transient);
     let plan_class = |class: HeapId| {
         let (function, _) = old
             .unit
@@ -111,8 +116,12 @@ pub(super) fn plan(
             .value
             .as_node()?;
         let (before, after) = (Layout::of(old, class), Layout::of(new, link(class)?));
+        // A transient field is removed, and added again.
+        let is_transient = |name: &String| Some(class) == root && transient.contains(name);
         let is_same = |old: &Field, new: &Field| {
-            old.name == new.name && old.private_name.map(link) == new.private_name.map(Some)
+            old.name == new.name
+                && !is_transient(&new.name)
+                && old.private_name.map(link) == new.private_name.map(Some)
         };
         let (olds, mut fields) = (before.all_fields(), after.all_fields());
         let removed = olds
@@ -128,7 +137,7 @@ pub(super) fn plan(
                 .iter()
                 .find(|(name, _)| *renames.get(name).unwrap_or(name) == field.name);
             field.renames = source
-                .filter(|_| field.is_new)
+                .filter(|_| field.is_new && !is_transient(&field.name))
                 .map(|(name, _)| name.clone());
         }
         let assigned = fields.iter().filter(|field| {

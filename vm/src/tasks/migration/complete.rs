@@ -39,6 +39,13 @@ impl From<Blocker> for Failure {
     }
 }
 
+/// Returns whether a field replaces one of the same name without taking its value.
+fn is_transient(class: &ClassMove, field: &Field) -> bool {
+    field.is_new
+        && field.renames.is_none()
+        && class.removed.iter().any(|(name, _)| *name == field.name)
+}
+
 /// Fails if the objects of a class cannot take its new fields. `has` tells whether an object has a field.
 fn check_class(
     class: &ClassMove,
@@ -47,10 +54,10 @@ fn check_class(
 ) -> Result<(), Blocker> {
     let describe = |name: &str| format!("the field `{name}` of `{}`", class.name);
     let is_renamed = |name: &String| {
-        class
-            .fields
-            .iter()
-            .any(|field| field.renames.as_ref() == Some(name))
+        class.fields.iter().any(|field| {
+            field.renames.as_ref() == Some(name)
+                || field.name == *name && is_transient(class, field)
+        })
     };
     let lost = class
         .removed
@@ -425,7 +432,14 @@ impl<'p> Completer<'_, 'p> {
         version: u32,
     ) -> Result<(), Failure> {
         let private = || class.private_fields();
-        let old = self.take_fields(*object, class, removed)?;
+        let mut removed = removed.to_vec();
+        removed.retain(|(name, _)| {
+            !class
+                .fields
+                .iter()
+                .any(|it| it.name == *name && is_transient(class, it))
+        });
+        let old = self.take_fields(*object, class, &removed)?;
         let result = self.call_migrate(Value::Node(migrate), old, version)?;
         for entry in result.properties.iter() {
             match private().rfind(|field| Key::of_entry(&entry.key).is(&field.name)) {

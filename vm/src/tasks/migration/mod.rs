@@ -68,8 +68,10 @@ pub(crate) fn plan(
     manual: &[ManualPair],
 ) -> Result<TaskPlan, PlanError> {
     let names = manual.iter().filter(|pair| !pair.pairs_lines());
-    let renames: Renames = names
-        .map(|pair| (pair.old.clone(), pair.new.clone()))
+    let declared = new.1.field_options().into_iter();
+    let renames: Renames = declared
+        .flat_map(|fields| fields.renamed.iter().cloned())
+        .chain(names.map(|pair| (pair.old.clone(), pair.new.clone())))
         .collect();
     let none = Renames::new();
     let mut plan = TaskPlan {
@@ -201,7 +203,8 @@ impl TaskPlan {
     /// Returns whether a run of the program `old` may follow the plan without a check of its history.
     pub(crate) fn needs_no_replay(&self, old: &Program, tasks: &Tasks) -> bool {
         let checks = self.checks.as_ref().zip(Unit::of(old));
-        checks.is_none_or(|(checks, old)| checks.unchanged.covers(old, tasks))
+        tasks.waits_at_upgrade()
+            || checks.is_none_or(|(checks, old)| checks.unchanged.covers(old, tasks))
     }
 }
 

@@ -88,7 +88,27 @@ impl<'p> Scheduler<'_, 'p> {
                 .node_mut(scope)
                 .set_flag(TRACKS_LATE_STEPS, true);
         }
-        Ok(Value::number(policy.backoff.delay_ms(failures) as f64))
+        let delay_ms = policy.backoff.delay_ms(failures) as f64;
+        Ok(Value::number(delay_ms.max(self.requested_delay_ms(error))))
+    }
+
+    /// Returns the `retryAfter` of an error, or of its cause. Getters do not run.
+    fn requested_delay_ms(&self, error: Value<'p>) -> f64 {
+        let own = |object: Value<'p>, name: &str| {
+            let entry = self
+                .machine
+                .node(object.as_node()?)
+                .properties
+                .get(&name.into())?;
+            Some(self.machine.load(&entry.value))
+        };
+        let delay = own(error, "retryAfter").or_else(|| own(own(error, "cause")?, "retryAfter"));
+        let delay_ms = delay
+            .and_then(|it| it.as_number())
+            .filter(|_| self.machine.semantics.honours_retry_after());
+        delay_ms
+            .filter(|it| *it <= js::limits::DELAY_MAX_MS)
+            .unwrap_or(0.0)
     }
 
     fn is_final(&mut self, error: &Value<'p>, unless: Option<HeapId>) -> Result<bool, Trap> {

@@ -4,7 +4,7 @@
 //! block, a saga or a promise without a listener therefore cannot carry the error into a later turn.
 
 use super::{Abort, Scheduler, Setting};
-use crate::protocol::Input;
+use crate::protocol::{Input, reserved};
 use js::data::value::Value;
 use js::image::layout::scope;
 
@@ -36,7 +36,12 @@ impl OnBug {
         match input {
             _ if cancellations.any(|known| known.scope.is_none_or(is_handler)) => OnBug::Throw,
             Input::Cancel => OnBug::Throw,
-            Input::Message { .. } if setting.definition.options.daemon => OnBug::Reject,
+            Input::Message {
+                sender: Some(from), ..
+            } if from.name == reserved::OPERATOR => OnBug::Suspend,
+            Input::Message { .. } if setting.definition.options.daemon || setting.is_workflow() => {
+                OnBug::Reject
+            }
             _ => OnBug::Suspend,
         }
     }
@@ -51,9 +56,27 @@ impl<'p> Scheduler<'_, 'p> {
         Err(self.machine.uncaught(error).into())
     }
 
+    /// Makes the turn suspend the run. Returns false if the run is being cancelled, and so must be able to end.
+    pub(super) fn request_bug(&mut self, error: &Value<'p>) -> bool {
+        if self.changes.on_bug != OnBug::Throw && self.changes.bug.is_none() {
+            self.changes.on_bug = OnBug::Suspend;
+            self.changes.bug = Some(Box::new(self.machine.uncaught(error)));
+        }
+        self.changes.bug.is_some()
+    }
+
+    #[inline]
+    pub(super) fn check_requested_bug(&mut self) -> Result<(), Abort> {
+        self.changes
+            .bug
+            .take()
+            .map_or(Ok(()), |bug| Err(Abort::Error(bug)))
+    }
+
     /// Undoes the turn if it ends while a bug is still on its way to a handler.
     #[inline]
     pub(super) fn check_pending_bug(&mut self) -> Result<(), Abort> {
+        self.check_requested_bug()?;
         let Some(error) = self.machine.pending_engine_error() else {
             return Ok(());
         };

@@ -22,7 +22,7 @@ impl<'p> Scheduler<'_, 'p> {
         options: Value<'p>,
     ) -> Completion<'p> {
         let to = self.target("call", &target)?;
-        let options = self.options(
+        let (options, recorded) = self.request_options(
             "call",
             options,
             &["timeout", "otherwise", "retry", "key", "progress", "as"],
@@ -44,7 +44,9 @@ impl<'p> Scheduler<'_, 'p> {
             awaits_reply: true,
             has_retry: policy.is_some(),
             timeout_ms,
+            recorded,
         };
+        let flags = self.call_flags(&options)?;
         let prepared = self.prepare_request(&to, outgoing)?;
         self.note_saga_step(&to, &message, prepared.key.as_ref())?;
         let sequence = self.next_call();
@@ -56,7 +58,7 @@ impl<'p> Scheduler<'_, 'p> {
             && (timeout_ms.is_some() || self.is_retried(self.machine.state.scope));
         let terms = [options.otherwise(), progress.into(), unless.into()];
         let mut call = self.new_call(
-            CallId::with_flags(sequence, policy.is_some() || may_be_resent, true),
+            CallId::with_flags(sequence, policy.is_some() || may_be_resent, true) | flags,
             to,
             terms,
         )?;
@@ -244,7 +246,7 @@ impl<'p> Scheduler<'_, 'p> {
                 &worker,
             ));
         };
-        let options = self.options(
+        let (options, recorded) = self.request_options(
             "spawn",
             options,
             &["watch", "result", "timeout", "otherwise"],
@@ -258,7 +260,7 @@ impl<'p> Scheduler<'_, 'p> {
             let message = "`spawn` takes either `watch`, or `result` with an optional `timeout`";
             return Err(self.machine.coded_error(js::codes::BAD_OPTION, message));
         }
-        let (config, outbox) = match config {
+        let (mut config, outbox) = match config {
             Value::Frozen(Data::Address(outbox)) => (Data::Undefined, &**outbox),
             Value::Undefined => (Data::Undefined, &identity.address),
             config => (
@@ -267,28 +269,35 @@ impl<'p> Scheduler<'_, 'p> {
             ),
         };
         let result = is_awaited.then(|| (options.otherwise(), timeout_ms));
-        self.start_child(&definition.name, config, outbox, watch, result)
+        let request = Outgoing {
+            message: &mut config,
+            explicit: self.key_option(&options)?,
+            awaits_reply: is_awaited,
+            has_retry: false,
+            timeout_ms: None,
+            recorded,
+        };
+        self.start_child(&definition.name, request, outbox, watch, result)
     }
 
     /// `result` is set if the child is awaited, and holds its options `otherwise` and `timeout`.
     fn start_child(
         &mut self,
         worker: &str,
-        mut config: Data,
+        request: Outgoing<'_>,
         outbox: &Address,
         watch: bool,
         result: Option<(Slot, Option<u64>)>,
     ) -> Completion<'p> {
+        let message = request.message;
         let request = Outgoing {
-            message: &mut config,
-            explicit: None,
-            awaits_reply: result.is_some(),
-            has_retry: false,
-            timeout_ms: None,
+            message: &mut *message,
+            ..request
         };
         // Equal children are equal requests, whichever key each gets.
         let any_child = Target::Address(Address::keyed(worker, "~"));
         let prepared = self.prepare_request(&any_child, request)?;
+        let config = std::mem::take(message);
         let key = child_key(&self.setting.core.identity.run, self.changes.spawns);
         let child = Address::keyed(worker, key);
         self.changes.spawns += 1;

@@ -17,7 +17,10 @@ use js::machine::standard::Event;
 impl<'p> Scheduler<'_, 'p> {
     /// Handles a request to cancel the instance.
     pub(super) fn cancel_self(&mut self) -> Result<(), Trap> {
-        if self.setting.class.is_some() && self.edition().keeps_fields_on_cancel() {
+        if self.setting.class.is_some()
+            && self.edition().keeps_fields_on_cancel()
+            && !self.setting.is_workflow()
+        {
             return self.cancel_handlers();
         }
         self.cancel_run(PendingExit::Failure(None, ScriptError::cancelled()))

@@ -1,8 +1,8 @@
 //! Passes the messages of a class worker to its methods, and replies with their results.
 
-use super::{Abort, Scheduler, Step};
+use super::{Abort, Scheduler, Step, workflows};
 use crate::commands::instruction::ClassOptions;
-use crate::protocol::{CallId, End};
+use crate::protocol::{CallId, End, reserved};
 use crate::spans::{Operation, type_of};
 use crate::tasks::table::{Caller, Handler};
 use js::codes;
@@ -26,11 +26,36 @@ pub(super) struct Invocation<'p> {
     /// The sender and the message, if there is no caller.
     message: Option<(Option<Address>, Data)>,
     is_exclusive: bool,
+    /// In edition 3, the message's property `schedule`. The runtime then checks the arguments and calls the method.
+    schedule: Option<Value<'p>>,
 }
 
 impl<'p> Invocation<'p> {
+    pub(super) fn of_run(instance: HeapId, input: Value<'p>, scope: HeapId) -> Invocation<'p> {
+        Invocation {
+            name: workflows::RUN.into(),
+            instance,
+            arguments: smallvec::smallvec![input],
+            scope,
+            caller: None,
+            message: None,
+            is_exclusive: false,
+            schedule: Some(Value::Undefined),
+        }
+    }
+
     pub(super) fn call(&self, machine: &mut Machine<'p>) -> Result<Outcome<'p>, Trap> {
         let result = machine.in_scope(Some(self.scope), |machine| {
+            if let Some(schedule) = self.schedule {
+                let name = machine.text(self.name.clone());
+                let mut all = smallvec::SmallVec::<[_; 6]>::from_slice(&[
+                    Value::Node(self.instance),
+                    name,
+                    schedule,
+                ]);
+                all.extend_from_slice(&self.arguments);
+                return workflows::call_runtime(machine, "handle", &all);
+            }
             let method = machine.get(self.instance, self.name.clone())?;
             machine.call_with_receiver(&method, &Value::Node(self.instance), &self.arguments)
         });
@@ -51,7 +76,9 @@ impl<'p> Scheduler<'_, 'p> {
             |names: &[String]| name.is_some_and(|name| names.iter().any(|known| *name == **known));
         let is_exclusive = !is_in(&class.concurrent);
         let table = &self.changes.table;
+        // The shard answers a request for the result from the mailbox, once the run has ended.
         if table.ending.is_some()
+            || (self.setting.is_workflow() && name.is_some_and(|name| *name == *reserved::RESULT))
             || (is_exclusive && table.handlers.iter().any(|handler| handler.is_exclusive))
         {
             return Err(Abort::Deferred);
@@ -90,7 +117,12 @@ impl<'p> Scheduler<'_, 'p> {
             let error = self.no_handler(class, name)?;
             return Err(self.refusal("(unknown)", caller, &error)?);
         };
+        let schedule = (self.edition().has_workflows()).then(|| {
+            self.machine
+                .thaw(body.property("schedule").unwrap_or(&Data::Undefined))
+        });
         Ok(Step::Handle(Invocation {
+            schedule: schedule.transpose()?,
             name: name.clone(),
             instance: self.changes.root,
             arguments,
@@ -165,7 +197,8 @@ impl<'p> Scheduler<'_, 'p> {
         {
             let node = self.machine.node_mut(promise);
             node.set_flag(Flags::HANDLED, true);
-            let Some(settled) = self.machine.outcome(promise) else {
+            let is_run = self.setting.is_workflow() && name == *workflows::RUN;
+            let Some(settled) = self.machine.outcome(promise).filter(|_| !is_run) else {
                 self.check_wait_count()?;
                 // A promise of its own makes the handler a listener, and keeps it apart from others with this result.
                 let own = self.machine.new_promise()?;
@@ -196,14 +229,17 @@ impl<'p> Scheduler<'_, 'p> {
     }
 
     pub(super) fn finish_handler(&mut self, promise: HeapId) -> Result<(), Abort> {
-        let handlers = &mut self.changes.table.handlers;
+        let handlers = &self.changes.table.handlers;
         let found = handlers
             .iter()
             .position(|handler| handler.promise == promise);
         let Some((at, outcome)) = found.zip(self.machine.outcome(promise)) else {
             return Ok(());
         };
-        let handler = handlers.remove(at);
+        if self.is_run(&self.changes.table.handlers[at].name) {
+            return Ok(());
+        }
+        let handler = self.changes.table.handlers.remove(at);
         self.changes.has_finished_handler = true;
         self.answer(&handler.name, handler.scope, handler.caller, outcome)
     }
@@ -234,7 +270,10 @@ impl<'p> Scheduler<'_, 'p> {
         };
         self.end_span(Some(scope), reply.as_ref().err());
         if let (Err(error), false) = (&reply, is_first_turn) {
-            self.check_bug(error)?;
+            // In edition 3, the runtime has decided that the caller should get this error.
+            if !self.edition().has_workflows() {
+                self.check_bug(error)?;
+            }
             self.report_committed_saga(Some(scope));
             let note = self.failure_note(&name.to_string(), error, message);
             self.changes.notes.extend(note);

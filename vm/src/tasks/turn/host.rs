@@ -241,7 +241,8 @@ impl<'p> Scheduler<'_, 'p> {
                 self.end_attempt(first);
                 Ok(Value::Undefined)
             }
-            _ => Err(Trap::fatal(codes::STAGE, tree_command_message(name))),
+            _ => (self.operation(name, arguments))
+                .unwrap_or_else(|| Err(Trap::fatal(codes::STAGE, tree_command_message(name)))),
         }
     }
 }

@@ -152,7 +152,7 @@ impl<'p> Scheduler<'_, 'p> {
         options: Value<'p>,
     ) -> Result<(), Trap> {
         let to = self.target("send", &target)?;
-        let options = self.options("send", options, &["key", "as"])?;
+        let (options, recorded) = self.request_options("send", options, &["key", "as"])?;
         let mut message = self.message_for(&to, &message)?;
         let request = Outgoing {
             message: &mut message,
@@ -160,6 +160,7 @@ impl<'p> Scheduler<'_, 'p> {
             awaits_reply: false,
             has_retry: false,
             timeout_ms: None,
+            recorded,
         };
         let prepared = self.prepare_request(&to, request)?;
         self.note_saga_step(&to, &message, prepared.key.as_ref())?;

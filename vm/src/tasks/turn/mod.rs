@@ -15,6 +15,8 @@ mod handlers;
 mod host;
 mod keys;
 mod messages;
+mod operations;
+mod operator;
 mod options;
 mod pruning;
 mod queries;
@@ -32,6 +34,7 @@ mod timers;
 mod tracer;
 mod values;
 mod waits;
+mod workflows;
 
 pub use host::tree_command_message;
 
@@ -93,6 +96,12 @@ pub(crate) struct Observers<'a> {
     pub(crate) spans: Option<&'a RefCell<Recorder>>,
 }
 
+impl Setting<'_> {
+    fn is_workflow(&self) -> bool {
+        self.program.is_workflow(self.definition)
+    }
+}
+
 impl Observers<'_> {
     fn note_rollback(self) {
         if let Some(spans) = self.spans {
@@ -124,6 +133,8 @@ struct Changes {
     /// Whether records of the ledger may have become unnecessary.
     must_prune: bool,
     on_bug: OnBug,
+    /// The error for which the runtime has asked to undo the turn and suspend the run.
+    bug: Option<Box<ScriptError>>,
     /// The run's unresolved side effects, if the turn has changed them.
     unresolved: Option<Vec<Unresolved>>,
     /// The states of the previous run that this one has not taken yet.
@@ -174,6 +185,7 @@ impl Changes {
             draws: None,
             must_prune: false,
             on_bug: OnBug::Throw,
+            bug: None,
             unresolved: None,
             inheritance: None,
             changed_waits: Vec::new(),
@@ -341,7 +353,7 @@ pub(crate) fn run_tasks(
         Err(Abort::Deferred) => return without_effects(Outcome::Deferred, used),
         Err(abort) => {
             observers.note_rollback();
-            undone(core, abort, on_bug, context)
+            undone(core, abort, changes.on_bug, context)
         }
     };
     turn.used = used;
@@ -419,7 +431,7 @@ fn drive<'p>(machine: &mut Machine<'p>, host: &TaskHost<'_>, input: Input) -> Re
             // Jobs are left only if the budget has run low. Another turn continues them.
             Ok(()) if scheduler.machine.has_jobs() => Ok(Step::End(End::Waiting)),
             Ok(()) => scheduler.next_step(),
-            Err(thrown) => scheduler.fail(&thrown),
+            Err(thrown) => scheduler.fail_callback(&thrown),
         })?;
     }
 }
@@ -468,9 +480,13 @@ fn start<'p>(
     let config = machine.thaw(&core.config)?;
     let context = machine.object_of([("config", config), ("outbox", outbox)])?;
     let arguments = [itself, Value::Node(context)];
+    let has_workflows = host.setting.program.edition().has_workflows();
     host.schedule(machine, |scheduler| scheduler.begin(input, context));
     let started = match host.setting.class {
+        Some(_) if has_workflows => machine.construct(&body, &[]),
         Some(_) => machine.construct(&body, &arguments),
+        None if has_workflows => workflows::call_runtime(machine, "run", &[body, config])
+            .and_then(|promise| machine.require_node(&promise, "a promise")),
         None => machine
             .call(&body, &arguments)
             .and_then(|promise| machine.require_node(&promise, "a promise")),
@@ -480,7 +496,7 @@ fn start<'p>(
         Ok(instance) if scheduler.setting.class.is_some() => {
             scheduler.changes.root = instance;
             scheduler.restore_instance()?;
-            Ok(Step::Continue)
+            scheduler.after_construction(config)
         }
         Ok(promise) => {
             scheduler.changes.root = promise;

@@ -3,10 +3,12 @@
 use smallvec::SmallVec;
 
 use super::Scheduler;
+use super::keys::Recorded;
 use crate::commands::instruction::Retry;
 use crate::commands::options::{
     Backoff, DEFAULT_ATTEMPTS, DEFAULT_BACKOFF, DURATION_FORMS, duration_ms_under,
 };
+use crate::protocol::CallId;
 use js::codes;
 use js::data::value::{HeapId, Value};
 use js::error::Trap;
@@ -62,6 +64,49 @@ impl<'p> Scheduler<'_, 'p> {
             }
         }
         Ok(options)
+    }
+
+    /// Reads the options of a request. In edition 3 they come from the runtime, which adds what its steps know.
+    pub(super) fn request_options(
+        &mut self,
+        owner: &str,
+        value: Value<'p>,
+        known: &[&'static str],
+    ) -> Result<(Options<'p>, Recorded), Trap> {
+        const RECORDED: &[&str] = &[
+            "key", "step", "isUndo", "isResent", "once", "timeout", "retry", "progress",
+            "priority", "result",
+        ];
+        if !self.edition().records_steps() {
+            return Ok((self.options(owner, value, known)?, Recorded::default()));
+        }
+        let options = self.options(owner, value, RECORDED)?;
+        let recorded = Recorded {
+            step: options
+                .get("step")
+                .and_then(|name| Some(name.as_text()?.to_string_lossy())),
+            is_undo: self.flag(&options, "isUndo")?,
+            is_resent: self.flag(&options, "isResent")?,
+        };
+        Ok((options, recorded))
+    }
+
+    /// Returns the flags of a call for its options `priority` and `once`.
+    pub(super) fn call_flags(&mut self, options: &Options<'p>) -> Result<u64, Trap> {
+        let once = if self.flag(options, "once")? {
+            CallId::AT_MOST_ONCE
+        } else {
+            0
+        };
+        let Some(priority) = options.get("priority") else {
+            return Ok(once);
+        };
+        match priority.as_text().and_then(|text| text.as_ascii()) {
+            Some("high") => Ok(once | CallId::HIGH_PRIORITY),
+            Some("normal") => Ok(once),
+            Some("low") => Ok(once | CallId::LOW_PRIORITY),
+            _ => Err(self.bad_option("priority", "\"high\", \"normal\" or \"low\"", &priority)),
+        }
     }
 
     fn unknown_option(&mut self, owner: &str, name: &str, known: &[&str]) -> Trap {

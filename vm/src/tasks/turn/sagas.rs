@@ -242,6 +242,20 @@ impl<'p> Scheduler<'_, 'p> {
             || self.logged_in_saga(at, key).next().is_some()
     }
 
+    /// Passes the undos of a saga that has completed to the enclosing one.
+    pub(super) fn merge_saga(&mut self, inner: Value<'p>, outer: Value<'p>) {
+        let found = self
+            .find_saga(inner.as_node())
+            .zip(self.find_saga(outer.as_node()));
+        if let Some((inner, outer)) = found {
+            let undos = std::mem::take(&mut self.changes.table.sagas[inner].undos);
+            self.machine.scan(8 * undos.len());
+            self.changes.table.sagas[outer]
+                .undos
+                .extend(undos.iter().cloned());
+        }
+    }
+
     pub(super) fn begin_undos(&mut self, saga: Value<'p>) -> Completion<'p> {
         let scope = self.new_scope(scope::UNDO)?;
         if let Some(at) = self.find_saga(saga.as_node()) {
@@ -401,7 +415,7 @@ impl<'p> Scheduler<'_, 'p> {
     /// Records that a call has ended without a definite reply. Outside a saga, only a cancelled run reports it.
     pub(super) fn report_in_doubt(&mut self, call: &Call, reason: &str) {
         let sent = self.request_of(call);
-        if sent.is_some() && self.reports_from_ledger() {
+        if sent.is_some() && self.reports_from_ledger() || self.edition().records_steps() {
             return;
         }
         let target = sent.and_then(|sent| self.saga_target(&sent.target));

@@ -7,7 +7,7 @@ use smallvec::SmallVec;
 use super::{Abort, Changes, Setting, Step};
 use crate::commands::options::RestartPolicy;
 use crate::protocol::{
-    End, INCOMPLETE, Input, Note, PendingExit, Phase, Unresolved, UnresolvedKind,
+    End, INCOMPLETE, Input, Note, PendingExit, Phase, Unresolved, UnresolvedKind, reserved,
 };
 use crate::tasks::table::{Ledger, Records};
 use crate::tasks::{Table, describe_reason};
@@ -65,6 +65,11 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         self.resume_cause(&input);
         let is_own = |call: crate::protocol::CallId| call.run == core.identity.run;
         match input {
+            Input::Message {
+                body,
+                sender: Some(from),
+                ..
+            } if from.name == reserved::OPERATOR => self.resume(&body),
             Input::Message { body, sender, call } => match self.setting.class {
                 Some(class) => self.dispatch(class, &body, sender, call),
                 None => self.receive_message(&body, sender, call),
@@ -153,6 +158,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
 
     /// Decides what happens when no job is left.
     pub(super) fn next_step(&mut self) -> Result<Step<'p>, Abort> {
+        self.check_requested_bug()?;
         self.spend_on_table()?;
         self.update_waits()?;
         if self.test_conditions()? {
@@ -164,16 +170,20 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         if self.changes.table.ending.is_some() {
             return Ok(Step::End(End::Waiting));
         }
-        if self.setting.class.is_some() {
+        let Some(result) = self.result_promise() else {
             return self.fail_stuck_handler();
-        }
-        match self.machine.outcome(self.changes.root) {
+        };
+        let has_methods = self
+            .setting
+            .class
+            .is_some_and(|class| !class.handlers.is_empty());
+        match self.machine.outcome(result) {
             Some(Ok(result)) => self.complete(result),
             Some(Err(thrown)) => self.fail(&thrown),
-            None if self.can_wake() => Ok(Step::End(End::Waiting)),
+            None if has_methods || self.can_wake() => Ok(Step::End(End::Waiting)),
             None => {
-                let error = self.stuck_error(self.changes.root);
-                self.fail(&error)
+                let error = self.stuck_error(result);
+                self.fail_callback(&error)
             }
         }
     }
@@ -206,6 +216,15 @@ impl<'s, 'p> Scheduler<'s, 'p> {
             Ok(result) => self.conclude(PendingExit::Complete(result)),
             Err(thrown) => self.fail(&thrown),
         }
+    }
+
+    /// Handles an error that has not passed through the worker's function, where edition 3 tells bugs from refusals.
+    pub(super) fn fail_callback(&mut self, thrown: &Value<'p>) -> Result<Step<'p>, Abort> {
+        if self.edition().has_workflows() {
+            self.request_bug(thrown);
+            self.check_requested_bug()?;
+        }
+        self.fail(thrown)
     }
 
     /// Handles an error that has left the worker's function or a callback. If the run restarts, the turn is undone.
@@ -271,6 +290,8 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         }
         if *end != End::Waiting {
             self.finish_run(end);
+        } else if self.edition().records_steps() {
+            self.note_special_waits();
         }
     }
 
@@ -338,11 +359,13 @@ impl<'s, 'p> Scheduler<'s, 'p> {
                 self.report(step.unresolved(self.setting.program));
             }
         }
+        let mut handlers = table.handlers;
+        handlers.retain(|handler| !self.is_run(&handler.name));
         self.changes.table = Table {
             calls: table.calls,
             cancelled_children: table.cancelled_children,
             states: table.states,
-            handlers: table.handlers,
+            handlers,
             questions: table.questions,
             rejected: table.rejected,
             ..Table::default()

@@ -343,6 +343,7 @@ impl<'a> Run<'a> {
             | Instruction::Labels { .. }
             | Instruction::Timeouts(_)
             | Instruction::Budget(_)
+            | Instruction::Fields(_)
             | Instruction::UsualConfig { .. } => self.advance(),
             Instruction::BlockEnter { block } | Instruction::LoopEnter { block } => {
                 self.enter(*block, None)

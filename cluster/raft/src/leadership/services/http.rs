@@ -156,9 +156,17 @@ async fn send_request(
         Err(error) if hooked.is_some() && is_last && error.is_outcome_unknown() => {
             Ok(Performed::AwaitingWebhook(None))
         }
-        Err(error) if wanted.delivers_errors() => Err(fault(&error)),
         Err(error) => {
-            let error = ServiceError::new(error.code(), error.to_string(), error.is_retryable());
+            let is_unsent = matches!(error, HttpError::Unreachable(_)) && !call.may_repeat;
+            let mut error =
+                ServiceError::new(error.code(), error.to_string(), error.is_retryable());
+            if is_unsent {
+                let details = Data::object_from([("sent", Data::Boolean(false))]);
+                error.details = details.ok().map(cluster::Body::from_data);
+            }
+            if wanted.delivers_errors() {
+                error = error.with_error_reply("Http", body.property("tag"));
+            }
             Ok(Performed::Failed(Box::new(error), None))
         }
     }
@@ -174,14 +182,6 @@ fn time_of_attempt_ms(call: &Dispatch, now_ms: u64) -> u64 {
     let later = call.attempts.unwrap_or(1).saturating_sub(call.attempt);
     let share_ms = deadline_ms.saturating_sub(now_ms) / (u64::from(later) + 1);
     share_ms.saturating_add(MARGIN_MS)
-}
-
-fn fault(error: &HttpError) -> ServiceFault {
-    ServiceFault {
-        code: error.code(),
-        message: error.to_string(),
-        is_retryable: error.is_retryable(),
-    }
 }
 
 /// Builds the request that a message describes.

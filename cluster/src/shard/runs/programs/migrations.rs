@@ -67,6 +67,19 @@ impl Workers {
             Ok(migrations) => migrations,
             Err(reason) => return Ok(Err(reason)),
         };
+        // A workflow moves only when it calls `upgrade()`, or with a verdict.
+        let facts = self
+            .routing
+            .installed(migrate.to)?
+            .ok()
+            .and_then(|it| it.worker(migrate.name.name()));
+        if facts.is_some_and(|facts| facts.workflow) {
+            self.routing.records.postpone_migration(migrate);
+            return Ok(Ok(Migrated {
+                moved: 0,
+                next: None,
+            }));
+        }
         // Write cached instances first, so that the scan sees the changes of earlier commands in this entry.
         self.write_instances();
         let prefix = keys::instance(&migrate.name.without_key());
@@ -175,7 +188,8 @@ impl Workers {
         Ok(worker.is_some_and(|worker| worker.exported))
     }
 
-    /// Returns an instance to the cache after one of its handlers has finished, and migrates it if that was postponed.
+    /// Returns an instance to the cache after one of its handlers has finished or it has called `upgrade()`, and migrates
+    /// it if that was postponed.
     pub(in crate::shard) fn put_after_handler(
         &mut self,
         handle: CacheHandle,

@@ -26,7 +26,8 @@ pub(in crate::http) async fn deploy(
     let mut request: DeployRequest = body.json()?;
     let namespace = Namespace::new(path.namespace())?;
     let migrate = request.migrate.take();
-    let scripts = scripts(request)?;
+    let mut scripts = scripts(request)?;
+    scripts.requires_decisions = !migrate.as_ref().is_some_and(|migrate| migrate.restart);
     let gateway = context.gateway()?;
     if let Some(migrate) = migrate.as_ref().filter(|migrate| migrate.dry_run) {
         return dry_run(&context, &namespace, &scripts, migrate).await;
@@ -37,7 +38,7 @@ pub(in crate::http) async fn deploy(
         .deployment()?
         .record_deployer(&namespace, workers, caller.name())
         .await;
-    let migrated = match &migrate {
+    let migrated = match migrate.as_ref().filter(|migrate| !migrate.follow) {
         Some(migrate) => {
             let options = MigrationOptions::parse(migrate)?;
             let moves =
@@ -46,7 +47,7 @@ pub(in crate::http) async fn deploy(
                     .migrate(&namespace, &deployed.programs, &options, false);
             moves.await?
         }
-        None => Vec::new(),
+        None => Box::pin(context.deployment()?.follow(&namespace, &deployed.programs)).await?,
     };
     let older = context
         .deployment()?
@@ -85,10 +86,15 @@ async fn dry_run(
         .review(namespace, scripts, &programs)
         .await?;
     let options = MigrationOptions::parse(migrate)?;
-    let moves = context
-        .deployment()?
-        .migrate(namespace, &programs, &options, true);
-    let migrated = moves.await?;
+    let (deployment, mut migrated) = (context.deployment()?, Vec::new());
+    if scripts.requires_decisions {
+        migrated = Box::pin(deployment.check_followers(namespace, &programs)).await?;
+    }
+    if !migrate.follow {
+        migrated = deployment
+            .migrate(namespace, &programs, &options, true)
+            .await?;
+    }
     Ok(Json(DeployResponse {
         programs: programs.iter().map(program).collect(),
         unserved: Vec::new(),
@@ -234,6 +240,7 @@ pub(in crate::http) fn scripts(request: DeployRequest) -> Result<Scripts, Gatewa
     let mut scripts = Scripts {
         is_whole_project: request.whole_project,
         prunes: request.prune,
+        requires_decisions: false,
         ..Scripts::default()
     };
     scripts.files.environment = request.environment;

@@ -59,12 +59,13 @@ pub(in crate::http) async fn post(
             .map(|value| message(value.as_str(), &context))
             .transpose()
     };
+    let to = gateway.address(path.namespace(), path.get("name"), request.key.as_deref())?;
     let call = StartCall {
-        to: gateway.address(path.namespace(), path.get("name"), request.key.as_deref())?,
+        once: parameters.if_exists.is_some() || gateway.is_workflow(&to).await,
+        to,
         config: data(request.config.as_ref())?,
         message: data(request.message.as_ref())?,
         delivery: delivery(&headers, parameters.wait)?,
-        once: parameters.if_exists.is_some(),
         deliver: parameters.deliver,
         expects_reply: parameters.deliver && messages::expects_reply(&headers)?,
     };

@@ -92,7 +92,17 @@ fn is_imported_retry<'a>(script: &Script<'_, '_, 'a>, call: &'a CallExpression<'
         return false;
     };
     let names = format!("{name} {}", import.source.value).to_ascii_lowercase();
-    !import.source.value.starts_with('.') && (names.contains("retry") || names.contains("backoff"))
+    // A function that is written to throw is most likely passed to a package so that it runs again.
+    let throws = callback(script, call, 0).is_some_and(|body| {
+        let mut throws = script
+            .nodes()
+            .iter()
+            .filter_map(|node| node.kind().as_throw_statement());
+        throws.any(|it| body.contains_inclusive(it.span))
+    });
+    !import.source.value.starts_with('.')
+        && import.source.value != "troupe"
+        && (names.contains("retry") || names.contains("backoff") || throws)
 }
 
 /// Returns the retried code of a file.

@@ -6,6 +6,7 @@
 mod daemons;
 mod flow;
 mod misuse;
+mod module_state;
 mod one_way;
 mod options;
 mod races;
@@ -15,6 +16,8 @@ mod retries;
 mod sagas;
 mod script;
 mod skipped_steps;
+mod step_names;
+mod step_traps;
 mod timeouts;
 mod unawaited;
 mod values;
@@ -51,19 +54,11 @@ pub(crate) fn check(graph: &Graph, module: &Module, workers: &[Worker]) -> Findi
         };
         with_file(source, |file| {
             let script = Script::new(file.semantic, base, &graph.imports[index], &program);
-            let mut found = misuse::check(&script);
-            found.extend(unawaited::check(&script));
-            found.extend(races::check(&script));
-            found.extend(retries::check(&script));
-            found.extend(daemons::check(&script));
-            found.extend(options::check(&script));
-            found.extend(one_way::check(&script));
-            found.extend(values::check(&script));
-            let retries = flow::retries(&script);
-            found.extend(sagas::check(&script, &retries));
-            found.extend(repeats::check(&script, &retries));
-            found.extend(skipped_steps::check(&script, &retries));
-            found.extend(timeouts::check(&script, &retries));
+            let mut found = if graph.edition.records_steps() {
+                check_workflows(&script)
+            } else {
+                check_acts(&script)
+            };
             // Several retries can reach one helper, and several calls can share their options.
             let mut seen = BTreeSet::new();
             found.retain(|diagnostic| seen.insert((diagnostic.span, diagnostic.code.code)));
@@ -79,4 +74,34 @@ pub(crate) fn check(graph: &Graph, module: &Module, workers: &[Worker]) -> Findi
         });
     }
     findings
+}
+
+/// Runs the checks of edition 3.
+fn check_workflows(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
+    let mut found = unawaited::check(script);
+    found.extend(step_names::check(script));
+    found.extend(step_traps::random_keys(script));
+    found.extend(module_state::check(script));
+    found
+}
+
+/// Runs the checks of editions 1 and 2.
+fn check_acts(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
+    let mut found = misuse::check(script);
+    found.extend(unawaited::check(script));
+    found.extend(races::check(script));
+    found.extend(retries::check(script));
+    found.extend(daemons::check(script));
+    found.extend(options::check(script));
+    found.extend(one_way::check(script));
+    found.extend(values::check(script));
+    let retries = flow::retries(script);
+    found.extend(sagas::check(script, &retries));
+    found.extend(repeats::check(script, &retries));
+    found.extend(skipped_steps::check(script, &retries));
+    found.extend(timeouts::check(script, &retries));
+    if script.program.edition.has_steps() {
+        found.extend(step_traps::check(script));
+    }
+    found
 }

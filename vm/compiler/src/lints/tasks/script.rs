@@ -471,7 +471,7 @@ impl<'s, 'w, 'a> Script<'s, 'w, 'a> {
         &self,
         remote: &'a CallExpression<'a>,
     ) -> Option<(Target<'w>, Option<&'a Expression<'a>>)> {
-        if self.callee(remote) != Some("remote")
+        if !matches!(self.callee(remote), Some("remote" | "service"))
             || remote.arguments.iter().any(|argument| argument.is_spread())
         {
             return None;
@@ -525,7 +525,7 @@ impl<'s, 'w, 'a> Script<'s, 'w, 'a> {
     pub(super) fn literal_names(&self) -> impl Iterator<Item = String> {
         self.calls.iter().filter_map(|call| {
             match (self.callee(call)?, self.value(argument(call, 0)?)) {
-                ("remote" | "worker", Expression::StringLiteral(name)) => {
+                ("remote" | "worker" | "service", Expression::StringLiteral(name)) => {
                     Some(name.value.to_string())
                 }
                 _ => None,

@@ -62,6 +62,25 @@ pub(super) fn check(script: &Script<'_, '_, '_>, retries: &[Retry]) -> Vec<Diagn
                 );
                 continue;
             }
+            let source = script.semantic.source_text();
+            let is_read_before = |step: &&Span| {
+                step.end < reset.span.start && step.source_text(source).contains(name)
+            };
+            if let Some(step) = steps
+                .iter()
+                .find(is_read_before)
+                .filter(|_| name.contains('.'))
+            {
+                let message = format!(
+                    "this step reads `{name}`, which changes after it, so a retry performs it again with other contents"
+                );
+                let hint =
+                    "copy the value to a constant before the `attempt`, or give the step a `key`";
+                lints.push(
+                    Diagnostic::lint(codes::SKIPPED_STEP, (*step).into(), message).with_hint(hint),
+                );
+                continue;
+            }
             let module = reset.variable.filter(|it| is_of_module(script, *it));
             let references = module
                 .into_iter()

@@ -43,6 +43,11 @@ fn dropped<'a>(script: &Script<'_, '_, 'a>, call: &'a CallExpression<'a>) -> Opt
         Some(name @ ("saga" | "attempt" | "race" | "forEach")) if acts() => {
             (name, WITHDRAWN, background)
         }
+        Some(name @ ("start" | "resultOf" | "spawn" | "upgrade"))
+            if script.program.edition.imports_api() =>
+        {
+            (name, WITHDRAWN, background)
+        }
         Some(name @ ("fetch" | "step")) => (name, WITHDRAWN, background),
         Some(name @ "spawn") if acts() && waits_for_child(script, call) => (
             name,

@@ -49,7 +49,7 @@ pub(super) fn act<'p>(arguments: Arg<'_, '_, '_, '_, 'p>) -> Result<Value<'p>, T
         let got = arguments.describe(&factory);
         return Err(arguments.error_with_hint(
             format!("`act` expects a function that returns a command, got {got}"),
-            "use `act((self, { complete, fail, outbox, config }) => …)`",
+            "use `act(async (self, { config }) => …)`, or a class",
         ));
     }
     if arguments.stage.sealed.get() {
@@ -106,13 +106,19 @@ fn options<'p>(
     tasks: &mut Option<Tasks>,
 ) -> Result<ActOptions, Trap> {
     let is_class = tasks.as_ref().is_some_and(|tasks| tasks.class.is_some());
-    let known = [OPTIONS, if is_class { &tasks::CLASS_OPTIONS } else { &[] }].concat();
+    let mut known = [OPTIONS, if is_class { &tasks::CLASS_OPTIONS } else { &[] }].concat();
+    let has_workflows = arguments.stage.edition.has_workflows();
+    known.extend(has_workflows.then_some("fields"));
     let given = arguments
         .optional(1)
         .map(|given| arguments.options(&given, &known));
     let mut given = given.transpose()?.unwrap_or_default();
     given.retain(|(_, value)| !value.is_undefined());
-    if is_class {
+    // The runtime passes `daemon` only for a workflow.
+    if has_workflows && given.iter().any(|(name, _)| name == "daemon") {
+        let class = tasks.as_mut().and_then(|tasks| tasks.class.as_mut());
+        class.into_iter().for_each(tasks::make_workflow);
+    } else if is_class {
         // A class is a daemon with an instance for each key.
         let defaults = [
             ("daemon", Value::boolean(true)),
@@ -185,6 +191,10 @@ fn option<'p>(
             let handle = arguments.stage.tables.borrow_mut().new_handle();
             parsed.prologue.limit = Some((handle, rule));
         }),
+        "fields" => {
+            parsed.prologue.fields = tasks::field_options(value);
+            Ok(())
+        }
         "query" => queries(arguments, value, &mut parsed.prologue.queries),
         "config" => arguments
             .machine

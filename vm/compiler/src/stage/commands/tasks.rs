@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use vm::bytecode::standard::FunctionKind;
-use vm::commands::instruction::ClassOptions;
+use vm::commands::instruction::{ClassOptions, FieldOptions};
 use vm::data::value::Value;
 use vm::error::Trap;
 use vm::image::{Intrinsic, Key};
@@ -38,6 +38,7 @@ pub(super) fn tasks<'p>(
                 "use an async function: `act(async self => …)`",
             ));
         }
+        _ if arguments.stage.edition.has_workflows() => None,
         _ => return Ok(None),
     };
     Ok(Some(Tasks {
@@ -152,4 +153,15 @@ pub(super) fn class_option<'p>(
         _ => return Err(arguments.bad_option(name, "an array of method names", value)),
     }
     Ok(())
+}
+
+/// Makes a class a workflow: `run` is its body, and its other methods run whenever that waits.
+pub(super) fn make_workflow(class: &mut ClassOptions) {
+    class.handlers.retain(|name| name != "run");
+    class.concurrent.clone_from(&class.handlers);
+}
+
+/// Reads the option `fields`, into which the runtime has put `transient` and `formerly` as JSON.
+pub(super) fn field_options(value: &Value<'_>) -> Option<FieldOptions> {
+    serde_json::from_str(&value.as_text()?.to_string_lossy()).ok()
 }

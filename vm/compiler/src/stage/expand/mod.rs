@@ -357,7 +357,10 @@ impl<'e, 's, 'p> Expander<'e, 's, 'p> {
             value if value.is_nullish() || matches!(value, Value::Boolean(_)) => {
                 (value_text(value), "use `noop()` to do nothing")
             }
-            value => (value_text(value), "return a command"),
+            value => (
+                value_text(value),
+                "return a command, or make the worker an async function or a class",
+            ),
         };
         Diagnostic::error(
             codes::NOT_A_COMMAND,

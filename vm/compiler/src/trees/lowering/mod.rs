@@ -66,6 +66,9 @@ pub(crate) fn lower(
     if let Some(factor) = prologue.budget {
         assembler.emit(Instruction::Budget(factor), span);
     }
+    if let Some(fields) = &prologue.fields {
+        assembler.emit(Instruction::Fields(Box::new(fields.clone())), span);
+    }
     if let Some(options) = prologue.timeouts {
         assembler.emit(Instruction::Timeouts(options), span);
     }

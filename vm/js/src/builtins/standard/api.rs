@@ -52,6 +52,9 @@ pub const API_NAMES: &[&str] = &[
 
 /// Returns the global functions of the script API that an edition has.
 pub fn api_names(edition: crate::edition::Edition) -> &'static [&'static str] {
+    if edition.imports_api() {
+        return &[];
+    }
     &API_NAMES[..API_NAMES.len() - usize::from(!edition.has_steps())]
 }
 

@@ -10,6 +10,7 @@ mod causes;
 mod counted;
 mod edition1;
 mod edition2;
+mod edition3;
 mod fingerprint;
 mod headers;
 mod logs;
@@ -23,11 +24,12 @@ use super::Scheduler;
 use super::requests::Label;
 use crate::protocol::{StepKey, Target};
 use crate::tasks::table::{RequestHash, Saga};
-use KeyPolicy::{Counted, Edition1, Edition2};
+use KeyPolicy::{Counted, Edition1, Edition2, Edition3};
 use js::data::Data;
 use js::data::value::HeapId;
 use js::error::Trap;
 
+pub(super) use edition3::{Recorded, recorded_key};
 pub(crate) use headers::is_key_header;
 
 /// The rules for keys. A run changes its policy in an upgrade or a migration, and keeps its records.
@@ -36,6 +38,7 @@ enum KeyPolicy {
     Counted,
     Edition1,
     Edition2,
+    Edition3,
 }
 
 /// A request or child that the script is about to send or start.
@@ -46,6 +49,7 @@ pub(super) struct Outgoing<'a> {
     pub(super) awaits_reply: bool,
     pub(super) has_retry: bool,
     pub(super) timeout_ms: Option<u64>,
+    pub(super) recorded: Recorded,
 }
 
 /// How a request is sent.
@@ -81,6 +85,8 @@ impl Scheduler<'_, '_> {
     fn key_policy(&self) -> KeyPolicy {
         if !self.setting.context.semantics.derives_keys_from_causes() {
             Counted
+        } else if self.edition().records_steps() {
+            Edition3
         } else if self.edition().never_guesses_keys() {
             Edition2
         } else {
@@ -101,21 +107,22 @@ impl Scheduler<'_, '_> {
             Counted => counted::prepare(self, to, &request),
             Edition1 => edition1::prepare(self, to, &mut request),
             Edition2 => edition2::prepare(self, to, &mut request),
+            Edition3 => Ok(edition3::prepare(self, to, &mut request)),
         }
     }
 
-    /// Returns whether requests are recorded in the ledger, and keys derive from causes.
+    /// Returns whether the run has a ledger, and keys derive from causes.
     pub(super) fn has_ledger(&self) -> bool {
         match self.key_policy() {
             Counted => false,
-            Edition1 | Edition2 => true,
+            Edition1 | Edition2 | Edition3 => true,
         }
     }
 
     /// Returns whether a call to a worker or child can repeat an earlier one, as a request to a service can.
     pub(super) fn matches_worker_calls(&self) -> bool {
         match self.key_policy() {
-            Counted | Edition1 => false,
+            Counted | Edition1 | Edition3 => false,
             Edition2 => true,
         }
     }
@@ -123,7 +130,7 @@ impl Scheduler<'_, '_> {
     /// Returns whether unresolved side effects follow from the ledger, instead of from a saga's steps in doubt.
     pub(super) fn reports_from_ledger(&self) -> bool {
         match self.key_policy() {
-            Counted | Edition1 => false,
+            Counted | Edition1 | Edition3 => false,
             Edition2 => true,
         }
     }
@@ -136,7 +143,7 @@ impl Scheduler<'_, '_> {
     /// Reports those of these requests that may or may not have taken effect.
     pub(super) fn report_unknown(&mut self, keys: &BTreeSet<StepKey>) {
         match self.key_policy() {
-            Counted | Edition1 => {}
+            Counted | Edition1 | Edition3 => {}
             Edition2 => edition2::report_unknown(self, keys),
         }
     }
@@ -144,7 +151,7 @@ impl Scheduler<'_, '_> {
     /// Called at the end of each turn.
     pub(super) fn report_old_doubts(&mut self) {
         match self.key_policy() {
-            Counted | Edition1 => {}
+            Counted | Edition1 | Edition3 => {}
             Edition2 => edition2::report_old_doubts(self),
         }
     }
@@ -152,7 +159,7 @@ impl Scheduler<'_, '_> {
     /// Called when an attempt ends.
     pub(super) fn mark_left_out(&mut self, attempt: Option<HeapId>) {
         match self.key_policy() {
-            Counted | Edition1 => {}
+            Counted | Edition1 | Edition3 => {}
             Edition2 => edition2::mark_left_out(self, attempt),
         }
     }
@@ -162,6 +169,7 @@ impl Scheduler<'_, '_> {
         match self.key_policy() {
             Counted | Edition1 => true,
             Edition2 => edition2::is_counted_by_saga(self, target),
+            Edition3 => false,
         }
     }
 
@@ -170,7 +178,7 @@ impl Scheduler<'_, '_> {
         match self.key_policy() {
             Counted => {}
             Edition1 => edition1::end_saga(self, saga),
-            Edition2 => edition2::end_saga(self, saga),
+            Edition2 | Edition3 => edition2::end_saga(self, saga),
         }
     }
 }

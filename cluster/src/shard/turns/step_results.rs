@@ -1,0 +1,124 @@
+//! Stores the results of keyed steps, which outlive messages and runs, outside the instance's heap.
+//!
+//! A run writes one with the message `{ id, value, keep }`, and reads it with the call `{ id }`. The reply is an input
+//! like any other, so history replays without the store. Each result has a timer that removes it.
+
+use serde::{Deserialize, Serialize};
+use transport::{Address, Stamp};
+use vm::{Data, Intent};
+
+use crate::keys::{self, decode};
+use crate::message::{Body, Message, Parcel};
+use crate::shard::state::queue::Job;
+use crate::shard::state::timers::TimerKind;
+use crate::shard::{ShardError, Workers};
+use crate::store::prefix_end;
+
+#[derive(Serialize, Deserialize)]
+struct StepResult {
+    id: [u64; 2],
+    expires_ms: u64,
+    /// The message that wrote it.
+    message: Body,
+}
+
+fn id_of(request: &Data) -> [u64; 2] {
+    let name = request.property("id").and_then(Data::as_text);
+    let hash = blake3::hash(
+        name.map(|it| it.to_string_lossy())
+            .unwrap_or_default()
+            .as_bytes(),
+    );
+    let mut id = [0; 16];
+    id.copy_from_slice(&hash.as_bytes()[..16]);
+    let id = u128::from_be_bytes(id);
+    [(id >> 64) as u64, id as u64]
+}
+
+impl Workers {
+    pub(super) fn access_step_result(
+        &mut self,
+        owner: &Address,
+        stamp: &Stamp,
+        (message, intent): (Body, Intent),
+    ) -> Result<(), ShardError> {
+        let request = message.data().unwrap_or_default().to_plain();
+        let id = id_of(&request);
+        if let Some(call) = intent.call_id().filter(|call| !call.is_one_way()) {
+            let stored = self.step_result(owner, id)?.map(|stored| stored.message);
+            let from = Address::bare(owner.namespace().clone(), vm::reserved::STORED_RESULTS).ok();
+            let stamp = self.routing.records.own_stamp(Some(stamp));
+            let body = stored.unwrap_or_else(|| Body::from_data(Data::Null));
+            let reply = Message::new(stamp, from, owner.clone(), body, Intent::Reply(call));
+            self.routing.push(Job::Parcel(Parcel::Message(reply)));
+            return Ok(());
+        }
+        self.remove_step_result(owner, id)?;
+        let Some(&Data::Number(keep_ms)) = request.property("keep") else {
+            return Ok(());
+        };
+        let records = &mut self.routing.records;
+        let expires_ms = records.now_ms.saturating_add(keep_ms as u64);
+        let message = message.with_span(None);
+        let bytes = keys::encode_record(&StepResult {
+            id,
+            expires_ms,
+            message,
+        });
+        records.meta.link(keys::STEP_RESULT, &bytes);
+        if let Some(quota) = records.quotas.get_mut(owner.namespace()) {
+            quota.written_bytes += bytes.len() as u64;
+        }
+        let store = &mut *records.store;
+        store.put(&keys::step_result(owner, id), bytes);
+        self.timers.set(
+            store,
+            TimerKind::StepResult,
+            id[0],
+            id[1],
+            expires_ms,
+            owner,
+        );
+        Ok(())
+    }
+
+    fn step_result(&self, owner: &Address, id: [u64; 2]) -> Result<Option<StepResult>, ShardError> {
+        let key = keys::step_result(owner, id);
+        let bytes = self.routing.records.store.get(&key)?;
+        Ok(bytes.map(|bytes| decode(&key, &bytes)).transpose()?)
+    }
+
+    pub(super) fn remove_step_result(
+        &mut self,
+        owner: &Address,
+        id: [u64; 2],
+    ) -> Result<(), ShardError> {
+        if let Some(stored) = self.step_result(owner, id)? {
+            let store = &mut *self.routing.records.store;
+            store.delete(&keys::step_result(owner, id));
+            self.timers.cancel(
+                store,
+                TimerKind::StepResult,
+                id[0],
+                id[1],
+                stored.expires_ms,
+            );
+        }
+        Ok(())
+    }
+
+    /// Removes up to `limit` results of an instance, and returns their number.
+    pub(in crate::shard) fn erase_step_results(
+        &mut self,
+        owner: &Address,
+        limit: usize,
+    ) -> Result<usize, ShardError> {
+        let prefix = keys::of_instance(keys::STEP_RESULT, owner);
+        let store = &self.routing.records.store;
+        let page = store.scan(&prefix, prefix_end(&prefix).as_deref(), limit)?;
+        for (key, bytes) in &page {
+            self.remove_step_result(owner, decode::<StepResult>(key, bytes)?.id)?;
+        }
+        Ok(page.len())
+    }
+}

@@ -1,0 +1,168 @@
+// The functions that reach services, other workers and HTTP servers. Outside steps, a request is a step of its own.
+
+import { describeCall, describeHttp, isSame } from "./contents.ts";
+import { isCancellation, mark, misuse } from "./errors.ts";
+import { NO_OPTIONS, readKey, readOptions } from "./options.ts";
+import type { Options } from "./options.ts";
+import type { CallOptions, Message, Outgoing, Step, Task } from "./records.ts";
+import { request } from "./requests.ts";
+import { currentTask, nextRequestId, scheduler } from "./tasks.ts";
+import { execute } from "./tries.ts";
+
+type Native = (...all: unknown[]) => Promise<unknown>;
+
+const api = runtime.api as unknown as Record<string, Native>;
+const { call: nativeCall, send: nativeSend, spawn: nativeSpawn, cancel: nativeCancel } = api;
+
+const ABORTED_MAX = 16;
+
+function digestOf(text: string): string {
+  return runtime.encodeBase64(runtime.digest("SHA-256", runtime.encodeUtf8(text))).slice(0, 16);
+}
+
+/** Returns the step of an aborted write that a new request repeats, as a package does after its own timeout. */
+function takeAborted({ frame }: Task, { kind, text }: Outgoing): Step | undefined {
+  const at = frame.aborted?.findIndex(({ log }) => log?.requests[0]?.kind === kind && isSame(log.requests[0].text, text, log));
+  return at === undefined || at < 0 ? undefined : frame.aborted!.splice(at, 1)[0];
+}
+
+/** Retries a request outside steps. An abort or a broken stream ends it, because the script has then seen an error. */
+function requestAlone(caller: Task, outgoing: Outgoing): Promise<unknown> {
+  const { promise, resolve, reject } = Promise.withResolvers<unknown>();
+  const step = takeAborted(caller, outgoing) ?? ({ name: "", generation: 0, options: NO_OPTIONS, state: "new" } as Step);
+  step.id ??= nextRequestId(caller.names, `${outgoing.kind}\0${digestOf(outgoing.text)}`);
+  step.caller = caller;
+  step.body = async (): Promise<unknown> => {
+    try {
+      const answer = await request(step, outgoing, promise);
+      if (!step.log?.last?.parts || !step.log.last.outcome?.failure) return answer;
+      resolve(answer);
+    } catch (error) {
+      const isFromNode = typeof (error as Message | undefined)?.passing === "boolean";
+      if (outgoing.type !== "http" || isCancellation(error) || (isFromNode && !step.log?.last?.parts)) throw error;
+      reject(error);
+    }
+    if (!outgoing.isRead) caller.frame.aborted = [...(caller.frame.aborted ?? []), step].slice(-ABORTED_MAX);
+    throw mark(new Error("the request was aborted"), "bug");
+  };
+  step.promise = promise;
+  execute(step).then(resolve, reject);
+  return promise;
+}
+
+async function callWorker(caller: Task, kind: string, send: (options: object) => Promise<unknown>): Promise<unknown> {
+  const reply = send({ key: nextRequestId(caller.names, kind) });
+  caller.frame.hasRequests = true;
+  try {
+    return await reply;
+  } catch (error) {
+    throw isCancellation(error) && (error as Message).passing === undefined && !(error as Message).value ? error : mark(error, "refusal");
+  }
+}
+
+function dispatch(type: "service" | "worker", parts: [kind: string, message: unknown, options: CallOptions], send: Outgoing["send"]): Promise<unknown> {
+  const caller = currentTask();
+  if (caller.step) return request(caller.step, describeCall(type, parts, send));
+  const [kind, message, { timeout }] = parts;
+  if (type === "worker") return callWorker(caller, kind, options => send(message, { ...options, timeout }));
+  return requestAlone(caller, describeCall(type, parts, send));
+}
+
+function callHttp(to: Address, message: Message, { timeout, progress, priority }: CallOptions = {}): Promise<unknown> {
+  const caller = currentTask();
+  const steps = caller.step ? [caller.step] : (caller.frame.aborted ?? []);
+  const isKnownKey = (key: string): boolean => steps.some(({ log }) => log?.requests.findLast(it => it.libraryKey === key));
+  const outgoing = describeHttp(message, { timeout, progress, priority }, isKnownKey, (sent, options) => nativeCall(to, sent, options));
+  return caller.step ? request(caller.step, outgoing) : requestAlone(caller, outgoing);
+}
+
+// `fetch` and the modules of Node.js reach `Http` through this function.
+runtime.api.call = callHttp as typeof runtime.api.call;
+
+function kindOfCall(to: Address, message: unknown): string {
+  const type = (message as Message | undefined)?.type;
+  return typeof type === "string" ? `${String(to)}.${type}` : String(to);
+}
+
+function callAddress(to: Address, message: unknown, options: CallOptions): Promise<unknown> {
+  const name = String(to);
+  if (name === "Http") return callHttp(to, message as Message, options);
+  return dispatch(name.includes("/") ? "worker" : "service", [kindOfCall(to, message), message, options], (sent, all) => nativeCall(to, sent, all));
+}
+
+/** The shard delivers a one-way message, so it is settled once it is sent. */
+function sendToAddress(to: Address, message: unknown): void {
+  const [caller, kind] = [currentTask(), kindOfCall(to, message)];
+  const send = (sent: unknown, { key, step, isUndo }: Message): Promise<unknown> => Promise.resolve(nativeSend(to, sent, { key, step, isUndo }));
+  if (caller.step) void request(caller.step, describeCall("worker", [kind, message, {}], send as Outgoing["send"]));
+  else void send(message, { key: nextRequestId(caller.names, kind) });
+}
+
+interface Stub {
+  target: unknown;
+  key: string | undefined;
+  options: Options;
+}
+
+const STUB: ProxyHandler<Stub> = {
+  get({ target, key, options }: Stub, type: string | symbol): unknown {
+    // Without these exceptions, awaiting or sending a stub would call it.
+    if (typeof type !== "string" || type === "then" || type === "toJSON") return undefined;
+    return (...args: unknown[]): unknown => {
+      const to = runtime.api.worker(target, key);
+      while (args.length > 0 && args[args.length - 1] === undefined) args.pop();
+      return options.wait === false ? sendToAddress(to, { type, args }) : callAddress(to, { type, args }, options);
+    };
+  },
+};
+
+export function service(name: string, options?: object): unknown {
+  if (typeof name !== "string") misuse("E0206", '`service` expects a name, as in `service("Bank")`');
+  return new Proxy({ target: name, key: undefined, options: readOptions("service", options, ["timeout", "priority", "progress", "wait"]) }, STUB);
+}
+
+export function remote(target: unknown, key: unknown, options?: object): unknown {
+  if (key === undefined || typeof key === "object") {
+    misuse("E0206", '`remote` expects a worker and a key, as in `remote(Account, "ann")`; for a service, use `service(name)`');
+  }
+  return new Proxy({ target, key: readKey(key, "a key"), options: readOptions("remote", options, ["wait"]) }, STUB);
+}
+
+function addressOf(name: string): Address {
+  if (typeof name !== "string") misuse("E0206", 'expected an address, such as "Bank" or "Cart/ann"');
+  const at = name.indexOf("/");
+  return at < 0 ? runtime.api.worker(name) : runtime.api.worker(name.slice(0, at), name.slice(at + 1));
+}
+
+export function call(to: string, message: unknown, options?: object): Promise<unknown> {
+  return callAddress(addressOf(to), message, readOptions("call", options, ["timeout", "priority", "progress"]));
+}
+
+export function send(to: string, message: unknown): void {
+  sendToAddress(addressOf(to), message);
+}
+
+export function emit(value: unknown): void {
+  nativeSend(scheduler("address", "outbox"), value);
+}
+
+function instanceOf(workflow: unknown, key: unknown): Address {
+  return runtime.api.worker(workflow, readKey(key, "the key of a workflow"));
+}
+
+export async function start(workflow: unknown, key: unknown, input?: unknown): Promise<void> {
+  await callAddress(instanceOf(workflow, key), { type: "#start", input }, {});
+}
+
+export function resultOf(workflow: unknown, key: unknown): Promise<unknown> {
+  return callAddress(instanceOf(workflow, key), { type: "#result" }, {});
+}
+
+export function cancel(worker: unknown, key: unknown, options?: object): void {
+  nativeCancel(instanceOf(worker, key), readOptions("cancel", options, ["within"]));
+}
+
+export function spawn(workflow: unknown, input?: unknown, options?: object): Promise<unknown> {
+  const startChild = (sent: unknown, all: object): Promise<unknown> => nativeSpawn(workflow, sent, { ...all, result: true });
+  return dispatch("worker", [`a child ${String(workflow)}`, input, readOptions("spawn", options, ["timeout"])], startChild);
+}

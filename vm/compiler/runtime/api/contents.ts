@@ -1,0 +1,108 @@
+// Describes the contents of a request, and decides whether two requests are the same.
+
+import type { CallOptions, Log, Message, Outgoing } from "./records.ts";
+import { scheduler } from "./tasks.ts";
+
+/** A longer text is compared by its two ends, so that a long conversation with a model is not stored once per request. */
+const TEXT_END = 8192;
+const DAY = 86_400_000;
+/** How far from now a number can be and still count as a time. */
+const TIME_RANGE = 400 * DAY;
+/** The shortest run of differing characters that can be a random value. */
+const RANDOM_LENGTH_MIN = 6;
+
+const READS = ["GET", "HEAD", "OPTIONS"];
+const TIME = /\d{4}-\d\d-\d\d(?:T\d\d(?::|%3A)\d\d(?:(?::|%3A)\d\d(?:\.\d+)?)?Z?)?|(?<![\da-f])\d{10}(?:\d{3}|\.\d+)?(?![\da-f])/g;
+const URL_TOKEN = /[\w%+-]+|[^]/g;
+const BODY_TOKEN = /[\w%+/-]+=*(?![\w%+/-])|[\w%+/-]+|[^]/g;
+
+function shorten(text: string): string {
+  return text.length > 2 * TEXT_END ? text.slice(0, TEXT_END) + text.slice(-TEXT_END) : text;
+}
+
+function plain(_: string, value: unknown): unknown {
+  if (value instanceof Map || value instanceof Set) return [...value];
+  return typeof value === "bigint" ? String(value) : value;
+}
+
+export function textOf(message: unknown): string {
+  try {
+    return JSON.stringify(message, plain) ?? "";
+  } catch {
+    // Sending such a message throws a better error.
+    return "";
+  }
+}
+
+/** Describes a call of a worker or service. */
+export function describeCall(
+  type: "service" | "worker",
+  [kind, message, options]: [kind: string, message: unknown, options: CallOptions],
+  send: Outgoing["send"],
+): Outgoing {
+  return { type, kind, text: shorten(`\n${textOf(message)}`), isRead: false, message, options, send };
+}
+
+function isKeyHeader(name: string): boolean {
+  return /idempoten|^paypal-request-id$/i.test(name);
+}
+
+/** `isKnownKey` tells whether a package has generated that value for an earlier request, which it now retries. */
+export function describeHttp(
+  message: Message,
+  options: CallOptions,
+  isKnownKey: (value: string) => boolean,
+  send: Outgoing["send"],
+): Outgoing {
+  const method = String(message.method ?? "GET").toUpperCase();
+  const url = String(message.url);
+  const [scheme, , host, ...path] = url.split("?", 1)[0].split("/");
+  const route = path.map(part => (part.length >= 16 || (part.length > 2 && /\d/.test(part)) ? "*" : part));
+  const kind = `${method} ${host === undefined ? scheme : [host.slice(host.indexOf("@") + 1), ...route].join("/")}`;
+  const headers = (message.headers ?? {}) as Message;
+  const keyHeader = Object.keys(headers).find(isKeyHeader);
+  const key = keyHeader === undefined ? "" : String(headers[keyHeader]);
+  const isFromLibrary = key !== "" && (scheduler("isFromPackage", key) || isKnownKey(key));
+  const body = message.base64 ?? message.body ?? "";
+  const text = shorten(`${url} ${isFromLibrary ? "" : key}\n${typeof body === "string" ? body : textOf(body)}`);
+  const libraryKey = isFromLibrary ? key : undefined;
+  return { type: "http", kind, text, isRead: READS.includes(method), message, options, keyHeader, libraryKey, send };
+}
+
+function timeOf(text: string): number {
+  if (text.includes("-")) return Date.parse(text.replaceAll("%3A", ":"));
+  return text.length === 13 && !text.includes(".") ? Number(text) : 1000 * Number(text);
+}
+
+/** Returns whether the clock, read again in a later try, explains why `old` has become `fresh`. */
+function isLaterTime(old: string, fresh: string, log: Log): boolean {
+  const [before, after, now] = [timeOf(old), timeOf(fresh), Date.now()];
+  if (fresh.length === 10 && fresh.includes("-")) return now - after < DAY && after <= now && log.startedAt - before < DAY;
+  return Math.abs(after - now) < TIME_RANGE && after >= before && after - before <= now - log.startedAt + 1000;
+}
+
+/** Returns whether this try has generated the part of `fresh` that differs from `old`. */
+function isGenerated(old: string, fresh: string): boolean {
+  let [start, end] = [0, 0];
+  while (start < fresh.length && old[start] === fresh[start]) start++;
+  while (start + end < fresh.length && old.at(-1 - end) === fresh.at(-1 - end)) end++;
+  const middle = fresh.slice(start, fresh.length - end);
+  return middle.length >= RANDOM_LENGTH_MIN && scheduler("isNew", middle);
+}
+
+function split(text: string): [times: string[], tokens: string[]] {
+  const rest = text.replace(TIME, "\0");
+  const body = rest.indexOf("\n");
+  return [text.match(TIME) ?? [], [...(rest.slice(0, body).match(URL_TOKEN) ?? []), ...(rest.slice(body).match(BODY_TOKEN) ?? [])]];
+}
+
+function allPairs(old: string[], fresh: string[], isExplained: (old: string, fresh: string) => boolean): boolean {
+  return old.length === fresh.length && old.every((one, at) => one === fresh[at] || isExplained(one, fresh[at]));
+}
+
+/** Returns whether two texts differ only in readings of the clock and in values that are generated anew. */
+export function isSame(old: string, fresh: string, log: Log): boolean {
+  if (old === fresh) return true;
+  const [before, after] = [split(old), split(fresh)];
+  return allPairs(before[0], after[0], (one, other) => isLaterTime(one, other, log)) && allPairs(before[1], after[1], isGenerated);
+}

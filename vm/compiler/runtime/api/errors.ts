@@ -1,0 +1,58 @@
+// The kinds of error. An error keeps its kind when it is thrown again, or is the cause of another.
+
+import type { ErrorKind, Frame } from "./records.ts";
+
+const KIND = Symbol("kind");
+const CAUSES_MAX = 16;
+const THROWN_MAX = 16;
+
+type Marked = { [KIND]?: ErrorKind; cause?: unknown; code?: unknown };
+
+/** A refusal: it is not retried, and it fails the run instead of suspending it. */
+export class FinalError extends Error {}
+Object.defineProperty(FinalError.prototype, "name", { value: "FinalError", writable: true, configurable: true });
+
+export function coded<Thrown extends Error>(error: Thrown, code: string): Thrown {
+  return Object.assign(error, { code });
+}
+
+export function mark<Thrown>(error: Thrown, kind: ErrorKind, frame?: Frame): Thrown {
+  if (Object.isExtensible(error)) {
+    Object.defineProperty(error, KIND, { value: kind, configurable: true });
+  } else if (frame) {
+    frame.thrown = [[error, kind] as [unknown, ErrorKind], ...(frame.thrown ?? [])].slice(0, THROWN_MAX);
+  }
+  return error;
+}
+
+/** Throws the error for a wrong use of the API. */
+export function misuse(code: string, message: string): never {
+  throw mark(coded(new TypeError(message), code), "bug");
+}
+
+/** Returns `undefined` for an error whose kind has not been decided. */
+export function kindOf(error: unknown, frame?: Frame): ErrorKind | undefined {
+  let current = error as Marked | undefined;
+  for (let depth = 0; depth < CAUSES_MAX; depth++) {
+    const kind = current?.[KIND] ?? frame?.thrown?.find(([value]) => value === current)?.[1];
+    if (kind) return kind;
+    if (current instanceof FinalError || current?.code === "E0317") return "refusal";
+    current = (current instanceof AggregateError ? current.errors[0] : current?.cause) as Marked | undefined;
+    if (current === undefined) break;
+  }
+  return undefined;
+}
+
+/** Tells a cancellation of this code from the failure of a cancelled worker that it has called. */
+export function isCancellation(error: unknown): boolean {
+  return (error as Marked | undefined)?.code === "E-cancelled" && !(error as Marked)[KIND];
+}
+
+export function isBug(error: unknown, frame?: Frame): boolean {
+  return !isCancellation(error) && (kindOf(error, frame) ?? "bug") === "bug";
+}
+
+export function messageOf(error: unknown): string {
+  const { message } = (error ?? {}) as { message?: unknown };
+  return typeof message === "string" ? message : String(error);
+}

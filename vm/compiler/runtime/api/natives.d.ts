@@ -1,0 +1,53 @@
+// The operations of the scheduler on which edition 3 is built. `vm/src/tasks/turn/operations.rs` implements them.
+
+interface Scheduler {
+  /** Attaches a task to the current handler or run. Returns its cause: 32 digits, and then the number of its undos. */
+  (operation: "beginFrame", task: object): string;
+  /** Creates a scope in the current one. A step or a try has a span, and no cancellation reaches into a shield. */
+  (operation: "beginTask", task: object | undefined, kind: "plain" | "step" | "try" | "shield", name?: string | number): Scope;
+  (operation: "setTask", scope: Scope, task: object): void;
+  /** Ends the span of a scope. */
+  (operation: "endTask", scope: Scope, error?: unknown): void;
+  (operation: "mergeSaga", inner: Scope, outer: Scope): void;
+
+  /** Suspends the run after this turn. `error` gets the stack of the code that awaits `step`. */
+  (operation: "awaitOperator", error: Error, step: Promise<unknown> | undefined): Promise<unknown>;
+  (operation: "awaitUpgrade"): Promise<void>;
+  /** Undoes this turn and suspends the run. Returns false, and does nothing, while the run is being cancelled. */
+  (operation: "suspendTurn", error: unknown): boolean;
+  (operation: "backOff", milliseconds: number): Promise<void>;
+
+  /** Lists an unresolved side effect. One with a key stays until `resolveReport`. */
+  (operation: "report", kind: "open-call" | "not-undone" | "ambiguous", at: string, detail: string, key?: string): void;
+  (operation: "resolveReport", key: string): void;
+
+  /** Converts a duration to milliseconds. `role` names it in an error. */
+  (operation: "duration", role: string, value: unknown): number;
+  /** Returns the first time after `after` that a cron expression matches. */
+  (operation: "nextTime", expression: string, after: number): number | undefined;
+  (operation: "address", which: "self" | "outbox" | "results"): Address;
+  (operation: "isHandler", name: string): boolean;
+  /** Returns the state of that name. If the run has none, `initial` becomes it, and inherits from the previous run. */
+  <State extends object>(operation: "namedState", options: { as: string }, initial?: State): State | undefined;
+  /** Copies a value as between workers. Returns `undefined` if it would not stay intact. */
+  <Value>(operation: "copy", value: Value): [Value] | undefined;
+
+  /** Returns whether a package has made the text from random digits in this turn. */
+  (operation: "isFromPackage", text: string): boolean;
+  /** Returns whether this turn has produced the text, because neither the stored heap nor the source contains it. */
+  (operation: "isNew", text: string): boolean;
+}
+
+interface Natives {
+  scheduler: Scheduler;
+  /** Returns the task of the innermost scope that has one. */
+  currentTask(): unknown;
+}
+
+/** The functions that the scheduler calls. */
+interface Runtime {
+  run: unknown;
+  handle: unknown;
+  restarted: unknown;
+  resumed: unknown;
+}

@@ -1,0 +1,34 @@
+// Stops a step until an operator has resumed the run.
+
+import { coded } from "./errors.ts";
+import type { Decision } from "./outcomes.ts";
+import type { Step } from "./records.ts";
+import { scheduler } from "./tasks.ts";
+
+const ADVICE = "check with the receiver, and then use `troupe resume` with `--resend`, `--answer JSON` or `--fail REASON`";
+
+/** The number of times that the run has been resumed. */
+export let resumes = 0;
+
+runtime.resumed = function resumed(): void {
+  resumes++;
+};
+
+export function labelOf(step: Step): string {
+  if (step.name === "") return "a request outside steps";
+  return `${step.isUndo ? "the undo of " : ""}step "${step.name}"`;
+}
+
+/** Returns `undefined` if the operator has resumed the run without a decision. */
+export async function suspend(step: Step, code: string, problem: string): Promise<Decision | undefined> {
+  const error = coded(new Error(`${labelOf(step)} ${problem}`), code);
+  return ((await scheduler("awaitOperator", error, step.promise)) ?? undefined) as Decision | undefined;
+}
+
+/** Suspends the run again until there is a decision, so that resuming many runs at once repeats no write. */
+export async function requireDecision(step: Step, code: string, problem: string): Promise<Decision> {
+  for (;;) {
+    const decision = await suspend(step, code, `${problem}; ${ADVICE}`);
+    if (decision) return decision;
+  }
+}

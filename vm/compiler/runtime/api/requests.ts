@@ -1,0 +1,224 @@
+// Makes the requests of a step. A repeated one gets its recorded answer, or is resent with its first key.
+
+import { textOf } from "./contents.ts";
+import { isCancellation, mark } from "./errors.ts";
+import { addRequest, expectedWrites, isUnsettled, limitReads, takeEarlier } from "./log.ts";
+import { requireDecision } from "./operator.ts";
+import { record, recordDecision } from "./outcomes.ts";
+import type { Decision } from "./outcomes.ts";
+import type { Listener, Log, Message, Outgoing, Request, Step, StepOptions } from "./records.ts";
+import { scheduler } from "./tasks.ts";
+
+/** Payment providers keep a key for a day. */
+const KEY_LIFETIME = 23 * 3_600_000;
+/** The most that is stored of a streamed response. A retry sends the request of a longer one again, with its key. */
+const PARTS_BYTES_MAX = 1 << 20;
+const TOKEN_LENGTH_MIN = 8;
+const ONE_ATTEMPT = { attempts: 1 };
+
+/** Returns the first value that a step or one around it has. */
+function inherited<Value>(step: Step | undefined, read: (step: Step) => Value | undefined): Value | undefined {
+  return step && (read(step) ?? inherited(step.caller.step, read));
+}
+
+function option<Name extends keyof StepOptions>(step: Step, name: Name): StepOptions[Name] {
+  return inherited(step, ({ options }) => options[name]);
+}
+
+export function copyOf<Value>(value: Value): Value {
+  return typeof value === "object" && value !== null ? (scheduler("copy", value) ?? [value])[0] : value;
+}
+
+/** Returns the message of an HTTP request: the first one's URL, body and key if it is resent, and the new headers. */
+function httpMessage(step: Step, request: Request, message: Message): Message {
+  const first = (request.doubtSince === undefined ? undefined : request.first) as Message | undefined;
+  const { keyHeader, libraryKey } = request;
+  if (!first && keyHeader === undefined) return message;
+  const headers = { ...(message.headers as Message) };
+  if (first) {
+    for (const name of ["content-type", keyHeader]) {
+      const value = name && (first.headers as Message | undefined)?.[name];
+      if (name && value === undefined) delete headers[name];
+      else if (name) headers[name] = value;
+    }
+    return { ...message, url: first.url, body: first.body, base64: first.base64, headers };
+  }
+  const generation = inherited(step, it => it.generation || undefined);
+  // Unlike a package's random key, the one that the node adds is the same after a restore.
+  if (libraryKey !== undefined && keyHeader!.toLowerCase() === "idempotency-key") delete headers[keyHeader!];
+  else if (libraryKey === undefined && generation) headers[keyHeader!] = `${headers[keyHeader!]}-r${generation}`;
+  return { ...message, headers };
+}
+
+function messageFor(step: Step, request: Request, { message }: Outgoing): unknown {
+  if (request.type === "worker") return message;
+  if (request.type === "http") {
+    const credential = ((message as Message).headers as Message | undefined)?.authorization;
+    const token = typeof credential === "string" ? credential.slice(credential.indexOf(" ") + 1) : "";
+    request.token = token.length >= TOKEN_LENGTH_MIN ? token : undefined;
+    const sent = httpMessage(step, request, message as Message);
+    if (!request.isRead) request.first = typeof sent.body === "object" ? copyOf(sent) : sent;
+    return sent;
+  }
+  if (request.doubtSince !== undefined && request.first !== undefined) return JSON.parse(request.first as string);
+  request.first = textOf(message);
+  return message;
+}
+
+/** A write outlives its try, so that the next one can await it. One that an undo may need outlives a cancellation too. */
+function scopeOfWrites(step: Step): Scope {
+  if (!step.options.undo && !step.caller.step) return step.scope!;
+  return (step.shield ??= runtime.runIn(step.scope!, () => scheduler("beginTask", undefined, "shield")));
+}
+
+function receivePart(request: Request, part: unknown): void {
+  if (request.type === "http") {
+    const parts = (request.parts ??= { all: [], bytes: 0 });
+    for (const chunk of (part as { chunks?: unknown[] }).chunks ?? []) {
+      parts.bytes += typeof chunk === "string" ? chunk.length : ((chunk as { base64?: string }).base64?.length ?? 0);
+    }
+    if (parts.bytes > PARTS_BYTES_MAX) parts.all = undefined;
+    parts.all?.push(part);
+  }
+  request.listener?.progress?.(part);
+}
+
+function link(call: Promise<unknown>, listener: Listener): void {
+  runtime.linkCall(call, listener.promise);
+  if (listener.alias) runtime.linkCall(call, listener.alias);
+}
+
+function send(step: Step, request: Request, outgoing: Outgoing, listener: Listener): void {
+  const { timeout, priority } = outgoing.options;
+  const isResent = request.doubtSince !== undefined;
+  const options: Message = { key: request.key, step: step.name || undefined, isUndo: inherited(step, it => it.isUndo), timeout };
+  if (request.type !== "worker") {
+    Object.assign(options, { isResent, priority, once: !request.isRead && option(step, "idempotent") === false });
+    // The step retries, so the shard must not.
+    if (request.type === "service") options.retry = ONE_ATTEMPT;
+    if (listener.progress) options.progress = (part: unknown): void => receivePart(request, part);
+  }
+  const message = messageFor(step, request, outgoing);
+  const call = request.isRead ? outgoing.send(message, options) : runtime.runIn(scopeOfWrites(step), () => outgoing.send(message, options));
+  request.state = "open";
+  request.doubtSince ??= Date.now();
+  request.parts = request.outcome = undefined;
+  request.call = call;
+  request.listener = listener;
+  step.caller.frame.hasRequests = true;
+  link(call, listener);
+  call.then(
+    value => receive(step, request, [value, false, isResent]),
+    error => receive(step, request, [error, true, isResent]),
+  );
+}
+
+function receive(step: Step, request: Request, [value, isThrown, isResent]: [unknown, boolean, boolean]): void {
+  const { listener } = request;
+  request.call = request.listener = undefined;
+  if (isThrown && isCancellation(value) && (value as Message).value === undefined && request.type === "worker") {
+    request.state = "unknown";
+    return listener?.reject(value);
+  }
+  const { failure } = record(request, value, isThrown, isResent && !request.isRead);
+  if (isThrown && failure) mark(value, failure, step.caller.frame);
+  if (request.state === "answered") settle(request);
+  if (request.isRead && step.log) limitReads(step.log, request);
+  if (listener) deliver(step, request, listener);
+}
+
+export function settle(request: Request): void {
+  request.first = undefined;
+  if (request.isReported) scheduler("resolveReport", request.key);
+}
+
+function deliver({ log }: Step, request: Request, listener: Listener): void {
+  const { value, isThrown } = request.outcome!;
+  if (log && request.usedIn === log.tries) {
+    log.last = request;
+    if (isUnsettled(request) && !log.unsettled?.includes(request)) log.unsettled = [...(log.unsettled ?? []).filter(isUnsettled), request];
+  }
+  // The script may change its copy, and a retry must see what the receiver has said.
+  if (isThrown) listener.reject(value);
+  else listener.resolve(request.type === "http" && typeof (value as Message | null)?.body !== "object" ? value : copyOf(value));
+}
+
+/** Returns why a write that may have taken effect cannot simply be sent again. */
+function obstacleTo(step: Step, request: Request): string | undefined {
+  if (request.isRead || request.doubtSince === undefined) return undefined;
+  if (request.obstacle) return request.obstacle;
+  if (request.type === "worker") return "a call to a worker is never sent twice";
+  if (option(step, "idempotent") === false) return "the step has `idempotent: false`";
+  const isExpired = Date.now() - request.doubtSince >= (option(step, "keyLifetime") ?? KEY_LIFETIME);
+  return isExpired ? "its idempotency key may have expired" : undefined;
+}
+
+export function applyDecision(request: Request, decision: Decision, message: unknown): void {
+  if (decision.action === "resend") {
+    // The operator has established that it had no effect.
+    request.state = "unsent";
+    request.doubtSince = request.obstacle = undefined;
+  } else {
+    recordDecision(request, decision, message);
+    settle(request);
+  }
+}
+
+async function askOperator(step: Step, request: Request, outgoing: Outgoing, listener: Listener, [code, problem]: string[]): Promise<void> {
+  applyDecision(request, await requireDecision(step, code, problem), outgoing.message);
+  proceed(step, request, outgoing, listener);
+}
+
+/** Takes a new or repeated request one stage further. */
+function proceed(step: Step, request: Request, outgoing: Outgoing, listener: Listener): void {
+  if (request.state === "open" || (request.state === "answered" && (!request.parts || request.parts.all))) {
+    request.listener = listener;
+    if (request.call) link(request.call, listener);
+    // `fetch` expects the parts after this call has returned.
+    const parts = [...(request.parts?.all ?? [])];
+    return void Promise.resolve().then(() => {
+      parts.forEach(part => listener.progress?.(part));
+      if (request.state === "answered" && request.listener === listener) deliver(step, request, listener);
+    });
+  }
+  if (request.state === "answered") request.doubtSince = step.log?.startedAt;
+  const obstacle = obstacleTo(step, request);
+  if (obstacle === undefined) return send(step, request, outgoing, listener);
+  const problem = `may or may not have performed ${request.kind}, and ${obstacle}`;
+  askOperator(step, request, outgoing, listener, ["E0362", problem]).catch(listener.reject);
+}
+
+function addNew(step: Step, log: Log, outgoing: Outgoing): Request {
+  const request = addRequest(step, log, outgoing);
+  if (!request.isRead) request.doubtSince = inherited(step, it => it.doubtSince);
+  return request;
+}
+
+/** Handles a write that equals none of those which the try was expected to repeat. */
+async function diverge(step: Step, log: Log, outgoing: Outgoing, listener: Listener): Promise<void> {
+  // Concurrent code gets its recorded answers in another order, and may yet repeat them.
+  await (runtime.api as unknown as { until(test: () => boolean): Promise<void> }).until(() => true);
+  const isInEffect = (other: Request): boolean => other.state !== "unsent" && other.outcome?.failure !== "refusal";
+  const isChanged = expectedWrites(log, outgoing.kind).some(isInEffect);
+  const request = addNew(step, log, outgoing);
+  if (!isChanged) return proceed(step, request, outgoing, listener);
+  const problem = `is about to send ${request.kind} with other contents than in an earlier try, which may be the same request or a new one`;
+  await askOperator(step, request, outgoing, listener, ["E0364", problem]);
+}
+
+/** Returns the promise of the answer. `alias` is another promise that should stand for the call. */
+export function request(step: Step, outgoing: Outgoing, alias?: Promise<unknown>): Promise<unknown> {
+  const log = step.log!;
+  const listener: Listener = Promise.withResolvers();
+  listener.progress = outgoing.options.progress;
+  listener.alias = alias;
+  const earlier = takeEarlier(log, outgoing);
+  if (!earlier && !outgoing.isRead && log.earlier && expectedWrites(log, outgoing.kind).length > 0) {
+    diverge(step, log, outgoing, listener).catch(listener.reject);
+  } else {
+    // A package retries with the key that it has generated in this try.
+    if (earlier?.libraryKey) earlier.libraryKey = outgoing.libraryKey ?? earlier.libraryKey;
+    proceed(step, earlier ?? addNew(step, log, outgoing), outgoing, listener);
+  }
+  return listener.promise;
+}

@@ -1,0 +1,116 @@
+// `step` and `forEach`: gives each execution of a step its identity, and returns the results of those that have run.
+
+import { kindOf, mark, misuse } from "./errors.ts";
+import { readOptions, readStepOptions, requireFunction, requireOption } from "./options.ts";
+import type { Names, Step, StepOptions, Task } from "./records.ts";
+import { copyOf } from "./requests.ts";
+import { exclusively, load, save } from "./results.ts";
+import { addUndo } from "./sagas.ts";
+import { countUse, currentTask, existingTask, instanceId, isUsedOutside, scheduler } from "./tasks.ts";
+import { execute } from "./tries.ts";
+
+const NAME_LENGTH_MAX = 200;
+const UUIDS_MAX = 10_000;
+
+function idOf({ names }: Task, name: string, { key, repeat, formerly }: StepOptions): string {
+  if (key !== undefined) return `${instanceId()}\0${formerly ?? name}\0${key}`;
+  const count = countUse(names, name);
+  if (!repeat && (count > 0 || isUsedOutside(names, name))) {
+    misuse("E0363", `step "${name}" has run before; if it should run again, give it a \`key\` or \`repeat: true\``);
+  }
+  return `${names.id}\0${name}\0${count}`;
+}
+
+/** Returns the record that an earlier try of the enclosing step has left, or a new one. */
+function recordOf(caller: Task, fresh: Step): Step {
+  const log = caller.step?.log;
+  if (!log) return fresh;
+  log.kept = log.requests.length;
+  if (log.uuids) log.uuids.kept = Math.max(log.uuids.kept, log.uuids.count);
+  const known = (log.steps ??= new Map()).get(fresh.id);
+  if (known) return Object.assign(known, { body: fresh.body, options: fresh.options, caller });
+  log.steps.set(fresh.id, fresh);
+  return fresh;
+}
+
+async function withFallback(step: Step, promise: Promise<unknown>): Promise<unknown> {
+  try {
+    return await promise;
+  } catch (error) {
+    if (kindOf(error, step.caller.frame) !== "transient") throw error;
+    // A step that gives up and throws has decided to fail.
+    step.fallback = [await step.options.otherwise!(mark(error, "refusal", step.caller.frame))];
+    return step.fallback[0];
+  }
+}
+
+function perform(step: Step): Promise<unknown> {
+  const { caller, options } = step;
+  if (options.undo) addUndo(step, caller.saga!);
+  if (step.fallback) return Promise.resolve(step.fallback[0]);
+  if (step.state === "completed") return Promise.resolve(copyOf(step.value));
+  if (step.state === "refused") return Promise.reject(step.value);
+  const promise = options.otherwise ? withFallback(step, execute(step)) : execute(step);
+  // The script may change a result that an enclosing step or an undo needs later.
+  return caller.step || options.undo ? handOut(promise) : promise;
+}
+
+async function handOut(promise: Promise<unknown>): Promise<unknown> {
+  return copyOf(await promise);
+}
+
+async function performKeyed(caller: Task, fresh: Step): Promise<unknown> {
+  const step = recordOf(caller, fresh);
+  if (step.state === "new") {
+    const result = await load(step);
+    if (result) return result[0];
+    save(step, true);
+  }
+  step.promise = fresh.promise;
+  return await perform(step);
+}
+
+export function step(name: string, body: () => unknown, given?: object): Promise<unknown> {
+  if (typeof name !== "string" || name === "" || name.length > NAME_LENGTH_MAX) {
+    misuse("E0206", `\`step\` expects a name of 1 to ${NAME_LENGTH_MAX} characters, as in \`step("charge", () => …)\``);
+  }
+  requireFunction(body, "step", 'step("charge", () => bank.charge(id))');
+  const [caller, options] = [currentTask(), readStepOptions(given)];
+  if (options.undo && caller.saga?.hasEnded !== false) {
+    misuse("E0204", `step "${name}" has an \`undo\`, but no saga would run it; wrap the steps in \`saga(async () => …)\``);
+  }
+  // A message that is delivered again after its undos must perform those steps again.
+  const generation = options.undo ? caller.frame.generation : 0;
+  const fresh: Step = { name, id: idOf(caller, name, options), generation, body, options, caller, state: "new" };
+  if (options.key !== undefined) return (fresh.promise = exclusively(fresh.id, () => performKeyed(caller, fresh)));
+  const own = recordOf(caller, fresh);
+  return (own.promise = perform(own));
+}
+
+/** Like that of earlier editions, but each item has its own step names, and so keys that do not depend on timing. */
+export function forEach(items: Iterable<unknown>, body: (item: unknown, index: number) => unknown, given?: object): Promise<unknown[]> {
+  requireFunction(body, "forEach", "forEach(items, async item => …)");
+  const { concurrency = 1 } = readOptions("forEach", given, ["concurrency"]);
+  requireOption(Number.isInteger(concurrency), "concurrency", "an integer");
+  const caller = currentTask();
+  const id = `${caller.names.id}\0\0${countUse(caller.names, "")}`;
+  const batch = { outer: caller.names, taken: new Set<string>() };
+  const runItem = (item: unknown, index: number): unknown => {
+    const names: Names = { id: `${id}\0${index}`, batch };
+    return runtime.runIn(scheduler("beginTask", { ...caller, names }, "plain"), () => body(item, index));
+  };
+  return (runtime.forEach as (...all: unknown[]) => Promise<unknown[]>)(items, runItem, { concurrency });
+}
+
+const randomUuid = runtime.randomUuid;
+
+// A retry repeats the UUIDs that a receiver may already have, because later requests and the result may name them.
+runtime.randomUuid = function repeatableUuid(): string {
+  const log = existingTask()?.step?.log;
+  const uuids = log && (log.uuids ??= { all: [], count: 0, kept: 0 });
+  if (!uuids || uuids.count >= UUIDS_MAX) return randomUuid();
+  const at = uuids.count++;
+  const earlier = uuids.all[at];
+  const isKnown = earlier !== undefined && (at < uuids.kept || log.requests.some(it => !it.isRead && it.text.includes(earlier)));
+  return isKnown ? earlier : (uuids.all[at] = randomUuid());
+};

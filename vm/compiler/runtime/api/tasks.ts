@@ -1,0 +1,67 @@
+// Finds the task of the running code, and counts the executions of its steps and requests.
+
+import type { Names, Task } from "./records.ts";
+
+export const scheduler = native("scheduler");
+const innermostTask = native("currentTask");
+
+/** The number of different requests outside steps that are counted, which keeps the size of a loop constant. */
+const REQUEST_COUNTS_MAX = 256;
+
+/** The task of a constructor, and of its timers. */
+let outermost: Task | undefined;
+
+/** Returns the current task, or `undefined` if the handler or run has not needed one yet. */
+export function existingTask(): Task | undefined {
+  let task = innermostTask() as Task | undefined;
+  // Work that outlives its step belongs to the code around that step.
+  while (task?.step && !task.step.log) task = task.outer;
+  return task;
+}
+
+export function currentTask(): Task {
+  const existing = existingTask();
+  if (existing) return existing;
+  const task: Task = { frame: { generation: 0, hasRequests: false }, names: { id: "" } };
+  const cause = scheduler("beginFrame", task);
+  task.names.id = cause.slice(0, 32);
+  task.frame.generation = Number(cause.slice(32));
+  return innermostTask() ? task : (outermost ??= task);
+}
+
+/** Returns how often a name has been used before, and counts this use. */
+export function countUse(names: Pick<Names, "counts">, name: string): number {
+  const counts = (names.counts ??= new Map());
+  const count = counts.get(name) ?? 0;
+  counts.set(name, count + 1);
+  return count;
+}
+
+/** Returns whether a name that is new in an item of `forEach` was used before that loop. */
+export function isUsedOutside({ batch }: Names, name: string): boolean {
+  if (!batch || batch.taken.has(name)) return false;
+  batch.taken.add(name);
+  return countUse(batch.outer, name) > 0 || isUsedOutside(batch.outer, name);
+}
+
+/** Returns the id of a request outside steps. It does not depend on the order of requests with other labels. */
+export function nextRequestId(names: Names, label: string): string {
+  const counts = (names.requests ??= new Map());
+  if (counts.size >= REQUEST_COUNTS_MAX && !counts.has(label)) {
+    counts.clear();
+    names.epoch = (names.epoch ?? 0) + 1;
+  }
+  const count = counts.get(label) ?? 0;
+  counts.set(label, count + 1);
+  return `${names.id}\0${names.epoch ?? 0}\0${label}\0${count}`;
+}
+
+/** Returns the text that identifies the instance in all its runs. A child has a new key after a restore, but not a new cause. */
+export function instanceId(): string {
+  const address = String(scheduler("address", "self"));
+  return address.includes("/~") ? `${address.split("/", 1)[0]}\0${runCause()}` : address;
+}
+
+function runCause(): string {
+  return runtime.runIn(undefined as never, () => scheduler("beginFrame", {})).slice(0, 32);
+}

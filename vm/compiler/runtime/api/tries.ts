@@ -1,0 +1,155 @@
+// Runs the function of a step until it has a result, is refused, or must stop.
+
+import { FinalError, coded, isCancellation, kindOf, mark, messageOf } from "./errors.ts";
+import { beginTry, discard, forEachRequest, hasSucceeded, isUnsettled, mayHaveActed, reportUnknown, sourceOfToken } from "./log.ts";
+import { labelOf, resumes, suspend } from "./operator.ts";
+import { DEFAULT_RETRY } from "./options.ts";
+import { describeFailure } from "./outcomes.ts";
+import type { ErrorKind, Log, Step, Task } from "./records.ts";
+import { applyDecision } from "./requests.ts";
+import { save } from "./results.ts";
+import { scheduler } from "./tasks.ts";
+
+/** A delay varies by this share in each direction, so that runs which have failed together do not retry together. */
+const JITTER = 0.2;
+/** The statuses with which a receiver says that there is nothing left to undo. */
+const GONE = [404, 410];
+
+async function within(step: Step, timeout: number): Promise<unknown> {
+  const work = (async (): Promise<[unknown]> => [await step.body()])();
+  const result = await Promise.race([work, runtime.api.sleep(timeout)]);
+  if (result) return result[0];
+  throw mark(coded(new Error(`${labelOf(step)} timed out`), "E0317"), "transient");
+}
+
+/** Throws if the function has returned although its last request has failed, as `fetch` lets it. */
+function checkLastRequest(step: Step, { last }: Log): void {
+  const { failure, status } = last?.outcome ?? {};
+  if (!last || !failure) return;
+  const mustRepeat = failure === "transient" && (isUnsettled(last) || (step.name === "" && last.isRead));
+  const hasNotUndone = step.isUndo && !last.isRead && !GONE.includes(status!);
+  if (mustRepeat || hasNotUndone) throw mark(new Error(describeFailure(last)), failure);
+}
+
+/** Decides the kind of an error by the last request, unless it has one. */
+function classify(step: Step, log: Log, error: unknown): ErrorKind {
+  const { last } = log;
+  const kind = kindOf(error, step.caller.frame) ?? last?.outcome?.failure ?? "bug";
+  if (kind !== "bug") return kind;
+  // A token that an earlier try has fetched may have expired since.
+  const source = last?.outcome?.failure === "bug" && sourceOfToken(log, last);
+  if (source) discard(log, source);
+  return source && source.firstTry < log.tries ? "transient" : "bug";
+}
+
+function backoff(step: Step, log: Log, failures: number): number {
+  const { backoff, most } = step.options.retry ?? DEFAULT_RETRY;
+  const delay = Math.min(most, backoff * 2 ** Math.min(failures - 1, 60)) * (1 - JITTER + 2 * JITTER * Math.random());
+  // Nothing is gained by waiting before an operator is asked.
+  return log.last?.obstacle ? 0 : Math.max(delay, log.last?.outcome?.retryAfter ?? 0);
+}
+
+/** Suspends the run until an operator lets the step try again, or ends it. */
+async function awaitResume(step: Step, log: Log, error: unknown, attempts: number): Promise<void> {
+  const failed = log.last?.outcome?.failure ? log.last : undefined;
+  const reason = failed ? describeFailure(failed) : messageOf(error);
+  const decision = await suspend(step, "E0361", `has failed ${attempts === 1 ? "once" : `${attempts} times`}: ${reason}`);
+  if (decision && failed && !failed.isRead) applyDecision(failed, decision, failed.first);
+  if (decision?.action === "fail") throw new FinalError(decision.message, { cause: error });
+}
+
+/** Tries until the function returns. It throws a refusal, a bug, a cancellation, or the error that `otherwise` takes. */
+async function tryUntilSettled(step: Step): Promise<unknown> {
+  const { options, caller } = step;
+  for (let failures = 1; ; failures++) {
+    const log = beginTry(step);
+    const task: Task = { frame: caller.frame, names: { id: `${step.id}\0${step.generation}` }, step, saga: caller.saga, outer: caller };
+    const scope = scheduler("beginTask", task, log.tries > 1 ? "try" : "plain", log.tries);
+    try {
+      const value = await runtime.runIn(scope, options.timeout === undefined ? step.body : () => within(step, options.timeout!));
+      checkLastRequest(step, log);
+      if (log.tries > 1) scheduler("endTask", scope);
+      return value;
+    } catch (error) {
+      if (isCancellation(error)) throw error;
+      scheduler("endTask", scope, error);
+      const kind = classify(step, log, error);
+      // The operator may have removed the cause of a bug, such as a wrong secret, so the step tries once more.
+      const isResumed = log.resumes !== resumes;
+      if (kind === "bug" && !isResumed) throw mark(error, kind, caller.frame);
+      await runtime.cancelScope(scope);
+      if (kind === "refusal") throw mark(error, kind, caller.frame);
+      if (isResumed) failures = 0;
+      else if (failures < (options.retry ?? DEFAULT_RETRY).attempts) await scheduler("backOff", backoff(step, log, failures));
+      else if (options.otherwise) throw mark(error, kind, caller.frame);
+      else {
+        await awaitResume(step, log, error, failures);
+        failures = 0;
+      }
+    }
+  }
+}
+
+function complete(step: Step, log: Log, value: unknown): void {
+  let [writes, refused, hasRepeated] = [0, 0, false];
+  for (const request of log.requests) {
+    hasRepeated ||= request.usedIn === log.tries;
+    if (request.isRead) continue;
+    writes++;
+    if (request.doubtSince === undefined && !hasSucceeded(request)) refused++;
+    if (request.state === "unknown") reportUnknown(step, request);
+    if (hasRepeated && request.usedIn < log.tries && hasSucceeded(request)) {
+      scheduler("report", "ambiguous", labelOf(step), `${request.kind} had succeeded, and a later try has left it out`);
+    }
+  }
+  log.steps?.forEach(inner => forEachRequest(inner, (request, owner) => reportUnknown(owner, request)));
+  step.hasNoEffect = writes > 0 && refused === writes && !mayHaveActed(step);
+  step.state = "completed";
+  step.value = value;
+  if (step.hasNoEffect) step.generation++;
+}
+
+function refuse(step: Step, log: Log, error: unknown): void {
+  const source = log.last && sourceOfToken(log, log.last);
+  if (source) discard(log, source);
+  forEachRequest(step, (request, owner) => reportUnknown(owner, request));
+  step.doubtSince = undefined;
+  if ((step.options.undo || step.options.key !== undefined) && mayHaveActed(step)) {
+    scheduler("report", "not-undone", labelOf(step), "it was refused after an earlier write; give each write a step of its own");
+  }
+  step.state = "refused";
+  step.value = error;
+  step.generation++;
+}
+
+/** Keeps the log, so that an enclosing step or an undo can continue the step. */
+function interrupt(step: Step, error: unknown): void {
+  step.state = "interrupted";
+  if (isCancellation(error) && (step.caller.step || step.options.undo)) return;
+  forEachRequest(step, (request, owner) => {
+    if (owner.options.undo && owner !== step) return;
+    if (request.call && isCancellation(error)) runtime.abortCall(request.call, error);
+    reportUnknown(owner, request);
+  });
+}
+
+/** Runs a new step, or continues an interrupted one. */
+export async function execute(step: Step): Promise<unknown> {
+  const scope = (step.scope = scheduler("beginTask", undefined, step.name === "" || step.isUndo ? "plain" : "step", step.name));
+  step.state = "running";
+  try {
+    const value = await runtime.runIn(scope, () => tryUntilSettled(step));
+    complete(step, step.log!, value);
+    scheduler("endTask", scope);
+    return value;
+  } catch (error) {
+    if (kindOf(error, step.caller.frame) === "refusal") refuse(step, step.log!, error);
+    else interrupt(step, error);
+    scheduler("endTask", scope, error);
+    throw error;
+  } finally {
+    const isOpen = (step.state as Step["state"]) === "interrupted";
+    save(step, isOpen && mayHaveActed(step));
+    if (!isOpen) step.log = step.scope = step.shield = step.promise = step.doubtSince = undefined;
+  }
+}

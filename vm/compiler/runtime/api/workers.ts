@@ -1,0 +1,113 @@
+// `workflow` and `actor`, and the functions through which the scheduler enters their code.
+
+import { isBug, misuse } from "./errors.ts";
+import { readOptions, requireFunction, requireOption } from "./options.ts";
+import type { Options } from "./options.ts";
+import { never } from "./sagas.ts";
+import { accept, open } from "./schedules.ts";
+import type { Tick } from "./schedules.ts";
+import { existingTask, scheduler } from "./tasks.ts";
+import { isSchema, validate } from "./validation.ts";
+import type { Schema } from "./validation.ts";
+
+const COMMON = ["labels", "query", "retention", "budget"];
+const OF_CLASSES = ["methods", "version", "migrate", "transient", "formerly"];
+const OF_WORKFLOWS = ["input", "limit", "schedule", "missed", "overlap"];
+const OF_ACTORS = ["concurrent", "key", "subscribe"];
+
+/** The property of a worker's function or class that holds its definition. */
+const DEFINITION = Symbol("definition");
+
+interface Definition {
+  isWorkflow: boolean;
+  /** The schemas of each method's arguments. The input of a workflow is under `run`. */
+  schemas: Record<string, (Schema | undefined)[] | undefined>;
+}
+
+type Body = ((...all: unknown[]) => unknown) & { [DEFINITION]: Definition };
+type Instance = Record<string, (...all: unknown[]) => unknown> & { constructor: Body };
+
+function isClass(body: unknown): boolean {
+  return Object.getOwnPropertyDescriptor(body, "prototype")?.writable === false;
+}
+
+function readSchemas(body: Body, { input, methods = {} }: Options): Definition["schemas"] {
+  const schemas: Definition["schemas"] = Object.create(null);
+  requireOption(input === undefined || isSchema(input), "input", "a Standard Schema, such as one of Zod or Valibot");
+  if (input) schemas.run = [input as Schema];
+  for (const [name, given] of Object.entries(methods as Options)) {
+    const all = Array.isArray(given) ? given : [given];
+    requireOption(typeof body.prototype[name] === "function", "methods", `an object of methods, but the class has no \`${name}\``);
+    requireOption(all.every(one => one === undefined || isSchema(one)), `methods.${name}`, "a Standard Schema, or an array with one for each argument");
+    schemas[name] = all;
+  }
+  return schemas;
+}
+
+function readFields({ transient = [], formerly = {} }: Options): string | undefined {
+  const isNames = (all: unknown): boolean => Array.isArray(all) && all.every(name => typeof name === "string");
+  requireOption(isNames(transient), "transient", "an array of field names");
+  requireOption(typeof formerly === "object" && isNames(Object.values(formerly ?? [0])), "formerly", 'an object such as `{ "#paid": "paid" }`');
+  const renamed = Object.entries(formerly as Options).map(([name, old]) => [old, name]);
+  return renamed.length + (transient as string[]).length > 0 ? JSON.stringify({ transient, renamed }) : undefined;
+}
+
+function define(body: Body, options: Options, isWorkflow: boolean): unknown {
+  if (Object.hasOwn(body, DEFINITION)) misuse("E0206", "a function or class can be only one worker; wrap or extend it for another");
+  Object.defineProperty(body, DEFINITION, { value: { isWorkflow, schemas: readSchemas(body, options) } });
+  const own = ["input", "methods", "transient", "formerly"];
+  const rest = Object.fromEntries(Object.entries(options).filter(([name]) => !own.includes(name)));
+  const { act } = runtime.api as unknown as { act(body: unknown, options: Options): unknown };
+  return act(body, { ...rest, fields: readFields(options), daemon: isWorkflow ? false : undefined });
+}
+
+export function workflow(body: Body, options?: object): unknown {
+  requireFunction(body, "workflow", "workflow(async input => …)");
+  if (isClass(body) && typeof body.prototype.run !== "function") misuse("E0206", "the class of a workflow needs a method `run(input)`");
+  return define(body, readOptions("workflow", options, [...OF_WORKFLOWS, ...COMMON, ...(isClass(body) ? OF_CLASSES : [])]), true);
+}
+
+export function actor(body: Body, options?: object): unknown {
+  if (typeof body !== "function" || !isClass(body)) misuse("E0206", "`actor` expects a class, as in `actor(class { … })`");
+  return define(body, readOptions("actor", options, [...OF_ACTORS, ...COMMON, ...OF_CLASSES]), false);
+}
+
+function invoke(method: Body, receiver: unknown, args: unknown[], schemas: (Schema | undefined)[] | undefined, isRun: boolean): unknown {
+  const checked = schemas ? validate(schemas, args, at => (isRun ? "input" : `args[${at}]`)) : args;
+  return checked instanceof Promise ? checked.then(all => method.apply(receiver, all)) : method.apply(receiver, checked);
+}
+
+async function runWorkflow(method: Body, receiver: unknown, input: unknown, { schemas }: Definition): Promise<unknown> {
+  try {
+    return await invoke(method, receiver, [input], schemas.run, true);
+  } catch (error) {
+    if (isBug(error, existingTask()?.frame) && scheduler("suspendTurn", error)) return never();
+    throw error;
+  }
+}
+
+/** A bug after a request suspends a handler, because its caller could not tell what has been done. */
+async function finishHandler(result: Promise<unknown>): Promise<unknown> {
+  try {
+    return await result;
+  } catch (error) {
+    const frame = existingTask()?.frame;
+    if (frame?.hasRequests && isBug(error, frame) && scheduler("suspendTurn", error)) return never();
+    throw error;
+  }
+}
+
+runtime.run = function run(body: Body, input: unknown): unknown {
+  return runtime.runIn(runtime.newScope(), () => runWorkflow(body, undefined, input, body[DEFINITION]));
+};
+
+runtime.handle = function handle(instance: Instance, name: string, tick: Tick | undefined, ...args: unknown[]): unknown {
+  const definition = instance.constructor[DEFINITION];
+  if (definition.isWorkflow && name === "run") return runWorkflow(instance.run as Body, instance, args[0], definition);
+  const isDue = Array.isArray(tick);
+  if (isDue && !accept(tick)) return undefined;
+  const result = invoke(instance[name] as Body, instance, args, isDue ? undefined : definition.schemas[name], false);
+  return result instanceof Promise ? finishHandler(result) : result;
+};
+
+runtime.restarted = open;

@@ -1,0 +1,16 @@
+//! The names and message types through which a run of edition 3 talks to its shard. No worker or method can have them.
+
+/// The receiver of the requests that read and write the stored results of keyed steps.
+pub const STORED_RESULTS: &str = "~results";
+
+/// The sender of the message with which a suspended run is resumed. Its body is the operator's decision, or `null`.
+pub const OPERATOR: &str = "~operator";
+
+/// The type of the call with which a worker starts a workflow. Its argument is the input.
+pub const START: &str = "#start";
+
+/// The type of the call that a workflow answers with its result once it has ended.
+pub const RESULT: &str = "#result";
+
+/// The code of the error with which a schema refuses an input or an argument.
+pub const INVALID_INPUT: &str = "E-invalid-input";

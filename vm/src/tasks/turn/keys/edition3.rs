@@ -1,0 +1,65 @@
+//! The keys of edition 3. The runtime's steps record their own requests, and name the key of each.
+//!
+//! The invariant is theirs: a name stands for one effect of one instance, in all tries and after a restore. The
+//! scheduler only hashes it, and keeps no record.
+
+use super::{Outgoing, Prepared, RequestKey};
+use crate::protocol::{CallContext, Cause, KeyOrigin, StepKey, step_hash};
+use crate::tasks::turn::Scheduler;
+use crate::tasks::turn::requests::Label;
+use js::data::Address;
+
+/// What the runtime knows about a request, besides the name of its key.
+#[derive(Default)]
+pub(in crate::tasks::turn) struct Recorded {
+    pub(in crate::tasks::turn) step: Option<String>,
+    pub(in crate::tasks::turn) is_undo: bool,
+    /// Whether a request with this key may have arrived before.
+    pub(in crate::tasks::turn) is_resent: bool,
+}
+
+/// Services remember these keys, so this function must never change.
+pub(in crate::tasks::turn) fn recorded_key(name: &str) -> StepKey {
+    StepKey(step_hash(b"recorded", &[name.as_bytes()]))
+}
+
+pub(super) fn prepare(
+    turn: &Scheduler<'_, '_>,
+    to: &Address,
+    request: &mut Outgoing<'_>,
+) -> Prepared {
+    let Some(key) = request.explicit.as_deref().map(recorded_key) else {
+        return Prepared::default();
+    };
+    let Recorded {
+        step,
+        is_undo,
+        is_resent,
+    } = std::mem::take(&mut request.recorded);
+    let is_service = turn.may_be_service(to);
+    let key_origin = if is_resent {
+        KeyOrigin::Repeated
+    } else {
+        KeyOrigin::New
+    };
+    Prepared {
+        key: is_service.then_some(RequestKey {
+            key,
+            hash: None,
+            may_repeat: is_resent,
+            repeats_step: false,
+        }),
+        label: Label {
+            cause: (!is_service).then(|| Cause::new(key.0)),
+            context: (step.is_some() || is_resent).then(|| {
+                Box::new(CallContext {
+                    step,
+                    is_undo,
+                    key_origin,
+                })
+            }),
+            span: None,
+        },
+        ..Prepared::default()
+    }
+}
