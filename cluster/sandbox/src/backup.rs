@@ -1,7 +1,7 @@
 //! Backups and restores in the sandbox, and the client requests that are sent again after a restore.
 
 use bytes::Bytes;
-use cluster::command::{Command, GatewayHeader, Idempotency, SendRequest};
+use cluster::command::{Command, GatewayHeader, Idempotency, SendRequest, StartRequest};
 use cluster::store::memory::{FlushMode, MemoryStores};
 use cluster::store::{GroupId, StoreProvider};
 use cluster::{Body, Shard, ShardError};
@@ -42,6 +42,23 @@ impl<O: ExternalServices> Sandbox<O> {
         let entropy = blake3::hash(&self.entropy);
         self.entropy.copy_from_slice(&entropy.as_bytes()[..16]);
         self.take_leadership()
+    }
+
+    /// Starts a deployed workflow as a client does, unless its key has a run with an equal input.
+    pub fn start_once(&mut self, to: &Address, input: Data) -> Result<(), SandboxError> {
+        let request = StartRequest {
+            gateway: self.header(),
+            to: to.clone(),
+            config: Some(Body::from_data(input)),
+            message: None,
+        };
+        self.turns = 0;
+        match self.apply_entry(vec![Command::StartOnce(request)]) {
+            Err(SandboxError::Refused(refusal)) if refusal.code == cluster::codes::RUNNING => {
+                Ok(())
+            }
+            started => started.and_then(|_| self.settle()),
+        }
     }
 
     /// Sends a client's message with an idempotency key, then runs all work that is due.

@@ -12,7 +12,7 @@ use crate::engine::script;
 use crate::keys::{self, QueryError, decode, number_of};
 use crate::limits::{FRAME_EVERY, VALUE_BYTES_MAX};
 use crate::message::ProgramId;
-use crate::record::{FrameRecord, HistoryRecord, InstanceRecord, TurnInput};
+use crate::record::{FrameRecord, HistoryRecord, InstanceRecord, TurnInput, TurnOutcome};
 use crate::store::StateRead;
 
 /// The number of steps, and their size, up to which a run is replayed.
@@ -115,7 +115,18 @@ impl MigrationCheck<'_> {
             .last()
             .is_some_and(|(first, _)| *first > record.history_first);
         let mut steps = Vec::with_capacity(records.len() + 1);
+        let is_workflow =
+            (self.programs)(record.program)?.is_some_and(|it| worker.is_workflow(&it));
+        let mut is_revival = false;
         for (number, step) in records.iter().rev() {
+            // Only a revival follows the failure of a run, and it has taken that turn back.
+            if matches!(step.outcome, TurnOutcome::Failed(_)) && is_workflow {
+                is_revival = true;
+                continue;
+            }
+            if std::mem::take(&mut is_revival) && matches!(step.input, TurnInput::Migrated { .. }) {
+                continue;
+            }
             match &step.input {
                 TurnInput::Start {
                     program, config, ..

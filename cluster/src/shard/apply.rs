@@ -143,9 +143,7 @@ impl Shard {
             Command::Schedule(request) => commands::schedule::apply(self, request),
             Command::Restart(request) => commands::restart::apply(self, request),
             Command::Resume(request) => commands::resume::apply(self, request, None),
-            Command::Decide(request, decision) => {
-                commands::resume::apply(self, request, Some(decision))
-            }
+            Command::Decide(request, how) => commands::resume::apply(self, request, Some(how)),
             Command::Dismiss(request) => commands::dismiss::apply(self, request),
             Command::Erase(erase) => commands::erase::apply(&mut self.workers, erase),
             Command::Migrate(migrate) => commands::migrate::apply(&mut self.workers, migrate),

@@ -18,6 +18,7 @@ pub(super) mod labels;
 pub(super) mod mailbox;
 pub(super) mod monitor;
 pub(super) mod pauses;
+mod revival;
 pub(super) mod scheduled_runs;
 pub(super) mod schedules;
 mod spans;

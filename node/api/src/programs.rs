@@ -310,6 +310,8 @@ impl WorkerView {
     pub fn kind(&self) -> &'static str {
         match (self.reactive, self.daemon, self.keyed) {
             (true, ..) => "reactive function",
+            (_, true, _) if self.edition >= Some(3) => "actor",
+            _ if self.edition >= Some(3) => "workflow",
             (false, true, true) => "daemon, by key",
             (false, true, false) => "daemon",
             (false, false, true) => "by key",

@@ -429,7 +429,10 @@ impl Loader<'_> {
                 }
                 // Unrelated files are ignored, even if they do not parse.
                 Ok(_) => {}
-                Err(_) if !source.text.contains("act(") => {}
+                Err(_)
+                    if !["act(", "actor(", "workflow("]
+                        .iter()
+                        .any(|it| source.text.contains(it)) => {}
                 Err(diagnostics) => self.report(&source, &diagnostics),
             }
         }

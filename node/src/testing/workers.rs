@@ -244,6 +244,8 @@ pub(super) fn install<'js>(ctx: &Ctx<'js>, shared: &Rc<Shared>) -> Result<Object
         own.resume(&ctx, id, fixed, decision)
     };
     define(ctx, &native, "resume", resume)?;
+    let duration = |text: String| vm::duration_ms(&text).map(|ms| ms as f64);
+    define(ctx, &native, "duration", duration)?;
     ctx.globals().set("__troupe", native.clone())?;
     let closest = |name: String, names: Vec<String>| {
         let names = names.iter().map(String::as_str);

@@ -43,3 +43,4 @@ mod suspension;
 mod telemetry;
 mod testing;
 mod tutorial;
+mod workflows;

@@ -101,10 +101,8 @@ impl Instruction {
     /// Iterates over the operands that the instruction may evaluate during a turn.
     fn operands(&self) -> impl Iterator<Item = OperandIndex> {
         use Instruction as I;
-        let time = |timeout: &Option<super::instruction::Timeout>| {
-            timeout.map(|timeout| timeout.milliseconds)
-        };
-        let operands = match self {
+        let time = |it: &Option<super::instruction::Timeout>| it.map(|it| it.milliseconds);
+        match self {
             I::BlockEnterState { initial: one, .. }
             | I::BlockBreakIf { condition: one, .. }
             | I::StateUpdate { updater: one, .. }
@@ -167,7 +165,8 @@ impl Instruction {
             | I::Budget(_)
             | I::Fields(_)
             | I::UsualConfig { .. } => [None; 3],
-        };
-        operands.into_iter().flatten()
+        }
+        .into_iter()
+        .flatten()
     }
 }

@@ -64,7 +64,7 @@ impl<'a> Checker<'a> {
             return as_planned(planned);
         };
         // A replay can keep module state that the plan would reset, but it never computes the fields of a class.
-        let is_class = tasks.kind != crate::tasks::Kind::Function;
+        let is_class = tasks.kind.has_lasting_fields();
         let is_final = match &planned {
             Ok(moved) => is_class || moved.reset.is_empty(),
             Err(blocker) => {

@@ -42,7 +42,9 @@ pub(super) fn migrate(
         _ => relink((old, new), (plan, name), worker, context),
     };
     match (move_heap(worker), worker.tasks.as_deref()) {
-        (Err(reason), Some(tasks)) if worker.has_running_handler() => {
+        (Err(reason), Some(tasks))
+            if worker.has_running_handler() && tasks.kind.has_lasting_fields() =>
+        {
             let idle = Worker {
                 tasks: Some(Box::new(without_handlers(tasks))),
                 ..worker.clone()

@@ -14,3 +14,6 @@ pub const RESULT: &str = "#result";
 
 /// The code of the error with which a schema refuses an input or an argument.
 pub const INVALID_INPUT: &str = "E-invalid-input";
+
+/// The operator's message to a failed run that continues. Its next reply is the one on which it has failed.
+pub const REVIVED: &str = "revived";

@@ -94,8 +94,18 @@ impl Tasks {
             calls: self.awaiters(id),
         };
         let waits = table.waits.iter();
-        let waits =
-            waits.map(|open| of_promise(describe_wait(open).to_owned(), open.promise, None));
+        let waits = waits.map(|open| {
+            let detail = self
+                .field(open.promise, promise::WAIT)
+                .and_then(|terms| self.field(terms, wait::DETAIL));
+            let is_for_operator = open.kind == wait::SLEEP && detail.is_some();
+            let waits_for = if is_for_operator {
+                "an operator"
+            } else {
+                describe_wait(open)
+            };
+            of_promise(waits_for.to_owned(), open.promise, None)
+        });
         let calls = self.calls().map(|call| {
             let offset = match call.at {
                 Location::Offset(offset) => Some(offset),
@@ -103,13 +113,19 @@ impl Tasks {
             };
             of_promise(describe_call(call), call.promise, offset)
         });
-        let timers = table.timers.iter().map(|timer| {
+        let timers = table.timers.iter().filter_map(|timer| {
             let callback = self
                 .field(timer.terms, wait::FUNCTION)
                 .and_then(|id| self.node(id));
             let callback = callback.filter(|node| node.class == Class::Closure);
             let function = callback.and_then(|node| code.functions.get(node.word as usize));
-            Chain {
+            // The state of an actor shows its schedules.
+            let file = function.and_then(|function| {
+                js::source::Lookup::file_at(&code.sources, function.span.start)
+            });
+            let is_schedule =
+                file.is_some_and(|(source, _)| source.name == "troupe:api/schedules.ts");
+            (!is_schedule).then(|| Chain {
                 waits_for: match timer.period_ms {
                     Some(period_ms) => format!("an interval of {period_ms} ms"),
                     None if Some(timer) == table.continuation() => "its next turn".to_owned(),
@@ -118,7 +134,7 @@ impl Tasks {
                 terms: Some(timer.terms),
                 offset: function.map(|function| function.span.start),
                 calls: Vec::new(),
-            }
+            })
         });
         let mut chains: Vec<Chain> = waits.chain(calls).chain(timers).take(STACKS_MAX).collect();
         // The remaining calls await a promise that script code resolves. A callee is newer than its caller.

@@ -30,7 +30,24 @@ static EMPTY_TABLE: std::sync::LazyLock<Table> = std::sync::LazyLock::new(Table:
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Function,
-    Class { has_concurrent_handlers: bool },
+    Class {
+        has_concurrent_handlers: bool,
+        is_workflow: bool,
+    },
+}
+
+impl Kind {
+    /// Returns whether the state is the fields of an object that outlives its handlers. Otherwise it follows from the
+    /// run's inputs, and a replay can compute it.
+    pub(crate) fn has_lasting_fields(self) -> bool {
+        matches!(
+            self,
+            Kind::Class {
+                is_workflow: false,
+                ..
+            }
+        )
+    }
 }
 
 #[derive(Clone)]
@@ -111,6 +128,8 @@ impl WorkerDefinition {
     pub(crate) fn task_kind(&self) -> Kind {
         self.class().map_or(Kind::Function, |class| Kind::Class {
             has_concurrent_handlers: !class.concurrent.is_empty(),
+            // Every other class has a key function.
+            is_workflow: !self.options.daemon && !self.options.keyed(),
         })
     }
 

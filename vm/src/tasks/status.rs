@@ -17,6 +17,7 @@ impl Tasks {
             Kind::Function => table.waits.iter().any(|open| open.kind == wait::RECEIVE),
             Kind::Class {
                 has_concurrent_handlers,
+                ..
             } => table.ending.is_none() && (has_concurrent_handlers || table.handlers.is_empty()),
         }
     }

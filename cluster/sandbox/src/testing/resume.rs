@@ -30,6 +30,10 @@ impl TestWorker {
     ) -> Result<(), TestError> {
         let none = || TestError::NotResumed("no run is suspended".to_owned());
         let running = self.running.as_mut().ok_or_else(none)?;
+        let root = running.root.clone();
+        if (running.view(&root)).is_some_and(|run| run.status == InstanceStatus::Failed) {
+            running.sandbox.resume(&root, None)?;
+        }
         let all = std::iter::once(&running.root).chain(&self.record.children);
         let mut runs: Vec<_> = all.filter_map(|address| running.view(address)).collect();
         runs.retain(|run| run.status == InstanceStatus::Running);

@@ -19,6 +19,7 @@ mod budget;
 mod generate;
 mod keys;
 mod random;
+mod recorded;
 mod verdict;
 mod world;
 

@@ -1,5 +1,5 @@
 //! `Resume`: migrates a suspended run to the program with the fix, and continues it. If the migration is refused,
-//! nothing changes.
+//! nothing changes. A failed workflow only becomes a suspended one, because its migration has yet to be checked.
 
 use super::kill::require_running;
 use crate::codes;
@@ -14,6 +14,9 @@ pub(crate) fn apply(
 ) -> Result<Outcome, ShardError> {
     let target = &request.target;
     shard.request(&request.gateway, target, |workers| {
+        if let Some(revived) = workers.revive(target)? {
+            return Ok(revived.err());
+        }
         if let Some(rejection) =
             require_running(workers, target)?.or_else(|| workers.routing.worker_paused(target))
         {

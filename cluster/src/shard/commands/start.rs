@@ -239,10 +239,10 @@ fn start(
     if let Some(failure) = workers.start_obstacle(instance, &stamp)? {
         return Ok(Some(Rejection::new(&failure.code, failure.message)));
     }
-    let cause = workers
-        .routing
-        .records
-        .client_cause(&request.gateway, &request.to);
+    let facts = (workers.routing.program(program)?).and_then(|it| it.worker(instance.name()));
+    let (facts, records) = (facts.unwrap_or_default(), &workers.routing.records);
+    let cause = Records::workflow_cause(request, &facts)
+        .or_else(|| records.client_cause(&request.gateway, &request.to));
     let message = first_message(
         &mut workers.routing.records,
         request,
@@ -275,12 +275,12 @@ fn start(
         workers.routing.records.track_forwarded();
         return Ok(None);
     }
-    let is_workflow =
-        (workers.routing.program(program)?).is_some_and(|it| it.edition().has_workflows());
     if let Err(failure) = workers.start_run(spawn, StartedBy::Start)? {
         return Ok(Some(Rejection::new(&failure.code, failure.message)));
     }
-    if is_workflow && let Some(failure) = workers.refusal_of_input(instance)? {
+    if facts.workflow
+        && let Some(failure) = workers.refusal_of_input(instance)?
+    {
         return Ok(Some(Rejection::new(&failure.code, failure.message)));
     }
     let first = message.as_ref().map(|message| message.stamp.clone());

@@ -131,6 +131,7 @@ impl Workers {
         let (records, record) = (&mut self.routing.records, &instance.record);
         records.set_labels(record, &LabelsRecord::default())?;
         records.remove_incidents(record, |_| true)?;
+        records.prevent_revival(record);
         self.cache
             .remove(handle, instance, records, &mut self.counts);
         self.notify_removed(&record.address, &record.cause)

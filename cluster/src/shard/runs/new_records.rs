@@ -137,6 +137,7 @@ impl Records {
         if spawn.program != record.program {
             self.remove_handler_errors(record)?;
         }
+        self.prevent_revival(record);
         // The start time is part of the index keys of the labels.
         self.index_labels(record, false)?;
         let old = record.clone();

@@ -117,6 +117,9 @@ impl Workers {
             ended = Some(&instance.record)
                 .filter(|it| !was_refused(it))
                 .map(|it| (it.status, outcome_of(it)));
+            if argument_of(&message, reserved::RESULT).is_some() {
+                self.routing.records.prevent_revival(&instance.record);
+            }
             self.cache.put(handle, instance);
         }
         let (code, reason) = match ended {

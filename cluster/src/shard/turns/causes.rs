@@ -6,7 +6,9 @@
 use transport::Address;
 use vm::Cause;
 
+use crate::engine::WorkerFacts;
 use crate::entries::command::GatewayHeader;
+use crate::entries::command::StartRequest;
 use crate::message::{Body, Message};
 use crate::record::InstanceRecord;
 use crate::shard::{Records, Routing, ShardError};
@@ -24,6 +26,22 @@ impl Records {
     ) -> Option<Cause> {
         let idempotency = gateway.idempotency.as_ref().filter(|_| self.has_causes())?;
         Some(cause_of(to, &idempotency.digest, &idempotency.key))
+    }
+
+    /// Returns the cause of a workflow's run. Its key and input identify it, also if a client starts it again after a
+    /// restore. With a short retention, the key may have another run while receivers still know the keys of the first.
+    pub(in crate::shard) fn workflow_cause(
+        request: &StartRequest,
+        facts: &WorkerFacts,
+    ) -> Option<Cause> {
+        const RETENTION_MS_MIN: u64 = 2 * 24 * 60 * 60 * 1000;
+        let input = request
+            .config
+            .as_ref()
+            .map_or(&[][..], |config| config.bytes());
+        let is_unique = facts.retention_ms.is_none_or(|it| it >= RETENTION_MS_MIN);
+        (facts.workflow && is_unique && request.to.key().is_some())
+            .then(|| cause_of(&request.to, blake3::hash(input).as_bytes(), ""))
     }
 
     /// Returns the empty `config` of a scheduled run, whose address names its time.

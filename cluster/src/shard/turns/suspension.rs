@@ -9,6 +9,7 @@ use transport::{Address, HopKind, Stamp};
 use vm::Intent;
 
 use super::events::Event;
+use super::revival::BeforeFailure;
 use super::trigger::TurnTrigger;
 use crate::engine::Thrown;
 use crate::keys::{self, decode};
@@ -22,7 +23,7 @@ use crate::shard::{Records, Routing, ShardError, Workers};
 
 /// The input on which a run was suspended. Variants are only ever appended: they are stored.
 #[derive(Serialize, Deserialize)]
-enum KeptInput {
+pub(super) enum KeptInput {
     /// The next message in the mailbox.
     Message,
     /// The first held reply, progress report or update.
@@ -33,6 +34,10 @@ enum KeptInput {
         input: Box<TurnInput>,
         hops: u32,
     },
+    /// The run has failed, and can be revived.
+    BeforeFailure(Box<BeforeFailure>),
+    /// The first held reply, on which a revived run has failed before.
+    Refusal,
 }
 
 impl Workers {
@@ -47,10 +52,8 @@ impl Workers {
         let records = &mut self.routing.records;
         // The operator can decide again, and a kept decision could later reach a request for which it was not meant.
         if !is_from_operator(trigger) {
-            let kept = keys::encode_record(&records.keep_input(&mut instance, trigger));
-            records
-                .store
-                .put(&keys::kept_input(instance.record.slot), kept);
+            let kept = records.keep_input(&mut instance, trigger);
+            records.put_kept_input(&instance.record, &kept);
         }
         records.store_frame(&mut instance);
         records.mark_suspended(&mut instance, thrown.failure);
@@ -104,6 +107,10 @@ impl Workers {
         if !has_steps || self.routing.records.is_unstarted(&instance.record)? {
             return self.catch_up(handle, instance);
         }
+        let decision = match self.routing.records.kept_input(&instance.record)? {
+            Some(KeptInput::Refusal) => Body::from_data(vm::Data::text(vm::reserved::REVIVED)),
+            _ => decision,
+        };
         let operator = Address::bare(address.namespace().clone(), vm::reserved::OPERATOR).ok();
         let stamp = self.routing.records.own_stamp(Some(stamp));
         let message = Message::new(stamp, operator, address.clone(), decision, Intent::Send);
@@ -225,7 +232,15 @@ impl Records {
         KeptInput::Message
     }
 
-    fn kept_input(&self, record: &InstanceRecord) -> Result<Option<KeptInput>, ShardError> {
+    pub(super) fn put_kept_input(&mut self, record: &InstanceRecord, kept: &KeptInput) {
+        let bytes = keys::encode_record(kept);
+        self.store.put(&keys::kept_input(record.slot), bytes);
+    }
+
+    pub(super) fn kept_input(
+        &self,
+        record: &InstanceRecord,
+    ) -> Result<Option<KeptInput>, ShardError> {
         let key = keys::kept_input(record.slot);
         Ok(self
             .store
@@ -306,7 +321,8 @@ impl Records {
         self.store.delete(&keys::kept_input(instance.record.slot));
         match kept {
             KeptInput::Message => self.take_message(instance, |_| true),
-            KeptInput::Reply => Ok(take_reply(&mut instance.record)),
+            KeptInput::Reply | KeptInput::Refusal => Ok(take_reply(&mut instance.record)),
+            KeptInput::BeforeFailure(_) => Ok(None),
             KeptInput::Other {
                 stamp,
                 mut input,

@@ -19,6 +19,7 @@ use crate::record::{Fact, Failure, InstanceRecord, TurnInput, TurnOutcome};
 use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::turns::facts::FactLog;
 use crate::shard::turns::monitor::quarantined;
+use crate::shard::turns::revival::BeforeFailure;
 use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{Records, Routing, ShardError, Workers};
 
@@ -140,7 +141,9 @@ impl Workers {
         instance.record.step += 1;
         let cause = std::mem::replace(&mut instance.record.cause, trigger.stamp.clone());
         let view = instance.view();
-        let needs_copy = facts.restarts || view.may_call_services();
+        let needs_copy = facts.restarts
+            || view.may_call_services()
+            || facts.workflow && matches!(trigger.input, TurnInput::Reply { .. });
         Ok(Prepared {
             program,
             facts,
@@ -174,6 +177,7 @@ impl Workers {
         let open = records.unanswered_after(&instance, held_calls, trigger, &ran);
         let survivor = survivor(&facts, copy.as_deref(), instance.run.as_deref());
         let abandoned = records.abandoned_calls(copy.as_deref(), &ran, survivor);
+        let revival = BeforeFailure::of(&instance, trigger, &ran, copy.as_deref());
         // It may add lines to the history record.
         let must_undo = records.prepare_end(&instance, trigger, &mut ran, facts.restarts)?;
         self.record_turn(&mut instance, trigger, &before, &mut ran, outcome)?;
@@ -184,6 +188,9 @@ impl Workers {
         }
         let (failures, copy) = (instance.record.failures, copy.filter(|_| facts.restarts));
         self.after_turn(&before.program, &mut instance, trigger, ran.end, copy)?;
+        if let Some(before) = revival {
+            self.routing.records.allow_revival(&instance.record, before);
+        }
         // Only now is it known which callers a restarted run can still answer.
         if let Some(open) = open {
             self.routing.records.fail_dropped_calls(&instance, open);

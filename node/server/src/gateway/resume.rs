@@ -69,6 +69,24 @@ impl Gateway {
         self.admit(target, delivery, stamp, command).await.map(drop)
     }
 
+    /// Turns a failed workflow into a suspended one, and does nothing to other runs. Batches leave failed runs alone.
+    ///
+    /// # Errors
+    /// As for [`Gateway::pause`]; `E-not-resumed` if the run cannot continue.
+    pub async fn revive(&self, target: &Address, delivery: &Delivery) -> Result<(), GatewayError> {
+        let view = self.latest_run(target, Consistency::Linearisable).await?;
+        if view.is_none_or(|view| view.display_status() != DisplayStatus::Failed) {
+            return Ok(());
+        }
+        let request = ResumeRequest {
+            gateway: self.header(delivery.trace.as_ref(), None)?,
+            target: target.clone(),
+            migration: None,
+        };
+        let (stamp, command) = (request.gateway.stamp.clone(), Command::Resume(request));
+        self.admit(target, delivery, stamp, command).await.map(drop)
+    }
+
     /// Converts a decision to the message that a step receives. `error` is that of the run.
     fn decision_for(
         &self,

@@ -156,8 +156,11 @@ pub(super) async fn resume(
         .transpose();
     let decision =
         decision.map_err(|error| GatewayError::BadRequest(format!("invalid decision: {error}")))?;
-    context
-        .gateway()?
+    let gateway = context.gateway()?;
+    if decision.is_none() {
+        gateway.revive(&target, &delivery).await?;
+    }
+    gateway
         .resume(&target, (plans.as_ref(), decision.as_ref()), &delivery)
         .await?;
     show(&context, &target, Consistency::Linearisable).await

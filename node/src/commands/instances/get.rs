@@ -48,8 +48,14 @@ pub(in crate::commands) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
 }
 
 fn print_values(view: &InstanceView) {
-    for state in &view.state {
-        output::line(&format!("state     {state}"));
+    for (at, state) in view.state.iter().enumerate() {
+        let is_schedules = view.state_names.get(at).and_then(Option::as_deref) == Some("schedules");
+        let label = if is_schedules && view.edition >= Some(3) {
+            "schedules"
+        } else {
+            "state"
+        };
+        output::line(&format!("{label:<10}{state}"));
     }
     if let Some(size) = &view.size {
         print_size(size);
@@ -77,8 +83,13 @@ fn print_values(view: &InstanceView) {
         output::line(&format!("error     {}", failure(error)));
     }
     if view.status == "suspended" {
+        let remedy = match view.error.as_ref().map(|error| error.code.as_str()) {
+            Some("E0361") => "remove the cause of the failures",
+            Some("E0362" | "E0364") => "choose `--resend`, `--answer` or `--fail`",
+            _ => "deploy a fix",
+        };
         output::line(&format!(
-            "hint      deploy a fix, then run `troupe resume {}/{}`",
+            "hint      {remedy}, then run `troupe resume {}/{}`",
             view.name, view.key
         ));
     }

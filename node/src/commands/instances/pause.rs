@@ -38,6 +38,9 @@ pub(in crate::commands) fn resume(
         output::line(&format!("resumed   {}/{}", view.name, view.key));
         output::line(&format!("status    {}", view.status));
     }
+    if let Some(error) = view.error.as_ref().filter(|_| view.status == "failed") {
+        anyhow::bail!("the run has failed: {}", super::get::failure(error));
+    }
     if let Some(error) = view.error.filter(|_| view.status == "suspended") {
         // The error of a step that needs a decision says what to do.
         let hint = if error.message.contains("`troupe resume`") {

@@ -48,9 +48,15 @@ class WorkerUnderTest {
     return error === undefined ? Promise.resolve(value) : Promise.reject(errorOf(error));
   }
 
+  /** A stub whose methods call those of the worker's class. */
+  get remote() {
+    return new Proxy({}, { get: (_, type) => (typeof type === "string" && type !== "then" ? (...args) => this.call({ type, args }) : undefined) });
+  }
+
   /** Advances the virtual clock. Timers fire in order, and mock services reply without delay. */
-  advance(ms) {
-    if (!(Number.isFinite(ms) && ms >= 0)) throw new RangeError(`\`advance\` needs milliseconds, got ${show(ms)}`);
+  advance(time) {
+    const ms = typeof time === "string" ? native.duration(time) : time;
+    if (!(Number.isFinite(ms) && ms >= 0)) throw new RangeError(`\`advance\` needs milliseconds or a duration such as "30s", got ${show(time)}`);
     const end = native.clock(this.#id) + Math.floor(ms);
     for (;;) {
       this.#serve();

@@ -2,6 +2,7 @@
 
 import { describeCall, describeHttp, isSame } from "./contents.ts";
 import { isCancellation, mark, misuse } from "./errors.ts";
+import { takeRevival } from "./operator.ts";
 import { NO_OPTIONS, readKey, readOptions } from "./options.ts";
 import type { Options } from "./options.ts";
 import type { CallOptions, Message, Outgoing, Step, Task } from "./records.ts";
@@ -54,8 +55,11 @@ async function callWorker(caller: Task, kind: string, send: (options: object) =>
   const reply = send({ key: nextRequestId(caller.names, kind) });
   caller.frame.hasRequests = true;
   try {
-    return await reply;
+    const result = await reply;
+    takeRevival();
+    return result;
   } catch (error) {
+    if (takeRevival()) return callWorker(caller, kind, send);
     throw isCancellation(error) && (error as Message).passing === undefined && !(error as Message).value ? error : mark(error, "refusal");
   }
 }
@@ -68,7 +72,12 @@ function dispatch(type: "service" | "worker", parts: [kind: string, message: unk
   return requestAlone(caller, describeCall(type, parts, send));
 }
 
-function callHttp(to: Address, message: Message, { timeout, progress, priority }: CallOptions = {}): Promise<unknown> {
+function callHttp(to: Address, message: Message, options: CallOptions & { key?: unknown; retry?: object } = {}): Promise<unknown> {
+  const { timeout, progress, priority, key, retry } = options;
+  // Ignoring a key of a ported script would repeat its request.
+  if (key !== undefined || Object.keys(retry ?? {}).length > 0) {
+    misuse("E0207", '`key` and `retry` are options of a step, not of `fetch`; write `step("charge", () => fetch(…), { key })`');
+  }
   const caller = currentTask();
   const steps = caller.step ? [caller.step] : (caller.frame.aborted ?? []);
   const isKnownKey = (key: string): boolean => steps.some(({ log }) => log?.requests.findLast(it => it.libraryKey === key));

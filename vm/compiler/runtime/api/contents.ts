@@ -12,7 +12,7 @@ const TIME_RANGE = 400 * DAY;
 const RANDOM_LENGTH_MIN = 6;
 
 const READS = ["GET", "HEAD", "OPTIONS"];
-const TIME = /\d{4}-\d\d-\d\d(?:T\d\d(?::|%3A)\d\d(?:(?::|%3A)\d\d(?:\.\d+)?)?Z?)?|(?<![\da-f])\d{10}(?:\d{3}|\.\d+)?(?![\da-f])/g;
+const TIME = /\d{4}-\d\d-\d\d(?:T\d\d(?::|%3A)\d\d(?:(?::|%3A)\d\d(?:\.\d+)?)?Z?)?|(?<![\da-f])\d{9,10}(?:\d{3}|\.\d+)?(?![\da-f])/g;
 const URL_TOKEN = /[\w%+-]+|[^]/g;
 const BODY_TOKEN = /[\w%+/-]+=*(?![\w%+/-])|[\w%+/-]+|[^]/g;
 
@@ -71,7 +71,7 @@ export function describeHttp(
 
 function timeOf(text: string): number {
   if (text.includes("-")) return Date.parse(text.replaceAll("%3A", ":"));
-  return text.length === 13 && !text.includes(".") ? Number(text) : 1000 * Number(text);
+  return text.length >= 12 && !text.includes(".") ? Number(text) : 1000 * Number(text);
 }
 
 /** Returns whether the clock, read again in a later try, explains why `old` has become `fresh`. */

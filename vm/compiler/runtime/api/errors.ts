@@ -1,7 +1,9 @@
 // The kinds of error. An error keeps its kind when it is thrown again, or is the cause of another.
 
 import type { ErrorKind, Frame } from "./records.ts";
+import { scheduler } from "./tasks.ts";
 
+const isDeploying = native("isDeploying");
 const KIND = Symbol("kind");
 const CAUSES_MAX = 16;
 const THROWN_MAX = 16;
@@ -13,7 +15,10 @@ export class FinalError extends Error {}
 Object.defineProperty(FinalError.prototype, "name", { value: "FinalError", writable: true, configurable: true });
 
 export function coded<Thrown extends Error>(error: Thrown, code: string): Thrown {
-  return Object.assign(error, { code });
+  // A deploy has no scheduler.
+  if (isDeploying()) return Object.assign(error, { code });
+  scheduler("setCode", error, code);
+  return error;
 }
 
 export function mark<Thrown>(error: Thrown, kind: ErrorKind, frame?: Frame): Thrown {
@@ -23,6 +28,15 @@ export function mark<Thrown>(error: Thrown, kind: ErrorKind, frame?: Frame): Thr
     frame.thrown = [[error, kind] as [unknown, ErrorKind], ...(frame.thrown ?? [])].slice(0, THROWN_MAX);
   }
   return error;
+}
+
+/** Marks an error as handled. The VM would otherwise suspend the run for one of its own that only the runtime has caught. */
+export function dismiss(error: unknown): void {
+  try {
+    throw error;
+  } catch {
+    // In a synchronous function, this counts as the script's `catch`.
+  }
 }
 
 /** Throws the error for a wrong use of the API. */

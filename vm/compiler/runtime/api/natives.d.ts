@@ -8,10 +8,12 @@ interface Scheduler {
   (operation: "setTask", scope: Scope, task: object): void;
   /** Ends the span of a scope. */
   (operation: "endTask", scope: Scope, error?: unknown): void;
+  /** Sets the code under which an uncaught error is reported. */
+  (operation: "setCode", error: Error, code: string): void;
   (operation: "mergeSaga", inner: Scope, outer: Scope): void;
 
   /** Suspends the run after this turn. `error` gets the stack of the code that awaits `step`. */
-  (operation: "awaitOperator", error: Error, step: Promise<unknown> | undefined): Promise<unknown>;
+  (operation: "awaitOperator", error: Error, step: Promise<unknown> | undefined, body: unknown): Promise<unknown>;
   (operation: "awaitUpgrade"): Promise<void>;
   /** Undoes this turn and suspends the run. Returns false, and does nothing, while the run is being cancelled. */
   (operation: "suspendTurn", error: unknown): boolean;
@@ -20,6 +22,8 @@ interface Scheduler {
   /** Lists an unresolved side effect. One with a key stays until `resolveReport`. */
   (operation: "report", kind: "open-call" | "not-undone" | "ambiguous", at: string, detail: string, key?: string): void;
   (operation: "resolveReport", key: string): void;
+  /** Returns the idempotency key that a receiver sees for the name of a key. */
+  (operation: "keyText", key: string): string;
 
   /** Converts a duration to milliseconds. `role` names it in an error. */
   (operation: "duration", role: string, value: unknown): number;
@@ -50,4 +54,5 @@ interface Runtime {
   handle: unknown;
   restarted: unknown;
   resumed: unknown;
+  revived: unknown;
 }

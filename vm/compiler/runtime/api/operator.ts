@@ -14,6 +14,20 @@ runtime.resumed = function resumed(): void {
   resumes++;
 };
 
+let isRevived = false;
+
+runtime.revived = function revived(): void {
+  resumes++;
+  isRevived = true;
+};
+
+/** Returns whether the reply that has just arrived is the one on which the run has failed before an operator resumed it. */
+export function takeRevival(): boolean {
+  const result = isRevived;
+  isRevived = false;
+  return result;
+}
+
 export function labelOf(step: Step): string {
   if (step.name === "") return "a request outside steps";
   return `${step.isUndo ? "the undo of " : ""}step "${step.name}"`;
@@ -22,7 +36,7 @@ export function labelOf(step: Step): string {
 /** Returns `undefined` if the operator has resumed the run without a decision. */
 export async function suspend(step: Step, code: string, problem: string): Promise<Decision | undefined> {
   const error = coded(new Error(`${labelOf(step)} ${problem}`), code);
-  return ((await scheduler("awaitOperator", error, step.promise)) ?? undefined) as Decision | undefined;
+  return ((await scheduler("awaitOperator", error, step.promise, step.body)) ?? undefined) as Decision | undefined;
 }
 
 /** Suspends the run again until there is a decision, so that resuming many runs at once repeats no write. */

@@ -2,7 +2,9 @@
 
 import { FinalError, isCancellation, messageOf } from "./errors.ts";
 import type { ErrorKind, Message, Outcome, Request } from "./records.ts";
+import { scheduler } from "./tasks.ts";
 
+const QUOTE_MAX = 200;
 /** The codes with which a node declines to send a request. */
 const NOT_SENT = /^(E-service-request|E-http-not-allowed|E-secret-.*|E0303)$/;
 /** In response to a resend, these say nothing about the first request. */
@@ -93,6 +95,15 @@ export function recordDecision(request: Request, decision: Exclude<Decision, { a
   request.outcome = { value, isThrown: isRefused && request.type !== "http", failure: isRefused ? "refusal" : undefined };
   request.state = "answered";
   request.doubtSince = request.obstacle = request.parts = undefined;
+}
+
+/** Describes a request so that an operator can look it up at its receiver. */
+export function describeRequest({ type, kind, text, key, keyHeader, libraryKey, doubtSince }: Request): string {
+  const contents = text.replace("\n", " ").trim();
+  const target = type === "http" ? kind.slice(0, kind.indexOf(" ")) : kind;
+  const hasOwnKey = type !== "worker" && (keyHeader === undefined || libraryKey !== undefined);
+  const facts = [hasOwnKey && `key ${scheduler("keyText", key)}`, doubtSince && `first sent at ${new Date(doubtSince).toISOString()}`];
+  return `${target} ${contents.length > QUOTE_MAX ? `${contents.slice(0, QUOTE_MAX)}…` : contents} (${facts.filter(Boolean).join(", ")})`;
 }
 
 /** Describes the failure of a request for a message. */

@@ -3,8 +3,8 @@
 import { textOf } from "./contents.ts";
 import { isCancellation, mark } from "./errors.ts";
 import { addRequest, expectedWrites, isUnsettled, limitReads, takeEarlier } from "./log.ts";
-import { requireDecision } from "./operator.ts";
-import { record, recordDecision } from "./outcomes.ts";
+import { requireDecision, takeRevival } from "./operator.ts";
+import { describeRequest, record, recordDecision } from "./outcomes.ts";
 import type { Decision } from "./outcomes.ts";
 import type { Listener, Log, Message, Outgoing, Request, Step, StepOptions } from "./records.ts";
 import { scheduler } from "./tasks.ts";
@@ -108,8 +108,8 @@ function send(step: Step, request: Request, outgoing: Outgoing, listener: Listen
   step.caller.frame.hasRequests = true;
   link(call, listener);
   call.then(
-    value => receive(step, request, [value, false, isResent]),
-    error => receive(step, request, [error, true, isResent]),
+    value => request.call === call && receive(step, request, [value, false, isResent]),
+    error => request.call === call && receive(step, request, [error, true, isResent]),
   );
 }
 
@@ -121,10 +121,20 @@ function receive(step: Step, request: Request, [value, isThrown, isResent]: [unk
     return listener?.reject(value);
   }
   const { failure } = record(request, value, isThrown, isResent && !request.isRead);
-  if (isThrown && failure) mark(value, failure, step.caller.frame);
+  if (takeRevival() && failure === "refusal") withdrawRefusal(request);
+  else if (isThrown && failure) mark(value, failure, step.caller.frame);
   if (request.state === "answered") settle(request);
   if (request.isRead && step.log) limitReads(step.log, request);
   if (listener) deliver(step, request, listener);
+}
+
+/** Makes the step try again, with a key for which the receiver has stored no refusal. */
+function withdrawRefusal(request: Request): void {
+  settle(request);
+  const error = Object.assign(new Error("the request is repeated after a resume"), { passing: true });
+  request.key += "\0";
+  request.state = "unsent";
+  request.outcome = { value: mark(error, "transient"), isThrown: true, failure: "transient" };
 }
 
 export function settle(request: Request): void {
@@ -154,8 +164,18 @@ function obstacleTo(step: Step, request: Request): string | undefined {
 }
 
 export function applyDecision(request: Request, decision: Decision, message: unknown): void {
+  if (request.call) {
+    // A worker will reply to the call that it has.
+    if (request.type === "worker" && decision.action === "resend") return;
+    runtime.abortCall(request.call, new Error("an operator has decided about the request"));
+    request.call = request.listener = undefined;
+  }
   if (decision.action === "resend") {
-    // The operator has established that it had no effect.
+    // The operator has established that it had no effect. A key that the receiver has rejected would be rejected again.
+    if (request.obstacle && request.outcome?.status !== undefined) {
+      settle(request);
+      request.key += "\0";
+    }
     request.state = "unsent";
     request.doubtSince = request.obstacle = undefined;
   } else {
@@ -184,7 +204,7 @@ function proceed(step: Step, request: Request, outgoing: Outgoing, listener: Lis
   if (request.state === "answered") request.doubtSince = step.log?.startedAt;
   const obstacle = obstacleTo(step, request);
   if (obstacle === undefined) return send(step, request, outgoing, listener);
-  const problem = `may or may not have performed ${request.kind}, and ${obstacle}`;
+  const problem = `may or may not have performed ${describeRequest(request)}, and ${obstacle}`;
   askOperator(step, request, outgoing, listener, ["E0362", problem]).catch(listener.reject);
 }
 
@@ -202,7 +222,7 @@ async function diverge(step: Step, log: Log, outgoing: Outgoing, listener: Liste
   const isChanged = expectedWrites(log, outgoing.kind).some(isInEffect);
   const request = addNew(step, log, outgoing);
   if (!isChanged) return proceed(step, request, outgoing, listener);
-  const problem = `is about to send ${request.kind} with other contents than in an earlier try, which may be the same request or a new one`;
+  const problem = `is about to send ${describeRequest(request)}, which differs from its request in an earlier try, and may or may not be a new one`;
   await askOperator(step, request, outgoing, listener, ["E0364", problem]);
 }
 

@@ -96,7 +96,8 @@ function read(name: string, options: Options): Omit<Schedule, "id"> {
   requireOption(timeZone === undefined || (typeof timeZone === "string" && cron !== undefined), "timeZone", "a name, and needs `cron`");
   requireOption(cron === undefined || typeof cron === "string", "cron", "a string");
   requireOption(at === undefined || (at instanceof Date && !Number.isNaN(at.getTime())), "at", "a valid `Date`");
-  const own = { method, args: copy![0] } as Schedule;
+  const hidden = { value: undefined, writable: true, configurable: true };
+  const own = Object.defineProperties({ method, args: copy![0] }, { id: hidden, timer: hidden }) as Schedule;
   if (cron !== undefined) Object.assign(own, { cron, timeZone });
   if (every !== undefined) own.every = scheduler("duration", "every", every);
   requireOption(!(own.every! < INTERVAL_MIN), "every", "at least a second");

@@ -1,6 +1,6 @@
 // `step` and `forEach`: gives each execution of a step its identity, and returns the results of those that have run.
 
-import { kindOf, mark, misuse } from "./errors.ts";
+import { dismiss, kindOf, mark, misuse } from "./errors.ts";
 import { readOptions, readStepOptions, requireFunction, requireOption } from "./options.ts";
 import type { Names, Step, StepOptions, Task } from "./records.ts";
 import { copyOf } from "./requests.ts";
@@ -38,6 +38,7 @@ async function withFallback(step: Step, promise: Promise<unknown>): Promise<unkn
     return await promise;
   } catch (error) {
     if (kindOf(error, step.caller.frame) !== "transient") throw error;
+    dismiss(error);
     // A step that gives up and throws has decided to fail.
     step.fallback = [await step.options.otherwise!(mark(error, "refusal", step.caller.frame))];
     return step.fallback[0];

@@ -1,6 +1,6 @@
 // Runs the function of a step until it has a result, is refused, or must stop.
 
-import { FinalError, coded, isCancellation, kindOf, mark, messageOf } from "./errors.ts";
+import { FinalError, coded, dismiss, isCancellation, kindOf, mark, messageOf } from "./errors.ts";
 import { beginTry, discard, forEachRequest, hasSucceeded, isUnsettled, mayHaveActed, reportUnknown, sourceOfToken } from "./log.ts";
 import { labelOf, resumes, suspend } from "./operator.ts";
 import { DEFAULT_RETRY } from "./options.ts";
@@ -19,7 +19,7 @@ async function within(step: Step, timeout: number): Promise<unknown> {
   const work = (async (): Promise<[unknown]> => [await step.body()])();
   const result = await Promise.race([work, runtime.api.sleep(timeout)]);
   if (result) return result[0];
-  throw mark(coded(new Error(`${labelOf(step)} timed out`), "E0317"), "transient");
+  throw mark(coded(new Error(`the step has no result after ${timeout} ms`), "E0317"), "transient");
 }
 
 /** Throws if the function has returned although its last request has failed, as `fetch` lets it. */
@@ -49,13 +49,19 @@ function backoff(step: Step, log: Log, failures: number): number {
   return log.last?.obstacle ? 0 : Math.max(delay, log.last?.outcome?.retryAfter ?? 0);
 }
 
-/** Suspends the run until an operator lets the step try again, or ends it. */
-async function awaitResume(step: Step, log: Log, error: unknown, attempts: number): Promise<void> {
+/** Suspends the run until an operator lets the step try again, or ends it. Returns the step's result if the operator gives it. */
+async function awaitResume(step: Step, log: Log, error: unknown, attempts: number): Promise<[unknown] | undefined> {
   const failed = log.last?.outcome?.failure ? log.last : undefined;
-  const reason = failed ? describeFailure(failed) : messageOf(error);
+  // After a timeout, the request that a decision is about has no outcome.
+  const request = failed ?? log.requests.find(it => it.state === "open" || isUnsettled(it));
+  const reason = failed ? describeFailure(failed) : messageOf(error) + (request ? `, and waits for ${request.kind}` : "");
   const decision = await suspend(step, "E0361", `has failed ${attempts === 1 ? "once" : `${attempts} times`}: ${reason}`);
-  if (decision && failed && !failed.isRead) applyDecision(failed, decision, failed.first);
+  if (decision?.action === "answer" && !request) return [decision.value];
+  // A reply may have arrived in the meantime.
+  if (decision && request && !hasSucceeded(request)) applyDecision(request, decision, request.first ?? { raw: true });
+  if (decision?.action === "answer") log.kept = log.requests.length;
   if (decision?.action === "fail") throw new FinalError(decision.message, { cause: error });
+  return undefined;
 }
 
 /** Tries until the function returns. It throws a refusal, a bug, a cancellation, or the error that `otherwise` takes. */
@@ -77,13 +83,15 @@ async function tryUntilSettled(step: Step): Promise<unknown> {
       // The operator may have removed the cause of a bug, such as a wrong secret, so the step tries once more.
       const isResumed = log.resumes !== resumes;
       if (kind === "bug" && !isResumed) throw mark(error, kind, caller.frame);
+      dismiss(error);
       await runtime.cancelScope(scope);
       if (kind === "refusal") throw mark(error, kind, caller.frame);
       if (isResumed) failures = 0;
       else if (failures < (options.retry ?? DEFAULT_RETRY).attempts) await scheduler("backOff", backoff(step, log, failures));
       else if (options.otherwise) throw mark(error, kind, caller.frame);
       else {
-        await awaitResume(step, log, error, failures);
+        const given = await awaitResume(step, log, error, failures);
+        if (given) return given[0];
         failures = 0;
       }
     }

@@ -404,7 +404,9 @@ impl<'a> Compiler<'a> {
             closest(name, known.chain(super::globals::NAMES.iter().copied()))
                 .map(|guess| format!("did you mean `{guess}`?"))
         });
-        if let Some(hint) = hint {
+        let may_be_service = self.imports_api() && name.starts_with(char::is_uppercase);
+        let as_service = || format!("import it, or write `service(\"{name}\")` for a service");
+        if let Some(hint) = hint.or_else(|| may_be_service.then(as_service)) {
             diagnostic = diagnostic.with_hint(hint);
         }
         self.report(diagnostic);

@@ -35,7 +35,7 @@ pub struct ErasedModule {
     pub exports: Vec<String>,
     /// Whether it re-exports all of another module, so that `exports` may be incomplete.
     pub has_star_export: bool,
-    /// Whether it defines workers, meaning that it uses the global `act` or imports it from `troupe`.
+    /// Whether it defines workers, meaning that it uses the global `act`, or imports `act`, `actor` or `workflow`.
     pub defines_workers: bool,
 }
 

@@ -80,7 +80,7 @@ pub(super) fn imports_act(program: &Program<'_>) -> bool {
             return false;
         };
         let named = import.specifiers.iter().flatten().any(|specifier| {
-            matches!(specifier, ImportDeclarationSpecifier::ImportSpecifier(named) if named.imported.name() == "act")
+            matches!(specifier, ImportDeclarationSpecifier::ImportSpecifier(named) if matches!(named.imported.name().as_str(), "act" | "actor" | "workflow"))
         });
         import.source.value == "troupe" && named
     })

@@ -89,7 +89,8 @@ impl Layout {
     }
 }
 
-/// Plans the classes whose fields differ, and the class `converted` in any case. `old` must apply no renames.
+/// Plans the classes whose fields differ, and the class `converted` in any case. `old` must apply no renames. A
+/// transient field is removed, and added again.
 pub(super) fn plan(
     old: &Script<'_>,
     new: &Script<'_>,
@@ -98,11 +99,7 @@ pub(super) fn plan(
     converted: Option<HeapId>,
 ) -> Vec<ClassMove> {
     let link = |id: HeapId| links.get(id.index() as usize)?.target();
-    let root = old.unit.roots(old.worker).0;
-    let transient = new
-        .worker
-        .field_options()
-        .map_or(&[][..], |it| &it.transient);
+    let (root, options) = (old.unit.roots(old.worker).0, new.worker.field_options());
     let plan_class = |class: HeapId| {
         let (function, _) = old
             .unit
@@ -116,8 +113,8 @@ pub(super) fn plan(
             .value
             .as_node()?;
         let (before, after) = (Layout::of(old, class), Layout::of(new, link(class)?));
-        // A transient field is removed, and added again.
-        let is_transient = |name: &String| Some(class) == root && transient.contains(name);
+        let own = options.filter(|_| Some(class) == root);
+        let is_transient = |name: &String| own.is_some_and(|it| it.transient.contains(name));
         let is_same = |old: &Field, new: &Field| {
             old.name == new.name
                 && !is_transient(&new.name)

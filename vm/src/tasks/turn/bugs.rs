@@ -77,7 +77,8 @@ impl<'p> Scheduler<'_, 'p> {
     #[inline]
     pub(super) fn check_pending_bug(&mut self) -> Result<(), Abort> {
         self.check_requested_bug()?;
-        let Some(error) = self.machine.pending_engine_error() else {
+        let pending = self.machine.pending_engine_error();
+        let Some(error) = pending.filter(|it| it.as_node() != self.changes.answered_error) else {
             return Ok(());
         };
         let mut handlers = self.changes.table.handlers.iter();

@@ -1,6 +1,6 @@
 //! Passes the messages of a class worker to its methods, and replies with their results.
 
-use super::{Abort, Scheduler, Step, workflows};
+use super::{Abort, Scheduler, Step};
 use crate::commands::instruction::ClassOptions;
 use crate::protocol::{CallId, End, reserved};
 use crate::spans::{Operation, type_of};
@@ -10,11 +10,25 @@ use js::data::value::{HeapId, Value};
 use js::data::{Address, Data};
 use js::error::Trap;
 use js::image::layout::scope;
-use js::image::{Class, Flags};
+use js::image::{Class, Flags, Intrinsic};
 use js::machine::Machine;
+use js::machine::standard::Completion;
 use js::text::{Text, closest};
 
 type Outcome<'p> = Result<Value<'p>, Value<'p>>;
+
+/// The method that is the body of a workflow. No message can name it.
+pub(super) const RUN: &str = "run";
+
+/// Calls one of the functions that `runtime/api` defines for the scheduler.
+pub(super) fn call_runtime<'p>(
+    machine: &mut Machine<'p>,
+    name: &str,
+    arguments: &[Value<'p>],
+) -> Completion<'p> {
+    let function = machine.get(Intrinsic::Runtime.id(), name)?;
+    machine.call(&function, arguments)
+}
 
 /// A call of a handler that is about to start.
 pub(super) struct Invocation<'p> {
@@ -33,7 +47,7 @@ pub(super) struct Invocation<'p> {
 impl<'p> Invocation<'p> {
     pub(super) fn of_run(instance: HeapId, input: Value<'p>, scope: HeapId) -> Invocation<'p> {
         Invocation {
-            name: workflows::RUN.into(),
+            name: RUN.into(),
             instance,
             arguments: smallvec::smallvec![input],
             scope,
@@ -54,7 +68,7 @@ impl<'p> Invocation<'p> {
                     schedule,
                 ]);
                 all.extend_from_slice(&self.arguments);
-                return workflows::call_runtime(machine, "handle", &all);
+                return call_runtime(machine, "handle", &all);
             }
             let method = machine.get(self.instance, self.name.clone())?;
             machine.call_with_receiver(&method, &Value::Node(self.instance), &self.arguments)
@@ -197,7 +211,7 @@ impl<'p> Scheduler<'_, 'p> {
         {
             let node = self.machine.node_mut(promise);
             node.set_flag(Flags::HANDLED, true);
-            let is_run = self.setting.is_workflow() && name == *workflows::RUN;
+            let is_run = self.setting.is_workflow() && name == *RUN;
             let Some(settled) = self.machine.outcome(promise).filter(|_| !is_run) else {
                 self.check_wait_count()?;
                 // A promise of its own makes the handler a listener, and keeps it apart from others with this result.
@@ -271,7 +285,9 @@ impl<'p> Scheduler<'_, 'p> {
         self.end_span(Some(scope), reply.as_ref().err());
         if let (Err(error), false) = (&reply, is_first_turn) {
             // In edition 3, the runtime has decided that the caller should get this error.
-            if !self.edition().has_workflows() {
+            if self.edition().has_workflows() {
+                self.changes.answered_error = error.as_node();
+            } else {
                 self.check_bug(error)?;
             }
             self.report_committed_saga(Some(scope));

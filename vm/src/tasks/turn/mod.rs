@@ -135,6 +135,8 @@ struct Changes {
     on_bug: OnBug,
     /// The error for which the runtime has asked to undo the turn and suspend the run.
     bug: Option<Box<ScriptError>>,
+    /// The error with which a method of edition 3 has ended. It is no longer on its way to a handler.
+    answered_error: Option<HeapId>,
     /// The run's unresolved side effects, if the turn has changed them.
     unresolved: Option<Vec<Unresolved>>,
     /// The states of the previous run that this one has not taken yet.
@@ -186,6 +188,7 @@ impl Changes {
             must_prune: false,
             on_bug: OnBug::Throw,
             bug: None,
+            answered_error: None,
             unresolved: None,
             inheritance: None,
             changed_waits: Vec::new(),
@@ -485,7 +488,7 @@ fn start<'p>(
     let started = match host.setting.class {
         Some(_) if has_workflows => machine.construct(&body, &[]),
         Some(_) => machine.construct(&body, &arguments),
-        None if has_workflows => workflows::call_runtime(machine, "run", &[body, config])
+        None if has_workflows => handlers::call_runtime(machine, "run", &[body, config])
             .and_then(|promise| machine.require_node(&promise, "a promise")),
         None => machine
             .call(&body, &arguments)

@@ -32,7 +32,7 @@ impl<'p> Scheduler<'_, 'p> {
         Some(match name {
             "beginFrame" => self.begin_frame(first),
             "beginTask" => self.begin_task(first, &text_of(&second), third),
-            "awaitOperator" => self.await_operator(first, second),
+            "awaitOperator" => self.await_operator(first, second, third),
             "awaitUpgrade" => self.await_upgrade(),
             "suspendTurn" => Ok(self.request_bug(&first).into()),
             "backOff" => {
@@ -41,6 +41,10 @@ impl<'p> Scheduler<'_, 'p> {
             }
             "duration" => {
                 (self.duration(&text_of(&first), &second)).map(|ms| Value::number(ms as f64))
+            }
+            "keyText" => {
+                let key = u128::from_be_bytes(recorded_key(&text_of(&first)).0);
+                Ok(self.machine.text(format!("{key:032x}").as_str()))
             }
             "address" => Ok(self.own_address(&text_of(&first))),
             "isHandler" => {
@@ -72,6 +76,10 @@ impl<'p> Scheduler<'_, 'p> {
         match name {
             "setTask" => self.set_task(first, second),
             "endTask" => self.end_span(first.as_node(), arguments.get(1)),
+            "setCode" => first
+                .as_node()
+                .into_iter()
+                .for_each(|error| self.machine.set_error_code(error, &text_of(&second))),
             "mergeSaga" => self.merge_saga(first, second),
             "report" => self.report_from_runtime([first, second, third, fourth]),
             "resolveReport" => self.resolve_step(recorded_key(&text_of(&first)), true),

@@ -3,7 +3,7 @@
 use smallvec::SmallVec;
 
 use super::Scheduler;
-use super::keys::Recorded;
+use super::requests::Recorded;
 use crate::commands::instruction::Retry;
 use crate::commands::options::{
     Backoff, DEFAULT_ATTEMPTS, DEFAULT_BACKOFF, DURATION_FORMS, duration_ms_under,

@@ -14,6 +14,15 @@ pub(super) struct Label {
     pub(super) span: Option<Box<SpanContext>>,
 }
 
+/// What the runtime of edition 3 knows about a request, besides the name of its key.
+#[derive(Default)]
+pub(super) struct Recorded {
+    pub(super) step: Option<String>,
+    pub(super) is_undo: bool,
+    /// Whether a request with this key may have arrived before.
+    pub(super) is_resent: bool,
+}
+
 impl Scheduler<'_, '_> {
     /// Adds the effect of a request or child.
     pub(super) fn emit_request(&mut self, effect: Effect, label: Label) -> Result<(), Trap> {

@@ -2,26 +2,11 @@
 //!
 //! `run` is a concurrent handler without a caller. It stays in the table after its end, which gives the run's outcome.
 
-use super::handlers::Invocation;
+use super::handlers::{Invocation, RUN};
 use super::{Abort, Scheduler, Step};
 use js::data::value::{HeapId, Value};
 use js::image::Intrinsic;
 use js::image::layout::scope;
-use js::machine::Machine;
-use js::machine::standard::Completion;
-
-/// The method that is the body of a workflow. No message can name it.
-pub(super) const RUN: &str = "run";
-
-/// Calls one of the functions that `runtime/api` defines for the scheduler.
-pub(super) fn call_runtime<'p>(
-    machine: &mut Machine<'p>,
-    name: &str,
-    arguments: &[Value<'p>],
-) -> Completion<'p> {
-    let function = machine.get(Intrinsic::Runtime.id(), name)?;
-    machine.call(&function, arguments)
-}
 
 impl<'p> Scheduler<'_, 'p> {
     /// Returns what follows the constructor of a class.

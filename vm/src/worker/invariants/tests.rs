@@ -21,6 +21,7 @@ use js::limits::WAITS_MAX;
 const NODES: u32 = 10;
 const KEY: StepKey = StepKey([1; 16]);
 const CLASS: Kind = Kind::Class {
+    is_workflow: false,
     has_concurrent_handlers: false,
 };
 

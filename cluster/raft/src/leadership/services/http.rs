@@ -157,18 +157,22 @@ async fn send_request(
             Ok(Performed::AwaitingWebhook(None))
         }
         Err(error) => {
-            let is_unsent = matches!(error, HttpError::Unreachable(_)) && !call.may_repeat;
-            let mut error =
-                ServiceError::new(error.code(), error.to_string(), error.is_retryable());
-            if is_unsent {
-                let details = Data::object_from([("sent", Data::Boolean(false))]);
-                error.details = details.ok().map(cluster::Body::from_data);
-            }
+            let mut error = service_error(call, &error);
             if wanted.delivers_errors() {
                 error = error.with_error_reply("Http", body.property("tag"));
             }
             Ok(Performed::Failed(Box::new(error), None))
         }
+    }
+}
+
+/// Converts the error of a request without a response. It has `sent: false` if no attempt has reached the server.
+fn service_error(call: &Dispatch, error: &HttpError) -> ServiceError {
+    let is_unsent = matches!(error, HttpError::Unreachable(_)) && !call.may_repeat;
+    let details = Data::object_from([("sent", Data::Boolean(false))]).ok();
+    ServiceError {
+        details: details.filter(|_| is_unsent).map(cluster::Body::from_data),
+        ..ServiceError::new(error.code(), error.to_string(), error.is_retryable())
     }
 }
 

@@ -62,23 +62,8 @@ pub(super) fn check(script: &Script<'_, '_, '_>, retries: &[Retry]) -> Vec<Diagn
                 );
                 continue;
             }
-            let source = script.semantic.source_text();
-            let is_read_before = |step: &&Span| {
-                step.end < reset.span.start && step.source_text(source).contains(name)
-            };
-            if let Some(step) = steps
-                .iter()
-                .find(is_read_before)
-                .filter(|_| name.contains('.'))
-            {
-                let message = format!(
-                    "this step reads `{name}`, which changes after it, so a retry performs it again with other contents"
-                );
-                let hint =
-                    "copy the value to a constant before the `attempt`, or give the step a `key`";
-                lints.push(
-                    Diagnostic::lint(codes::SKIPPED_STEP, (*step).into(), message).with_hint(hint),
-                );
+            if let Some(lint) = read_before(script, &steps, reset) {
+                lints.push(lint);
                 continue;
             }
             let module = reset.variable.filter(|it| is_of_module(script, *it));
@@ -98,6 +83,24 @@ pub(super) fn check(script: &Script<'_, '_, '_>, retries: &[Retry]) -> Vec<Diagn
         }
     }
     lints
+}
+
+/// Reports a step that reads a property which the `attempt` assigns after it.
+fn read_before(
+    script: &Script<'_, '_, '_>,
+    steps: &[Span],
+    write: &Write<'_>,
+) -> Option<Diagnostic> {
+    let (source, name) = (script.semantic.source_text(), write.text);
+    let mut earlier = steps
+        .iter()
+        .filter(|step| step.end < write.span.start && name.contains('.'));
+    let step = earlier.find(|step| step.source_text(source).contains(name))?;
+    let message = format!(
+        "this step reads `{name}`, which changes after it, so a retry performs it again with other contents"
+    );
+    let hint = "copy the value to a constant before the `attempt`, or give the step a `key`";
+    Some(Diagnostic::lint(codes::SKIPPED_STEP, (*step).into(), message).with_hint(hint))
 }
 
 fn is_of_module(script: &Script<'_, '_, '_>, variable: SymbolId) -> bool {

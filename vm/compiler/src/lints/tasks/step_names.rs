@@ -21,8 +21,14 @@ pub(super) fn check(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
         };
         let mut around = script.nodes().ancestors(call.node_id.get());
         let block = around
-            .find(|node| is_branch(node.kind()))
-            .map(|node| node.id());
+            .find(|node| is_branch(node.kind()) || is_choice(node.kind()))
+            .map(|node| {
+                if is_choice(node.kind()) {
+                    call.node_id.get()
+                } else {
+                    node.id()
+                }
+            });
         let place = if is_in_loop(script, call) {
             "is in a loop"
         } else if !seen.insert((block, name)) {
@@ -67,6 +73,14 @@ fn is_branch(kind: AstKind<'_>) -> bool {
                 | AstKind::ReturnStatement(_)
                 | AstKind::ThrowStatement(_)
         )
+}
+
+/// Returns whether a node runs one of its parts, which need not be blocks.
+fn is_choice(kind: AstKind<'_>) -> bool {
+    matches!(
+        kind,
+        AstKind::IfStatement(_) | AstKind::ConditionalExpression(_)
+    )
 }
 
 fn is_in_loop<'a>(script: &Script<'_, '_, 'a>, call: &'a CallExpression<'a>) -> bool {

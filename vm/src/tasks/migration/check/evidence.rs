@@ -8,10 +8,10 @@ use super::replay::{Replay, Strategy};
 use super::variables::{Comparison, Heap};
 use super::{Run, TaskChecker};
 use crate::protocol::migration::{Difference, DifferenceKind};
+use crate::tasks::Table;
 use crate::tasks::migration::Side;
 use crate::tasks::migration::handlers::check_concurrency;
 use crate::tasks::migration::replayed::Replayed;
-use crate::tasks::{Kind, Table};
 
 /// The number of differences that are shown for a replay that has diverged. Later ones are mostly consequences.
 const FIRST_FINDINGS: usize = 2;
@@ -108,7 +108,7 @@ impl<'a> TaskChecker<'a> {
     /// of a class and the results of earlier migrations.
     fn origin(&self, run: Run<'_>, past: &Past) -> Option<(usize, RunState)> {
         let start = past.start.clone().map(|start| (0, start));
-        let is_class = run.tasks.kind != Kind::Function;
+        let is_class = run.tasks.kind.has_lasting_fields();
         let checkpoint = past
             .checkpoint
             .as_ref()
@@ -192,11 +192,12 @@ impl<'a> TaskChecker<'a> {
             && !(self.is_between_messages(run.tasks)
                 && comparison.loses_variable()
                 && self.loses_state(run));
+        let loses_fields = run.tasks.kind.has_lasting_fields() && is_from_start;
         evidence.is_adoptable = !is_guessed
             && !evidence.has_undo_of_skipped_step(run.tasks.table(), tasks.table())
             && check_concurrency(run.tasks, self.sides[1].1).is_ok()
             && !self.plan.converts(run.tasks)
-            && (run.tasks.kind == Kind::Function || !is_from_start)
+            && !loses_fields
             && run
                 .tasks
                 .states()

@@ -23,7 +23,7 @@ use super::script::Unit;
 use super::{MovedTasks, Side};
 use crate::protocol::migration::{Blocker, Difference, DifferenceKind, is_at};
 use crate::protocol::{RunCore, TurnContext};
-use crate::tasks::{Kind, Tasks};
+use crate::tasks::Tasks;
 use evidence::Evidence;
 use findings::Finding;
 use js::image::layout::wait;
@@ -180,7 +180,7 @@ impl<'a> TaskChecker<'a> {
                 .map(|()| Move::Adopted(Box::new(adopted)))
         };
         // The fields of a class are never computed from a past that differs.
-        let recompute = || adopt().filter(|_| run.tasks.kind == Kind::Function);
+        let recompute = || adopt().filter(|_| !run.tasks.kind.has_lasting_fields());
         let mut findings = evidence.findings.clone();
         let adopted = match (evidence.is_true, self.checks.accepts_recompute) {
             (true, _) => adopt(),

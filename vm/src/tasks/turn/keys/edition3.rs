@@ -6,17 +6,8 @@
 use super::{Outgoing, Prepared, RequestKey};
 use crate::protocol::{CallContext, Cause, KeyOrigin, StepKey, step_hash};
 use crate::tasks::turn::Scheduler;
-use crate::tasks::turn::requests::Label;
+use crate::tasks::turn::requests::{Label, Recorded};
 use js::data::Address;
-
-/// What the runtime knows about a request, besides the name of its key.
-#[derive(Default)]
-pub(in crate::tasks::turn) struct Recorded {
-    pub(in crate::tasks::turn) step: Option<String>,
-    pub(in crate::tasks::turn) is_undo: bool,
-    /// Whether a request with this key may have arrived before.
-    pub(in crate::tasks::turn) is_resent: bool,
-}
 
 /// Services remember these keys, so this function must never change.
 pub(in crate::tasks::turn) fn recorded_key(name: &str) -> StepKey {

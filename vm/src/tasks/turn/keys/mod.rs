@@ -21,7 +21,7 @@ mod repeats;
 use std::collections::BTreeSet;
 
 use super::Scheduler;
-use super::requests::Label;
+use super::requests::{Label, Recorded};
 use crate::protocol::{StepKey, Target};
 use crate::tasks::table::{RequestHash, Saga};
 use KeyPolicy::{Counted, Edition1, Edition2, Edition3};
@@ -29,7 +29,7 @@ use js::data::Data;
 use js::data::value::HeapId;
 use js::error::Trap;
 
-pub(super) use edition3::{Recorded, recorded_key};
+pub(super) use edition3::recorded_key;
 pub(crate) use headers::is_key_header;
 
 /// The rules for keys. A run changes its policy in an upgrade or a migration, and keeps its records.

@@ -1,0 +1,173 @@
+//! The property test of edition 3. An operator settles every suspension truthfully, and the ledger must then be what the
+//! author has intended, unless the run reports a side effect.
+
+mod bank;
+mod generate;
+mod world;
+
+use std::collections::BTreeMap;
+
+use cluster::record::{DisplayStatus, InstanceStatus};
+use vm::Data;
+
+use super::{EXAMPLES_MAX, budget, setting};
+use bank::HOUR_MS;
+use generate::{IDS, Kind, Order};
+use world::World;
+
+const PROGRAMS_PER_SEED: u64 = 25;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Verdict {
+    Right,
+    /// The ledger is wrong, and the run reports a side effect.
+    Reported,
+    /// The ledger differs by an effect that a restored backup never knew.
+    LostByRestore,
+    ChargedTwice,
+    NotCharged,
+    NotRefunded,
+    /// The order has not succeeded although nothing has refused or cancelled it, or it has never ended.
+    Abandoned,
+}
+
+/// Returns the money that has moved for an id: at the bank, or to another worker.
+fn balance(world: &World, id: u64) -> f64 {
+    let credited = world.view(&format!("Balance/{id}")).map(|view| {
+        match world.worker(&view).open_states()[0].property("cents") {
+            Some(Data::Number(cents)) => *cents,
+            other => panic!("{other:?}"),
+        }
+    });
+    let charges = world
+        .sandbox
+        .services()
+        .accounts
+        .get(&id)
+        .map_or(0, |it| it.charges.len());
+    credited.unwrap_or(0.0) + charges as f64
+}
+
+fn judge(world: &World, at: usize, order: &Order) -> Verdict {
+    let first = (at as u64 + 1) * IDS;
+    let mut accounts = world
+        .sandbox
+        .services()
+        .accounts
+        .range(first..first + IDS)
+        .map(|(_, it)| it);
+    let may_fail = world.cancelled.contains(&at) || accounts.clone().any(|it| it.has_refused);
+    let view = world.view(&format!("{}/1", order.name)).unwrap();
+    let is_stuck = view.display_status() == DisplayStatus::Suspended
+        || order.kind == Kind::Workflow && view.status == InstanceStatus::Running;
+    let ids = (first..first + IDS).map(|id| match (balance(world, id), world.paid.contains(&id)) {
+        (2.0.., _) => Verdict::ChargedTwice,
+        (1.0, _) if !order.ids.contains(&id) => Verdict::ChargedTwice,
+        (..0.0, _) | (0.0, true) => Verdict::NotCharged,
+        (1.0, false) if order.has_undos => Verdict::NotRefunded,
+        (_, false) if is_stuck || !may_fail && order.ids.contains(&id) => Verdict::Abandoned,
+        _ => Verdict::Right,
+    });
+    let is_lost = accounts.any(|it| {
+        it.accepted_ms
+            .iter()
+            .any(|at_ms| world.lost_ms.contains(at_ms))
+    });
+    match ids.max().unwrap() {
+        Verdict::Right => Verdict::Right,
+        _ if is_lost => Verdict::LostByRestore,
+        _ if !world.worker(&view).unresolved().is_empty() => Verdict::Reported,
+        wrong => wrong,
+    }
+}
+
+/// Returns whether the faults of the bank or a mistake of the program explain a suspension.
+fn is_justified(world: &World, order: &Order, (code, message): &(String, String)) -> bool {
+    let outage = &world.sandbox.services().outage;
+    let has_restore = !world.lost_ms.is_empty();
+    match code.as_str() {
+        "E0301" => message.contains("reading 'code'"),
+        "E0361" => outage.end - outage.start >= 10 * HOUR_MS,
+        "E0362" if message.contains("idempotent: false") => true,
+        // A run that waits for its operator holds its other requests too.
+        "E0362" if message.contains("expired") => world.suspensions[&order.name].len() > 1,
+        "E0362" => has_restore,
+        _ => order.has_mistake,
+    }
+}
+
+fn describe(world: &World, at: usize) -> String {
+    let (order, first) = (&world.orders[at], (at as u64 + 1) * IDS);
+    let accounts = world.sandbox.services().accounts.range(first..first + IDS);
+    let logs = accounts.map(|(id, it)| {
+        let latest = &it.log[it.log.len().saturating_sub(14)..];
+        format!(
+            "{id} has {}, paid {}\n  {}",
+            balance(world, *id),
+            world.paid.contains(id),
+            latest.join("\n  ")
+        )
+    });
+    let view = world.view(&format!("{}/1", order.name)).unwrap();
+    format!(
+        "{}\n{:?} {:?}, cancelled: {}, lost: {:?}\n{:?}\n{}",
+        order.source,
+        view.display_status(),
+        view.error.map(|it| it.message),
+        world.cancelled.contains(&at),
+        world.lost_ms,
+        world.suspensions.get(&order.name),
+        Vec::from_iter(logs).join("\n")
+    )
+}
+
+#[test]
+fn edition_3_pays_as_intended() {
+    let programs = setting("TROUPE_TEST_CASES").unwrap_or(150);
+    let (mut counts, mut examples) = (BTreeMap::<Verdict, u64>::new(), 0);
+    let (mut correct, mut needless, mut suspended, mut migrated) = (0, 0, 0, [0; 2]);
+    for seed in budget::seeds(programs.div_ceil(PROGRAMS_PER_SEED)) {
+        let world = World::run(seed, PROGRAMS_PER_SEED);
+        migrated = [0, 1].map(|at| migrated[at] + world.migrated[at]);
+        for (at, order) in world.orders.iter().enumerate() {
+            let verdict = judge(&world, at, order);
+            let suspensions = world
+                .suspensions
+                .get(&order.name)
+                .map_or(&[][..], Vec::as_slice);
+            let is_needless =
+                !order.has_mistake && !suspensions.iter().all(|it| is_justified(&world, order, it));
+            *counts.entry(verdict).or_default() += 1;
+            correct += u64::from(!order.has_mistake);
+            (needless, suspended) = (
+                needless + u64::from(is_needless),
+                suspended + u64::from(!suspensions.is_empty()),
+            );
+            if (verdict > Verdict::LostByRestore || verdict == Verdict::Reported || is_needless)
+                && examples < EXAMPLES_MAX
+            {
+                examples += 1;
+                println!(
+                    "\nTROUPE_TEST_SEED={seed} TROUPE_TEST_CASES=1: {verdict:?}\n{}",
+                    describe(&world, at)
+                );
+            }
+        }
+    }
+    println!(
+        "{counts:?}; {suspended} suspended, {needless} of {correct} correct ones needlessly; migrated or not: {migrated:?}"
+    );
+    assert!(
+        counts
+            .keys()
+            .all(|verdict| *verdict <= Verdict::LostByRestore),
+        "{counts:?}"
+    );
+    // Reporting or suspending every payment would satisfy the oracle too.
+    assert!(
+        counts[&Verdict::Right] * 100 >= counts.values().sum::<u64>() * 95,
+        "{counts:?}"
+    );
+    assert!(needless * 100 < correct, "{needless} of {correct}");
+    assert!(migrated[1] * 19 <= migrated[0], "{migrated:?}");
+}

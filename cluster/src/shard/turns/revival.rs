@@ -1,0 +1,154 @@
+//! Lets a failed workflow of edition 3 continue at the request whose reply has made it fail.
+//!
+//! The shard keeps the run as it was before its last turn, provided that nobody else has seen an effect of that turn.
+//! A revival puts that run back as a suspended one, and history records it like a migration to the same program.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use transport::Address;
+
+use super::facts::FactLog;
+use super::suspension::KeptInput;
+use super::trigger::TurnTrigger;
+use super::turn::corrupt;
+use crate::codes;
+use crate::engine::{Effect, End, Run, TurnResult};
+use crate::entries::outcome::Rejection;
+use crate::keys;
+use crate::limits::FRAME_BYTES_MAX;
+use crate::message::Message;
+use crate::record::{InstanceRecord, InstanceStatus, TimerRecord, TurnInput, TurnOutcome};
+use crate::shard::state::cache::Instance;
+use crate::shard::{Records, ShardError, Workers};
+
+/// A run before the turn in which it has failed.
+#[derive(Serialize, Deserialize)]
+pub(super) struct BeforeFailure {
+    /// The step of that turn.
+    step: u64,
+    snapshot: Bytes,
+    timers: Vec<TimerRecord>,
+    reply: Message,
+}
+
+fn is_private(effect: &Effect) -> bool {
+    match effect {
+        Effect::SetTimer { .. } | Effect::CancelTimer { .. } => true,
+        Effect::Send { to: Some(to), .. } => to.name == vm::reserved::STORED_RESULTS,
+        _ => false,
+    }
+}
+
+impl BeforeFailure {
+    /// Returns `None` unless the turn has failed a workflow that can be revived. Its effects must not be performed yet.
+    pub(super) fn of(
+        instance: &Instance,
+        trigger: &TurnTrigger,
+        ran: &TurnResult,
+        before: Option<&dyn Run>,
+    ) -> Option<BeforeFailure> {
+        let (End::Failed(thrown), TurnInput::Reply { call, .. }) = (&ran.end, &trigger.input)
+        else {
+            return None;
+        };
+        let (before, record) = (before?, &instance.record);
+        let view = before.view();
+        // The end of the run withdraws its other calls, fails its callers, and notifies its parent.
+        let is_unseen = view.is_workflow()
+            && thrown.failure.code != vm::CANCELLED
+            && ran.effects.iter().all(is_private)
+            && view.requests().iter().all(|(other, _)| other == call)
+            && view.unanswered().is_empty()
+            && view.unresolved() == instance.view().unresolved()
+            && record.watcher.is_none();
+        let snapshot = is_unseen.then(|| before.snapshot());
+        Some(BeforeFailure {
+            step: record.step,
+            snapshot: snapshot.filter(|it| it.len() <= FRAME_BYTES_MAX)?,
+            timers: record.timers.clone(),
+            reply: trigger.as_message(&record.address)?,
+        })
+    }
+}
+
+impl Records {
+    pub(super) fn allow_revival(&mut self, record: &InstanceRecord, before: BeforeFailure) {
+        if record.status == InstanceStatus::Failed {
+            self.put_kept_input(record, &KeptInput::BeforeFailure(Box::new(before)));
+        }
+    }
+
+    /// Drops what a failed run needs to be revived.
+    pub(in crate::shard) fn prevent_revival(&mut self, record: &InstanceRecord) {
+        if record.status == InstanceStatus::Failed {
+            self.store.delete(&keys::kept_input(record.slot));
+        }
+    }
+}
+
+impl Workers {
+    /// Turns a failed workflow into a suspended one. Returns `None` if the address has no such workflow.
+    pub(crate) fn revive(
+        &mut self,
+        address: &Address,
+    ) -> Result<Option<Result<(), Rejection>>, ShardError> {
+        let Some((handle, mut instance)) = self.take(address)? else {
+            return Ok(None);
+        };
+        let mut result = None;
+        if instance.record.status == InstanceStatus::Failed
+            && (self.routing.program_of(&instance)?)
+                .worker(&instance.record.worker)
+                .is_some_and(|facts| facts.workflow)
+        {
+            result = Some(match self.routing.records.kept_input(&instance.record)? {
+                Some(KeptInput::BeforeFailure(before)) if before.step == instance.record.step => {
+                    Ok(self.put_back_run(&mut instance, *before)?)
+                }
+                _ => Err(Rejection::new(
+                    codes::NOT_RESUMED,
+                    format!(
+                        "{address} has failed, and cannot continue: it did not fail on the reply to its only open request, it has sent something since, or another worker has received its error; `troupe restart` starts a new run"
+                    ),
+                )),
+            });
+        }
+        self.cache.put(handle, instance);
+        Ok(result)
+    }
+
+    fn put_back_run(
+        &mut self,
+        instance: &mut Instance,
+        before: BeforeFailure,
+    ) -> Result<(), ShardError> {
+        let run = self.routing.program_of(instance)?.resume(&before.snapshot);
+        instance.set_decoded(run.map_err(|reason| corrupt(&instance.record, &reason))?);
+        let record = &mut *instance.record;
+        (record.status, record.ended_ms, record.failures) = (InstanceStatus::Running, None, 0);
+        record.snapshot = None;
+        record.step += 1;
+        record.retry_replies = vec![before.reply];
+        let input = TurnInput::Migrated {
+            program: record.program,
+            snapshot: Some(before.snapshot),
+        };
+        let stamp = self.routing.records.own_stamp(Some(&record.cause));
+        let trigger = TurnTrigger::input(stamp, input);
+        let timers = before.timers.iter().map(|set| Effect::SetTimer {
+            timer: set.timer,
+            at_ms: set.due_ms,
+        });
+        let mut done = self.perform(instance, &trigger, timers.collect(), FactLog::default())?;
+        let records = &mut self.routing.records;
+        let note = vec!["the failed run continues before its last turn".to_owned()];
+        let outcome = TurnOutcome::Waiting;
+        records.note_turn(instance, &trigger, [0; 16], &mut done, &outcome, note)?;
+        if let Some(run) = &mut *instance.run {
+            records.label(&instance.record, &mut **run)?;
+        }
+        records.put_kept_input(&instance.record, &KeptInput::Refusal);
+        instance.record.backoff_until_ms = Some(crate::record::UNTIL_RESUMED);
+        Ok(())
+    }
+}

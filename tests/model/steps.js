@@ -1,0 +1,61 @@
+import { FinalError, actor, forEach, saga, service, sleep, step, workflow } from "troupe";
+
+const bank = service("Bank");
+
+async function post(path, body = {}, headers = {}) {
+  const response = await fetch(`https://bank.example/${path}`, { method: "POST", headers, body: JSON.stringify(body) });
+  if (!response.ok) throw new Error(`${path}: ${response.status}`);
+  return response.json();
+}
+
+export const Loop = workflow(async options => {
+  const pay = n => step("pay", () => bank.pay(n), options);
+  for (const n of [1, 2]) await pay(n);
+});
+
+export const Batch = workflow(() => forEach([1, 2, 3], n => step("pay", () => bank.pay(n)), { concurrency: 2 }));
+
+export const Wallet = actor(class {
+  rate = 1;
+  pay(event) { return step("pay", () => bank.pay(this.rate++), { key: event }); }
+  payAtOnce(event) { return Promise.all([this.pay(event), this.pay(event)]); }
+  payBriefly(event) { return step("brief", () => bank.pay(0), { key: event, retention: "1h" }); }
+  order(event) {
+    return saga(async () => {
+      await step("charge", () => bank.charge(event), { key: event, undo: charge => bank.refund(charge) });
+      await step("ship", () => bank.ship(event));
+    });
+  }
+});
+
+export const Invoice = workflow(options => step("invoice", async () => {
+  const customer = await post("customers", { at: Date.now() });
+  return post("invoices", { customer: customer.id, at: Date.now() }, { "x-time": String(Date.now()) });
+}, options));
+
+export const Changing = workflow(() => {
+  let tries = 0;
+  return step("pay", () => post("charges", { cents: ++tries }));
+});
+
+export const Rate = workflow(() => step("rate", () => post("rates"), { retry: { attempts: 2 }, otherwise: () => "cached" }));
+
+export const Careless = workflow(() => step("read", async () => (await (await fetch("https://bank.example/me")).json()).data.id));
+
+export const Bare = workflow(async options => (await fetch("https://bank.example/charges", { method: "POST", ...options })).status);
+
+export const Trip = workflow(ending => saga(async () => {
+  await saga(() => step("hotel", () => bank.hotel(), { undo: booking => bank.cancel(booking) }));
+  await step("flight", () => bank.flight(), { undo: booking => bank.cancel(booking) });
+  if (ending === "refusal") throw new Error("wrapped", { cause: new FinalError("no visa") });
+  if (ending === "bug") throw new Error("a mistake");
+  await sleep("1h");
+}));
+
+export const Handlers = actor(class {
+  async late() {
+    await bank.pay(1);
+    throw new Error("after a request");
+  }
+  ping() { return "pong"; }
+}, { concurrent: ["ping"] });

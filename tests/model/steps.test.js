@@ -1,0 +1,201 @@
+// The five rules of steps and the kinds of error, as `docs/model.md` states them.
+
+import { record, serve } from "./mocks.js";
+import { Bare, Batch, Careless, Changing, Handlers, Invoice, Loop, Rate, Trip, Wallet } from "./steps.js";
+
+const paths = requests => requests.map(({ path }) => path);
+
+describe("a step runs once", () => {
+  test("a second use of its name suspends the run before it sends", async () => {
+    const loop = new Loop({ input: {} });
+    const calls = await record(loop, "Bank");
+    expect([loop.status, loop.error.code, calls]).toEqual(["suspended", "E0363", ["pay 1"]]);
+    expect(loop.failures).toHaveLength(1);
+  });
+
+  test("`repeat` and the items of `forEach` run it again", async () => {
+    expect(await record(new Loop({ input: { repeat: true } }), "Bank")).toEqual(["pay 1", "pay 2"]);
+    expect(await record(new Batch(), "Bank")).toEqual(["pay 1", "pay 2", "pay 3"]);
+  });
+
+  test("a duplicate gets the stored result, also while the first one runs", async () => {
+    const wallet = new Wallet();
+    const calls = await record(wallet, "Bank");
+    expect(await wallet.remote.payAtOnce("a")).toEqual(["pay 1", "pay 1"]);
+    await wallet.advance("89d");
+    expect([await wallet.remote.pay("a"), await wallet.remote.pay("b")]).toEqual(["pay 1", "pay 2"]);
+    expect(calls).toEqual(["pay 1", "pay 2"]);
+  });
+
+  test("a stored result expires", async () => {
+    const wallet = new Wallet();
+    await record(wallet, "Bank");
+    await wallet.remote.payBriefly("a");
+    await wallet.advance("2h");
+    expect(await wallet.remote.payBriefly("a")).toBe("pay 2");
+  });
+});
+
+describe("a retry repeats only what is unsettled", () => {
+  test("with the first body and key, and new headers", async () => {
+    const invoice = new Invoice();
+    const requests = await serve(invoice, (_, count) => (count === 2 ? 503 : { body: { id: count } }));
+    await invoice.advance("1m");
+    expect([invoice.result, paths(requests)]).toEqual([{ id: 3 }, ["customers", "invoices", "invoices"]]);
+    const [, first, second] = requests;
+    expect([second.body, second.key]).toEqual([first.body, first.key]);
+    expect(second.headers["x-time"]).not.toBe(first.headers["x-time"]);
+  });
+
+  test("a write with other contents is not sent", async () => {
+    const changing = new Changing();
+    const requests = await serve(changing, () => 503);
+    await changing.advance("1m");
+    expect([changing.error.code, requests.length, changing.failures.length]).toEqual(["E0364", 1, 1]);
+  });
+});
+
+describe("transient failures are retried", () => {
+  test("no sooner than `Retry-After`", async () => {
+    const bare = new Bare();
+    const requests = await serve(bare, (_, count) => (count === 1 ? { status: 429, headers: { "retry-after": "120" } } : 200));
+    await bare.advance("119s");
+    expect(requests).toHaveLength(1);
+    await bare.advance("2s");
+    expect(bare.result).toBe(200);
+  });
+
+  test("until the run is suspended, and a resume continues at that request", async () => {
+    const invoice = new Invoice({ input: { retry: { attempts: 3 } } });
+    const requests = await serve(invoice, (_, count) => (count >= 2 && count <= 4 ? 429 : 200));
+    await invoice.advance("30d");
+    expect([invoice.error.code, requests.length, invoice.failures.length]).toEqual(["E0361", 4, 1]);
+    await invoice.resume();
+    expect([invoice.status, paths(requests).slice(4)]).toEqual(["completed", ["invoices"]]);
+  });
+
+  test("also if the script stumbles over the error's body", async () => {
+    const careless = new Careless();
+    await serve(careless, (_, count) => (count === 1 ? 503 : { body: { data: { id: 7 } } }));
+    await careless.advance("1m");
+    expect(careless.result).toBe(7);
+  });
+
+  test("unless the step has `otherwise`", async () => {
+    const rate = new Rate();
+    await serve(rate, () => 429);
+    await rate.advance("1m");
+    expect(rate.result).toBe("cached");
+  });
+
+  test("the options of earlier editions are refused, not ignored", async () => {
+    const bare = new Bare({ input: { key: "a" } });
+    expect([await serve(bare, () => 200), bare.error.code, bare.failures.length]).toEqual([[], "E0207", 1]);
+  });
+});
+
+describe("a write in doubt", () => {
+  async function inDoubt(options) {
+    const invoice = new Invoice({ input: options });
+    const requests = await serve(invoice, (_, count) => (count === 2 ? 500 : { body: { id: count } }));
+    await invoice.advance("3d");
+    expect([invoice.error.code, requests.length, invoice.failures.length]).toEqual(["E0362", 2, 1]);
+    return [invoice, requests];
+  }
+
+  test("is not resent after its key has expired, until an operator says so", async () => {
+    const [invoice, requests] = await inDoubt({ retry: { backoff: "2d" } });
+    await invoice.resume();
+    expect([invoice.status, requests.length, invoice.failures.length]).toEqual(["suspended", 2, 2]);
+    await invoice.resume({ resend: true });
+    expect(invoice.result).toEqual({ id: 3 });
+  });
+
+  test("can be answered", async () => {
+    const [invoice, requests] = await inDoubt({ idempotent: false });
+    await invoice.resume({ answer: { id: "found" } });
+    expect([invoice.result, requests.length]).toEqual([{ id: "found" }, 2]);
+  });
+
+  test("can be answered after a timeout of its step", async () => {
+    const invoice = new Invoice({ input: { retry: false, timeout: "1s" } });
+    const requests = await serve(invoice, (_, count) => (count === 1 ? 200 : undefined));
+    await invoice.advance("2s");
+    await invoice.resume({ answer: { id: "found" } });
+    expect([invoice.result, requests.length, invoice.failures.length]).toEqual([{ id: "found" }, 2, 1]);
+  });
+
+  test("can be declared as refused", async () => {
+    const [invoice] = await inDoubt({ idempotent: false });
+    await invoice.resume({ fail: "not needed" });
+    expect([invoice.status, invoice.failures.length]).toEqual(["failed", 2]);
+  });
+});
+
+describe("a failed run", () => {
+  test("continues at its refused request, with a new key", async () => {
+    const invoice = new Invoice();
+    const requests = await serve(invoice, (_, count) => (count === 2 || count === 3 ? 422 : { body: { id: count } }));
+    for (const _ of [1, 2]) {
+      expect(invoice.status).toBe("failed");
+      await invoice.advance("2d");
+      await invoice.resume();
+    }
+    expect([invoice.result, paths(requests)]).toEqual([{ id: 4 }, ["customers", "invoices", "invoices", "invoices"]]);
+    expect([new Set(requests.map(({ key }) => key)).size, invoice.failures.length]).toEqual([4, 2]);
+  });
+
+  test("repeats nothing after its undos", async () => {
+    const trip = new Trip({ input: "refusal" });
+    const calls = await record(trip, "Bank");
+    await trip.resume();
+    expect([trip.status, calls.length, trip.failures.length]).toEqual(["failed", 4, 2]);
+  });
+});
+
+describe("a saga", () => {
+  const UNDONE = ["hotel", "flight", "cancel flight 2", "cancel hotel 1"];
+
+  test("is undone in reverse order after a refusal or a cancellation", async () => {
+    const refused = new Trip({ input: "refusal" });
+    expect([await record(refused, "Bank"), refused.status, refused.failures.length]).toEqual([UNDONE, "failed", 1]);
+    const cancelled = new Trip();
+    const calls = await record(cancelled, "Bank");
+    await cancelled.cancel();
+    expect(calls).toEqual(UNDONE);
+  });
+
+  test("is not undone after a bug", async () => {
+    const trip = new Trip({ input: "bug" });
+    expect([await record(trip, "Bank"), trip.status, trip.failures.length]).toEqual([["hotel", "flight"], "suspended", 1]);
+  });
+
+  test("settles an unknown outcome before its undo", async () => {
+    const trip = new Trip();
+    await record(trip, "Bank", { flight: () => undefined });
+    await trip.cancel();
+    const calls = await record(trip, "Bank");
+    expect(calls).toEqual([]);
+    await trip.reply("Bank", "late");
+    expect(calls).toEqual(["cancel late", "cancel hotel 1"]);
+  });
+
+  test("charges again after a refund, and never refunds for a duplicate", async () => {
+    const wallet = new Wallet();
+    const shipments = [refuse(409, "sold out"), "shipped", refuse(409, "sold out")];
+    const calls = await record(wallet, "Bank", { ship: () => shipments.shift() });
+    for (let round = 0; round < 3; round++) await wallet.remote.order("a").catch(() => {});
+    expect(calls).toEqual(["charge a", "ship a", "refund charge 1", "charge a", "ship a", "ship a"]);
+    const keys = wallet.emitted.filter(({ message }) => message?.type === "charge").map(({ key }) => key);
+    expect(new Set(keys).size).toBe(2);
+  });
+});
+
+describe("the error of a method", () => {
+  test("suspends the actor if it is a bug after a request, but not its concurrent methods", async () => {
+    const handlers = new Handlers();
+    await record(handlers, "Bank");
+    await handlers.remote.late();
+    expect([handlers.status, await handlers.remote.ping(), handlers.failures.length]).toEqual(["suspended", "pong", 1]);
+  });
+});
