@@ -10,8 +10,10 @@ from typing import Any
 from testbed import HOST, Cluster, Server, Testbed, plain_request, run, tool, until
 
 WORKERS = Path(__file__).resolve().parent / "programs/workers.js"
+WORKFLOWS = WORKERS.with_name("workflows.js")
 PERMISSIONS = {
     "client": ["send default", "read default"],
+    "operator": ["send default", "read default", "operate default"],
     "service": ["serve default/Work"],
     "application": ["send default", "read default", "serve default/Bank"],
 }
@@ -101,6 +103,7 @@ class Single(Deployment):
         self.node = testbed.start_node("node", [troupe], tracing, bus="embedded", shards=4, secrets=self.secrets)
         self.variables["TROUPE_URL"] = self.node.await_ready().url
         self.command("deploy", WORKERS)
+        self.command("deploy", WORKFLOWS)
 
 
 class Triple(Deployment):

@@ -1,4 +1,4 @@
-"""The default scenarios: kills in the middle of a workflow and of a stream, a trace, and bad input."""
+"""The default scenarios: kills in the middle of a workflow and of a stream, a trace, bad input, and the handles."""
 
 from __future__ import annotations
 
@@ -142,9 +142,43 @@ def bad_input(stage: Stage, single: Single) -> None:
     check(service.is_running(), "the service has exited")
 
 
+def workflows_and_actors(stage: Stage, _single: Single) -> None:
+    def invalid(path: str) -> Event:
+        return {"code": "E-invalid-input", "issues": [{"path": path, "message": "must be positive"}]}
+
+    done = stage.finish(stage.client("workflows"))
+    expected = {
+        "unstarted": {"code": "E-unknown-instance", "issues": []},
+        "created": [True, False],
+        "runs": 1,
+        "early": "shipped",
+        "output": ["paid"],
+        "result": {"cents": 5, "tracking": "DHL-1"},
+        "conflict": {"code": "E-start-conflict", "issues": []},
+        "input": invalid("input.cents"),
+        "argument": invalid("args[0].cents"),
+        "balances": [2, 2, 5, 5],
+    }
+    for name, value in expected.items():
+        check_equal(done[name], value, name)
+
+
+def decisions(stage: Stage, _single: Single) -> None:
+    service = stage.service()
+    done = stage.finish(stage.start("operator", stage.language.command("client", "decisions", stage.key), {}))
+    failure = done["outcomes"].pop("fail")
+    check("not needed" in failure, f"the failure lacks the operator's reason: {failure}")
+    check_equal(done["outcomes"], {"resend": "paid", "answer": {"id": 7}, "null": None}, "results")
+    requests = Counter(event["id"] for event in service.events("failOnce"))
+    check_equal(requests, {"resend": 2, "answer": 1, "null": 1, "fail": 1}, "requests")
+    check_equal(done["both"]["code"], "E-bad-request", "the error for two decisions")
+
+
 SCENARIOS: dict[str, Callable[[Stage, Single], None]] = {
     "trace": trace,
     "bad-input": bad_input,
+    "workflows-and-actors": workflows_and_actors,
+    "decisions": decisions,
     "workflow-node-killed": partial(workflow, victims=("node",)),
     "workflow-service-killed": partial(workflow, victims=("service",)),
     "workflow-both-killed": partial(workflow, victims=("node", "service")),

@@ -38,7 +38,26 @@ def synchronous(client: troupe.Client) -> None:
         assert_type(event.value, Receipt)
 
 
+class Purchase(BaseModel):
+    item: str
+
+
+def workflows_and_actors(client: troupe.Client) -> None:
+    order = client.workflow("Order", "1", input_type=Purchase, result_type=Receipt)
+    order.start(Purchase(item="tea"))
+    assert_type(order.result(), Receipt)
+    assert_type(client.workflow("Order", "1").result(), Any)
+    client.workflow("Order", "1").start({"item": "tea"})
+    assert_type(client.actor("Till", "1").stub(Till).pay(5), Receipt)
+    assert_type(client.actor("Till", "1").remote.pay(5, result_type=Receipt), Receipt)
+    order.resume(answer=None)
+    order.start(Receipt(total=1))  # error
+    order.resume(resnd=True)  # error
+    client.actor("Till", "1").start()  # error
+
+
 async def asynchronous(client: troupe.AsyncClient) -> None:
+    assert_type(await client.workflow("Order", "1", result_type=Receipt).result(), Receipt)
     run = await client.worker("Order", "1").start()
     assert_type(await run.worker.handlers.pay(5, result_type=Receipt), Receipt)
     print((await run.result(result_type=Receipt)).totl)  # error

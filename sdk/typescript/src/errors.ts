@@ -43,7 +43,15 @@ export class TroupeError extends Error {
   }
 }
 
-/** A handler threw an error, or a run ended without a result. */
+export const INVALID_INPUT = "E-invalid-input";
+
+/** A reason why a schema has refused a value. `path` names the field, as in `input.cents` or `args[0].cents`. */
+export interface Issue {
+  path: string;
+  message: string;
+}
+
+/** A method threw an error, a schema refused a value, or a run ended without a result. */
 export class WorkerFailed extends TroupeError {
   override name = "WorkerFailed";
   /** `failed`, `killed`, `cancelled` or `restarted`. */
@@ -55,6 +63,12 @@ export class WorkerFailed extends TroupeError {
     super(code, message, details);
     this.outcome = details.outcome;
     this.value = details.value;
+  }
+
+  /** The invalid fields if `code` is `E-invalid-input`, and otherwise empty. */
+  get issues(): readonly Issue[] {
+    const issues = (this.value as { issues?: unknown } | null | undefined)?.issues;
+    return this.code === INVALID_INPUT && Array.isArray(issues) ? (issues as Issue[]) : [];
   }
 }
 
@@ -73,7 +87,7 @@ export class NotDelivered extends TroupeError {
 /** A write may have been applied. Repeat it with `idempotencyKey` to apply it at most once and get its result. */
 export class OutcomeUnknown extends TroupeError {
   override name = "OutcomeUnknown";
-  /** Absent for `answer` and `fail`, which can be repeated without a key. */
+  /** Absent for `answer` and `fail`, which can be repeated without a key, and for `resume`, which has none. */
   readonly idempotencyKey: string | undefined;
 
   constructor(request: string, idempotencyKey: string | undefined, cause: unknown) {
@@ -132,6 +146,11 @@ export function messageOf(error: unknown): string {
   }
 }
 
+/** Returns whether a schema has refused a value. The node may report that code only in the thrown error. */
+export function isInvalidInput({ error }: Wire["Outcome"]): boolean {
+  return error?.code === INVALID_INPUT || (error?.value as { code?: unknown } | null | undefined)?.code === INVALID_INPUT;
+}
+
 /** Converts the outcome of a message or run that has no value into the matching error. */
 export function outcomeError(subject: string, outcome: Wire["Outcome"], details: ErrorDetails = {}): TroupeError {
   const { status, error } = outcome;
@@ -145,8 +164,10 @@ export function outcomeError(subject: string, outcome: Wire["Outcome"], details:
     case "dead-letter":
       return new NotDelivered(error?.code ?? "E-no-reply", `the message to ${subject} is a dead letter${reason}`, all);
     case "failed":
-    case "undone":
-      return new WorkerFailed(error?.code ?? "E-no-reply", `${subject} failed${reason}`, { ...all, outcome: "failed" });
+    case "undone": {
+      const code = isInvalidInput(outcome) ? INVALID_INPUT : (error?.code ?? "E-no-reply");
+      return new WorkerFailed(code, `${subject} failed${reason}`, { ...all, outcome: "failed" });
+    }
     case "killed":
     case "cancelled":
     case "restarted": {
@@ -180,7 +201,7 @@ export function responseError(url: URL, status: number, text: string): TroupeErr
     const advice = "check that the URL has no path such as /v1, and that the node is as new as the SDK";
     return new TroupeError(code, `${url.origin} has no such route: ${detail}`, { status, hint: advice });
   }
-  if (code === "E-handler-failed") {
+  if (code === "E-handler-failed" || code === INVALID_INPUT) {
     const own = (value as { code?: unknown } | null | undefined)?.code;
     return new WorkerFailed(typeof own === "string" ? own : code, detail, { status, hint, outcome: "failed", value });
   }

@@ -42,6 +42,17 @@ export type TypesOf<Module, Name> = unknown extends Module
     ? Types
     : never;
 
+/** A workflow or an actor, as its script exports it. */
+export interface Definition<Kind> {
+  readonly "~kind": Kind;
+  readonly "~worker": WorkerTypes;
+}
+
+/** The names of the workflows, or of the actors, that a module exports. */
+export type NameOfKind<Module, Kind> = unknown extends Module
+  ? string
+  : { [Name in keyof Module]: Module[Name] extends { "~kind": Kind } ? Name : never }[keyof Module] & string;
+
 export type MessageOf<Types extends WorkerTypes> = Parameters<Types["message"]>[0];
 export type ConfigOf<Types extends WorkerTypes> = Parameters<Types["config"]>[0];
 

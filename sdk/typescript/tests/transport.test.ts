@@ -52,6 +52,18 @@ test("a write is retried with one key, and the client stays with the node that r
   assert.notEqual(good.requests[3]?.headers["idempotency-key"], keys[0]);
 });
 
+test("a decision is not repeated once it may have been applied", async t => {
+  const { url, requests } = await mockHttp(t, problem(503, "E-not-ready"), hangUp, json(200, { status: "waiting" }));
+  await assert.rejects(connect({ url }).workflow("A", 1).resume({ resend: true }), OutcomeUnknown);
+  assert.equal(requests.length, 2);
+});
+
+test("the start of a workflow needs a key, and throws the refusal of its input", async t => {
+  const { url } = await mockHttp(t, problem(422, "E-invalid-input"));
+  assert.throws(() => connect({ url }).workflow("A", undefined as never), { code: "E-bad-address" });
+  await assert.rejects(connect({ url }).workflow("A", 1).start(1), { name: "WorkerFailed", code: "E-invalid-input" });
+});
+
 test("a write that was certainly not applied is not OutcomeUnknown", async t => {
   const dead = await deadUrl();
   await assert.rejects(worker(dead).send({}), { name: "TroupeError", code: "E-unavailable", message: /ECONNREFUSED/ });

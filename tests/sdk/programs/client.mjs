@@ -1,5 +1,6 @@
 // The client's side of each scenario: client.mjs COMMAND KEY [ARGUMENT…]. client.py is the same in Python.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { trace } from "@opentelemetry/api";
 import { TroupeError, connect, service, startHost } from "@troupe/sdk";
 import { holdPoint, isHeld, report, setUpTracing } from "./common.mjs";
@@ -107,5 +108,47 @@ async function probe(key, ...calls) {
   report("done");
 }
 
+async function refusal(promise) {
+  const error = await promise.then(() => undefined, thrown => thrown);
+  return { code: error?.code, issues: error?.issues ?? [] };
+}
+
+async function workflows(key) {
+  const parcel = client.workflow("Parcel", key);
+  const early = await parcel.remote.ship.submit("DHL-1");
+  const unstarted = await refusal(parcel.result());
+  const runs = [await parcel.start({ cents: 5, note: "" }), await parcel.start({ note: "", cents: 5 })];
+  const output = [];
+  for await (const { value } of runs[0].output()) output.push(value);
+  const wallet = client.actor("Wallet", key);
+  const add = () => wallet.remoteWith({ idempotencyKey: key }).add({ cents: 2 });
+  report("done", {
+    unstarted,
+    created: runs.map(run => run.created),
+    runs: new Set(runs.map(run => run.id)).size,
+    early: await early.reply(),
+    output,
+    result: await parcel.result(),
+    conflict: await refusal(parcel.start({ cents: 6 })),
+    input: await refusal(client.workflow("Parcel", `${key}-invalid`).start({ cents: 0 })),
+    argument: await refusal(wallet.remote.add({ cents: 0 })),
+    balances: [await add(), await add(), await wallet.remote.add({ cents: 3 }), await wallet.query("balance")],
+  });
+}
+
+async function decisions(key) {
+  const outcomes = {};
+  const all = { resend: { resend: true }, answer: { answer: { id: 7 } }, null: { answer: null }, fail: { fail: "not needed" } };
+  for (const [name, decision] of Object.entries(all)) {
+    const payout = client.workflow("Payout", `${key}-${name}`);
+    const run = await payout.start(name);
+    while ((await run.status()) !== "suspended") await sleep(20);
+    await payout.resume(decision);
+    outcomes[name] = await payout.result().catch(error => error.message);
+  }
+  const both = await refusal(client.workflow("Payout", key).resume({ resend: true, fail: "no" }));
+  report("done", { outcomes, both });
+}
+
 const [command, ...parameters] = process.argv.slice(2);
-await { order, traced, stream, sink, stall, ledger, errors, probe }[command](...parameters);
+await { order, traced, stream, sink, stall, ledger, errors, probe, workflows, decisions }[command](...parameters);

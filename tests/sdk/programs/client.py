@@ -116,13 +116,62 @@ def probe(client, key, *calls):
     report("done")
 
 
+def refusal(attempt):
+    try:
+        attempt()
+    except troupe.TroupeError as error:
+        return {"code": error.code, "issues": getattr(error, "issues", [])}
+    return None
+
+
+def workflows(client, key):
+    parcel = client.workflow("Parcel", key)
+    early = parcel.remote.ship.submit("DHL-1")
+    unstarted = refusal(parcel.result)
+    runs = [parcel.start({"cents": 5, "note": ""}), parcel.start({"note": "", "cents": 5})]
+    wallet = client.actor("Wallet", key)
+    repeated = [wallet.remote.add({"cents": 2}, idempotency_key=key) for _ in range(2)]
+    report(
+        "done",
+        unstarted=unstarted,
+        created=[run.created for run in runs],
+        runs=len({run.id for run in runs}),
+        early=early.reply(),
+        output=[event.value for event in runs[0].output()],
+        result=parcel.result(),
+        conflict=refusal(lambda: parcel.start({"cents": 6})),
+        input=refusal(lambda: client.workflow("Parcel", f"{key}-invalid").start({"cents": 0})),
+        argument=refusal(lambda: wallet.remote.add({"cents": 0})),
+        balances=[*repeated, wallet.remote.add({"cents": 3}), wallet.query("balance")],
+    )
+
+
+async def decisions(client, key):
+    outcomes = {}
+    every = {"resend": {"resend": True}, "answer": {"answer": {"id": 7}}, "null": {"answer": None}}
+    for name, decision in (every | {"fail": {"fail": "not needed"}}).items():
+        payout = client.workflow("Payout", f"{key}-{name}")
+        run = await payout.start(name)
+        while await run.status() != "suspended":
+            await asyncio.sleep(0.02)
+        await payout.resume(**decision)
+        try:
+            outcomes[name] = await payout.result()
+        except troupe.WorkerFailed as error:
+            outcomes[name] = error.message
+    with troupe.Client() as other:
+        both = refusal(lambda: other.workflow("Payout", key).resume(resend=True, fail="no"))
+    report("done", outcomes=outcomes, both=both)
+
+
 async def with_async_client(command, parameters):
     async with troupe.AsyncClient() as client:
         await command(client, *parameters)
 
 
 def main(name, *parameters):
-    command = {each.__name__: each for each in (order, traced, stream, sink, stall, ledger, errors, probe)}[name]
+    commands = (order, traced, stream, sink, stall, ledger, errors, probe, workflows, decisions)
+    command = {each.__name__: each for each in commands}[name]
     if inspect.iscoroutinefunction(command):
         asyncio.run(with_async_client(command, parameters))
     else:

@@ -9,6 +9,8 @@ import { holdPoint, report, setUpTracing } from "./common.mjs";
 const FLOOD_CHUNK = "x".repeat(16 * 1024);
 const badValue = kind => (kind === "oversized" ? "x".repeat(9 * 2 ** 20) : { amount: 1n });
 
+const failed = new Set();
+
 const Work = service("Work", {
   async step({ run, step, digits }, ctx) {
     report("step", { run, step, key: ctx.key });
@@ -39,6 +41,12 @@ const Work = service("Work", {
     await holdPoint();
     await sleep(20);
     return cents;
+  },
+  failOnce(id) {
+    report("failOnce", { id });
+    if (failed.has(id)) return "paid";
+    failed.add(id);
+    throw new Error("the bank is down");
   },
   answer: kind => badValue(kind),
   chunk: (kind, ctx) => ctx.emit(badValue(kind)),

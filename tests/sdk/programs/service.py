@@ -11,6 +11,7 @@ from opentelemetry import trace
 FLOOD_CHUNK = "x" * 16 * 1024
 
 work = troupe.Service("Work")
+failed = set()
 
 
 def bad_value(kind):
@@ -54,6 +55,15 @@ def record(deposit: dict, ctx: troupe.Context):
     hold_thread()
     time.sleep(0.02)
     return deposit["cents"]
+
+
+@work.handler(name="failOnce")
+def fail_once(id: str):
+    report("failOnce", id=id)
+    if id in failed:
+        return "paid"
+    failed.add(id)
+    raise RuntimeError("the bank is down")
 
 
 @work.handler

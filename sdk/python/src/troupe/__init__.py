@@ -1,13 +1,14 @@
 """Client and service host for Troupe. Test fixtures are in `troupe.testing`."""
 
 from troupe import wire
-from troupe._async_client import AsyncClient, AsyncMessage, AsyncRun, AsyncWorker
-from troupe._client import Client, Message, Run, Worker
+from troupe._async_client import AsyncActor, AsyncClient, AsyncMessage, AsyncRun, AsyncWorker, AsyncWorkflow
+from troupe._client import Actor, Client, Message, Run, Worker, Workflow
 from troupe._context import Context, context
 from troupe._errors import (
     Cancelled,
     FinalError,
     InvalidValue,
+    Issue,
     NotDelivered,
     OutcomeUnknown,
     RetryableError,
@@ -23,10 +24,13 @@ from troupe._service import Service
 
 __all__ = [
     "SSE_HEADERS",
+    "Actor",
+    "AsyncActor",
     "AsyncClient",
     "AsyncMessage",
     "AsyncRun",
     "AsyncWorker",
+    "AsyncWorkflow",
     "Cancelled",
     "Client",
     "Context",
@@ -34,6 +38,7 @@ __all__ = [
     "FinalError",
     "Host",
     "InvalidValue",
+    "Issue",
     "Message",
     "NotDelivered",
     "OutcomeUnknown",
@@ -46,6 +51,7 @@ __all__ = [
     "WaitTimeout",
     "Worker",
     "WorkerFailed",
+    "Workflow",
     "context",
     "serve",
     "wire",

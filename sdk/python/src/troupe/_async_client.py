@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Callable
 from datetime import datetime
-from typing import Literal, Protocol, cast
+from typing import Generic, Literal, Protocol, cast
 
 from typing_extensions import Self, Unpack
 
 from troupe import wire
 from troupe._cluster import Cluster, Options, Urls
 from troupe._events import Event
-from troupe._operations import Address, Delivery, Filter, Operations
+from troupe._operations import Address, Decision, Delivery, Filter, Operations
 from troupe._stubs import H, Handlers, Stub
 from troupe._transport import AsyncTransport
-from troupe._values import Duration, ResultType, T
+from troupe._values import Duration, Input, Result, ResultType, T, adapter_for
 
 
 class AsyncClient:
@@ -38,6 +38,19 @@ class AsyncClient:
     async def close(self) -> None:
         """Closes the connections of this process and event loop. Runs continue, and a later request reconnects."""
         await self._transport.close()
+
+    def workflow(
+        self, name: str, key: str, *, input_type: type[Input] | None = None, result_type: ResultType[Result] = None
+    ) -> AsyncWorkflow[Input, Result]:
+        """Returns a handle for the workflow with this key. It makes no request.
+
+        `input_type` tells type checkers what `start` takes. `result_type` also validates the result.
+        """
+        return AsyncWorkflow(self, Address(name, key), result_type)
+
+    def actor(self, name: str, key: str) -> AsyncActor:
+        """Returns a handle for the actor with this key. It makes no request."""
+        return AsyncActor(self, Address(name, key))
 
     def worker(self, name: str, key: str | None = None) -> AsyncWorker:
         """Returns a handle for an instance or, without `key`, for the worker. It makes no request."""
@@ -190,6 +203,13 @@ class AsyncWorker:
         """Returns the instance's status, state and open calls."""
         return await self._run(self._operations.describe(self._address, timeout))
 
+    async def resume(self, *, timeout: float | None = None, **decision: Unpack[Decision]) -> wire.InstanceView:
+        """Resumes a paused or suspended run, and returns its details, whose status can be `suspended` again.
+
+        A request that is in doubt needs `resend=True`, `answer=value` or `fail=reason`, which is never sent twice.
+        """
+        return await self._run(self._operations.resume(self._address, decision, timeout))
+
     async def cancel(self, *, idempotency_key: str | None = None, timeout: float | None = None) -> wire.Accepted:
         """Cancels the current run, which then runs its undos and `finally` blocks."""
         return await self._run(self._operations.end(self._address, True, idempotency_key, timeout))
@@ -197,6 +217,90 @@ class AsyncWorker:
     async def kill(self, *, idempotency_key: str | None = None, timeout: float | None = None) -> wire.Accepted:
         """Ends the current run without any cleanup."""
         return await self._run(self._operations.end(self._address, False, idempotency_key, timeout))
+
+
+class AsyncInstance:
+    """What the handles of workflows and actors have in common."""
+
+    def __init__(self, client: AsyncClient, address: Address) -> None:
+        # A missing key would address the worker as a whole, and create an instance with a generated key.
+        address.key_segment()
+        self.name = address.name
+        self.key = address.key or ""
+        self._client = client
+        self._address = address
+        self._worker = AsyncWorker(client, address)
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self._address}>"
+
+    @property
+    def remote(self) -> Handlers[AsyncHandler]:
+        """Calls methods: `remote.deposit(5)` returns the result, and `remote.deposit.submit(5)` a handle for it."""
+        return self._worker.handlers
+
+    def stub(self, interface: Callable[..., H]) -> H:
+        """Returns the methods with the types of a protocol class, whose return annotations validate the results."""
+        return self._worker.stub(interface)
+
+    async def query(
+        self, name: str, *args: object, result_type: ResultType[T] = None, timeout: float | None = None
+    ) -> T:
+        """Returns the value of a getter of the class, or of a function of the `query` option."""
+        return await self._worker.query(name, *args, result_type=result_type, timeout=timeout)
+
+    async def attach(self, *, timeout: float | None = None) -> AsyncRun:
+        """Returns the current or last run, for its status and output. Starts nothing."""
+        return await self._worker.attach(timeout=timeout)
+
+    async def describe(self, *, timeout: float | None = None) -> wire.InstanceView:
+        """Returns the status, state and open calls."""
+        return await self._worker.describe(timeout=timeout)
+
+    async def resume(self, *, timeout: float | None = None, **decision: Unpack[Decision]) -> wire.InstanceView:
+        """Resumes a paused or suspended run, and returns its details, whose status can be `suspended` again.
+
+        A request that is in doubt needs `resend=True`, `answer=value` or `fail=reason`, which is never sent twice.
+        """
+        return await self._worker.resume(timeout=timeout, **decision)
+
+    async def cancel(self, *, idempotency_key: str | None = None, timeout: float | None = None) -> wire.Accepted:
+        """Cancels the run of a workflow, or the running methods of an actor. Their sagas are undone."""
+        return await self._worker.cancel(idempotency_key=idempotency_key, timeout=timeout)
+
+    async def kill(self, *, idempotency_key: str | None = None, timeout: float | None = None) -> wire.Accepted:
+        """Ends the run without any cleanup."""
+        return await self._worker.kill(idempotency_key=idempotency_key, timeout=timeout)
+
+
+class AsyncActor(AsyncInstance):
+    """A handle for the actor with one key. It needs no start."""
+
+
+class AsyncWorkflow(AsyncInstance, Generic[Input, Result]):
+    """A handle for the workflow with one key."""
+
+    def __init__(self, client: AsyncClient, address: Address, result_type: ResultType[Result]) -> None:
+        super().__init__(client, address)
+        # An unusable type must fail before the workflow has been started.
+        adapter_for(result_type)
+        self._result_type = result_type
+
+    async def start(
+        self, input: Input | None = None, *, idempotency_key: str | None = None, timeout: float | None = None
+    ) -> AsyncRun:
+        """Starts the workflow, or returns its run with `created` false if it has been started with an equal input.
+
+        Raises `E-start-conflict` for another input, and `E-invalid-input` if the workflow's schema refuses it.
+        """
+        operation = self._client._operations.start_workflow(self._address, input, idempotency_key, timeout)
+        address, created = await self._client._transport.run(operation)
+        return AsyncRun(self._client, address, created)
+
+    async def result(self, *, timeout: float | None = None) -> Result:
+        """Waits for the workflow to end, and returns its result. Raises `E-unknown-instance` before its start."""
+        operation = self._client._operations.result(self._address, self._result_type, timeout)
+        return cast(Result, await self._client._transport.run(operation))
 
 
 class AsyncMessage:

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator
 from datetime import datetime
-from typing import Literal, Protocol, cast
+from typing import Generic, Literal, Protocol, cast
 
 from typing_extensions import Self, Unpack
 
 from troupe import wire
 from troupe._cluster import Cluster, Options, Urls
 from troupe._events import Event
-from troupe._operations import Address, Delivery, Filter, Operations
+from troupe._operations import Address, Decision, Delivery, Filter, Operations
 from troupe._stubs import H, Handlers, Stub
 from troupe._transport import Transport
-from troupe._values import Duration, ResultType, T
+from troupe._values import Duration, Input, Result, ResultType, T, adapter_for
 
 
 class Client:
@@ -38,6 +38,19 @@ class Client:
     def close(self) -> None:
         """Closes the connections of this process and event loop. Runs continue, and a later request reconnects."""
         self._transport.close()
+
+    def workflow(
+        self, name: str, key: str, *, input_type: type[Input] | None = None, result_type: ResultType[Result] = None
+    ) -> Workflow[Input, Result]:
+        """Returns a handle for the workflow with this key. It makes no request.
+
+        `input_type` tells type checkers what `start` takes. `result_type` also validates the result.
+        """
+        return Workflow(self, Address(name, key), result_type)
+
+    def actor(self, name: str, key: str) -> Actor:
+        """Returns a handle for the actor with this key. It makes no request."""
+        return Actor(self, Address(name, key))
 
     def worker(self, name: str, key: str | None = None) -> Worker:
         """Returns a handle for an instance or, without `key`, for the worker. It makes no request."""
@@ -188,6 +201,13 @@ class Worker:
         """Returns the instance's status, state and open calls."""
         return self._run(self._operations.describe(self._address, timeout))
 
+    def resume(self, *, timeout: float | None = None, **decision: Unpack[Decision]) -> wire.InstanceView:
+        """Resumes a paused or suspended run, and returns its details, whose status can be `suspended` again.
+
+        A request that is in doubt needs `resend=True`, `answer=value` or `fail=reason`, which is never sent twice.
+        """
+        return self._run(self._operations.resume(self._address, decision, timeout))
+
     def cancel(self, *, idempotency_key: str | None = None, timeout: float | None = None) -> wire.Accepted:
         """Cancels the current run, which then runs its undos and `finally` blocks."""
         return self._run(self._operations.end(self._address, True, idempotency_key, timeout))
@@ -195,6 +215,90 @@ class Worker:
     def kill(self, *, idempotency_key: str | None = None, timeout: float | None = None) -> wire.Accepted:
         """Ends the current run without any cleanup."""
         return self._run(self._operations.end(self._address, False, idempotency_key, timeout))
+
+
+class Instance:
+    """What the handles of workflows and actors have in common."""
+
+    def __init__(self, client: Client, address: Address) -> None:
+        # A missing key would address the worker as a whole, and create an instance with a generated key.
+        address.key_segment()
+        self.name = address.name
+        self.key = address.key or ""
+        self._client = client
+        self._address = address
+        self._worker = Worker(client, address)
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self._address}>"
+
+    @property
+    def remote(self) -> Handlers[Handler]:
+        """Calls methods: `remote.deposit(5)` returns the result, and `remote.deposit.submit(5)` a handle for it."""
+        return self._worker.handlers
+
+    def stub(self, interface: Callable[..., H]) -> H:
+        """Returns the methods with the types of a protocol class, whose return annotations validate the results."""
+        return self._worker.stub(interface)
+
+    def query(
+        self, name: str, *args: object, result_type: ResultType[T] = None, timeout: float | None = None
+    ) -> T:
+        """Returns the value of a getter of the class, or of a function of the `query` option."""
+        return self._worker.query(name, *args, result_type=result_type, timeout=timeout)
+
+    def attach(self, *, timeout: float | None = None) -> Run:
+        """Returns the current or last run, for its status and output. Starts nothing."""
+        return self._worker.attach(timeout=timeout)
+
+    def describe(self, *, timeout: float | None = None) -> wire.InstanceView:
+        """Returns the status, state and open calls."""
+        return self._worker.describe(timeout=timeout)
+
+    def resume(self, *, timeout: float | None = None, **decision: Unpack[Decision]) -> wire.InstanceView:
+        """Resumes a paused or suspended run, and returns its details, whose status can be `suspended` again.
+
+        A request that is in doubt needs `resend=True`, `answer=value` or `fail=reason`, which is never sent twice.
+        """
+        return self._worker.resume(timeout=timeout, **decision)
+
+    def cancel(self, *, idempotency_key: str | None = None, timeout: float | None = None) -> wire.Accepted:
+        """Cancels the run of a workflow, or the running methods of an actor. Their sagas are undone."""
+        return self._worker.cancel(idempotency_key=idempotency_key, timeout=timeout)
+
+    def kill(self, *, idempotency_key: str | None = None, timeout: float | None = None) -> wire.Accepted:
+        """Ends the run without any cleanup."""
+        return self._worker.kill(idempotency_key=idempotency_key, timeout=timeout)
+
+
+class Actor(Instance):
+    """A handle for the actor with one key. It needs no start."""
+
+
+class Workflow(Instance, Generic[Input, Result]):
+    """A handle for the workflow with one key."""
+
+    def __init__(self, client: Client, address: Address, result_type: ResultType[Result]) -> None:
+        super().__init__(client, address)
+        # An unusable type must fail before the workflow has been started.
+        adapter_for(result_type)
+        self._result_type = result_type
+
+    def start(
+        self, input: Input | None = None, *, idempotency_key: str | None = None, timeout: float | None = None
+    ) -> Run:
+        """Starts the workflow, or returns its run with `created` false if it has been started with an equal input.
+
+        Raises `E-start-conflict` for another input, and `E-invalid-input` if the workflow's schema refuses it.
+        """
+        operation = self._client._operations.start_workflow(self._address, input, idempotency_key, timeout)
+        address, created = self._client._transport.run(operation)
+        return Run(self._client, address, created)
+
+    def result(self, *, timeout: float | None = None) -> Result:
+        """Waits for the workflow to end, and returns its result. Raises `E-unknown-instance` before its start."""
+        operation = self._client._operations.result(self._address, self._result_type, timeout)
+        return cast(Result, self._client._transport.run(operation))
 
 
 class Message:

@@ -4,10 +4,20 @@ import asyncio
 import json
 from typing import Any
 
+from typing_extensions import TypedDict
+
 from troupe import wire
 from troupe._copies import shared
 
 UNDELIVERED = ("dropped", "dead-letter", "undone", "late", "withdrawn")
+INVALID_INPUT = "E-invalid-input"
+
+
+class Issue(TypedDict):
+    """A reason why a schema has refused a value. `path` names the field, as in `input.cents` or `args[0].cents`."""
+
+    path: str
+    message: str
 
 
 @shared
@@ -63,7 +73,7 @@ class OutcomeUnknown(TroupeError):
 
 @shared
 class WorkerFailed(TroupeError):
-    """The run or handler failed, or ended without a reply.
+    """The run or method failed or ended without a reply, or a schema refused a value.
 
     `value` is what it passed to `fail` or threw; it is `None` for a run that threw an `Error` without own properties.
     `outcome` is `failed`, `killed`, `cancelled`, `restarted` or another status of the run or turn.
@@ -72,6 +82,12 @@ class WorkerFailed(TroupeError):
     outcome: str = "failed"
     value: Any = None
     stack: tuple[str, ...] = ()
+
+    @property
+    def issues(self) -> list[Issue]:
+        """The invalid fields if `code` is `E-invalid-input`, and otherwise empty."""
+        issues = self.value.get("issues") if self.code == INVALID_INPUT and isinstance(self.value, dict) else None
+        return issues if isinstance(issues, list) else []
 
 
 @shared
@@ -141,7 +157,7 @@ def response_error(url: str, status: int, body: bytes, method: str = "GET") -> T
         error = outcome_error("the call", outcome)
         error.status = status
         return error
-    if code in ("E-handler-failed", "E-no-reply"):
+    if code in ("E-handler-failed", "E-no-reply", INVALID_INPUT):
         failed = WorkerFailed(problem["detail"], code=code, hint=hint, status=status)
         failed.value = problem.get("value")
         if isinstance(failed.value, dict) and isinstance(failed.value.get("code"), str):
@@ -153,6 +169,15 @@ def response_error(url: str, status: int, body: bytes, method: str = "GET") -> T
         rejected.outcome = "rejected"
         return rejected
     return TroupeError(problem["detail"], code=code, hint=hint, status=status)
+
+
+def is_invalid_input(outcome: wire.Outcome) -> bool:
+    """Returns whether a schema has refused a value. The node may report that code only in the thrown error."""
+    cause = outcome.get("error")
+    if not cause:
+        return False
+    value = cause.get("value")
+    return cause["code"] == INVALID_INPUT or (isinstance(value, dict) and value.get("code") == INVALID_INPUT)
 
 
 def outcome_error(subject: str, outcome: wire.Outcome) -> TroupeError:
@@ -168,6 +193,8 @@ def outcome_error(subject: str, outcome: wire.Outcome) -> TroupeError:
     else:
         verbs = {"failed": "failed", "killed": "was killed", "cancelled": "was cancelled", "restarted": "was restarted"}
         error = WorkerFailed(f"{subject} {verbs.get(status, f'got no reply ({status})')}{detail}", code=code)
+        if is_invalid_input(outcome):
+            error.code = INVALID_INPUT
         frames = cause.get("stack", []) if cause else []
         error.stack = tuple(f"{at['function']} ({at['file']}:{at['line']}:{at['column']})" for at in frames)
     error.outcome, error.value = status, cause.get("value") if cause else None

@@ -67,6 +67,8 @@ class Request:
     """The seconds that an attempt gets even if the deadline is nearer."""
     requires: str | None = None
     """A field that a successful response has if it comes from a node."""
+    once: bool = False
+    """Whether the request must not be repeated once it may have been applied."""
 
 
 def deadline_after(timeout: float | None) -> float:
@@ -111,6 +113,8 @@ class Exchange:
                 key = self._request.headers.get("Idempotency-Key")
                 unknown = outcome_unknown(f"the request may have been applied: {error.message}", key)
                 unknown.status = error.status
+                if self._request.once:
+                    unknown.hint = "check with describe() whether it was applied before you repeat it"
                 raise unknown from error
             raise
 
@@ -126,6 +130,8 @@ class Exchange:
                 return error
             self._errors[url] = error
             self._cluster.avoid(url)
+            if self._request.once and self._may_be_applied:
+                raise self._unavailable(error)
             if is_cut and (result.was_sent if isinstance(result, Failure) else result.status != 429):
                 if isinstance(result, Failure) or parse_problem(result.body) is None:
                     self._cluster.shorten_waits(now - started)

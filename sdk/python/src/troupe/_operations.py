@@ -13,7 +13,15 @@ from typing_extensions import TypedDict
 from troupe import wire
 from troupe._cluster import Cluster, segment
 from troupe._encoding import encode
-from troupe._errors import UNDELIVERED, InvalidValue, TroupeError, Unavailable, WaitTimeout, outcome_error
+from troupe._errors import (
+    UNDELIVERED,
+    InvalidValue,
+    TroupeError,
+    Unavailable,
+    WaitTimeout,
+    is_invalid_input,
+    outcome_error,
+)
 from troupe._events import Event, format_event
 from troupe._exchange import (
     EXPECT_REPLY,
@@ -30,6 +38,19 @@ from troupe._values import Duration, adapter_for, convert, milliseconds
 
 _REPLY_SECONDS_MIN = 0.25
 _COMMENT_SECONDS = 5.0
+# How long a start waits for the schema's verdict. After that, only the result reports an invalid input.
+_VALIDATION_SECONDS = 10.0
+
+
+class Decision(TypedDict, total=False):
+    """What became of the request that has suspended a run. At most one can be given."""
+
+    resend: Literal[True]
+    """It was not performed, so send it again."""
+    answer: object
+    """It was performed, and this is the reply of the service or the JSON body of the response."""
+    fail: str
+    """It was not performed, and counts as refused for this reason."""
 
 
 class Filter(TypedDict, total=False):
@@ -141,6 +162,22 @@ class Operations:
         instance_key = (accepted.get("instance") or "").partition("/")[2] or to.key
         message_id = (accepted.get("first") or accepted["message"]) if deliver else None
         return Address(to.name, instance_key, accepted.get("run")), accepted.get("created") is not False, message_id
+
+    def start_workflow(
+        self, to: Address, input: object, key: str | None, timeout: float | None
+    ) -> Operation[tuple[Address, bool]]:
+        """Returns the run, and whether it is new."""
+        config = b"" if input is None else b',"config":%b' % encode(input, "input")
+        body = b'{"key":%b%b}' % (encode(to.key, "key"), config)
+        # The schema runs in the first turn.
+        request = _write("POST", f"{to.worker_path()}/instances", {"if_exists": "attach", "wait": "turn"}, body, key)
+        request.wait = min(_VALIDATION_SECONDS, (self._timeout if timeout is None else timeout) / 2)
+        request.headers["Prefer"] = f"wait={request.wait:.3g}"
+        accepted: wire.Accepted = yield from self._fetch(request, timeout)
+        outcome = accepted.get("outcome")
+        if outcome and (outcome["status"] == "dead-letter" or is_invalid_input(outcome)):
+            raise outcome_error(f"the start of {to}", outcome)
+        return replace(to, run=accepted.get("run")), accepted.get("created") is not False
 
     def attach(self, to: Address, run: str | None, timeout: float | None) -> Operation[Address]:
         request = Request("GET", f"{to.instance_path()}/result", {"run": run}, requires="run")
@@ -282,6 +319,12 @@ class Operations:
     def describe(self, to: Address, timeout: float | None) -> Operation[wire.InstanceView]:
         return self._fetch(Request("GET", to.instance_path(), requires="status"), timeout)
 
+    def resume(self, to: Address, decision: Decision, timeout: float | None) -> Operation[wire.InstanceView]:
+        body = _encode_decision(decision) if decision else None
+        # A repeated decision could apply to a later suspension.
+        request = Request("POST", f"{to.instance_path()}/resume", body=body, requires="status", once=bool(decision))
+        return self._fetch(request, timeout)
+
     def end(self, to: Address, undo: bool, key: str | None, timeout: float | None) -> Operation[wire.Accepted]:
         return self._fetch(_write("DELETE", to.instance_path(), {"undo": "true" if undo else None}, None, key), timeout)
 
@@ -352,6 +395,17 @@ class Operations:
 
     def _stream(self, run: Address, reader: OutputReader) -> Operation[None]:
         yield from reader.read(self._cluster, self._timeout, str(run), f"{run.instance_path()}/outbox", run.run)
+
+
+def _encode_decision(decision: Decision) -> bytes:
+    if len(decision) == 1:
+        if decision.get("resend") is True:
+            return b'{"action":"resend"}'
+        if "answer" in decision:
+            return b'{"action":"answer","value":%b}' % encode(decision["answer"], "answer")
+        if isinstance(reason := decision.get("fail"), str):
+            return b'{"action":"fail","message":%b}' % encode(reason, "fail")
+    raise InvalidValue("pass at most one of resend=True, answer=value and fail=reason", code="E-bad-request")
 
 
 def _message_path(message_id: str) -> str:

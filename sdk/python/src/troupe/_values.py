@@ -15,6 +15,8 @@ from troupe._encoding import INTEGER_MAX
 from troupe._errors import UnexpectedValue
 
 T = TypeVar("T", default=Any)
+Input = TypeVar("Input", default=Any)
+Result = TypeVar("Result", default=Any)
 ResultType: TypeAlias = type[T] | TypeAdapter[T] | None
 Duration: TypeAlias = float | timedelta | str
 """Seconds, a `timedelta`, or a string such as `"90m"` or `"2d"`."""

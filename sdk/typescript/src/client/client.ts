@@ -3,8 +3,9 @@
 import { Cluster, segment, type ConnectOptions } from "../cluster.js";
 import { TroupeError } from "../errors.js";
 import { encode } from "../json.js";
-import type { Deferred, TypesOf, WorkerName } from "../types.js";
+import type { Deferred, Definition, NameOfKind, TypesOf, WorkerName } from "../types.js";
 import type { Wire } from "../wire.js";
+import { ActorHandle, WorkflowHandle } from "./instances.js";
 import { MessageHandle } from "./message.js";
 import { Transport, type ReadOptions } from "./transport.js";
 import { WorkerHandle } from "./worker.js";
@@ -35,12 +36,31 @@ export interface FailOptions extends ReadOptions {
   body?: unknown;
 }
 
+/** Any name if there is a type argument. Without one, a misspelled name must not match this overload. */
+type NameOf<Target> = [Target] extends [never] ? never : string;
+
 /** A client of a cluster. `Module` is the type of the scripts, from `import type * as workers`. */
 export class Client<Module = any> {
   readonly #transport: Transport;
 
   constructor(options: ConnectOptions = {}) {
     this.#transport = new Transport(new Cluster(options));
+  }
+
+  /** Returns a handle for the workflow with this key. Sends no request. */
+  workflow<Name extends NameOfKind<Module, "workflow">>(name: Name, key: string | number): WorkflowHandle<TypesOf<Module, Name>>;
+  /** The same, with the types of one workflow: `workflow<typeof Order>("Order", key)`. */
+  workflow<Target extends Definition<"workflow"> = never>(name: NameOf<Target>, key: string | number): WorkflowHandle<Target["~worker"]>;
+  workflow(name: string, key: string | number): WorkflowHandle {
+    return new WorkflowHandle(this.#transport, name, key);
+  }
+
+  /** Returns a handle for the actor with this key. Sends no request. */
+  actor<Name extends NameOfKind<Module, "actor">>(name: Name, key: string | number): ActorHandle<TypesOf<Module, Name>>;
+  /** The same, with the types of one actor: `actor<typeof Account>("Account", key)`. */
+  actor<Target extends Definition<"actor"> = never>(name: NameOf<Target>, key: string | number): ActorHandle<Target["~worker"]>;
+  actor(name: string, key: string | number): ActorHandle {
+    return new ActorHandle(this.#transport, name, key);
   }
 
   /** Returns a handle for a worker, or for its instance with this key. Sends no request. */

@@ -35,6 +35,15 @@ export interface SendOptions extends CallOptions {
   wait?: "commit" | "turn" | undefined;
 }
 
+/** What became of the request that has suspended a run. */
+export type Decision =
+  /** It was not performed, so send it again. */
+  | { resend: true; answer?: never; fail?: never }
+  /** It was performed, and this is the reply of the service or the JSON body of the response. */
+  | { answer: unknown; resend?: never; fail?: never }
+  /** It was not performed, and counts as refused for this reason. */
+  | { fail: string; resend?: never; answer?: never };
+
 export type Receipt = Wire["Accepted"];
 export type InstanceDetails = Wire["InstanceView"];
 export type RunOf<Types extends WorkerTypes> = Run<Sent<Types["result"]>, Sent<Types["output"]>>;
@@ -50,7 +59,7 @@ export interface HandlerCall<Args extends unknown[], Reply> {
   submit(...args: Args): Promise<MessageHandle<Reply>>;
 }
 
-type StartArguments<Config, Options> = undefined extends Config
+export type StartArguments<Config, Options> = undefined extends Config
   ? [config?: Config, options?: Options]
   : [config: Config, options?: Options];
 
@@ -167,6 +176,17 @@ export class WorkerHandle<Types extends WorkerTypes = WorkerTypes> {
     return this.#read(this.#instanceRoute("describe"), {}, options);
   }
 
+  /**
+   * Resumes a paused or suspended run, and returns its details, whose status can be `suspended` again. A request with
+   * a decision is never repeated, because it could then apply to a later suspension.
+   */
+  async resume(decision?: Decision, options: ReadOptions = {}): Promise<InstanceDetails> {
+    const route = `${this.#instanceRoute("resume")}/resume`;
+    const body = decision === undefined ? {} : { body: encodeDecision(decision), once: true };
+    const { signal } = this.#undelayed("resume", options);
+    return (await this.#transport.json<InstanceDetails>({ method: "POST", route, signal, ...body })).body;
+  }
+
   /** Cancels the run, which then undoes its sagas. Resolves when the request is durable. */
   async cancel(options: WriteOptions = {}): Promise<void> {
     await this.#stop(this.#instanceRoute("cancel"), true, options);
@@ -231,6 +251,16 @@ function delayQuery({ delayMs, at }: CallOptions): Request["query"] {
   }
   if (delayMs === undefined && types.isDate(at) && at.getTime() >= 0) return { at_ms: at.getTime() };
   throw new TroupeError("E-bad-request", "pass either `delayMs`, a finite number of at least 0, or `at`, a valid Date");
+}
+
+function encodeDecision(decision: Decision): string {
+  const [name, ...others] = Object.keys(decision ?? {});
+  if (others.length === 0) {
+    if (name === "resend" && decision.resend === true) return '{"action":"resend"}';
+    if (name === "answer") return `{"action":"answer","value":${encode(decision.answer, "the answer")}}`;
+    if (name === "fail" && typeof decision.fail === "string") return encode({ action: "fail", message: decision.fail }, "the reason");
+  }
+  throw new TroupeError("E-bad-request", "a decision is one of { resend: true }, { answer: value } and { fail: reason }");
 }
 
 function rethrowRejected(error: unknown): never {

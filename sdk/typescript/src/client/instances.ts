@@ -1,0 +1,114 @@
+// The handles of workflows and actors. They offer the operations of a worker that apply to each kind.
+
+import { segment } from "../cluster.js";
+import { isInvalidInput, outcomeError } from "../errors.js";
+import { encode } from "../json.js";
+import type { Arguments, ConfigOf, Returned, Sent, WorkerTypes } from "../types.js";
+import { Run } from "./run.js";
+import { keyed, type ReadOptions, type Transport, type WriteOptions } from "./transport.js";
+import {
+  WorkerHandle, type CallOptions, type Decision, type HandlerCalls, type InstanceDetails, type Receipt, type RunOf,
+  type StartArguments,
+} from "./worker.js";
+
+/** How long a start waits for the schema's verdict. After that, only the result reports an invalid input. */
+const VALIDATION_MS = 10_000;
+
+/** What the handles of workflows and actors have in common. */
+export class InstanceHandle<Types extends WorkerTypes = WorkerTypes> {
+  readonly name: string;
+  readonly key: string;
+  readonly #worker: WorkerHandle<Types>;
+
+  /** @internal */
+  constructor(transport: Transport, name: string, key: string | number) {
+    // A missing key would address the worker as a whole, and create an instance with a generated key.
+    segment(key ?? "", "the instance's key");
+    this.name = name;
+    this.key = String(key);
+    this.#worker = new WorkerHandle(transport, name, key);
+  }
+
+  /** Calls methods: `remote.ship("DHL-1")` returns the result, and `remote.ship.submit("DHL-1")` a handle for it. */
+  get remote(): HandlerCalls<Types["handlers"]> {
+    return this.#worker.handlers;
+  }
+
+  /** Like `remote`, with options such as an idempotency key, a delay or a signal. */
+  remoteWith(options: CallOptions): HandlerCalls<Types["handlers"]> {
+    return this.#worker.with(options).handlers;
+  }
+
+  /** Runs a query: a getter of the class, or a function of the `query` option. */
+  query<Name extends keyof Types["queries"] & string>(
+    name: Name,
+    ...args: Arguments<Types["queries"][Name]>
+  ): Promise<Returned<Types["queries"][Name]>> {
+    return this.#worker.query(name, ...args);
+  }
+
+  /** Returns the current or last run, for its status and output. Starts nothing. */
+  attach(options: ReadOptions = {}): Promise<RunOf<Types>> {
+    return this.#worker.attach(options);
+  }
+
+  /** Returns the status, state and open calls. */
+  describe(options: ReadOptions = {}): Promise<InstanceDetails> {
+    return this.#worker.describe(options);
+  }
+
+  /** Resumes a paused or suspended run. A request that is in doubt needs a decision. */
+  resume(decision?: Decision, options: ReadOptions = {}): Promise<InstanceDetails> {
+    return this.#worker.resume(decision, options);
+  }
+
+  /** Cancels the run of a workflow, or the running methods of an actor. Their sagas are undone. */
+  cancel(options: WriteOptions = {}): Promise<void> {
+    return this.#worker.cancel(options);
+  }
+
+  /** Ends the run without any cleanup. */
+  kill(options: WriteOptions = {}): Promise<void> {
+    return this.#worker.kill(options);
+  }
+}
+
+export class ActorHandle<Types extends WorkerTypes = WorkerTypes> extends InstanceHandle<Types> {}
+
+export class WorkflowHandle<Types extends WorkerTypes = WorkerTypes> extends InstanceHandle<Types> {
+  readonly #transport: Transport;
+
+  /** @internal */
+  constructor(transport: Transport, name: string, key: string | number) {
+    super(transport, name, key);
+    this.#transport = transport;
+  }
+
+  /**
+   * Starts the workflow, or returns its run with `created: false` if it has been started with an equal input. Throws
+   * `E-start-conflict` for another input, and `E-invalid-input` if the workflow's schema refuses it.
+   */
+  start(...args: StartArguments<ConfigOf<Types>, WriteOptions>): Promise<RunOf<Types>>;
+  async start(input?: unknown, options: WriteOptions = {}): Promise<RunOf<Types>> {
+    const address = `${this.name}/${this.key}`;
+    const config = input === undefined ? "" : `,"config":${encode(input, `the input of ${address}`)}`;
+    const { body } = await this.#transport.json<Receipt>({
+      method: "POST",
+      route: `/workers/${segment(this.name, "the worker's name")}/instances`,
+      // The schema runs in the first turn.
+      query: { if_exists: "attach", wait: "turn" },
+      waitMs: VALIDATION_MS,
+      headers: { prefer: `wait=${VALIDATION_MS / 1000}` },
+      body: `{"key":${encode(this.key, "the key")}${config}}`,
+      ...keyed(options),
+    });
+    const { outcome } = body;
+    if (outcome && (outcome.status === "dead-letter" || isInvalidInput(outcome))) throw outcomeError(address, outcome);
+    return new Run(this.#transport, address, body.run ?? undefined, body.created ?? true);
+  }
+
+  /** Waits for the workflow to end, and returns its result. Throws `E-unknown-instance` before its start. */
+  result(options: ReadOptions = {}): Promise<Sent<Types["result"]>> {
+    return new Run(this.#transport, `${this.name}/${this.key}`, undefined, false).result(options);
+  }
+}
