@@ -1,5 +1,6 @@
 // Suspended runs: from their failure group to their calls, a fix and a resume.
 
+import type { Locator } from "@playwright/test";
 import { checkScreen, expect, test } from "./support/index.ts";
 
 const SCRIPT = `"use edition 2";
@@ -52,4 +53,45 @@ test("a failure group selects its own runs, which resume after a fix", async ({ 
   expect((await ns.waitFor("Pay/a", "completed")).result).toBe(500);
   await ns.waitFor("Pay/b", "completed");
   expect((await ns.instance("Pay/gift")).status).toBe("suspended");
+});
+
+const PAYOUT = `"use edition 3";
+import { service, step, workflow } from "troupe";
+export const Payout = workflow(async () => {
+  return await step("pay", () => service("Absent").pay(500), { retry: false, timeout: "100ms" });
+});`;
+
+test("a decision resumes a run that a step has suspended", async ({ page, freshNamespace }) => {
+  const ns = await freshNamespace({ empty: true });
+  await ns.deploy({ "payout.js": PAYOUT });
+  const button = (name: string): Locator => page.getByRole("button", { name, exact: true });
+  const open = async (key: string): Promise<number> => {
+    await ns.post("/workers/Payout/instances", { key });
+    const { step } = await ns.waitFor(`Payout/${key}`, "suspended");
+    await page.goto(`/console/ns/${ns.namespace}/instances/Payout/${key}`);
+    return step;
+  };
+
+  const suspendedAt = await open("resent");
+  await expect(page.getByText("The request was not performed. Troupe sends it again.")).toBeVisible();
+  await checkScreen(page, "decisions");
+  await button("Resend").click();
+  await button("Resend request").click();
+  await ns.waitFor("Payout/resent", ({ status, step }) => status === "suspended" && step > suspendedAt);
+
+  await open("answered");
+  await button("Answer").click();
+  await page.getByRole("textbox", { name: "Answer" }).fill("receipt");
+  await expect(button("Answer request")).toBeDisabled();
+  await page.getByRole("textbox", { name: "Answer" }).fill('{ "id": "ch_1" }');
+  await button("Answer request").click();
+  expect((await ns.waitFor("Payout/answered", "completed")).result).toEqual({ id: "ch_1" });
+  await expect(button("Resend")).toBeHidden();
+
+  await open("failed");
+  await button("Fail").click();
+  await expect(button("Fail request")).toBeDisabled();
+  await page.getByRole("textbox", { name: "Reason" }).fill("no longer needed");
+  await button("Fail request").click();
+  expect((await ns.waitFor("Payout/failed", "failed")).error?.message).toContain("no longer needed");
 });

@@ -31,3 +31,31 @@ test("a schedule is described, paused, resumed, triggered and backfilled", async
   await ns.waitFor("Report/2026-01-06T05:00:00Z", "completed");
   await checkScreen(page, "schedules");
 });
+
+const SUBSCRIPTION = `"use edition 3";
+import { actor, schedule } from "troupe";
+export const Subscription = actor(class {
+  cents = 0;
+  subscribe(cents) {
+    this.cents = cents;
+    schedule.set("bill", { cron: "0 9 1 * *", timeZone: "Europe/Berlin" });
+    schedule.set("usage", { every: "6h", method: "measure" });
+    schedule.set("trial", { at: new Date("2099-01-02T03:04:00Z"), method: "bill" });
+  }
+  bill() {}
+  measure() {}
+});`;
+
+test("shows the schedules of an actor as a table", async ({ page, freshNamespace }) => {
+  const ns = await freshNamespace({ empty: true });
+  await ns.deploy({ "subscription.js": SUBSCRIPTION });
+  await ns.send("Subscription/ann", { type: "subscribe", args: [900] });
+  await page.goto(`/console/ns/${ns.namespace}/instances/Subscription/ann?tab=state`);
+  const rows = page.getByRole("table", { name: "Schedules" }).getByRole("row");
+  await expect(rows.filter({ hasText: "Europe/Berlin" })).toContainText("0 9 1 * *");
+  await expect(rows.filter({ hasText: "usage" })).toContainText(/Every 6 ?h.*measure/);
+  await expect(rows.filter({ hasText: "trial" })).toContainText(/Once.*bill.*2099/);
+  await expect(page.getByRole("tabpanel")).toContainText("cents");
+  await expect(page.getByRole("tabpanel")).not.toContainText("timer");
+  await checkScreen(page, "actor-schedules");
+});

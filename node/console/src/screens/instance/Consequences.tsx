@@ -13,7 +13,7 @@ import { useCalls } from "./queries";
 export type Ending = "restart" | "cancel" | "kill";
 
 const EFFECTS: Record<Ending, string> = {
-  restart: "Starts a new run at the top of the deployed script, with the config, state and mailbox of this run.",
+  restart: "Starts a new run at the top of the deployed script, with the input, state and mailbox of this run.",
   cancel: "Undoes the completed steps of the run's open sagas, and then ends the run.",
   kill: "Ends the run immediately. It runs no undos and no cleanup.",
 };

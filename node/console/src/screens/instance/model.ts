@@ -61,6 +61,11 @@ export function blockingError({ instance, scope }: ScopeProps): Schemas["ErrorVi
   return (["failed", "backing-off", "suspended"].includes(status) && error) || undefined;
 }
 
+/** Returns whether a step has suspended the run because of a request, about which an operator can decide. */
+export function awaitsDecision({ status, error }: Instance): boolean {
+  return status === "suspended" && ["E0361", "E0362", "E0364"].includes(error?.code ?? "");
+}
+
 /** Returns the locations at which the latest run waits. */
 export function waitLocations({ waits = [], waits_at }: Instance): Location[] {
   const locations = waits.flatMap((wait) => wait.at ?? []);

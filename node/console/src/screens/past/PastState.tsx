@@ -19,15 +19,23 @@ interface Props {
   step: number;
 }
 
+interface StateValuesProps extends Props {
+  states: unknown[];
+  /** The index of a state that is shown elsewhere. It stays in `states`, because "Why" refers to them by index. */
+  omitted?: number;
+}
+
 /** Shows states as trees. `step` is the step after which they had these values. */
-export function StateValues({ instance, states, step }: Props & { states: unknown[] }): ReactNode {
+export function StateValues({ instance, states, step, omitted }: StateValuesProps): ReactNode {
   const why = useWhy(instance, step);
   // The names describe the blocks that the run is in now, which may be other blocks than at an earlier step.
   const names = step === instance.step ? instance.state_names : undefined;
+  const count = states.filter((_, index) => index !== omitted).length;
   return (
     <Stack gap="sm">
       {states.map((state, index) => {
-        const name = names?.[index] ?? (states.length > 1 ? `State ${index + 1}` : undefined);
+        if (index === omitted) return null;
+        const name = names?.[index] ?? (count > 1 ? `State ${index + 1}` : undefined);
         return (
           <div key={index}>
             {name && (

@@ -17,7 +17,7 @@ type Example = Schemas["HistoryEvent"] & { key: string };
 export interface ExamplesProps {
   worker: string;
   instanceKey: string;
-  /** `start` offers configs, and `message` offers messages. */
+  /** `start` offers inputs, and `message` offers messages. */
   input: "message" | "start";
   onChoose: (value: unknown) => void;
 }
@@ -61,7 +61,7 @@ export function Examples({ worker, instanceKey, input, onChoose }: ExamplesProps
     enabled: opened,
   });
   if (!worker || !canRead) return null;
-  const noun = input === "start" ? "config" : "message";
+  const noun = input === "start" ? "input" : "message";
   const status = error ? toProblem(error).detail : data ? `No earlier ${noun} was found.` : "Loading…";
   return (
     <Menu opened={opened} onChange={setOpened} position="bottom-end" width="min(480px, 100vw - 16px)">

@@ -123,8 +123,8 @@ export function BodyFields({
       {mode === "start" && (
         <>
           <JsonField
-            label="Config"
-            description="Optional. The script receives it as config."
+            label="Input"
+            description="The argument of the workflow. Leave it empty if there is none."
             minHeight={80}
             {...editor("config")}
           />

@@ -9,10 +9,11 @@ import { statusIcon, type Tone, TONE_COLORS } from "../../../lib/status";
 import { usePastStep } from "../../past";
 import { useProgram } from "../../send/program";
 import classes from "../instance.module.css";
-import { blockingError, type ScopeProps, waitLocations } from "../model";
+import { awaitsDecision, blockingError, type ScopeProps, waitLocations } from "../model";
 import { Block } from "./Block";
 import { Calls } from "./Calls";
 import { DeadLetters } from "./DeadLetters";
+import { Decisions } from "./Decisions";
 import { Failure, Unresolved } from "./Failure";
 import { verdictOf } from "./verdict";
 import { Sources, Waits } from "./Waits";
@@ -47,6 +48,8 @@ function Details({ instance, scope }: ScopeProps): ReactNode {
   return (
     <>
       {error && <Failure instance={instance} error={error} />}
+      {/* The key keeps the text of one decision from being offered for the next suspension. */}
+      {awaitsDecision(instance) && <Decisions instance={instance} key={instance.error?.message} />}
       {instance.result !== undefined && (
         <Block title="Result">
           <JsonView value={instance.result} label="Result" maxHeight={160} />

@@ -5,7 +5,7 @@ import { Time } from "../../../components/Time";
 import { plural } from "../../../lib/format";
 import { paths } from "../../../lib/paths";
 import { statusTone, type Tone } from "../../../lib/status";
-import { blockingError, type Instance, isRunning, type ScopeProps } from "../model";
+import { awaitsDecision, blockingError, type Instance, isRunning, type ScopeProps } from "../model";
 import { Due } from "./Due";
 
 export interface Verdict {
@@ -68,6 +68,13 @@ function waiting({ waits = [], calls = [], undoes, waits_until_ms }: Instance): 
   return { tone: undoes ? "warning" : "info", title: `${prefix} for ${first ?? "a message"}${rest}`, detail };
 }
 
+function suspension(instance: Instance): string {
+  if (!awaitsDecision(instance)) return "The turn was rolled back, and no undo ran. Deploy a fix, then resume the run.";
+  if (instance.error?.code === "E0361")
+    return "A step has no attempts left. Resume the run to try again, or decide below.";
+  return "Troupe has stopped before sending a request. The run continues only with a decision.";
+}
+
 export function verdictOf(props: ScopeProps): Verdict {
   const { instance, scope } = props;
   const { status, mailbox, computed, deadlock, waits_for = [], waits_until_ms } = instance;
@@ -78,7 +85,7 @@ export function verdictOf(props: ScopeProps): Verdict {
   }
   if (status === "suspended") {
     const at = instance.error?.stack?.[0];
-    const detail = "The turn was rolled back, and no undo ran. Deploy a fix, then resume the run.";
+    const detail = suspension(instance);
     return { tone: "danger", title: `Suspended${at ? ` at ${at.file}:${at.line}` : ""}`, detail };
   }
   if (status === "backing-off") {

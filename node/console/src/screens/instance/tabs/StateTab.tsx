@@ -12,9 +12,13 @@ import { PastState, StateValues, usePastStep } from "../../past";
 import { useProgram } from "../../send/program";
 import { addressOf, type Instance, type ScopeProps } from "../model";
 import { Queries } from "./Queries";
+import { Schedules, schedulesIn } from "./Schedules";
 
 function Values({ instance }: { instance: Instance }): ReactNode {
   const { state, result, computed, remarks = [] } = instance;
+  const found = state.map((value, index) => schedulesIn(instance.state_names?.[index], value));
+  const schedulesAt = instance.edition != null && instance.edition >= 3 ? found.findIndex(Boolean) : -1;
+  const schedules = found[schedulesAt];
   const values: { title: string; value: unknown }[] = [];
   if (result !== undefined) values.push({ title: "Result", value: result });
   if (computed?.value !== undefined) values.push({ title: "Value", value: computed.value });
@@ -32,7 +36,12 @@ function Values({ instance }: { instance: Instance }): ReactNode {
       ))}
       {state.length > 0 && (
         <Section title="State">
-          <StateValues instance={instance} states={state} step={instance.step} />
+          <StateValues instance={instance} states={state} step={instance.step} omitted={schedulesAt} />
+        </Section>
+      )}
+      {schedules && (
+        <Section title="Schedules" flush>
+          <Schedules schedules={schedules} />
         </Section>
       )}
       {values.length === 0 && state.length === 0 && (
