@@ -96,9 +96,11 @@ export const Caller = workflow(async () => {
 
   typed<number | null>()(await step("rate", async () => 1 + 1, { retry: { attempts: 3 }, otherwise: async () => null }));
   await step("keyed", () => 1, { key: 7, formerly: null, retention: "30d", idempotent: false, keyLifetime: "1h" });
+  await step("once", () => "done", { key: JSON.parse("7"), undo: done => typed<string>()(done) });
   await step("again", () => "done", { repeat: true, retry: false, timeout: "5s", undo: done => typed<string>()(done) });
   typed<string[]>()(await forEach([1, 2], async (item, index) => item.toFixed(index), { concurrency: 2 }));
   typed<string[]>()(await forEach([1, 2], item => item.toFixed()));
+  typed<number>()(await saga(() => step("inner", () => 1 + 1)));
   typed<number | void>()(await race([() => sleep("1d"), () => resultOf(Double, 1)]));
 
   schedule.set("bill", { cron: "0 9 1 * *", timeZone: "Europe/Berlin" });

@@ -1,6 +1,6 @@
 // In a project that declares edition 2, the imported functions have the types of that edition.
 
-import { act, remote, saga, step } from "troupe";
+import { act, forEach, remote, saga, send, step } from "troupe";
 
 export const Booking = act(async () => saga(async undo => {
   undo(() => {});
@@ -10,3 +10,8 @@ export const Booking = act(async () => saga(async undo => {
   const text: string = await remote<{ now(): Date }>("Clock", "utc").now();
   return text;
 }));
+
+export const Tree = act(() => sequence([
+  forEach([1, 2], item => send(Log, item)),
+  saga(() => compensate(send(Log, "done"), send(Log, "undone"))),
+]));
