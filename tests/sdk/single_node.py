@@ -143,9 +143,6 @@ def bad_input(stage: Stage, single: Single) -> None:
 
 
 def workflows_and_actors(stage: Stage, _single: Single) -> None:
-    def invalid(path: str) -> Event:
-        return {"code": "E-invalid-input", "issues": [{"path": path, "message": "must be positive"}]}
-
     done = stage.finish(stage.client("workflows"))
     expected = {
         "unstarted": {"code": "E-unknown-instance", "issues": []},
@@ -155,8 +152,9 @@ def workflows_and_actors(stage: Stage, _single: Single) -> None:
         "output": ["paid"],
         "result": {"cents": 5, "tracking": "DHL-1"},
         "conflict": {"code": "E-start-conflict", "issues": []},
-        "input": invalid("input.cents"),
-        "argument": invalid("args[0].cents"),
+        "input": {"code": "E-invalid-input", "issues": []},
+        "corrected": True,
+        "argument": {"code": "E-invalid-input", "issues": [{"path": "args[0].cents", "message": "must be positive"}]},
         "balances": [2, 2, 5, 5],
     }
     for name, value in expected.items():

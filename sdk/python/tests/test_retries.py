@@ -45,12 +45,6 @@ def test_a_decision_is_not_repeated_once_it_may_have_been_applied(connect, mock)
     assert len(node.requests) == 2
 
 
-def test_a_start_raises_the_refusal_of_its_input(connect, mock):
-    with pytest.raises(troupe.WorkerFailed) as refused:
-        connect(mock(problem(422, "E-invalid-input")).url).workflow("W", "k").start(1)
-    assert refused.value.code == "E-invalid-input"
-
-
 @pytest.mark.long
 def test_a_node_that_hangs_leaves_time_for_the_next(connect, mock):
     assert connect([mock(HANG).url, mock(ACCEPTED).url], timeout=2).worker("W").send(1)["message"] == "m1"

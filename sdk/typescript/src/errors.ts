@@ -43,9 +43,9 @@ export class TroupeError extends Error {
   }
 }
 
-export const INVALID_INPUT = "E-invalid-input";
+const INVALID_INPUT = "E-invalid-input";
 
-/** A reason why a schema has refused a value. `path` names the field, as in `input.cents` or `args[0].cents`. */
+/** A reason why a schema has refused a value. `path` names the field, as in `args[0].cents`. */
 export interface Issue {
   path: string;
   message: string;
@@ -65,7 +65,7 @@ export class WorkerFailed extends TroupeError {
     this.value = details.value;
   }
 
-  /** The invalid fields if `code` is `E-invalid-input`, and otherwise empty. */
+  /** The invalid fields of a method's arguments if `code` is `E-invalid-input`. A start names them in `message`. */
   get issues(): readonly Issue[] {
     const issues = (this.value as { issues?: unknown } | null | undefined)?.issues;
     return this.code === INVALID_INPUT && Array.isArray(issues) ? (issues as Issue[]) : [];
@@ -146,11 +146,6 @@ export function messageOf(error: unknown): string {
   }
 }
 
-/** Returns whether a schema has refused a value. The node may report that code only in the thrown error. */
-export function isInvalidInput({ error }: Wire["Outcome"]): boolean {
-  return error?.code === INVALID_INPUT || (error?.value as { code?: unknown } | null | undefined)?.code === INVALID_INPUT;
-}
-
 /** Converts the outcome of a message or run that has no value into the matching error. */
 export function outcomeError(subject: string, outcome: Wire["Outcome"], details: ErrorDetails = {}): TroupeError {
   const { status, error } = outcome;
@@ -164,10 +159,8 @@ export function outcomeError(subject: string, outcome: Wire["Outcome"], details:
     case "dead-letter":
       return new NotDelivered(error?.code ?? "E-no-reply", `the message to ${subject} is a dead letter${reason}`, all);
     case "failed":
-    case "undone": {
-      const code = isInvalidInput(outcome) ? INVALID_INPUT : (error?.code ?? "E-no-reply");
-      return new WorkerFailed(code, `${subject} failed${reason}`, { ...all, outcome: "failed" });
-    }
+    case "undone":
+      return new WorkerFailed(error?.code ?? "E-no-reply", `${subject} failed${reason}`, { ...all, outcome: "failed" });
     case "killed":
     case "cancelled":
     case "restarted": {

@@ -131,6 +131,7 @@ async function workflows(key) {
     result: await parcel.result(),
     conflict: await refusal(parcel.start({ cents: 6 })),
     input: await refusal(client.workflow("Parcel", `${key}-invalid`).start({ cents: 0 })),
+    corrected: (await client.workflow("Parcel", `${key}-invalid`).start({ cents: 1 })).created,
     argument: await refusal(wallet.remote.add({ cents: 0 })),
     balances: [await add(), await add(), await wallet.remote.add({ cents: 3 }), await wallet.query("balance")],
   });

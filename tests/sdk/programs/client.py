@@ -141,6 +141,7 @@ def workflows(client, key):
         result=parcel.result(),
         conflict=refusal(lambda: parcel.start({"cents": 6})),
         input=refusal(lambda: client.workflow("Parcel", f"{key}-invalid").start({"cents": 0})),
+        corrected=client.workflow("Parcel", f"{key}-invalid").start({"cents": 1}).created,
         argument=refusal(lambda: wallet.remote.add({"cents": 0})),
         balances=[*repeated, wallet.remote.add({"cents": 3}), wallet.query("balance")],
     )

@@ -291,9 +291,7 @@ class Workflow(Instance, Generic[Input, Result]):
 
         Raises `E-start-conflict` for another input, and `E-invalid-input` if the workflow's schema refuses it.
         """
-        operation = self._client._operations.start_workflow(self._address, input, idempotency_key, timeout)
-        address, created = self._client._transport.run(operation)
-        return Run(self._client, address, created)
+        return self._worker.start(input, idempotency_key=idempotency_key, timeout=timeout)
 
     def result(self, *, timeout: float | None = None) -> Result:
         """Waits for the workflow to end, and returns its result. Raises `E-unknown-instance` before its start."""

@@ -14,7 +14,7 @@ INVALID_INPUT = "E-invalid-input"
 
 
 class Issue(TypedDict):
-    """A reason why a schema has refused a value. `path` names the field, as in `input.cents` or `args[0].cents`."""
+    """A reason why a schema has refused a value. `path` names the field, as in `args[0].cents`."""
 
     path: str
     message: str
@@ -85,7 +85,7 @@ class WorkerFailed(TroupeError):
 
     @property
     def issues(self) -> list[Issue]:
-        """The invalid fields if `code` is `E-invalid-input`, and otherwise empty."""
+        """The invalid fields of a method's arguments if `code` is `E-invalid-input`. A start names them in `message`."""
         issues = self.value.get("issues") if self.code == INVALID_INPUT and isinstance(self.value, dict) else None
         return issues if isinstance(issues, list) else []
 
@@ -171,15 +171,6 @@ def response_error(url: str, status: int, body: bytes, method: str = "GET") -> T
     return TroupeError(problem["detail"], code=code, hint=hint, status=status)
 
 
-def is_invalid_input(outcome: wire.Outcome) -> bool:
-    """Returns whether a schema has refused a value. The node may report that code only in the thrown error."""
-    cause = outcome.get("error")
-    if not cause:
-        return False
-    value = cause.get("value")
-    return cause["code"] == INVALID_INPUT or (isinstance(value, dict) and value.get("code") == INVALID_INPUT)
-
-
 def outcome_error(subject: str, outcome: wire.Outcome) -> TroupeError:
     """Converts the outcome of a message or run that produced no value."""
     status, cause = outcome["status"], outcome.get("error")
@@ -193,8 +184,6 @@ def outcome_error(subject: str, outcome: wire.Outcome) -> TroupeError:
     else:
         verbs = {"failed": "failed", "killed": "was killed", "cancelled": "was cancelled", "restarted": "was restarted"}
         error = WorkerFailed(f"{subject} {verbs.get(status, f'got no reply ({status})')}{detail}", code=code)
-        if is_invalid_input(outcome):
-            error.code = INVALID_INPUT
         frames = cause.get("stack", []) if cause else []
         error.stack = tuple(f"{at['function']} ({at['file']}:{at['line']}:{at['column']})" for at in frames)
     error.outcome, error.value = status, cause.get("value") if cause else None

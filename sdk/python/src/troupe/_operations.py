@@ -13,15 +13,7 @@ from typing_extensions import TypedDict
 from troupe import wire
 from troupe._cluster import Cluster, segment
 from troupe._encoding import encode
-from troupe._errors import (
-    UNDELIVERED,
-    InvalidValue,
-    TroupeError,
-    Unavailable,
-    WaitTimeout,
-    is_invalid_input,
-    outcome_error,
-)
+from troupe._errors import UNDELIVERED, InvalidValue, TroupeError, Unavailable, WaitTimeout, outcome_error
 from troupe._events import Event, format_event
 from troupe._exchange import (
     EXPECT_REPLY,
@@ -38,8 +30,6 @@ from troupe._values import Duration, adapter_for, convert, milliseconds
 
 _REPLY_SECONDS_MIN = 0.25
 _COMMENT_SECONDS = 5.0
-# How long a start waits for the schema's verdict. After that, only the result reports an invalid input.
-_VALIDATION_SECONDS = 10.0
 
 
 class Decision(TypedDict, total=False):
@@ -162,22 +152,6 @@ class Operations:
         instance_key = (accepted.get("instance") or "").partition("/")[2] or to.key
         message_id = (accepted.get("first") or accepted["message"]) if deliver else None
         return Address(to.name, instance_key, accepted.get("run")), accepted.get("created") is not False, message_id
-
-    def start_workflow(
-        self, to: Address, input: object, key: str | None, timeout: float | None
-    ) -> Operation[tuple[Address, bool]]:
-        """Returns the run, and whether it is new."""
-        config = b"" if input is None else b',"config":%b' % encode(input, "input")
-        body = b'{"key":%b%b}' % (encode(to.key, "key"), config)
-        # The schema runs in the first turn.
-        request = _write("POST", f"{to.worker_path()}/instances", {"if_exists": "attach", "wait": "turn"}, body, key)
-        request.wait = min(_VALIDATION_SECONDS, (self._timeout if timeout is None else timeout) / 2)
-        request.headers["Prefer"] = f"wait={request.wait:.3g}"
-        accepted: wire.Accepted = yield from self._fetch(request, timeout)
-        outcome = accepted.get("outcome")
-        if outcome and (outcome["status"] == "dead-letter" or is_invalid_input(outcome)):
-            raise outcome_error(f"the start of {to}", outcome)
-        return replace(to, run=accepted.get("run")), accepted.get("created") is not False
 
     def attach(self, to: Address, run: str | None, timeout: float | None) -> Operation[Address]:
         request = Request("GET", f"{to.instance_path()}/result", {"run": run}, requires="run")

@@ -1,18 +1,12 @@
 // The handles of workflows and actors. They offer the operations of a worker that apply to each kind.
 
 import { segment } from "../cluster.js";
-import { isInvalidInput, outcomeError } from "../errors.js";
-import { encode } from "../json.js";
 import type { Arguments, ConfigOf, Returned, Sent, WorkerTypes } from "../types.js";
 import { Run } from "./run.js";
-import { keyed, type ReadOptions, type Transport, type WriteOptions } from "./transport.js";
+import type { ReadOptions, Transport, WriteOptions } from "./transport.js";
 import {
-  WorkerHandle, type CallOptions, type Decision, type HandlerCalls, type InstanceDetails, type Receipt, type RunOf,
-  type StartArguments,
+  WorkerHandle, type CallOptions, type Decision, type HandlerCalls, type InstanceDetails, type RunOf, type StartArguments,
 } from "./worker.js";
-
-/** How long a start waits for the schema's verdict. After that, only the result reports an invalid input. */
-const VALIDATION_MS = 10_000;
 
 /** What the handles of workflows and actors have in common. */
 export class InstanceHandle<Types extends WorkerTypes = WorkerTypes> {
@@ -89,22 +83,8 @@ export class WorkflowHandle<Types extends WorkerTypes = WorkerTypes> extends Ins
    * `E-start-conflict` for another input, and `E-invalid-input` if the workflow's schema refuses it.
    */
   start(...args: StartArguments<ConfigOf<Types>, WriteOptions>): Promise<RunOf<Types>>;
-  async start(input?: unknown, options: WriteOptions = {}): Promise<RunOf<Types>> {
-    const address = `${this.name}/${this.key}`;
-    const config = input === undefined ? "" : `,"config":${encode(input, `the input of ${address}`)}`;
-    const { body } = await this.#transport.json<Receipt>({
-      method: "POST",
-      route: `/workers/${segment(this.name, "the worker's name")}/instances`,
-      // The schema runs in the first turn.
-      query: { if_exists: "attach", wait: "turn" },
-      waitMs: VALIDATION_MS,
-      headers: { prefer: `wait=${VALIDATION_MS / 1000}` },
-      body: `{"key":${encode(this.key, "the key")}${config}}`,
-      ...keyed(options),
-    });
-    const { outcome } = body;
-    if (outcome && (outcome.status === "dead-letter" || isInvalidInput(outcome))) throw outcomeError(address, outcome);
-    return new Run(this.#transport, address, body.run ?? undefined, body.created ?? true);
+  start(input?: unknown, options: WriteOptions = {}): Promise<RunOf<Types>> {
+    return new WorkerHandle(this.#transport, this.name, this.key).start(input, options);
   }
 
   /** Waits for the workflow to end, and returns its result. Throws `E-unknown-instance` before its start. */
