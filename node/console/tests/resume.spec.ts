@@ -1,7 +1,7 @@
 // Suspended runs: from their failure group to their calls, a fix and a resume.
 
 import type { Locator } from "@playwright/test";
-import { checkScreen, expect, test } from "./support/index.ts";
+import { CARDS, checkScreen, expect, test } from "./support/index.ts";
 
 const SCRIPT = `"use edition 2";
 export const Bank = act(class {
@@ -57,8 +57,9 @@ test("a failure group selects its own runs, which resume after a fix", async ({ 
 
 const PAYOUT = `"use edition 3";
 import { service, step, workflow } from "troupe";
+const payments = service("Payments");
 export const Payout = workflow(async () => {
-  return await step("pay", () => service("Absent").pay(500), { retry: false, timeout: "100ms" });
+  return await step("pay", () => payments.charge({ card: "${CARDS.unavailable}" }), { retry: false });
 });`;
 
 test("a decision resumes a run that a step has suspended", async ({ page, freshNamespace }) => {

@@ -17,7 +17,7 @@ import { parseJson, previewJson } from "../../../lib/json";
 import { paths } from "../../../lib/paths";
 import { usePastStep } from "../../past";
 import { JsonField, verbatim } from "../../send/JsonField";
-import { addressOf, IN_THE_PAST, type Instance, pathOf } from "../model";
+import { addressOf, awaitsDecision, IN_THE_PAST, type Instance, pathOf } from "../model";
 import { Block, FirstBlocks } from "./Block";
 import { Due } from "./Due";
 
@@ -152,7 +152,8 @@ function Call({ instance, call }: CallProps): ReactNode {
     <Block
       title={<>Call to {canReadServices ? <AppLink href={paths.service(service)}>{service}</AppLink> : service}</>}
       aside={<StatusBadge status={status} />}
-      actions={<CallActions instance={instance} call={call} />}
+      // The decisions have the same names, and only they resume the run.
+      actions={!awaitsDecision(instance) && <CallActions instance={instance} call={call} />}
     >
       <Facts
         layout="rows"
