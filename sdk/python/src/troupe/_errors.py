@@ -85,7 +85,7 @@ class WorkerFailed(TroupeError):
 
     @property
     def issues(self) -> list[Issue]:
-        """The invalid fields of a method's arguments if `code` is `E-invalid-input`. A start names them in `message`."""
+        """The invalid fields of a method's arguments, for `E-invalid-input`. A start names them in `message`."""
         issues = self.value.get("issues") if self.code == INVALID_INPUT and isinstance(self.value, dict) else None
         return issues if isinstance(issues, list) else []
 
