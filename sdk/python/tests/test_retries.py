@@ -38,6 +38,13 @@ def test_retries_keep_their_key_across_nodes(connect, mock, dead_url):
     assert second.requests[-1].headers["Idempotency-Key"] not in keys
 
 
+def test_a_decision_is_not_repeated_once_it_may_have_been_applied(connect, mock):
+    node = mock(problem(503, "E-not-ready"), DROP, RUN)
+    with pytest.raises(troupe.OutcomeUnknown, match="describe"):
+        connect(node.url).workflow("W", "k").resume(resend=True)
+    assert len(node.requests) == 2
+
+
 @pytest.mark.long
 def test_a_node_that_hangs_leaves_time_for_the_next(connect, mock):
     assert connect([mock(HANG).url, mock(ACCEPTED).url], timeout=2).worker("W").send(1)["message"] == "m1"

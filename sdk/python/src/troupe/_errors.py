@@ -4,10 +4,20 @@ import asyncio
 import json
 from typing import Any
 
+from typing_extensions import TypedDict
+
 from troupe import wire
 from troupe._copies import shared
 
 UNDELIVERED = ("dropped", "dead-letter", "undone", "late", "withdrawn")
+INVALID_INPUT = "E-invalid-input"
+
+
+class Issue(TypedDict):
+    """A reason why a schema has refused a value. `path` names the field, as in `args[0].cents`."""
+
+    path: str
+    message: str
 
 
 @shared
@@ -63,7 +73,7 @@ class OutcomeUnknown(TroupeError):
 
 @shared
 class WorkerFailed(TroupeError):
-    """The run or handler failed, or ended without a reply.
+    """The run or method failed or ended without a reply, or a schema refused a value.
 
     `value` is what it passed to `fail` or threw; it is `None` for a run that threw an `Error` without own properties.
     `outcome` is `failed`, `killed`, `cancelled`, `restarted` or another status of the run or turn.
@@ -72,6 +82,12 @@ class WorkerFailed(TroupeError):
     outcome: str = "failed"
     value: Any = None
     stack: tuple[str, ...] = ()
+
+    @property
+    def issues(self) -> list[Issue]:
+        """The invalid fields of a method's arguments, for `E-invalid-input`. A start names them in `message`."""
+        issues = self.value.get("issues") if self.code == INVALID_INPUT and isinstance(self.value, dict) else None
+        return issues if isinstance(issues, list) else []
 
 
 @shared
@@ -141,7 +157,7 @@ def response_error(url: str, status: int, body: bytes, method: str = "GET") -> T
         error = outcome_error("the call", outcome)
         error.status = status
         return error
-    if code in ("E-handler-failed", "E-no-reply"):
+    if code in ("E-handler-failed", "E-no-reply", INVALID_INPUT):
         failed = WorkerFailed(problem["detail"], code=code, hint=hint, status=status)
         failed.value = problem.get("value")
         if isinstance(failed.value, dict) and isinstance(failed.value.get("code"), str):

@@ -32,6 +32,17 @@ _REPLY_SECONDS_MIN = 0.25
 _COMMENT_SECONDS = 5.0
 
 
+class Decision(TypedDict, total=False):
+    """What became of the request that has suspended a run. At most one can be given."""
+
+    resend: Literal[True]
+    """It was not performed, so send it again."""
+    answer: object
+    """It was performed, and this is the reply of the service or the JSON body of the response."""
+    fail: str
+    """It was not performed, and counts as refused for this reason."""
+
+
 class Filter(TypedDict, total=False):
     """The conditions of `list`."""
 
@@ -282,6 +293,12 @@ class Operations:
     def describe(self, to: Address, timeout: float | None) -> Operation[wire.InstanceView]:
         return self._fetch(Request("GET", to.instance_path(), requires="status"), timeout)
 
+    def resume(self, to: Address, decision: Decision, timeout: float | None) -> Operation[wire.InstanceView]:
+        body = _encode_decision(decision) if decision else None
+        # A repeated decision could apply to a later suspension.
+        request = Request("POST", f"{to.instance_path()}/resume", body=body, requires="status", once=bool(decision))
+        return self._fetch(request, timeout)
+
     def end(self, to: Address, undo: bool, key: str | None, timeout: float | None) -> Operation[wire.Accepted]:
         return self._fetch(_write("DELETE", to.instance_path(), {"undo": "true" if undo else None}, None, key), timeout)
 
@@ -352,6 +369,17 @@ class Operations:
 
     def _stream(self, run: Address, reader: OutputReader) -> Operation[None]:
         yield from reader.read(self._cluster, self._timeout, str(run), f"{run.instance_path()}/outbox", run.run)
+
+
+def _encode_decision(decision: Decision) -> bytes:
+    if len(decision) == 1:
+        if decision.get("resend") is True:
+            return b'{"action":"resend"}'
+        if "answer" in decision:
+            return b'{"action":"answer","value":%b}' % encode(decision["answer"], "answer")
+        if isinstance(reason := decision.get("fail"), str):
+            return b'{"action":"fail","message":%b}' % encode(reason, "fail")
+    raise InvalidValue("pass at most one of resend=True, answer=value and fail=reason", code="E-bad-request")
 
 
 def _message_path(message_id: str) -> str:
