@@ -100,6 +100,24 @@ class AsyncWorkflows(Workflows):
     script, worker = "async_workflow.js", "AsyncWorkflow"
 
 
+class Steps:
+    """Five steps, each of which calls an actor."""
+
+    operations = 5
+
+    def __init__(self, edition: int) -> None:
+        self.script = str(Path(__file__).with_name("programs") / f"steps-{edition}.js")
+
+    def prepare(self, client: Client, instance: int) -> None:
+        self.request(client, instance)
+
+    def request(self, client: Client, number: int) -> None:
+        start = {"key": str(number), "config": str(number % INSTANCES)}
+        answer = client.request("POST", "/workers/Steps/instances?wait=outcome", start)
+        if answer.get("outcome", {}).get("result") != 15:
+            raise Failure(f"wrong result of a workflow: {answer}")
+
+
 class Hops:
     script, operations = "ring.js", 10
 
@@ -121,7 +139,7 @@ def count(options: argparse.Namespace, testbed: Testbed, troupe: Path, workload:
     control = partial(subprocess.run, check=True, capture_output=True)
     client = Client(server.port)
     source = (SCRIPTS / workload.script).read_text()
-    client.request("POST", "/programs", {"files": [{"name": workload.script, "source": source}]})
+    client.request("POST", "/programs", {"files": [{"name": Path(workload.script).name, "source": source}]})
     with ThreadPoolExecutor(clients) as pool:
         list(pool.map(partial(workload.prepare, client), range(INSTANCES)))
         control(["callgrind_control", "--instr=on", str(server.pid)])
@@ -146,6 +164,8 @@ def compare(options: argparse.Namespace, testbed: Testbed) -> None:
         ("hop", Hops(), 64),
         ("class-adds", ClassAdds(), 64),
         ("async-workflow", AsyncWorkflows(), 64),
+        ("step of edition 2", Steps(2), 64),
+        ("step of edition 3", Steps(3), 64),
     ]
     print(f"| Workload | Clients | {' | '.join(troupe.name for troupe in options.troupe)} |")
     print("| --- | ---: |" + " ---: |" * len(options.troupe))

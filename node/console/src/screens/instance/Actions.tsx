@@ -68,13 +68,19 @@ function useEnding(instance: Instance, ending: Ending, disabledReason: string | 
   };
 }
 
+/** Returns whether the run has failed, and may be able to continue at its refused request. The node decides. */
+function mayContinue({ status, edition }: Instance): boolean {
+  return status === "failed" && (edition ?? 0) >= 3;
+}
+
 function PauseButton({ instance, disabledReason }: { instance: Instance; disabledReason: string | false }): ReactNode {
-  const verb = ["paused", "suspended"].includes(instance.status) ? "resume" : "pause";
+  const verb = ["paused", "suspended"].includes(instance.status) || mayContinue(instance) ? "resume" : "pause";
   const action = useAction(
     async (wanted: typeof verb) => {
       const { status, error } = await api.POST(`/v1/workers/{name}/instances/{key}/${wanted}`, {
         params: { path: pathOf(instance) },
       });
+      if (wanted === "resume" && status === "failed") throw new Error(`The run has failed: ${error?.message}`);
       if (wanted === "resume" && status === "suspended")
         throw new Error(`The run was suspended again: ${error?.message}`);
     },
@@ -119,7 +125,7 @@ export function Actions({ instance, scope }: ScopeProps): ReactNode {
         disabledReason={past || reactive}
         onAction={() => setSending(true)}
       />
-      <PauseButton instance={instance} disabledReason={ended || reactive} />
+      <PauseButton instance={instance} disabledReason={mayContinue(instance) ? past : ended || reactive} />
       <ActionButton {...(isRunning(instance) ? cancel : restart)} key={String(isRunning(instance))} />
       <Button
         variant="default"
