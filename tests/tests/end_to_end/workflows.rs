@@ -76,6 +76,7 @@ fn a_failed_run_continues_on_the_deployed_code_after_a_restart_of_its_node() {
     other.reports(&["E-start-conflict"]);
     shop.call("Order/7 pack");
     shop.await_status("Order/7", "failed");
+    shop.0.nodes[0].kill();
     shop.0.nodes[0].restart();
 
     shop.call("Stock/1 add 1");

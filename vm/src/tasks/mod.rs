@@ -50,6 +50,15 @@ impl Kind {
     }
 }
 
+impl Tasks {
+    /// Iterates over the running handlers of messages, which the `run` of a workflow is not.
+    pub(crate) fn message_handlers(&self) -> impl Iterator<Item = &table::Handler> {
+        let is_workflow = !self.kind.has_lasting_fields();
+        let handlers = self.table().handlers.iter();
+        handlers.filter(move |handler| !is_workflow || handler.name != turn::RUN)
+    }
+}
+
 #[derive(Clone)]
 pub(crate) struct Tasks {
     pub(crate) base: Arc<Base>,

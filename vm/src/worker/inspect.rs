@@ -78,7 +78,7 @@ impl Worker {
     /// Returns whether the worker is a class that has begun a handler which has not finished.
     pub fn has_running_handler(&self) -> bool {
         let tasks = self.tasks.as_deref();
-        tasks.is_some_and(|tasks| !tasks.table().handlers.is_empty())
+        tasks.is_some_and(|tasks| tasks.message_handlers().next().is_some())
     }
 
     /// Returns whether the worker is an actor that handles a message although it is suspended.

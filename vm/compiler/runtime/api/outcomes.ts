@@ -25,8 +25,7 @@ function isTransient(status: number): boolean {
 function judgeStatus(status: number, answer: Message, isResent: boolean): Verdict {
   if (status < 400) return { state: "answered" };
   if (status === 429) return { state: "unsent", failure: "transient" };
-  // A new leader may have resent the request, and then marks a conflict as passing.
-  if (isTransient(status) || (status === 409 && (isResent || answer.passing === true))) return { state: "unknown", failure: "transient" };
+  if (isTransient(status) || (status === 409 && isResent)) return { state: "unknown", failure: "transient" };
   if (status === 401 || status === 403) return { state: "unsent", failure: "bug" };
   // After a restore, even the first request may have a key that the server knows.
   const isAboutKey = typeof answer.body === "string" && /idempoten/i.test(answer.body);
@@ -52,7 +51,8 @@ function judge(request: Request, value: unknown, isThrown: boolean, isResent: bo
   }
   if (!isThrown) return { state: "answered" };
   if (request.type === "worker") return { state: "answered", failure: "refusal" };
-  if (answer.status === 429) return { state: "unsent", failure: "transient" };
+  // The error of a service does not tell whether a new leader has sent the request a second time.
+  if (answer.status === 429) return { state: request.isSentOnce ? "unsent" : "unknown", failure: "transient" };
   const isDefinite = answer.passing !== true && (answer.status !== undefined || answer.code === "E-service-error");
   return isDefinite || answer.value !== undefined ? { state: "answered", failure: "refusal" } : judgeError(answer);
 }
@@ -66,7 +66,8 @@ function retryAfterOf(answer: Message): number | undefined {
 }
 
 /** Records how an attempt has ended. A request that was in doubt stays so until it has a definite answer. */
-export function record(request: Request, value: unknown, isThrown: boolean, isResent: boolean): Outcome {
+export function record(request: Request, value: unknown, isThrown: boolean, wasInDoubt: boolean): Outcome {
+  const isResent = !request.isRead && (wasInDoubt || (request.type === "http" && (value as Message | undefined)?.repeated === true));
   const { state, failure, obstacle } = judge(request, value, isThrown, isResent);
   const outcome: Outcome = { value, isThrown };
   if (failure) {

@@ -166,6 +166,8 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "text" | "isRe
   obstacle?: string;
   /** The credential in its `Authorization` header. */
   token?: string;
+  /** Whether the node must not send it a second time on its own. */
+  isSentOnce?: boolean;
   isReported?: boolean;
   call?: Promise<unknown>;
   listener?: Listener;

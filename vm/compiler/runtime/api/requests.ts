@@ -93,7 +93,8 @@ function send(step: Step, request: Request, outgoing: Outgoing, listener: Listen
   const isResent = request.doubtSince !== undefined;
   const options: Message = { key: request.key, step: step.name || undefined, isUndo: inherited(step, it => it.isUndo), timeout };
   if (request.type !== "worker") {
-    Object.assign(options, { isResent, priority, once: !request.isRead && option(step, "idempotent") === false });
+    request.isSentOnce = !request.isRead && option(step, "idempotent") === false;
+    Object.assign(options, { isResent, priority, once: request.isSentOnce });
     // The step retries, so the shard must not.
     if (request.type === "service") options.retry = ONE_ATTEMPT;
     if (listener.progress) options.progress = (part: unknown): void => receivePart(request, part);
@@ -120,7 +121,7 @@ function receive(step: Step, request: Request, [value, isThrown, isResent]: [unk
     request.state = "unknown";
     return listener?.reject(value);
   }
-  const { failure } = record(request, value, isThrown, isResent && !request.isRead);
+  const { failure } = record(request, value, isThrown, isResent);
   if (takeRevival() && failure === "refusal") withdrawRefusal(request);
   else if (isThrown && failure) mark(value, failure, step.caller.frame);
   if (request.state === "answered") settle(request);

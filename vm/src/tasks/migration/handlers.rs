@@ -17,7 +17,7 @@ pub(super) fn check_concurrency(tasks: &Tasks, new: &WorkerDefinition) -> Result
         new.class()
             .is_some_and(|class| class.concurrent.contains(name))
     };
-    let mut handlers = tasks.table().handlers.iter();
+    let mut handlers = tasks.message_handlers();
     match handlers.find(|handler| !handler.is_exclusive && !is_concurrent(&handler.name)) {
         Some(handler) => Err(Blocker::Changed(format!(
             "the concurrent handler `{}`",

@@ -18,7 +18,7 @@ use js::text::{Text, closest};
 type Outcome<'p> = Result<Value<'p>, Value<'p>>;
 
 /// The method that is the body of a workflow. No message can name it.
-pub(super) const RUN: &str = "run";
+pub(in crate::tasks) const RUN: &str = "run";
 
 /// Calls one of the functions that `runtime/api` defines for the scheduler.
 pub(super) fn call_runtime<'p>(

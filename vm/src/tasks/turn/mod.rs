@@ -36,6 +36,8 @@ mod values;
 mod waits;
 mod workflows;
 
+pub(super) use handlers::RUN;
+
 pub use host::tree_command_message;
 
 use std::cell::RefCell;

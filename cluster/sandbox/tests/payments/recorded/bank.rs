@@ -63,7 +63,7 @@ fn response(request: &Dispatch, (status, body): (u16, Value)) -> RequestEvent {
     } else {
         json!({})
     };
-    let whole = json!({ "type": "response", "status": status, "headers": headers, "body": body.to_string() });
+    let whole = json!({ "type": "response", "status": status, "headers": headers, "body": body.to_string(), "repeated": request.may_repeat && status >= 400 });
     let answer = Body::from_data(data(if is_http { &whole } else { &body }));
     let is_retryable = vm::is_retryable(status, request.may_repeat);
     if status < 400 || is_http && !is_retryable {

@@ -279,7 +279,7 @@ impl<'a> TaskChecker<'a> {
         ]);
         Policy {
             // A handler can finish in the old code, so it never needs to take a risk.
-            is_strict: policy.is_strict || !tasks.table().handlers.is_empty(),
+            is_strict: policy.is_strict || tasks.message_handlers().next().is_some(),
             is_between_messages: self.is_between_messages(tasks),
             has_sagas: !tasks.table().sagas.is_empty(),
             ..policy

@@ -67,8 +67,16 @@ pub(super) fn performed(
     let status = response.status;
     let passes = is_retryable(status, request.may_repeat);
     let is_wanted = wanted.accepts(status);
+    let reply = || {
+        let mut fields = response_fields(response, format);
+        // A step retries by itself, and cannot know that a new leader has sent its request a second time.
+        if status >= 400 && request.may_repeat && request.attempt == 1 {
+            fields.push(("repeated", Data::Boolean(true)));
+        }
+        fields
+    };
     if is_wanted && !(passes && wanted.delivers_errors()) {
-        return Performed::Replied(response_fields(response, format));
+        return Performed::Replied(reply());
     }
     let mut headers = response.headers.iter();
     let retry_after = headers.find(|(name, _)| name == "retry-after");
@@ -84,6 +92,6 @@ pub(super) fn performed(
     };
     Performed::Failed(
         Box::new(error),
-        is_wanted.then(|| response_fields(response, format)),
+        is_wanted.then(reply),
     )
 }
