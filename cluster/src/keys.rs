@@ -93,6 +93,10 @@ pub(crate) const LANE_JOBS: [u8; 2] = [ISOLATION, 2];
 pub(crate) const CONTROLS: [u8; 2] = [ISOLATION, 3];
 pub(crate) const QUOTAS: [u8; 2] = [ISOLATION, 4];
 pub(crate) const POOL: [u8; 2] = [ISOLATION, 5];
+pub(crate) const TURNS: [u8; 2] = [ISOLATION, 6];
+pub(crate) const GATES: [u8; 2] = [ISOLATION, 7];
+pub(crate) const PERMITS: [u8; 2] = [ISOLATION, 8];
+pub(crate) const CLAIMS: [u8; 2] = [ISOLATION, 9];
 
 /// The semantics version that was active before steps began to record theirs.
 pub(crate) const UNRECORDED_SEMANTICS: [u8; 2] = [SEMANTICS, 0];
@@ -546,6 +550,8 @@ pub(crate) enum RequestSection {
     Held = 3,
     /// For each sender, the request that blocks the sender's later requests.
     Holder = 4,
+    /// The tickets of the ready requests, since semantics version 6.
+    Ticket = 5,
 }
 
 /// The prefix of one section of a service's request index.
@@ -563,6 +569,11 @@ pub(crate) fn requests_end(slot: u64, section: RequestSection) -> Vec<u8> {
 /// The index key of a request that may be sent.
 pub(crate) fn request_ready(slot: u64, number: u64) -> Vec<u8> {
     Key(requests(slot, RequestSection::Ready)).number(number).0
+}
+
+/// The key of a ready request's ticket.
+pub(crate) fn request_ticket(slot: u64, number: u64) -> Vec<u8> {
+    Key(requests(slot, RequestSection::Ticket)).number(number).0
 }
 
 /// The index key of a service request that is not due until `due_ms`.

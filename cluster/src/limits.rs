@@ -113,6 +113,10 @@ impl Default for ShardLimits {
 /// The upper bound for the adaptive limit on concurrent requests to one service.
 pub const SERVICE_CONCURRENCY_MAX: u64 = 256;
 
+/// How far a service's rate makes up for a late timer, in milliseconds. Without it, the time between two log entries
+/// would cap the rate.
+pub const RATE_CATCH_UP_MS: u64 = 100;
+
 /// The maximum number of a shard's long `Http` requests in flight to one host. A node's setting can lower it.
 pub const LONG_REQUESTS_PER_HOST_MAX: u64 = 4_096;
 

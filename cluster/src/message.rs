@@ -2,11 +2,15 @@
 //!
 //! Every parcel has a stamp, so it can be traced and keeps its identity when it is resent.
 
+mod permit;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use transport::{Address, MessageId, Stamp};
 use vm::spans::SpanContext;
 use vm::{CallId, Cause, Intent, Renewal};
+
+pub use permit::{Caller, PermitId, PermitNotice, PermitStep};
 
 /// The hash that identifies a program.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -369,6 +373,8 @@ pub enum Parcel {
     Call(ChildCall),
     /// A cancellation.
     Cancel(Cancel),
+    /// A step in obtaining a permit from the limit of a service or host.
+    Permit(PermitNotice),
 }
 
 impl Parcel {
@@ -381,6 +387,7 @@ impl Parcel {
             Parcel::Kill(kill) => &kill.stamp,
             Parcel::Call(called) => &called.spawn.stamp,
             Parcel::Cancel(cancel) => &cancel.kill.stamp,
+            Parcel::Permit(notice) => &notice.stamp,
         }
     }
 
@@ -399,6 +406,7 @@ impl Parcel {
             Parcel::Kill(kill) => &kill.target,
             Parcel::Call(called) => &called.spawn.child,
             Parcel::Cancel(cancel) => &cancel.kill.target,
+            Parcel::Permit(notice) => &notice.target,
         }
     }
 

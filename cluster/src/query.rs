@@ -60,7 +60,7 @@ pub use programs::{
 pub use receipts::request_of_step;
 pub use schedules::{schedule_is_paused, scheduled_run};
 pub use services::{
-    OpenRequest, RequestPage, ServiceBacklog, first_ready_requests, open_requests,
+    OpenRequest, RequestPage, ServiceBacklog, first_ready_requests, gates, open_requests,
     requests_waiting, service_backlog,
 };
 pub use settings::{is_tracing, limits, semantics};

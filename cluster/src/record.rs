@@ -35,8 +35,8 @@ pub use labels::LabelsRecord;
 pub(crate) use meta::Meta;
 pub use meta::ShardIdentity;
 pub use missed::{MissReason, MissedTimes};
-pub use service::{AttemptError, RequestState};
-pub(crate) use service::{DispatcherRecord, RequestRecord};
+pub use service::{AttemptError, GateRecord, Rate, RequestState, ServiceLimit};
+pub(crate) use service::{Claim, DispatcherRecord, Permit, RequestRecord, Ticket};
 
 /// The lifecycle status of an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -113,7 +113,7 @@ impl Workers {
             counts: state::instance_counts::Counts::load(store)?,
             timers: state::timers::Timers::load(store)?,
             services: legacy::service_queues::Services::load(store, window)?,
-            dispatchers: services::dispatch::Dispatchers::load(store)?,
+            dispatchers: services::dispatch::Dispatchers::load(store, routing.records.semantics)?,
             sources: reactive::sources::Sources::load(store)?,
             routing,
         })

@@ -12,6 +12,7 @@ mod deploy;
 mod erase;
 mod getting_started;
 mod jobs;
+mod limit;
 mod lists;
 mod message;
 mod node;
@@ -39,6 +40,7 @@ pub use deploy::{DeployArguments, MigrationArguments, RollbackArguments, Undeplo
 pub use erase::EraseArguments;
 pub use getting_started::{DemoArguments, NewArguments};
 pub use jobs::{BatchArguments, JobsArguments, MigrateArguments, VersionsArguments};
+pub use limit::{LimitArguments, LimitCommand, LimitTargetArguments};
 pub use lists::{ActivityArguments, ListArguments, ProblemsArguments, ServicesArguments};
 pub use message::MessageArguments;
 pub use node::{DevArguments, DevClock, NodeArguments};
@@ -142,6 +144,9 @@ pub enum Command {
     /// Limit a namespace's running instances, turns (processed inputs) per second and storage
     #[command(subcommand)]
     Quota(QuotaCommand),
+    /// Limit the rate and the concurrency of requests to a service or HTTP host, for the whole cluster
+    #[command(subcommand)]
+    Limit(LimitCommand),
     /// Restart an instance on the currently deployed script, keeping its state
     #[command(after_help = RESTART_HELP)]
     Restart(RestartArguments),

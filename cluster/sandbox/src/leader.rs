@@ -122,7 +122,7 @@ impl<O: ExternalServices> Sandbox<O> {
         let mut reports = Vec::new();
         while let Some(dispatch) = self.pending_requests.pop_front() {
             let request = dispatch.stamp.id;
-            let refusal = dispatch.expired_key_error(now_ms).map(RequestEvent::Error);
+            let refusal = dispatch.repeat_error(now_ms).map(RequestEvent::Error);
             if refusal.is_some() {
                 self.services.abandon(request);
             }

@@ -136,6 +136,8 @@ pub enum Command {
     /// Resume a run, with the operator's decision about the request for which a step waits. Requires semantics
     /// version 6.
     Decide(ResumeRequest, Body),
+    /// Replace the limit of a service, or of a host that is given as `Http/HOST`. Requires semantics version 6.
+    LimitService(Address, crate::record::ServiceLimit),
 }
 
 /// A request to resume a run.

@@ -52,10 +52,28 @@ impl Dispatch {
             .filter(|deadline_ms| !is_default_deadline(*deadline_ms, &self.stamp, self.attempts))
     }
 
-    /// Returns the error that takes the place of this attempt if it repeats an HTTP write whose idempotency key the
-    /// server may have forgotten.
+    /// Returns whether the service must not receive the request twice.
     #[must_use]
-    pub fn expired_key_error(&self, now_ms: u64) -> Option<ServiceError> {
+    pub fn is_at_most_once(&self) -> bool {
+        self.call.is_some_and(CallId::is_at_most_once)
+    }
+
+    /// Returns the error that takes the place of this attempt if the service might act on the request a second time.
+    #[must_use]
+    pub fn repeat_error(&self, now_ms: u64) -> Option<ServiceError> {
+        if !(self.may_repeat && self.is_at_most_once()) {
+            return self.expired_key_error(now_ms);
+        }
+        let error = ServiceError::unrepeatable(&self.service);
+        if self.service.name() != "Http" {
+            return Some(error);
+        }
+        let request = self.body.data().unwrap_or_default();
+        Some(error.with_error_reply("Http", request.property("tag")))
+    }
+
+    /// Returns the error for the repeat of an HTTP write whose idempotency key the server may have forgotten.
+    fn expired_key_error(&self, now_ms: u64) -> Option<ServiceError> {
         let age_ms = now_ms.saturating_sub(self.stamp.time.millis());
         if !self.may_repeat || age_ms <= KEY_RETENTION_MS || self.service.name() != "Http" {
             return None;
@@ -254,6 +272,16 @@ pub struct ServiceError {
 }
 
 impl ServiceError {
+    /// Creates the error of a request that is sent at most once, and that may have arrived.
+    #[must_use]
+    pub fn unrepeatable(service: &Address) -> ServiceError {
+        let message = format!(
+            "the request to {service} may have been delivered, and is not sent again because its step has \
+             `idempotent: false`"
+        );
+        ServiceError::new(codes::OUTCOME_UNKNOWN, message, false)
+    }
+
     /// Creates an error that originates in the runtime.
     pub fn new(code: &str, message: impl Into<String>, passing: bool) -> ServiceError {
         ServiceError {

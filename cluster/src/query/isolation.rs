@@ -51,7 +51,7 @@ pub struct UsageCursor {
 }
 
 /// Reads all values under a prefix.
-fn values<T: DeserializeOwned>(
+pub(super) fn values<T: DeserializeOwned>(
     reader: &dyn StateRead,
     prefix: &[u8],
 ) -> Result<Vec<T>, QueryError> {

@@ -1,11 +1,13 @@
 //! Reads the work that a shard has left, so that a test clock can wait for it before it moves on.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
-use transport::{Address, Namespace, ShardId};
+use transport::{Address, MessageId, Namespace, ShardId};
 
 use super::{channels, isolation, services};
 use crate::keys::{self, QueryError, RequestSection};
-use crate::record::{ControlRecord, LaneRecord};
+use crate::record::{Claim, ControlRecord, LaneRecord, Ticket};
 use crate::store::StateRead;
 
 /// The work that a shard has left.
@@ -42,16 +44,14 @@ pub fn pending_work(reader: &dyn StateRead) -> Result<PendingWork, QueryError> {
     let version = state_version(reader)?;
     let first =
         |from: &[u8], until: &[u8]| Ok::<_, QueryError>(reader.scan(from, Some(until), 1)?.pop());
+    let claims = isolation::rows::<MessageId, Claim>(reader, keys::CLAIMS)?.into_iter();
+    let unpermitted = claims
+        .filter_map(|(id, claim)| (!claim.is_granted).then_some(id))
+        .collect();
     let mut requested = Vec::new();
     for (service, _) in services::requests_waiting(reader)? {
         let slot = services::dispatcher(reader, &service)?.map_or(0, |dispatcher| dispatcher.slot);
-        let section = RequestSection::Ready;
-        if first(
-            &keys::requests(slot, section),
-            &keys::requests_end(slot, section),
-        )?
-        .is_some()
-        {
+        if awaits_response(reader, slot, &unpermitted)? {
             requested.push(service);
         }
     }
@@ -63,6 +63,27 @@ pub fn pending_work(reader: &dyn StateRead) -> Result<PendingWork, QueryError> {
         sent: channels.map(|head| (head.target, head.next - 1)).collect(),
         requested,
     })
+}
+
+/// Returns whether a dispatcher has a request that needs a response. One that waits for a permit may need time instead.
+fn awaits_response(
+    reader: &dyn StateRead,
+    slot: u64,
+    unpermitted: &BTreeSet<MessageId>,
+) -> Result<bool, QueryError> {
+    if unpermitted.is_empty() {
+        let from = keys::requests(slot, RequestSection::Ready);
+        let until = keys::requests_end(slot, RequestSection::Ready);
+        return Ok(!reader.scan(&from, Some(&until), 1)?.is_empty());
+    }
+    let tickets =
+        isolation::values::<Ticket>(reader, &keys::requests(slot, RequestSection::Ticket))?;
+    if tickets.is_empty() {
+        return awaits_response(reader, slot, &BTreeSet::new());
+    }
+    Ok(tickets
+        .iter()
+        .any(|it| it.is_open && !unpermitted.contains(&it.id)))
 }
 
 fn has_free_lane(reader: &dyn StateRead) -> Result<bool, QueryError> {

@@ -1,13 +1,13 @@
 //! Counts and lists the open requests to services.
 
 use serde::{Deserialize, Serialize};
-use transport::Address;
+use transport::{Address, Namespace};
 
 use super::calls::{self, RequestStatus};
 use crate::keys::{self, QueryError, RequestSection, decode};
 use crate::limits::PAGE_ROWS_MAX;
 use crate::message::Message;
-use crate::record::{AttemptError, DispatcherRecord};
+use crate::record::{AttemptError, DispatcherRecord, GateRecord};
 use crate::store::{StateRead, prefix_end};
 
 /// The number of requests in each state that [`service_backlog`] examines.
@@ -36,6 +36,16 @@ pub fn first_ready_requests(reader: &dyn StateRead) -> Result<Vec<(Address, u64)
         }
     }
     Ok(all)
+}
+
+/// Returns the limits of a namespace's services, and of its hosts as `Http/HOST`.
+pub fn gates(
+    reader: &dyn StateRead,
+    namespace: &Namespace,
+) -> Result<Vec<(Address, GateRecord)>, QueryError> {
+    let mut gates = super::isolation::rows::<Address, GateRecord>(reader, keys::GATES)?;
+    gates.retain(|(target, _)| target.namespace() == namespace);
+    Ok(gates)
 }
 
 fn busy_dispatchers(reader: &dyn StateRead) -> Result<Vec<DispatcherRecord>, QueryError> {

@@ -28,6 +28,7 @@ pub(crate) mod restart;
 pub(crate) mod resume;
 pub(crate) mod schedule;
 pub(crate) mod send;
+pub(crate) mod service_limit;
 pub(crate) mod service_report;
 pub(crate) mod set_semantics;
 pub(crate) mod slice;

@@ -73,3 +73,37 @@ pub struct BacklogView {
     /// The quota that is throttling the work: `turns_per_second` or `stored_bytes`.
     pub quota: Option<String>,
 }
+
+/// The limits on the requests to a service or HTTP host from the whole cluster. A missing field means unlimited.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ServiceLimits {
+    /// The maximum number of requests in progress.
+    pub concurrency: Option<u64>,
+    /// The maximum number of requests that start in each period.
+    pub rate: Option<u64>,
+    /// The period of `rate` in milliseconds, at most a day. The default is 1000.
+    pub per_ms: Option<u64>,
+}
+
+/// The limits of a service or HTTP host, and their use.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ServiceLimitView {
+    /// The service; `Http` for a host.
+    pub service: String,
+    /// The host, if the service is `Http`.
+    pub host: Option<String>,
+    /// The configured limits.
+    pub limits: ServiceLimits,
+    /// The number of requests in progress.
+    pub active: u64,
+    /// The number of requests that only the limits hold back. More can be queued behind them.
+    pub waiting: u64,
+}
+
+/// The services and HTTP hosts of a namespace that have limits.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ServiceLimitPage {
+    /// One entry for each service or host.
+    pub limits: Vec<ServiceLimitView>,
+}

@@ -50,7 +50,10 @@ pub use instances::{
     InstancePage, InstanceSummary, InstanceView, LineView, OpenWaitView, OutboxMessage, OutboxPage,
     QueryResultView, ResumeDecision, SizeView, StackFrame, StackView, StartRequest, UnresolvedView,
 };
-pub use isolation::{BacklogPage, BacklogView, QuotaLimits, QuotaView, WorkerActionView};
+pub use isolation::{
+    BacklogPage, BacklogView, QuotaLimits, QuotaView, ServiceLimitPage, ServiceLimitView,
+    ServiceLimits, WorkerActionView,
+};
 pub use jobs::{
     BatchAction, BatchFailure, BatchPage, BatchView, JobStatus, JobView, MigrationPage,
     MigrationView, StartBatch, StartMigration,

@@ -36,7 +36,7 @@ pub struct QuotaArguments {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limit(pub Option<u64>);
 
-fn count(text: &str) -> Result<Limit, String> {
+pub(super) fn count(text: &str) -> Result<Limit, String> {
     match text.parse() {
         Ok(count @ 1..) => Ok(Limit(Some(count))),
         _ if text == "none" => Ok(Limit(None)),

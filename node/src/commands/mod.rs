@@ -67,6 +67,7 @@ fn dispatch(command: &Command) -> anyhow::Result<ExitCode> {
         Command::Pause(target) => instances::pause::run(&target.instance)?,
         Command::Resume(arguments) => return resume::run(arguments),
         Command::Quota(command) => cluster::quota::run(command)?,
+        Command::Limit(command) => services::limit::run(command)?,
         Command::Restart(arguments) => instances::restart::run(arguments)?,
         Command::Erase(arguments) => instances::erase::run(arguments)?,
         Command::Calls(command) => services::calls::run(command)?,

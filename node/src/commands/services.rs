@@ -1,6 +1,7 @@
 //! `troupe services`: lists the services that deployed scripts use, or the open requests to one of them.
 
 pub(super) mod calls;
+pub(super) mod limit;
 
 use api::{ServicePage, ServiceRequestPage, ServiceView};
 

@@ -285,6 +285,9 @@ predicates! {
         copies_bytes_in_blocks,
         /// A deploy compiles the templates of Handlebars, instead of leaving that to each run.
         compiles_templates,
+        /// Requests to a service take turns between their callers, calls have a `priority`, the requests in flight are
+        /// stored, and an operator can limit a service or host.
+        shares_services,
         /// A child's writes to its parent's output go directly to the parent's shard, before the child's result.
         orders_shared_output,
         /// A message starts an instance with a generated key only if that key was generated for it.

@@ -171,6 +171,9 @@ async fn run_ordered(
             if let Err(rejection) = admission::admit(&parts, &request).await {
                 break rejection.report(&request);
             }
+            if let Some(error) = request.repeat_error(parts.time.now_ms()) {
+                break Some(RequestEvent::Error(error));
+            }
             let report = perform_once(&parts, service, &request).await;
             let is_over = parts.time.now_ms() >= request.until_ms;
             if is_over || !matches!(report, RequestEvent::NoResponse { .. }) {

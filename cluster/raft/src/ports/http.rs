@@ -69,6 +69,8 @@ pub struct ReadOptions {
     pub idle: Option<Duration>,
     /// Whether an event stream, or a body above the size limit, is returned in parts.
     pub may_stream: bool,
+    /// Whether a connection that breaks before the response fails the request even if its method is idempotent.
+    pub is_at_most_once: bool,
 }
 
 /// The parts of a body. The deadline of the request does not apply to them.

@@ -114,6 +114,7 @@ impl Protocol for ShardProtocol {
             | Command::Pause(_)
             | Command::Control(_)
             | Command::Quota(_)
+            | Command::LimitService(..)
             | Command::Activate(_)
             | Command::Erase(_)
             | Command::Prune(_)

@@ -1,5 +1,6 @@
 //! Tests calls between workers and to services, with a service that each test scripts.
 
+mod at_most_once;
 mod attempts;
 mod forks;
 mod one_way;

@@ -136,6 +136,8 @@ fn literal_options_are_reported_if_the_runtime_rejects_them() {
         "{ timeout: '1 s' }",
         "{ otherwise: 1 }",
         "{ retry: 3 }",
+        "{ priority: 'high' }",
+        "{ priority: 'urgent' }",
     ];
     let calls = calls
         .split('|')

@@ -15,6 +15,7 @@ pub(crate) fn apply(shard: &mut Shard, incarnation: Incarnation) -> Result<Outco
     if is_new {
         shard.workers.free_lost_slots(None)?;
         shard.workers.repeat_slot_requests(None)?;
+        shard.workers.reconcile_permits()?;
     }
     shard.workers.run_queue()?;
     Ok(Outcome::Done)

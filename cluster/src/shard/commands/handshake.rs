@@ -21,6 +21,7 @@ pub(crate) fn handshake(
     if workers.routing.incarnations.of(handshake.source) > known {
         workers.free_lost_slots(Some(handshake.source))?;
         workers.repeat_slot_requests(Some(handshake.source))?;
+        workers.reconcile_permits()?;
     }
     workers.run_queue()?;
     Ok(outcome)

@@ -15,6 +15,9 @@ pub(crate) fn apply(workers: &mut Workers, version: Semantics) -> Result<Outcome
     if workers.routing.records.uses_dispatchers() && !dispatched {
         workers.adopt_services()?;
     }
+    if workers.routing.records.semantics.shares_services() {
+        workers.issue_tickets()?;
+    }
     if workers.routing.records.counts_instances() && !counted {
         workers.start_counting();
         workers.routing.records.note_limits();

@@ -5,10 +5,12 @@
 //!
 //! A request is retried until it is answered, fails permanently, or expires. All attempts of a step share one
 //! idempotency key, with which the service must deduplicate them. `order` preserves the order of each instance's
-//! messages.
+//! messages, `tickets` lets callers take turns, and `claims` and `gates` enforce the limits that operators set.
 
 mod attempts;
+mod claims;
 mod dispatchers;
+mod gates;
 mod host_reports;
 mod hosts;
 mod invariants;
@@ -19,6 +21,8 @@ mod order;
 mod progress;
 mod request_index;
 mod responses;
+mod tickets;
+mod turns;
 mod withdrawals;
 
 use transport::{Address, MessageId};
@@ -115,7 +119,7 @@ impl Workers {
                         .records
                         .actions
                         .push(Action::AbandonRequest(id));
-                    self.unindex_request(&request);
+                    self.unindex_request(&request)?;
                     self.routing.records.delete_request(&request);
                     messages.push(request.message);
                 }
@@ -150,6 +154,9 @@ impl Workers {
         let Some(dispatcher) = self.dispatchers.all.get_mut(service) else {
             return Ok(());
         };
+        if dispatcher.tickets.is_some() {
+            return self.open_tickets(service, stored);
+        }
         for id in dispatcher.fill(&*self.routing.records.store, stored)? {
             if let Some(request) = read_request(&*self.routing.records.store, id, stored)? {
                 let ask = send_action(&self.routing.records, &request, false)?;

@@ -102,7 +102,7 @@ impl Routing {
 
     pub(in crate::shard) fn is_for_service(&self, job: &Job) -> bool {
         match job {
-            Job::Service(_) => true,
+            Job::Service(_) | Job::Parcel(Parcel::Permit(_)) => true,
             Job::Parcel(Parcel::Message(message)) => {
                 message.to.key().is_none() && self.programs.active(&message.to).is_none()
             }

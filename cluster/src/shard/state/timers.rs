@@ -37,6 +37,8 @@ pub(crate) enum TimerKind {
     Early = 11,
     /// The expiry of a step's stored result. The slot and the number together identify it.
     StepResult = 12,
+    /// The time at which the rate of a service or host allows the next request.
+    Gate = 13,
     /// A wake-up for queued jobs that are blocked until some time, such as by a quota of turns per second.
     Lanes = 16,
 }
@@ -149,6 +151,7 @@ pub(in crate::shard) fn read(key: &[u8], owner: Address) -> Option<DueTimer> {
         10 => TimerKind::Message,
         11 => TimerKind::Early,
         12 => TimerKind::StepResult,
+        13 => TimerKind::Gate,
         16 => TimerKind::Lanes,
         _ => return None,
     };

@@ -101,6 +101,7 @@ impl Workers {
                 run: due.timer,
             },
             TimerKind::Message => return self.release_delayed(&due.owner, due.timer),
+            TimerKind::Gate => return self.grant_permits(&due.owner),
             TimerKind::Early => return self.expire_early(&due.owner, due.timer),
             TimerKind::StepResult => {
                 return self.remove_step_result(&due.owner, [due.slot, due.timer]);

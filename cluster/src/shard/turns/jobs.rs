@@ -43,6 +43,7 @@ impl Workers {
             Parcel::Kill(kill) => self.kill(kill),
             Parcel::Call(called) => self.start_called(&called),
             Parcel::Cancel(cancel) => self.cancel_within(cancel),
+            Parcel::Permit(notice) => self.deliver_permit(notice),
         }
     }
 }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use crate::gateway::Gateway;
 pub use dead_letters::{DeadLetterAction, DeadLetterId};
-pub use isolation::{WorkerAction, balance_quotas};
+pub use isolation::{LimitTarget, WorkerAction, balance_quotas};
 pub use own_member::maintain_member;
 pub use recovery::Recovery;
 pub use schedules::{ScheduleStatus, ScheduledRuns};

@@ -111,6 +111,10 @@ fn path_parameter(name: &str) -> Value {
         "key" => ("string", Some("The key of the instance.")),
         "id" => ("string", Some("The id of the message.")),
         "service" => ("string", Some("The name of the service.")),
+        "host" => (
+            "string",
+            Some("The name or IP address of the host, without a port."),
+        ),
         "request" => ("string", Some("The id of the request.")),
         "job" => ("string", Some("The id of the job.")),
         "hash" => (

@@ -9,8 +9,8 @@ use api::{
     AdvanceClock, BackfillRequest, DeadLetterFilter, DeployRequest, FailCallRequest, ForkRequest,
     HistoryPage, JsonText, MessageView, MigrateRequest, MomentRequest, OutboxPage, QueryRequest,
     QuotaLimits, ReactiveEvent, ReactiveView, RebalanceRequest, RecordRequest, RecoverRequest,
-    SemanticsRequest, ServiceFailure, SplitRequest, StartBatch, StartMigration, StartRequest,
-    TransferRequest,
+    SemanticsRequest, ServiceFailure, ServiceLimits, SplitRequest, StartBatch, StartMigration,
+    StartRequest, TransferRequest,
 };
 use axum::http::header;
 use axum::middleware::from_fn;
@@ -243,6 +243,16 @@ fn service_routes() -> Vec<Route> {
                 answerRequest "Answers a request that a service has deferred." [body::<JsonText>];
             post "/services/{service}/requests/{request}/fail" Serve => services::deferred::fail,
                 failRequest "Fails a request that a service has deferred." [body::<ServiceFailure>];
+            get "/limits" Read => services::limits::list,
+                listLimits "Lists the limits of services and HTTP hosts, and their use.";
+            post "/limits/services/{service}" Admin => services::limits::set,
+                setServiceLimit "Replaces the rate and the concurrency of a service." [body::<ServiceLimits>];
+            delete "/limits/services/{service}" Admin => services::limits::clear,
+                clearServiceLimit "Removes the limits of a service.";
+            post "/limits/hosts/{host}" Admin => services::limits::set,
+                setHostLimit "Replaces the rate and the concurrency of an HTTP host." [body::<ServiceLimits>];
+            delete "/limits/hosts/{host}" Admin => services::limits::clear,
+                clearHostLimit "Removes the limits of an HTTP host.";
         }
     }
 }

@@ -2,6 +2,7 @@
 
 pub(super) mod calls;
 pub(super) mod deferred;
+pub(super) mod limits;
 pub(super) mod socket;
 pub(super) mod webhooks;
 

@@ -103,8 +103,12 @@ impl OutgoingClient {
                 AddressScope::Private => &self.private,
                 AddressScope::Any => &self.any,
             };
-            let response =
-                body::within(options, pool.send_repeatable(message(&url, &hop)?)).await?;
+            let message = message(&url, &hop)?;
+            let response = if options.is_at_most_once {
+                body::within(options, pool.send(message)).await?
+            } else {
+                body::within(options, pool.send_repeatable(message)).await?
+            };
             let next = match request.redirects_max {
                 Some(max) => redirect::next(&url, &response)?.map(|next| (next, max)),
                 None => None,

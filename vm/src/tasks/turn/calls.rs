@@ -13,6 +13,24 @@ use js::error::Trap;
 use js::image::layout::{promise, wait};
 use js::image::{Class, Slot};
 use js::machine::standard::Completion;
+use js::semantics::Semantics;
+
+/// Returns the options of `call` in editions 1 and 2.
+fn known_options(semantics: Semantics) -> &'static [&'static str] {
+    if semantics.shares_services() {
+        &[
+            "timeout",
+            "otherwise",
+            "retry",
+            "key",
+            "progress",
+            "as",
+            "priority",
+        ]
+    } else {
+        &["timeout", "otherwise", "retry", "key", "progress", "as"]
+    }
+}
 
 impl<'p> Scheduler<'_, 'p> {
     pub(super) fn call(
@@ -22,11 +40,8 @@ impl<'p> Scheduler<'_, 'p> {
         options: Value<'p>,
     ) -> Completion<'p> {
         let to = self.target("call", &target)?;
-        let (options, recorded) = self.request_options(
-            "call",
-            options,
-            &["timeout", "otherwise", "retry", "key", "progress", "as"],
-        )?;
+        let known = known_options(self.machine.semantics);
+        let (options, recorded) = self.request_options("call", options, known)?;
         let (policy, unless) = self.retry(&options)?;
         let policy = policy.or_else(|| self.policy_in_step(&to));
         let needs_timeout = policy.is_some() || !options.otherwise().is_empty();

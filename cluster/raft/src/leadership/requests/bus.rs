@@ -59,6 +59,11 @@ async fn attempt(
         if let Err(rejection) = admission::admit(parts, request).await {
             return rejection.report(request).map(|report| (Some(report), None));
         }
+        if request.is_at_most_once() && (request.may_repeat || losses > 0) {
+            let error = ServiceError::unrepeatable(&request.service);
+            let span_error = error.message.clone();
+            return Some((Some(RequestEvent::Error(error)), Some(span_error)));
+        }
         if let Some(end) = pending.pauses.end(subject.as_str()) {
             tokio::time::sleep_until(end).await;
             continue;

@@ -132,7 +132,7 @@ async fn send_request(
         (Some(_), AcceptedStatuses::Any) => AcceptedStatuses::Success(Vec::new()),
         (_, wanted) => wanted,
     };
-    if let Some(error) = call.expired_key_error(parts.time.now_ms()) {
+    if let Some(error) = call.repeat_error(parts.time.now_ms()) {
         return Err(ServiceFault {
             code: cluster::codes::OUTCOME_UNKNOWN,
             message: error.message,

@@ -1,7 +1,9 @@
 //! Tests of service requests: idempotency keys, ordering, retries, work in progress, errors and load.
 
 mod host_reports;
+pub(super) mod limits;
 mod operator;
+pub(super) mod turns;
 mod withdrawals;
 
 use super::scripts::{bench, body, deploy, send_json};

@@ -1,6 +1,8 @@
 //! Tests of new shard incarnations, including recovery from a stale state. Every message must arrive exactly once,
 //! except for those in the lost part of a log.
 
+mod permits;
+
 use super::*;
 use crate::codes;
 use crate::entries::command::{ChannelAcked, Deliver};

@@ -106,6 +106,19 @@ impl Workers {
         } else {
             reason
         };
+        if !has_timed_out
+            && request
+                .message
+                .intent
+                .call_id()
+                .is_some_and(CallId::is_at_most_once)
+        {
+            let service = request.message.to.without_key();
+            records
+                .actions
+                .push(Action::AbandonRequest(request.message.stamp.id));
+            return self.retry_or_reject(request, &ServiceError::unrepeatable(&service));
+        }
         let retry_ms = records
             .now_ms
             .saturating_add(records.request_backoff_ms(&request.message, request.attempts + 1));

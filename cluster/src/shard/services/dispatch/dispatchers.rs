@@ -1,21 +1,28 @@
 //! The in-memory state of dispatchers: for each service, the window of requests in flight.
 //!
-//! No stored state depends on the windows, so replicas agree even if they opened their stores at different times.
+//! From semantics version 6 on, the window of an external service or of `Http` follows from its stored `tickets`. No
+//! stored state depends on any other window, so replicas agree even if they opened their stores at different times.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use transport::{Address, MessageId};
+use vm::Semantics;
 
+use super::gates::Gates;
 use super::hosts::HostQueues;
+use super::tickets::{Tickets, ticket_for};
+use super::turns::Turns;
 use super::{ShardError, send_action};
 use crate::builtin::BuiltIn;
 use crate::entries::action::Action;
 use crate::entries::dispatch::is_long_request;
 use crate::keys::{self, decode, number_of};
 use crate::limits::{LONG_REQUESTS_PER_HOST_MAX, SERVICE_CONCURRENCY_MAX};
+use crate::message::Message;
 use crate::query;
-use crate::record::{DispatcherRecord, RequestRecord};
+use crate::record::{Claim, DispatcherRecord, RequestRecord, Ticket};
+use crate::shard::state::table::Table;
 use crate::shard::{Records, Workers};
 use crate::store::{StateRead, StateStore};
 
@@ -27,6 +34,8 @@ pub(super) struct Dispatcher {
     pub(super) record: DispatcherRecord,
     /// The requests in flight, by number.
     pub(super) window: BTreeMap<u64, MessageId>,
+    /// The ready requests, if they take turns. `hosts` and `queued` are then unused.
+    pub(super) tickets: Option<Tickets>,
     /// The per-host queues of the `Http` service: for ordinary requests, and for those that may take minutes.
     hosts: Option<[HostQueues; 2]>,
     /// All ready requests outside the window and `hosts`, if they are known to be few. This saves a scan of the store per request.
@@ -35,24 +44,75 @@ pub(super) struct Dispatcher {
 }
 
 /// All services that this shard makes requests to.
-#[derive(Default)]
 pub(crate) struct Dispatchers {
     pub(super) all: BTreeMap<Address, Dispatcher>,
+    pub(super) turns: Turns,
+    pub(super) gates: Gates,
+    /// The permits that this shard's requests hold or wait for.
+    pub(super) claims: Table<MessageId, Claim>,
+}
+
+/// Returns whether the requests to a service have tickets. `Bus` and `Log` are performed in the order of their arrival.
+fn takes_turns(service: &Address, semantics: Semantics) -> bool {
+    semantics.shares_services() && matches!(BuiltIn::of(service.name()), None | Some(BuiltIn::Http))
 }
 
 impl Dispatchers {
-    pub(crate) fn load(store: &dyn StateRead) -> Result<Dispatchers, ShardError> {
-        let mut dispatchers = Dispatchers::default();
+    pub(crate) fn load(
+        store: &dyn StateRead,
+        semantics: Semantics,
+    ) -> Result<Dispatchers, ShardError> {
+        let (mut all, mut turns) = (BTreeMap::new(), Table::load(store, keys::TURNS)?);
         for (key, bytes) in crate::shard::scan_all(store, keys::DISPATCHER)? {
             let mut dispatcher = Dispatcher::new(decode(&key, &bytes)?, false);
-            dispatcher.fill(store, None)?;
-            let service = dispatcher.record.service.clone();
-            dispatchers.all.insert(service, dispatcher);
+            if takes_turns(&dispatcher.record.service, semantics) {
+                let tickets = Tickets::load(store, &mut turns, dispatcher.record.slot)?;
+                (dispatcher.window, dispatcher.tickets) = (tickets.window(), Some(tickets));
+            } else {
+                dispatcher.fill(store, None)?;
+            }
+            all.insert(dispatcher.record.service.clone(), dispatcher);
         }
-        Ok(dispatchers)
+        Ok(Dispatchers {
+            all,
+            gates: Gates::load(store, &mut turns)?,
+            turns,
+            claims: Table::load(store, keys::CLAIMS)?,
+        })
+    }
+
+    /// Notes a request that has become ready.
+    pub(super) fn add(&mut self, store: &mut dyn StateStore, number: u64, message: &Message) {
+        let Some(dispatcher) = self.all.get_mut(&message.to.without_key()) else {
+            return;
+        };
+        match &mut dispatcher.tickets {
+            Some(tickets) => tickets.add(store, &mut self.turns, number, ticket_for(message)),
+            None => dispatcher.add(number, message.stamp.id),
+        }
+    }
+
+    /// Removes a request that is no longer ready.
+    pub(super) fn remove(&mut self, store: &mut dyn StateStore, service: &Address, number: u64) {
+        if let Some(dispatcher) = self.all.get_mut(service) {
+            dispatcher.remove(number);
+            if let Some(tickets) = &mut dispatcher.tickets {
+                tickets.remove(store, &mut self.turns, number);
+            }
+        }
+    }
+
+    /// Returns whether a request is in its window, but may not be sent yet.
+    pub(super) fn awaits_permit(&self, request: MessageId) -> bool {
+        self.claims
+            .get(&request)
+            .is_some_and(|claim| !claim.is_granted)
     }
 
     pub(crate) fn write(&mut self, store: &mut dyn StateStore) {
+        self.turns.write(store);
+        self.gates.write(store);
+        self.claims.write(store);
         for (service, dispatcher) in &mut self.all {
             if std::mem::take(&mut dispatcher.changed) {
                 let record = keys::encode_record(&dispatcher.record);
@@ -65,7 +125,8 @@ impl Dispatchers {
     pub(crate) fn outstanding(&self, records: &Records) -> Result<Vec<Action>, ShardError> {
         let mut outstanding = Vec::new();
         let windows = self.all.values().map(|dispatcher| &dispatcher.window);
-        for id in windows.flat_map(BTreeMap::values) {
+        let open = windows.flat_map(BTreeMap::values);
+        for id in open.filter(|id| !self.awaits_permit(**id)) {
             if let Some(request) = query::calls::request(&*records.store, *id)? {
                 outstanding.extend(send_action(records, &request, true)?);
             }
@@ -79,7 +140,13 @@ impl Dispatchers {
     pub(crate) fn hash(&self, hasher: &mut blake3::Hasher) {
         for dispatcher in self.all.values() {
             hasher.update(&keys::encode_record(&dispatcher.record));
+            if dispatcher.tickets.is_some() {
+                hasher.update(&keys::encode_record(&dispatcher.window));
+            }
         }
+        self.turns.hash(hasher);
+        self.gates.hash(hasher);
+        self.claims.hash(hasher);
     }
 
     pub(super) fn slot(&self, service: &Address) -> u64 {
@@ -94,6 +161,7 @@ impl Dispatcher {
         Dispatcher {
             record,
             window: BTreeMap::new(),
+            tickets: None,
             hosts: is_http.then(Default::default),
             queued: None,
             changed,
@@ -118,16 +186,14 @@ impl Dispatcher {
         Ok(actions)
     }
 
-    /// Notes a request that has become ready.
-    pub(super) fn add(&mut self, number: u64, id: MessageId) {
+    fn add(&mut self, number: u64, id: MessageId) {
         self.queued.take_if(|queued| queued.len() >= QUEUED_MAX);
         if let Some(queued) = &mut self.queued {
             queued.insert(number, id);
         }
     }
 
-    /// Removes a request that is no longer ready.
-    pub(super) fn remove(&mut self, number: u64) {
+    fn remove(&mut self, number: u64) {
         self.window.remove(&number);
         if let Some(queued) = &mut self.queued {
             queued.remove(&number);
@@ -233,6 +299,7 @@ impl Workers {
             self.routing.records.meta.slots,
             self.routing.records.limits.service_window,
         );
+        let has_tickets = takes_turns(service, self.routing.records.semantics);
         let create = || {
             let record = DispatcherRecord {
                 service: service.clone(),
@@ -241,10 +308,59 @@ impl Workers {
                 waiting: 0,
                 concurrency: capacity,
             };
-            Dispatcher::new(record, true)
+            Dispatcher {
+                tickets: has_tickets.then(|| Tickets::new(slot)),
+                ..Dispatcher::new(record, true)
+            }
         };
         let entry = self.dispatchers.all.entry(service.clone());
         entry.or_insert_with(create)
+    }
+
+    /// Gives tickets to the requests that became ready before semantics version 6.
+    pub(crate) fn issue_tickets(&mut self) -> Result<(), ShardError> {
+        let records = &mut self.routing.records;
+        for (service, dispatcher) in &mut self.dispatchers.all {
+            if dispatcher.tickets.is_some() || !takes_turns(service, records.semantics) {
+                continue;
+            }
+            // The windows in memory differ between replicas, so all take the one that a restart would build.
+            let mut fresh = Dispatcher::new(dispatcher.record.clone(), dispatcher.changed);
+            fresh.fill(&*records.store, None)?;
+            let slot = fresh.record.slot;
+            let mut tickets = Tickets::new(slot);
+            let (from, until) = (
+                keys::request_ready(slot, 0),
+                keys::request_ready(slot, u64::MAX),
+            );
+            for (key, bytes) in crate::shard::scan_range(&*records.store, from, &until)? {
+                let Some(request) = records.open_request(decode(&key, &bytes)?)? else {
+                    continue;
+                };
+                let (number, is_open) =
+                    (request.number, fresh.window.contains_key(&request.number));
+                let ticket = Ticket {
+                    is_open,
+                    ..ticket_for(&request.message)
+                };
+                tickets.add(
+                    &mut *records.store,
+                    &mut self.dispatchers.turns,
+                    number,
+                    ticket,
+                );
+                if is_open && !dispatcher.window.contains_key(&number) {
+                    let action = send_action(records, &request, false)?;
+                    records.actions.extend(action);
+                }
+            }
+            *dispatcher = Dispatcher {
+                window: fresh.window,
+                tickets: Some(tickets),
+                ..Dispatcher::new(fresh.record, fresh.changed)
+            };
+        }
+        Ok(())
     }
 }
 

@@ -1,5 +1,7 @@
 //! Queues the requests of `Http` by host, so that a slow server delays only the requests to itself.
 //!
+//! From semantics version 6 on, `tickets` does this.
+//!
 //! The queues are an index in memory over the stored requests. Like the dispatcher's window, they decide only when the
 //! leader sends a request; no stored state depends on them.
 
@@ -96,7 +98,7 @@ impl HostQueues {
 }
 
 /// Returns the origin of a request's `url`. Invalid requests share one queue; the leader rejects them immediately.
-fn origin_of(request: &Data) -> Origin {
+pub(super) fn origin_of(request: &Data) -> Origin {
     let url = request.property("url").and_then(Data::as_text);
     let url = url.map(vm::text::Text::to_string_lossy).unwrap_or_default();
     let (scheme, rest) = url.trim().split_once("://").unwrap_or_default();

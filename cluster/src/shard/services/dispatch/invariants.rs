@@ -30,7 +30,15 @@ impl Dispatchers {
             stored == waiting,
             "every stored request must belong to a dispatcher: {stored} are stored, {waiting} are indexed"
         );
-        Ok(())
+        for (id, claim) in self.claims.iter() {
+            let state = query::calls::request(store, *id)?.map(|request| request.state);
+            require!(
+                state == Some(RequestState::Ready)
+                    || claim.is_granted && matches!(state, Some(RequestState::Accepted(_))),
+                "request {id} has a claim on a permit, so its attempt must be in progress"
+            );
+        }
+        self.gates.validate()
     }
 }
 
@@ -54,6 +62,23 @@ impl Dispatcher {
             require!(
                 ready.get(number) == Some(id),
                 "request {id} to {service} is in flight, so it must be ready"
+            );
+        }
+        if let Some(tickets) = &self.tickets {
+            let from = keys::requests(self.record.slot, RequestSection::Ticket);
+            let until = keys::requests_end(self.record.slot, RequestSection::Ticket);
+            let stored = scan_range(store, from, &until)?
+                .into_iter()
+                .map(|(_, bytes)| bytes);
+            require!(
+                stored.eq(tickets.all.values().map(keys::encode_record))
+                    && tickets
+                        .all
+                        .iter()
+                        .map(|(number, it)| (number, &it.id))
+                        .eq(&ready)
+                    && tickets.window() == self.window,
+                "dispatcher {service} must store a ticket for each ready request, open if it is in the window"
             );
         }
         require!(

@@ -30,7 +30,7 @@ impl Workers {
             }
             RequestState::Ready => self.resend(&request)?,
             RequestState::BackingOff(_) | RequestState::Accepted(_) => {
-                self.unindex_request(&request);
+                self.unindex_request(&request)?;
                 if matches!(request.state, RequestState::Accepted(_)) {
                     request.attempts += 1;
                 }

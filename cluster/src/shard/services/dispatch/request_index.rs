@@ -25,8 +25,9 @@ impl Workers {
     pub(super) fn index_as_ready(&mut self, request: RequestRecord) -> RequestRecord {
         let number = self.next_request_number(&request.message);
         let dispatcher = self.dispatcher(&request.message.to.without_key());
-        dispatcher.add(number, request.message.stamp.id);
         let slot = dispatcher.record.slot;
+        self.dispatchers
+            .add(&mut *self.routing.records.store, number, &request.message);
         let id = keys::encode_record(&request.message.stamp.id);
         self.routing
             .records
@@ -48,7 +49,11 @@ impl Workers {
         due_ms: u64,
     ) -> Result<(), ShardError> {
         let service = request.message.to.without_key();
-        self.unindex_request(&request);
+        if matches!(state, RequestState::Accepted(_)) && self.keeps_claim(&request)? {
+            self.leave_section(&request);
+        } else {
+            self.unindex_request(&request)?;
+        }
         let number = self.next_request_number(&request.message);
         let slot = self.dispatchers.slot(&service);
         let id = keys::encode_record(&request.message.stamp.id);
@@ -99,14 +104,19 @@ impl Workers {
                 request.attempts += 1;
                 self.routing.records.note_no_response(&request, reason);
             }
-            self.unindex_request(&request);
+            self.unindex_request(&request)?;
             self.ready_request(request)?;
         }
         self.send_ready(service)
     }
 
-    /// Removes a request from its section of the index.
-    pub(super) fn unindex_request(&mut self, request: &RequestRecord) {
+    /// Removes a request whose attempt is over from its section of the index.
+    pub(super) fn unindex_request(&mut self, request: &RequestRecord) -> Result<(), ShardError> {
+        self.leave_section(request);
+        self.drop_claim(request.message.stamp.id)
+    }
+
+    fn leave_section(&mut self, request: &RequestRecord) {
         let service = request.message.to.without_key();
         let slot = self.dispatchers.slot(&service);
         let number = request.number;
@@ -116,7 +126,8 @@ impl Workers {
                     .records
                     .store
                     .delete(&keys::request_ready(slot, number));
-                self.dispatcher(&service).remove(number);
+                self.dispatchers
+                    .remove(&mut *self.routing.records.store, &service, number);
             }
             RequestState::BackingOff(due_ms) | RequestState::Accepted(due_ms) => {
                 self.routing
@@ -141,7 +152,7 @@ impl Workers {
     /// Removes a finished request, and releases those that it blocked.
     pub(super) fn remove_request(&mut self, request: &RequestRecord) -> Result<(), ShardError> {
         let service = request.message.to.without_key();
-        self.unindex_request(request);
+        self.unindex_request(request)?;
         self.routing.records.delete_request(request);
         let dispatcher = self.dispatcher(&service);
         dispatcher.record.waiting = dispatcher.record.waiting.saturating_sub(1);

@@ -165,7 +165,7 @@ impl Workers {
         self.routing.records.note_no_response(&request, reason);
         self.routing.report_attempt(&request, reason, 0)?;
         let service = request.message.to.without_key();
-        self.unindex_request(&request);
+        self.unindex_request(&request)?;
         self.ready_request(request)?;
         self.send_ready(&service)
     }
@@ -197,7 +197,9 @@ impl Workers {
     pub(super) fn resend(&mut self, request: &RequestRecord) -> Result<(), ShardError> {
         let service = request.message.to.without_key();
         let dispatcher = self.dispatcher(&service);
-        if dispatcher.window.contains_key(&request.number) {
+        if dispatcher.window.contains_key(&request.number)
+            && !self.dispatchers.awaits_permit(request.message.stamp.id)
+        {
             let action = send_action(&self.routing.records, request, true)?;
             self.routing.records.actions.extend(action);
         }

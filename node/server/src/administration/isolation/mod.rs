@@ -2,7 +2,9 @@
 
 mod backlog;
 mod quotas;
+mod service_limits;
 mod workers;
 
 pub use quotas::balance_quotas;
+pub use service_limits::LimitTarget;
 pub use workers::WorkerAction;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cluster::query::{self, Backlog, Usage, UsageCursor};
-use cluster::record::QuotaRecord;
+use cluster::record::{GateRecord, QuotaRecord};
 use serde::{Deserialize, Serialize};
 use transport::{Address, Namespace};
 
@@ -34,4 +34,12 @@ pub struct StoredBytes {
 
 query!(StoredBytes -> (u64, Option<UsageCursor>), tags(62, 62), long, |this, _, reader| {
     query::stored_bytes(reader, &this.namespace, this.cursor.as_ref())
+});
+
+/// Queries a shard's records of the limits of a namespace's services and hosts. Requires semantics version 6.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Gates(pub Namespace);
+
+query!(Gates -> Vec<(Address, GateRecord)>, tags(200, 200), |this, _, reader| {
+    query::gates(reader, &this.0)
 });

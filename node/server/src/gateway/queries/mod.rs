@@ -55,7 +55,7 @@ use super::Gateway;
 use super::queries::migration_preview::PreviewPage;
 use super::queries::select::{Select, Selected};
 use super::reply_status::{ReplyStatus, reply_status};
-pub use isolation::{Backlogs, QuotaUsage, StoredBytes};
+pub use isolation::{Backlogs, Gates, QuotaUsage, StoredBytes};
 pub use listing::{
     BacklogOf, CountLetters, Find, ListRow, ListRows, Minutes, OpenRequests, Problems,
     RequestCounts,

@@ -144,7 +144,7 @@ pub(in crate::gateway) fn decode_query(call: &[u8]) -> Result<IncomingQuery, Str
         Instance Instances History Output Computed Message Story Serving Program DeadLetters Sent Received Frame
         Missed WaitsFor
         Reply PreviewMigration CheckMigration InstancesByStatus Counts LastUntil StepTime
-        Backlogs QuotaUsage StoredBytes
+        Backlogs QuotaUsage StoredBytes Gates
         LimitsSince ServedAt ServedBefore IsPaused Labelled LabelsOf NextTimer DefersMailbox CallbackToken
         ScheduledRun Requests InterimCondition
         Mailbox Links RequestBodies SendTimes Deploys LatestRun

@@ -78,6 +78,25 @@ async fn only_idempotent_requests_are_repeated_after_a_stale_connection() {
     }
 }
 
+#[tokio::test]
+async fn a_request_that_is_sent_at_most_once_is_not_repeated_whatever_its_method() {
+    let (server, received) = raw_server(1, None).await;
+    let client = client(&["*"]);
+    let request = HttpRequest {
+        method: "PUT".to_owned(),
+        ..request(format!("http://{server}/"))
+    };
+    client.send(request.clone()).await.unwrap();
+    tokio::task::yield_now().await;
+    let options = ReadOptions {
+        is_at_most_once: true,
+        ..ReadOptions::default()
+    };
+    let error = client.open(request, options).await.err().unwrap();
+    assert!(error.is_outcome_unknown(), "{error}");
+    assert_eq!(connections(&received), [0, 0]);
+}
+
 fn client_behind(proxy: SocketAddr, egress: Arc<EgressPolicy>, tls: &Tls) -> OutgoingClient {
     let url = format!("http://me:p%40ss@{proxy}");
     let proxies = Proxies::read(|name| (name == "all_proxy").then(|| url.clone()));

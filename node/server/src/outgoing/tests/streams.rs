@@ -7,6 +7,7 @@ use futures::{StreamExt, TryStreamExt};
 use super::*;
 
 const STREAMING: ReadOptions = ReadOptions {
+    is_at_most_once: false,
     idle: None,
     may_stream: true,
 };

@@ -13,7 +13,15 @@ use vm::text::closest;
 use super::requests::{acts, remote};
 use super::script::{Property, Script, argument};
 
-const CALL: &[&str] = &["timeout", "otherwise", "retry", "key", "progress", "as"];
+const CALL: &[&str] = &[
+    "timeout",
+    "otherwise",
+    "retry",
+    "key",
+    "progress",
+    "as",
+    "priority",
+];
 const SEND: &[&str] = &["key", "as"];
 const WAIT: &[&str] = &["timeout", "otherwise"];
 
@@ -161,6 +169,9 @@ impl<'a> Checker<'_, '_, '_, 'a> {
             "concurrency" | "factor" if !is_integer(1e3) => "an integer from 1 to 1000",
             "version" if !is_integer(u32::MAX.into()) => "a positive integer",
             "others" if !matches!(text(value), Some("keep" | "drop")) => "\"keep\" or \"drop\"",
+            "priority" if !matches!(text(value), Some("high" | "normal" | "low")) => {
+                "\"high\", \"normal\" or \"low\""
+            }
             "result" | "wait" | "watch" if !matches!(value, Expression::BooleanLiteral(_)) => {
                 "true or false"
             }

@@ -104,7 +104,11 @@ pub(super) fn configure(
     } else if fields.get("raw") == Some(&Data::Boolean(true)) {
         request.response_bytes_max = RAW_BYTES_MAX;
     }
-    Ok(ReadOptions { idle, may_stream })
+    Ok(ReadOptions {
+        idle,
+        may_stream,
+        is_at_most_once: call.is_at_most_once(),
+    })
 }
 
 /// Returns whether the head of an earlier response to the call is committed, or may be.
