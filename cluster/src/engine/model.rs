@@ -119,6 +119,7 @@ impl Program for ModelProgram {
     fn worker(&self, name: &str) -> Option<WorkerFacts> {
         let worker = self.workers.iter().find(|worker| worker.name == name)?;
         Some(WorkerFacts {
+            workflow: false,
             exported: true,
             daemon: worker.daemon,
             keyed: worker.keyed,

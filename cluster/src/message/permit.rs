@@ -1,10 +1,14 @@
-//! The parcels with which a shard obtains permits to send requests to a service or HTTP host that has a limit.
+//! The callers of services, and the parcels with which a shard obtains permits for their requests under a limit.
 
 use serde::{Deserialize, Serialize};
 use transport::{Address, MessageId, ShardId, Stamp};
+use vm::CallId;
+
+use crate::address::group_of;
+use crate::hash;
 
 /// The requests that share a turn: those of one priority, worker and key group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Caller {
     /// The negated priority, so that the most urgent caller sorts first.
     pub rank: i8,
@@ -12,6 +16,39 @@ pub struct Caller {
     pub worker: u64,
     /// A hash of the key group. Keys can be personal data, which must not outlive the erasure of an instance.
     pub group: u64,
+}
+
+impl Caller {
+    /// The header in which a request names its caller, for the nodes that queue it for a service host.
+    pub const HEADER: &str = "Troupe-Caller";
+
+    /// Returns the caller of a request. All clients count as one.
+    #[must_use]
+    pub fn new(from: Option<&Address>, call: Option<CallId>) -> Caller {
+        let group = |from: &Address| Some(hash::key(from.namespace(), group_of(from.key()?)));
+        Caller {
+            rank: call.map_or(0, |call| -call.priority()),
+            worker: from.map_or(0, |from| hash::name(from.namespace(), from.name())),
+            group: from.and_then(group).unwrap_or(0),
+        }
+    }
+
+    /// Returns the value of [`Caller::HEADER`].
+    #[must_use]
+    pub fn to_header(self) -> String {
+        format!("{}/{}/{}", self.rank, self.worker, self.group)
+    }
+
+    /// Parses the output of [`Caller::to_header`].
+    #[must_use]
+    pub fn from_header(text: &str) -> Option<Caller> {
+        let mut parts = text.split('/');
+        Some(Caller {
+            rank: parts.next()?.parse().ok()?,
+            worker: parts.next()?.parse().ok()?,
+            group: parts.next()?.parse().ok()?,
+        })
+    }
 }
 
 /// Identifies the permit for one attempt of a request.

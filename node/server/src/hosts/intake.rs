@@ -4,19 +4,19 @@
 //! subscribers. A request that waits too long is returned to the leader, which publishes it again within the same
 //! attempt, so that an idle host gets its chance. The leader's limit of outstanding requests bounds the queue.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cluster::message::Caller;
 use futures::FutureExt;
 use tokio::time::Instant;
 use transport::headers::{LEAVING, RETURNED};
 use transport::{
-    Address, BusError, BusMessage, Headers, HybridTime, MessageId, ShardId, SubscribeOptions,
-    Subscription,
+    Address, BusError, BusMessage, Headers, MessageId, ShardId, SubscribeOptions, Subscription,
 };
 
+use super::fair_queue::FairQueue;
 use crate::gateway::Gateway;
 
 /// How long a request waits for each request in the queue. This bounds the rate at which a busy host returns requests.
@@ -33,8 +33,8 @@ pub(super) struct Intake {
     service: Address,
     shard: ShardId,
     subscription: Option<Subscription>,
-    /// The requests and their times of arrival, ordered by the time at which workers made them.
-    queue: BTreeMap<(HybridTime, MessageId), (Instant, BusMessage)>,
+    /// The requests and their times of arrival.
+    queue: FairQueue<(Instant, BusMessage)>,
 }
 
 impl Intake {
@@ -44,7 +44,7 @@ impl Intake {
             service,
             shard,
             subscription: None,
-            queue: BTreeMap::new(),
+            queue: FairQueue::new(),
         }
     }
 
@@ -88,24 +88,28 @@ impl Intake {
     fn push(&mut self, message: BusMessage) {
         // Other publishers on the subject send no stamp, and could not be answered.
         if let Ok(stamp) = message.headers.stamp() {
+            // The requests of a leader that is not upgraded yet count as those of one caller.
+            let caller = message
+                .headers
+                .get(Caller::HEADER)
+                .and_then(Caller::from_header);
+            let (made, item) = (stamp.time.packed(), (Instant::now(), message));
             self.queue
-                .insert((stamp.time, stamp.id), (Instant::now(), message));
+                .push(stamp.id, caller.unwrap_or_default(), made, item);
         }
     }
 
-    /// Removes and returns the oldest request.
+    /// Removes and returns the request whose turn it is.
     pub(super) fn pop(&mut self) -> Option<(MessageId, BusMessage)> {
-        self.queue
-            .pop_first()
-            .map(|((_, id), (_, message))| (id, message))
+        self.queue.pop().map(|(id, (_, message))| (id, message))
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.queue.is_empty()
+        self.queue.len() == 0
     }
 
     pub(super) fn withdraw(&mut self, request: MessageId) {
-        self.queue.retain(|(_, id), _| *id != request);
+        self.queue.remove(request);
     }
 
     /// Returns the requests that have waited too long to the leader.
@@ -117,11 +121,7 @@ impl Intake {
     }
 
     async fn return_older_than(&mut self, age: Duration) {
-        let overdue: Vec<_> = self
-            .queue
-            .extract_if(.., |_, (arrived, _)| arrived.elapsed() >= age)
-            .collect();
-        for (_, (_, request)) in overdue {
+        for (_, request) in self.queue.extract(|(arrived, _)| arrived.elapsed() >= age) {
             // If this fails, the leader retries the request after its timeout.
             let _ = self
                 .gateway

@@ -5,6 +5,7 @@
 //! reconnecting, so a handler can start on one node and answer on another.
 
 mod connection;
+mod fair_queue;
 mod intake;
 mod reports;
 

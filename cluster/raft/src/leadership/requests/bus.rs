@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use cluster::codes;
 use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
+use cluster::message::Caller;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use transport::headers::{ATTEMPT, DEADLINE, IDEMPOTENCY_KEY};
@@ -220,5 +221,7 @@ fn headers(
     headers.set(IDEMPOTENCY_KEY, key)?;
     headers.set(ATTEMPT, attempt.to_string())?;
     headers.set(DEADLINE, request.until_ms.to_string())?;
+    let caller = Caller::new(request.from.as_ref(), request.call);
+    headers.set(Caller::HEADER, caller.to_header())?;
     Ok(headers)
 }

@@ -10,12 +10,12 @@ use std::sync::Arc;
 use transport::MessageId;
 
 use super::hosts::origin_of;
-use super::turns::{Position, TurnQueue, Turns, caller_of};
+use super::turns::{Position, TurnQueue, Turns};
 use crate::builtin::BuiltIn;
 use crate::entries::dispatch::is_long_request;
 use crate::keys::{self, RequestSection, decode, number_of};
 use crate::limits::{LONG_REQUESTS_PER_HOST_MAX, SERVICE_CONCURRENCY_MAX};
-use crate::message::Message;
+use crate::message::{Caller, Message};
 use crate::record::{DispatcherRecord, Ticket};
 use crate::shard::{ShardError, scan_range};
 use crate::store::{StateRead, StateStore};
@@ -26,7 +26,7 @@ pub(super) fn ticket_for(message: &Message) -> Ticket {
     let request = is_http.then(|| message.body.data().unwrap_or_default());
     Ticket {
         id: message.stamp.id,
-        caller: caller_of(message),
+        caller: Caller::new(message.from.as_ref(), message.intent.call_id()),
         origin: (request.as_ref()).map_or_else(String::new, |it| origin_of(it).to_string()),
         is_long: request.as_ref().is_some_and(is_long_request),
         is_open: false,

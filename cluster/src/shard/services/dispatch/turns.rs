@@ -7,9 +7,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::address::group_of;
 use crate::hash;
-use crate::message::{Caller, Message};
+use crate::message::Caller;
 use crate::shard::state::table::Table;
 
 /// A queue's id, a rank, a worker and, for the turn of one of its key groups, that group.
@@ -20,18 +19,6 @@ pub(super) type Turns = Table<TurnKey, u64>;
 
 /// A rank and a number. The lowest is served first.
 pub(super) type Position = (i8, u64);
-
-/// Returns the caller of a request. All clients count as one.
-pub(super) fn caller_of(message: &Message) -> Caller {
-    let namespace = message.to.namespace();
-    let from = message.from.as_ref();
-    let key = from.and_then(|from| from.key());
-    Caller {
-        rank: message.intent.call_id().map_or(0, |call| -call.priority()),
-        worker: from.map_or(0, |from| hash::name(namespace, from.name())),
-        group: key.map_or(0, |key| hash::key(namespace, group_of(key))),
-    }
-}
 
 pub(super) struct TurnQueue {
     /// Distinguishes its rows in [`Turns`].
