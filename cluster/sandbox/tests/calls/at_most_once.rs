@@ -5,6 +5,11 @@ use super::*;
 const TO_SERVICE: &str = "service('Mail').send()";
 const TO_HTTP: &str = "fetch('https://mail.example/send', { method: 'POST' })";
 
+fn start(script: &str, respond: Respond) -> World {
+    let imports = "import { service, step, workflow } from 'troupe';";
+    World::new(3, &format!("{imports}\n{script}"), respond)
+}
+
 fn sending(request: &str, is_idempotent: bool, respond: Respond) -> World {
     let step = format!(
         "step('send', async () => {{ await {request}; return 1; }}, {{ idempotent: {is_idempotent} }})"
@@ -12,7 +17,7 @@ fn sending(request: &str, is_idempotent: bool, respond: Respond) -> World {
     let script = format!(
         "export const Main = workflow(class {{ async run() {{ return await {step}; }} }});"
     );
-    World::new(3, &script, respond)
+    start(&script, respond)
 }
 
 #[track_caller]
@@ -70,7 +75,7 @@ fn a_failover_does_not_affect_requests_that_were_only_queued() {
       const send = n => step(`send ${n}`, () => service('Mail').send(n), { idempotent: false });
       await Promise.all(Array.from({ length: 20 }, (_, n) => send(n)));
     } });";
-    let world = World::new(3, script, |_| None);
+    let world = start(script, |_| None);
     assert_eq!(world.requests().len(), 16);
     let world = world.fail_over();
     let keys: std::collections::BTreeSet<_> = world.requests().iter().map(|it| it.key).collect();
