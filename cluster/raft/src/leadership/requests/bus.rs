@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use cluster::codes;
 use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
+use cluster::message::Caller;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use transport::headers::{ATTEMPT, DEADLINE, IDEMPOTENCY_KEY};
@@ -58,6 +59,11 @@ async fn attempt(
     loop {
         if let Err(rejection) = admission::admit(parts, request).await {
             return rejection.report(request).map(|report| (Some(report), None));
+        }
+        if request.is_at_most_once() && (request.may_repeat || losses > 0) {
+            let error = ServiceError::unrepeatable(&request.service);
+            let span_error = error.message.clone();
+            return Some((Some(RequestEvent::Error(error)), Some(span_error)));
         }
         if let Some(end) = pending.pauses.end(subject.as_str()) {
             tokio::time::sleep_until(end).await;
@@ -215,5 +221,7 @@ fn headers(
     headers.set(IDEMPOTENCY_KEY, key)?;
     headers.set(ATTEMPT, attempt.to_string())?;
     headers.set(DEADLINE, request.until_ms.to_string())?;
+    let caller = Caller::new(request.from.as_ref(), request.call);
+    headers.set(Caller::HEADER, caller.to_header())?;
     Ok(headers)
 }
