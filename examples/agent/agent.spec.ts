@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { after, beforeEach, test } from "node:test";
-import { NotDelivered } from "@troupe/sdk";
 import { startTroupe } from "@troupe/sdk/testing";
 import type * as workers from "./agent.ts";
 import { Draft } from "./draft.ts";
@@ -22,10 +21,14 @@ beforeEach(() => {
   model.requests = 0;
 });
 
+async function* updates(run: { output(): AsyncIterable<{ value: unknown }> }) {
+  for await (const { value } of run.output()) yield value as workers.Update;
+}
+
 async function untilApproval(key: string) {
   const agent = env.client.worker("Agent", key);
   const run = await agent.start({ task: "Please refund order 1001." });
-  for await (const { value } of run.output()) if (value.type === "approval") return { agent, run, id: value.id };
+  for await (const value of updates(run)) if (value.type === "approval") return { agent, run, id: value.id };
   assert.fail(`no approval was requested: ${await run.result()}`);
 }
 
@@ -41,7 +44,7 @@ test("an approved tool runs, and a crash repeats no model call", async () => {
 
 test("a rejected tool does not run, and a decision for another request has no effect", async () => {
   const { agent, run, id } = await untilApproval("rejected");
-  await assert.rejects(agent.handlers.decide({ id: "another", approved: true }), NotDelivered);
+  await assert.rejects(agent.handlers.decide({ id: "another", approved: true }), /no longer open/);
   await agent.handlers.decide({ id, approved: false });
   assert.match(await run.result(), /a person rejected it/);
   assert.equal(refunds.size, 0);
@@ -63,7 +66,7 @@ for (const fault of ["break", "truncate"] as const) {
     const run = await env.client.worker("Agent", fault).start({ task: "Hello" });
     const draft = new Draft();
     const shown: string[] = [];
-    for await (const { value } of run.output()) {
+    for await (const value of updates(run)) {
       draft.apply(value);
       if (value.type === "tokens") shown.push(draft.text);
     }
@@ -89,7 +92,7 @@ test("a repeated request refunds once", async () => {
   await using twice = await startTroupe<typeof workers>({ ...options, duplicate: true });
   const agent = twice.client.worker("Agent", "twice");
   const run = await agent.start({ task: "Please refund order 1001." });
-  for await (const { value } of run.output()) {
+  for await (const value of updates(run)) {
     if (value.type === "approval") await agent.handlers.decide({ id: value.id, approved: true });
   }
   assert.equal(await run.result(), "I have refunded 2500 cents.");

@@ -27,7 +27,8 @@ try {
   const run = await (task ? agent.start({ task }) : agent.attach());
   if (task && !run.created) console.error(`${key} already has a task; showing that one`);
   const draft = new Draft();
-  for await (const { value: update } of run.output()) {
+  for await (const { value } of run.output()) {
+    const update = value as workers.Update;
     draft.apply(update);
     if (process.stdout.isTTY && draft.text) logUpdate(draft.text);
     else if (process.stdout.isTTY) logUpdate.clear();

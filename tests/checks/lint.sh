@@ -68,8 +68,7 @@ check() {
       ;;
     oxlint) ! select_files "$(matching "$scripts")" || "$tool" --deny-warnings --format unix "${files[@]}" ;;
     tsc)
-      # A project's edition is a global declaration, so it would change the types of all other files.
-      ! select_files "$(sources '\.[cm]?ts$' | grep -vE "^$runtime/|/troupe-project\.d\.ts$")" || tsc || return
+      ! select_files "$(sources '\.[cm]?ts$' | grep -v "^$runtime/")" || tsc || return
       # The runtime's files implement the globals that scripts see, and have globals of their own.
       "$tool" --pretty false --project "$runtime" || return
       # JavaScript has no syntax for parameter types, so they may be left out.

@@ -95,7 +95,7 @@ impl<'a> Checks<'a> {
         Ok(())
     }
 
-    /// Checks the wallets, which are class workers that async workers call once per transaction.
+    /// Checks the wallets, which are actors that workflows call once per transaction.
     pub(super) async fn cashback(&mut self) -> anyhow::Result<()> {
         let (mut payments, mut cents) = (BTreeMap::new(), BTreeMap::new());
         for transaction in self.transactions {
@@ -108,7 +108,7 @@ impl<'a> Checks<'a> {
         wrong.extend(self.differing("Wallet", "cents", &cents).await?);
         let count = self.transactions.len();
         let text = format!(
-            "{count} async functions paid a cashback into {} class workers, each once{}",
+            "{count} workflows paid a cashback into {} actors, each once{}",
             cents.len(),
             list(&wrong)
         );

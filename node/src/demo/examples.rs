@@ -93,6 +93,11 @@ impl Transaction {
         })
     }
 
+    /// Returns the request that starts the cashback workflow.
+    pub(super) fn cashback(&self) -> serde_json::Value {
+        json!({ "key": self.id, "input": { "userId": self.user_id, "amount": self.amount } })
+    }
+
     /// Returns whether the example's ledger accepts the transfer.
     pub(super) fn is_within_limit(&self) -> bool {
         self.amount <= TRANSFER_LIMIT

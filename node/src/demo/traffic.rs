@@ -1,4 +1,4 @@
-//! Sends each transaction to the fraud monitor, the transfer worker and the cashback worker over HTTP.
+//! Sends each transaction to the fraud monitor, the transfer worker and the cashback workflow over HTTP.
 //!
 //! Clients retry on the next node with an idempotency key derived from the transaction id. At the time limit they
 //! finish their current transaction, so the sent transactions are always a prefix of the data file.
@@ -156,9 +156,9 @@ async fn send(
                 transaction.transfer().to_string(),
             ),
             (
-                "/v1/workers/Cashback/messages",
+                "/v1/workers/Cashback/instances",
                 "rewarded",
-                transaction.line.clone(),
+                transaction.cashback().to_string(),
             ),
         ];
         for (path, purpose, body) in requests {

@@ -1,6 +1,8 @@
 // A durable counter. Each key, such as `Counter/apples`, has its own object, created by the first call.
 
-export const Counter = act(class {
+import { actor } from "troupe";
+
+export const Counter = actor(class {
   total = 0;
 
   add(amount: number): number {

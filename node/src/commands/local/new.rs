@@ -12,8 +12,6 @@ use crate::output;
 /// Pairs of file name and content.
 type Files = [(&'static str, &'static str)];
 
-const PROJECT_TYPES: &str = include_str!("../../templates/troupe-project.d.ts");
-
 /// The files common to both languages, except the README.
 const FILES: &Files = &[
     (
@@ -22,7 +20,6 @@ const FILES: &Files = &[
     ),
     ("troupe.d.ts", compiler::TYPES),
     ("troupe-testing.d.ts", compiler::TESTING_TYPES),
-    ("troupe-project.d.ts", PROJECT_TYPES),
     (".gitignore", include_str!("../../templates/gitignore")),
 ];
 
@@ -115,7 +112,7 @@ pub(in crate::commands) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
 }
 
 fn manifest(name: &str, entry: &str) -> String {
-    let (name, edition) = (serde_json::json!(name), vm::Edition::Second.number());
+    let (name, edition) = (serde_json::json!(name), vm::Edition::LATEST.number());
     format!(
         "{{\n  \"name\": {name},\n  \"edition\": {edition},\n  \"entries\": [\"{entry}\"]\n}}\n"
     )

@@ -26,10 +26,6 @@ pub(super) fn files(template: Template, name: &str) -> Vec<(&'static str, String
     let mut files = vec![
         ("workers/troupe.d.ts", compiler::TYPES.to_owned()),
         (
-            "workers/troupe-project.d.ts",
-            super::PROJECT_TYPES.to_owned(),
-        ),
-        (
             "workers/troupe-testing.d.ts",
             compiler::TESTING_TYPES.to_owned(),
         ),

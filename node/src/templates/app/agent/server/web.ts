@@ -18,7 +18,7 @@ export function createApp(troupe: Client<typeof workers>): Hono {
 
   app.get("/chats/:id{[\\w-]{1,64}}", async c => {
     // If the conversation exists, `start` returns its run.
-    const run = await troupe.worker("Agent", c.req.param("id")).start({});
+    const run = await troupe.worker("Agent", c.req.param("id")).start();
     return run.output({ after: c.req.query("after"), skipMissing: true }).toResponse();
   });
 

@@ -22,13 +22,13 @@ after(() => env.close());
 /** Starts a conversation. `next` skips to the next update of a type. */
 async function ask(text: string) {
   const agent = env.client.worker("Agent", crypto.randomUUID());
-  const run = await agent.start({}, { message: { type: "say", text } });
+  const run = await agent.start(undefined, { message: { type: "say", text } });
   const updates = run.output()[Symbol.asyncIterator]();
   async function next<Type extends Update["type"]>(type: Type) {
     for (;;) {
       const { done, value: event } = await updates.next();
       assert.ok(!done, "the conversation has ended");
-      const update: Update = event.value;
+      const update = event.value as Update;
       if (update.type === type) return update as Extract<Update, { type: Type }>;
       assert.notEqual(update.type, "done", `expected "${type}" before ${JSON.stringify(update)}`);
     }

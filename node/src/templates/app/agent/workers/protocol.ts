@@ -1,8 +1,4 @@
-// The messages between the agent and its page.
-
-export type Input =
-  | { type: "say"; text: string }
-  | { type: "decide"; id: string; approved: boolean };
+// The updates that the agent sends to its page.
 
 export type Update =
   | { type: "user"; text: string }
@@ -17,6 +13,3 @@ export type Update =
   /** Replaces all earlier updates, of which a page that reloads may have received only the latest. */
   | { type: "transcript"; updates: Update[] }
   | { type: "done"; error?: string };
-
-export type Context = Troupe.Context<unknown, Update>;
-export type Publish = (update: Update) => void;

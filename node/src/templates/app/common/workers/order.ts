@@ -1,35 +1,37 @@
 // One order, from payment to shipment. It runs inside Troupe, which stores its state at every `await`.
 
+import { FinalError, emit, saga, service, step, until, workflow } from "troupe";
+import type { Payment } from "./services.d.ts";
+
 export interface Purchase { id: string; item: string; cents: number }
 export interface Parcel { tracking: string }
-export interface Update { status: "placed" | "paid" | "shipped" | "refunded" }
+export interface Receipt { item: string; cents: number; charge: string; tracking: string }
 
-interface Handlers {
-  ship(parcel: Parcel): Parcel;
-}
+const payment = service<Payment>("Payment");
 
-type Context = Troupe.Context<Purchase, Update>;
+export const Order = workflow(class {
+  parcel?: Parcel;
 
-// Failed requests are retried until the timeout, so an order outlasts an outage of the service.
-const payment = remote(Payment, { timeout: "1d" });
+  async run({ id, item, cents }: Purchase): Promise<Receipt> {
+    emit({ status: "placed" });
+    return saga(async () => {
+      // Failed requests are retried, so an order outlasts an outage of the service.
+      const charge = await step("charge", () => payment.charge({ order: id, cents }), {
+        // Runs if the order fails or is cancelled after it has been charged.
+        async undo() {
+          if (await payment.refund(id)) emit({ status: "refunded" });
+        },
+      });
+      emit({ status: "paid" });
 
-export const Order = act(async (_self: Troupe.AddressOf<Handlers>, { config, outbox }: Context) => saga(async () => {
-  state(config); // visible to queries and in the console
-  send(outbox, { status: "placed" });
+      await until(() => this.parcel, { timeout: "2d", otherwise: null });
+      if (!this.parcel) throw new FinalError("not shipped within two days");
+      emit({ status: "shipped" });
+      return { item, cents, charge: charge.id, tracking: this.parcel.tracking };
+    });
+  }
 
-  const charge = await step("charge", () => payment.charge({ order: config.id, cents: config.cents }), {
-    // Runs if the order fails or is cancelled, even if the reply to the charge was lost.
-    async undo() {
-      if (await payment.refund(config.id)) send(outbox, { status: "refunded" });
-    },
-  });
-  send(outbox, { status: "paid" });
-
-  const request = await receive<Troupe.Call<Handlers>>(m => m.type === "ship", { timeout: "2d", otherwise: null });
-  if (!request) throw new Error("not shipped within two days");
-  const [parcel] = request.args;
-  reply(request, parcel);
-  send(outbox, { status: "shipped" });
-
-  return { item: config.item, cents: config.cents, charge: charge.id, tracking: parcel.tracking };
-}), { query: { item: (purchase: Purchase) => purchase.item } });
+  ship(parcel: Parcel): Parcel {
+    return this.parcel ??= parcel;
+  }
+});

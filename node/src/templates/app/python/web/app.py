@@ -56,8 +56,6 @@ async def page() -> FileResponse:
 async def place(order: Order, basket: Basket) -> Response:
     """The client chooses the id, so it can repeat the request without paying twice."""
     run = await order.start({"id": order.key, "item": basket.item, "cents": PRICES[basket.item]})
-    if not run.created and await order.query("item", result_type=str) != basket.item:
-        return JSONResponse({"error": "the id is already in use"}, 409)
     return JSONResponse({"id": run.key}, 201 if run.created else 200)
 
 
@@ -104,6 +102,8 @@ def describe(error: troupe.TroupeError) -> tuple[int, str]:
         return 404, "no such order"
     if error.status in (400, 410):
         return error.status, error.message
+    if error.code == "E-start-conflict":
+        return 409, "the id is already in use"
     if error.code == "E-idempotency-reused":
         return 409, "the order has another shipment"
     if isinstance(error, troupe.NotDelivered):

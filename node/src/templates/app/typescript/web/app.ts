@@ -25,8 +25,7 @@ export function createApp(troupe: Client<typeof workers>): Hono {
     const id = c.req.param("id");
     const { item } = Basket.parse(await c.req.json());
     const run = await order(id).start({ id, item, cents: PRICES[item] });
-    if (run.created) return c.json({ id }, 201);
-    return await order(id).query("item") === item ? c.json({ id }) : c.json({ error: "the id is already in use" }, 409);
+    return c.json({ id }, run.created ? 201 : 200);
   });
 
   app.get("/orders/:id/events", async c => {
@@ -67,6 +66,7 @@ function describe(error: Error): [400 | 404 | 409 | 500 | 503, string] {
   if (error instanceof z.ZodError) return [400, z.prettifyError(error)];
   if (error instanceof SyntaxError) return [400, "the body is not JSON"];
   if (code === "E-unknown-instance") return [404, "no such order"];
+  if (code === "E-start-conflict") return [409, "the id is already in use"];
   if (code === "E-idempotency-reused") return [409, "the order has another shipment"];
   if (error instanceof NotDelivered) return [409, "the order has ended"];
   if (error instanceof WorkerFailed) return [409, error.message];

@@ -1,3 +1,3 @@
 // The services that workers call, with the types of their handlers.
 
-declare const Payment: Troupe.AddressOf<typeof import("../services/payment.ts").Payment>;
+export type Payment = typeof import("../services/payment.ts").Payment;
