@@ -133,15 +133,17 @@ fn the_examples_of_the_commands_compile() {
     }
 }
 
-/// Compiles each block of the guides that is a complete script: it exports a worker and imports nothing.
+/// Compiles each block of the guides that is a complete script: it exports a worker and imports only the script API.
 #[test]
 fn the_workers_in_the_guides_compile() {
     let guides = [
         "README.md",
+        "docs/act-workflows.md",
         "docs/async.md",
         "docs/editors.md",
         "docs/incoming-webhooks.md",
         "docs/migration.md",
+        "docs/model.md",
         "docs/options.md",
         "docs/past.md",
         "docs/reactive.md",
@@ -156,7 +158,11 @@ fn the_workers_in_the_guides_compile() {
         let page = std::fs::read_to_string(directory().join("../..").join(guide)).unwrap();
         let mut blocks = Document::parse(&page).blocks;
         blocks.retain(|block| matches!(block.language.as_str(), "js" | "ts"));
-        blocks.retain(|block| block.body.contains(" = act") && !block.body.contains("import "));
+        blocks.retain(|block| {
+            let mut imports = block.body.lines().filter(|it| it.starts_with("import "));
+            (block.body.contains(" = act") || block.body.contains(" = workflow("))
+                && imports.all(|it| it.ends_with("\"troupe\";"))
+        });
         assert!(!blocks.is_empty(), "{guide} has no worker");
         for block in blocks {
             let name = format!("example.{}", block.language);
