@@ -43,7 +43,15 @@ export class TroupeError extends Error {
   }
 }
 
-/** A handler threw an error, or a run ended without a result. */
+const INVALID_INPUT = "E-invalid-input";
+
+/** A reason why a schema has refused a value. `path` names the field, as in `args[0].cents`. */
+export interface Issue {
+  path: string;
+  message: string;
+}
+
+/** A method threw an error, a schema refused a value, or a run ended without a result. */
 export class WorkerFailed extends TroupeError {
   override name = "WorkerFailed";
   /** `failed`, `killed`, `cancelled` or `restarted`. */
@@ -55,6 +63,12 @@ export class WorkerFailed extends TroupeError {
     super(code, message, details);
     this.outcome = details.outcome;
     this.value = details.value;
+  }
+
+  /** The invalid fields of a method's arguments if `code` is `E-invalid-input`. A start names them in `message`. */
+  get issues(): readonly Issue[] {
+    const issues = (this.value as { issues?: unknown } | null | undefined)?.issues;
+    return this.code === INVALID_INPUT && Array.isArray(issues) ? (issues as Issue[]) : [];
   }
 }
 
@@ -73,7 +87,7 @@ export class NotDelivered extends TroupeError {
 /** A write may have been applied. Repeat it with `idempotencyKey` to apply it at most once and get its result. */
 export class OutcomeUnknown extends TroupeError {
   override name = "OutcomeUnknown";
-  /** Absent for `answer` and `fail`, which can be repeated without a key. */
+  /** Absent for `answer` and `fail`, which can be repeated without a key, and for `resume`, which has none. */
   readonly idempotencyKey: string | undefined;
 
   constructor(request: string, idempotencyKey: string | undefined, cause: unknown) {
@@ -180,7 +194,7 @@ export function responseError(url: URL, status: number, text: string): TroupeErr
     const advice = "check that the URL has no path such as /v1, and that the node is as new as the SDK";
     return new TroupeError(code, `${url.origin} has no such route: ${detail}`, { status, hint: advice });
   }
-  if (code === "E-handler-failed") {
+  if (code === "E-handler-failed" || code === INVALID_INPUT) {
     const own = (value as { code?: unknown } | null | undefined)?.code;
     return new WorkerFailed(typeof own === "string" ? own : code, detail, { status, hint, outcome: "failed", value });
   }
