@@ -1,6 +1,7 @@
 //! An operator who looks at a shard and proposes a random command. The command may be lost, repeated or outdated by the
 //! time that it is applied.
 
+use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -13,7 +14,7 @@ use cluster::command::{
 };
 use cluster::dispatch::CallAction;
 use cluster::query::{self, InstanceView, MigrationCheck};
-use cluster::record::{DisplayStatus, InstanceStatus, Quota};
+use cluster::record::{DisplayStatus, InstanceStatus, Quota, Rate, ServiceLimit};
 use cluster::store::StateRead;
 use cluster::{Command, ProgramId};
 use serde_json::{Value, json};
@@ -221,6 +222,17 @@ impl Operator {
                 source: function,
                 arguments: body(&json!([])),
             }),
+            // Shards get different limits, as they do while an operator changes one.
+            7..=11 if random.below(3) > 0 => {
+                let limit = ServiceLimit {
+                    concurrency: NonZeroU64::new(random.below(3) as u64),
+                    rate: NonZeroU64::new(random.below(2) as u64 * 20).map(|requests| Rate {
+                        requests,
+                        per_ms: NonZeroU64::new(1_000).unwrap(),
+                    }),
+                };
+                Command::LimitService(address("Http/bank"), limit)
+            }
             _ => Command::SpansExported(0),
         }
     }

@@ -61,9 +61,7 @@ async fn attempt(
             return rejection.report(request).map(|report| (Some(report), None));
         }
         if request.is_at_most_once() && (request.may_repeat || losses > 0) {
-            let error = ServiceError::unrepeatable(&request.service);
-            let span_error = error.message.clone();
-            return Some((Some(RequestEvent::Error(error)), Some(span_error)));
+            return Some(failed(ServiceError::unrepeatable(&request.service)));
         }
         if let Some(end) = pending.pauses.end(subject.as_str()) {
             tokio::time::sleep_until(end).await;
@@ -71,10 +69,7 @@ async fn attempt(
         }
         let unsent = match publish(parts, subject.clone(), request, losses > 0).await {
             Ok(()) => None,
-            Err(PublishError::Permanent(error)) => {
-                let span_error = error.message.clone();
-                return Some((Some(RequestEvent::Error(error)), Some(span_error)));
-            }
+            Err(PublishError::Permanent(error)) => return Some(failed(error)),
             Err(PublishError::Transient(reason)) => Some(reason),
         };
         let left_ms = match parts.time.test_clock().map(TestClock::mode) {
@@ -118,6 +113,12 @@ async fn attempt(
             return Some((Some(report), Some(reason)));
         }
     }
+}
+
+/// Returns the result of an attempt that ends with an error before it is published.
+fn failed(error: ServiceError) -> (Option<RequestEvent>, Option<String>) {
+    let span_error = error.message.clone();
+    (Some(RequestEvent::Error(error)), Some(span_error))
 }
 
 enum WaitResult {
