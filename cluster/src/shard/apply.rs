@@ -153,9 +153,7 @@ impl Shard {
             Command::Slice(slice) => commands::slice::apply(&mut self.workers, slice),
             Command::Control(control) => commands::control::apply(&mut self.workers, control),
             Command::Quota(change) => commands::quota::apply(&mut self.workers, change),
-            Command::LimitService(target, limit) => {
-                commands::service_limit::apply(&mut self.workers, target, *limit)
-            }
+            Command::LimitService(to, limit) => commands::service_limit::apply(self, to, *limit),
             Command::SetTracing(is_on) => Ok(self.workers.routing.records.set_tracing(*is_on)),
             Command::SpansExported(_) => Ok(Outcome::Done),
             Command::Select(_) | Command::Split(_) | Command::Parallel(_) => Ok(for_group()),

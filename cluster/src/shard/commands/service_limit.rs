@@ -4,14 +4,14 @@ use transport::Address;
 
 use crate::entries::outcome::Outcome;
 use crate::record::ServiceLimit;
-use crate::shard::{ShardError, Workers};
+use crate::shard::{Shard, ShardError};
 
 pub(crate) fn apply(
-    workers: &mut Workers,
+    shard: &mut Shard,
     target: &Address,
     limit: ServiceLimit,
 ) -> Result<Outcome, ShardError> {
-    workers.set_service_limit(target, limit)?;
-    workers.run_queue()?;
+    shard.workers.set_service_limit(target, limit)?;
+    shard.workers.run_queue()?;
     Ok(Outcome::Done)
 }
