@@ -9,7 +9,8 @@ use std::{env, fs, io};
 
 const MODE: &str = "TROUPE_CONSOLE_BUILD";
 /// The directories of the runtime's own files, apart from the top one.
-const DIRECTORIES: [&str; 7] = [
+const DIRECTORIES: [&str; 8] = [
+    "api",
     "crypto",
     "intl",
     "language",

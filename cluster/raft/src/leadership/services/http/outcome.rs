@@ -90,8 +90,5 @@ pub(super) fn performed(
         details: details.ok().map(Body::from_data),
         ..ServiceError::new(STATUS, message, passes)
     };
-    Performed::Failed(
-        Box::new(error),
-        is_wanted.then(reply),
-    )
+    Performed::Failed(Box::new(error), is_wanted.then(reply))
 }
