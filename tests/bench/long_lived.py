@@ -54,7 +54,8 @@ def measure_schedules(client: Client, server: Server, actors: int) -> None:
     due = time.time() + 10 + actors / 1500
 
     def subscribe(key: int) -> None:
-        client.request("POST", f"/workers/Plan/instances/{key}/messages", {"type": "subscribe", "args": [int(due * 1000)]})
+        message = {"type": "subscribe", "args": [int(due * 1000)]}
+        client.request("POST", f"/workers/Plan/instances/{key}/messages", message)
 
     def has_billed(key: int) -> bool:
         return bool(client.request("GET", f"/workers/Plan/instances/{key}")["state"][0]["bills"] == 1)

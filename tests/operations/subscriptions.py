@@ -38,14 +38,33 @@ COMMITS: list[tuple[str, dict[str, str]]] = [
     (UPGRADE, {}),
     ("add a step", {"      period++;": '      await step("audit", () => period, { repeat: true });\n      period++;'}),
     ("rename a step", {'step("renew"': 'step("renewal"'}),
-    ("rename a keyed step", {'step("charge"': 'step("invoice"', "key: this.periods,": 'key: this.periods, formerly: "charge",'}),
-    ("rename a field", {"this.cents": "this.price", "  cents = 0": "  price = 0", "transient:": 'formerly: { price: "cents" }, transient:'}),
+    (
+        "rename a keyed step",
+        {'step("charge"': 'step("invoice"', "key: this.periods,": 'key: this.periods, formerly: "charge",'},
+    ),
+    (
+        "rename a field",
+        {
+            "this.cents": "this.price",
+            "  cents = 0": "  price = 0",
+            "transient:": 'formerly: { price: "cents" }, transient:',
+        },
+    ),
     ("extract a constant", {'"6s"': "PERIOD", "const stripe =": 'const PERIOD = "6s";\nconst stripe ='}),
     ("add labels", {"transient:": "labels: state => ({ plan: state.plan }), transient:"}),
-    ("keep the last charge", {'await step("invoice"': 'const charge = await step("invoice"', "this.periods++;": "this.periods++;\n    this.last = charge.id;"}),
-    ("add a worker", {"export const Membership": "export const Report = workflow(() => 1);\n\nexport const Membership"}),
+    (
+        "keep the last charge",
+        {
+            'await step("invoice"': 'const charge = await step("invoice"',
+            "this.periods++;": "this.periods++;\n    this.last = charge.id;",
+        },
+    ),
+    (
+        "add a worker",
+        {"export const Membership": "export const Report = workflow(() => 1);\n\nexport const Membership"},
+    ),
     ("change the description", {'"Plan"': '"Monthly plan"'}),
-]  # fmt: skip
+]
 
 
 class Application:
@@ -116,7 +135,9 @@ def test(testbed: Testbed, options: argparse.Namespace) -> None:
     for customer in customers:
         until(f"{app.path(customer)} to run the last commit", lambda it=customer: app.view(it)["program"] == latest)  # type: ignore[misc]
         app.send(customer, "cancel")
-    billed = [customer * PERIODS_MAX + period for customer in customers for period in range(app.periods_billed(customer))]
+    billed = [
+        customer * PERIODS_MAX + period for customer in customers for period in range(app.periods_billed(customer))
+    ]
     charged = sorted(charge.order for charge in app.stripe.ledger() if charge.cents == CENTS)
     if charged != billed or len(charged) != len(app.stripe.ledger()) or app.stripe.violations:
         raise Failure(f"billed {billed}, but charged {charged}; {app.stripe.violations}")

@@ -103,11 +103,17 @@ impl Operator {
 
     fn resume(&self, reader: &dyn StateRead, order: &InstanceView) -> Command {
         let is_suspended = order.display_status() == DisplayStatus::Suspended;
-        Command::Resume(ResumeRequest {
+        let request = ResumeRequest {
             gateway: self.header(),
             target: order.address.clone(),
             migration: is_suspended.then(|| migration(reader, order)).flatten(),
-        })
+        };
+        // A decision that no step waits for must be an ordinary resume.
+        if request.migration.is_none() && order.step.is_multiple_of(2) {
+            Command::Decide(request, body(&json!({ "action": "resend" })))
+        } else {
+            Command::Resume(request)
+        }
     }
 
     fn act_on_order(
