@@ -19,11 +19,12 @@ export const Wallet = actor(class {
   rate = 1;
   pay(event) { return step("pay", () => bank.pay(this.rate++), { key: event }); }
   payAtOnce(event) { return Promise.all([this.pay(event), this.pay(event)]); }
+  orderAtOnce(event) { return Promise.allSettled([this.order(event), this.order(event)]).then(() => {}); }
   payBriefly(event) { return step("brief", () => bank.pay(0), { key: event, retention: "1h" }); }
   order(event) {
     return saga(async () => {
       await step("charge", () => bank.charge(event), { key: event, undo: charge => bank.refund(charge) });
-      await step("ship", () => bank.ship(event));
+      await step("ship", () => bank.ship(event), { repeat: true });
     });
   }
 });

@@ -148,8 +148,8 @@ describe("a failed run", () => {
   test("repeats nothing after its undos", async () => {
     const trip = new Trip({ input: "refusal" });
     const calls = await record(trip, "Bank");
-    await trip.resume();
-    expect([trip.status, calls.length, trip.failures.length]).toEqual(["failed", 4, 2]);
+    expect(() => trip.resume()).toThrow("cannot continue");
+    expect([trip.status, calls.length, trip.failures.length]).toEqual(["failed", 4, 1]);
   });
 });
 
@@ -178,6 +178,14 @@ describe("a saga", () => {
     expect(calls).toEqual([]);
     await trip.reply("Bank", "late");
     expect(calls).toEqual(["cancel late", "cancel hotel 1"]);
+  });
+
+  test("makes a concurrent duplicate wait, which then does not rely on a refunded charge", async () => {
+    const wallet = new Wallet();
+    const shipments = [refuse(409, "sold out"), "shipped"];
+    const calls = await record(wallet, "Bank", { ship: () => shipments.shift() });
+    await wallet.remote.orderAtOnce("a");
+    expect(calls).toEqual(["charge a", "ship a", "refund charge 1", "charge a", "ship a"]);
   });
 
   test("charges again after a refund, and never refunds for a duplicate", async () => {

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use js::data::Data;
+
 use super::{Migrated, checked};
 use crate::commands::instruction::Instruction;
-use crate::program::Program;
+use crate::program::{Program, WorkerDefinition};
 use crate::protocol::migration::Blocker;
 use crate::protocol::{RunCore, TurnContext, Used};
 use crate::tasks::migration::{MovedTasks, TaskPlan, foreign_plan, without_handlers};
@@ -42,11 +44,12 @@ pub(super) fn migrate(
         _ => relink((old, new), (plan, name), worker, context),
     };
     match (move_heap(worker), worker.tasks.as_deref()) {
-        (Err(reason), Some(tasks))
-            if worker.has_running_handler() && tasks.kind.has_lasting_fields() =>
-        {
+        (Err(reason), Some(tasks)) if worker.is_busy(old) && tasks.kind.has_lasting_fields() => {
             let idle = Worker {
-                tasks: Some(Box::new(without_handlers(tasks))),
+                tasks: Some(Box::new(without_handlers(
+                    tasks,
+                    !old.edition().has_workflows(),
+                ))),
                 ..worker.clone()
             };
             move_heap(&idle)?;
@@ -54,6 +57,27 @@ pub(super) fn migrate(
         }
         (moved, _) => moved,
     }
+}
+
+/// Fails if a schedule calls a method that the new class lacks. Each of its times would become a dead letter.
+fn check_schedules(tasks: &Tasks, new: &WorkerDefinition) -> Result<(), Blocker> {
+    let mut states = tasks.states();
+    let found = states.find(|(name, _)| name.is_some_and(|name| name == "schedules"));
+    let (Some(Data::Object(schedules)), Some(class)) =
+        (found.map(|(_, id)| tasks.view(&id.into())), new.class())
+    else {
+        return Ok(());
+    };
+    for (name, schedule) in schedules.properties().iter() {
+        if let Some(method) = schedule.property("method").and_then(Data::as_text)
+            && !class.handlers.iter().any(|known| *method == **known)
+        {
+            return Err(Blocker::Failed(format!(
+                "the schedule \"{name}\" calls `{method}`, which the class no longer has; keep that method, and let it call its successor or delete the schedule"
+            )));
+        }
+    }
+    Ok(())
 }
 
 pub(super) fn relink(
@@ -67,6 +91,9 @@ pub(super) fn relink(
         .zip(new.worker(name))
         .ok_or_else(foreign_plan)?;
     let tasks = worker.tasks.as_deref().ok_or_else(foreign_plan)?;
+    if old.edition().has_workflows() {
+        check_schedules(tasks, after)?;
+    }
     let heap = migration::migrate(
         [(old, before), (new, after)],
         plan,

@@ -58,6 +58,7 @@ impl BeforeFailure {
             && thrown.failure.code != vm::CANCELLED
             && ran.effects.iter().all(is_private)
             && view.requests().iter().all(|(other, _)| other == call)
+            && !view.undoes()
             && view.unanswered().is_empty()
             && view.unresolved() == instance.view().unresolved()
             && record.watcher.is_none();

@@ -35,7 +35,7 @@ struct Prepared {
     /// The calls that the run has accepted, with their callers.
     held_calls: Vec<(vm::CallId, transport::Address)>,
     unresolved: Vec<vm::Unresolved>,
-    was_in_handler: bool,
+    was_busy: bool,
 }
 
 impl Workers {
@@ -156,7 +156,7 @@ impl Workers {
                 .map(Run::copy),
             held_calls: self.routing.records.held_calls(instance),
             unresolved: view.unresolved(),
-            was_in_handler: view.has_running_handler(),
+            was_busy: view.is_busy(),
         })
     }
 
@@ -210,8 +210,10 @@ impl Workers {
         }
         // Readers must not see a state that `after_turn` has rolled back.
         self.publish_state(&mut instance, trigger)?;
-        let has_left_handler = before.was_in_handler && ran.offers_again && !facts.workflow;
-        if has_left_handler || ran.remarks.is_at_upgrade {
+        let is_idle_actor =
+            || before.program.edition().has_workflows() && !instance.view().is_busy();
+        let is_free = before.was_busy && !facts.workflow && (ran.offers_again || is_idle_actor());
+        if is_free || ran.remarks.is_at_upgrade {
             return self.put_after_handler(handle, instance);
         }
         self.cache.put(handle, instance);

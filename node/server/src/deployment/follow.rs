@@ -27,6 +27,7 @@ fn remedy(blocker: &Blocker) -> &'static str {
         Blocker::Shape(_) | Blocker::Field(_) | Blocker::LaterVersion(_) => {
             "raise the option `version`, and convert the fields with `migrate`"
         }
+        Blocker::Failed(_) => "then deploy again",
         Blocker::Form(..) => {
             "deploy it under a new name, or keep only its state with `troupe deploy --restart`"
         }

@@ -119,7 +119,7 @@ fn remarks(client: &Client, response: &DeployResponse) -> anyhow::Result<Vec<Str
             .iter()
             .flat_map(|deployed| replaced_workers(deployed, response)),
     );
-    notes.extend(response.older.iter().map(older));
+    notes.extend(response.older.iter().filter_map(|it| older(it, response)));
     let deployed = response
         .programs
         .iter()
@@ -214,18 +214,26 @@ fn replaced_workers(deployed: &ProgramView, response: &DeployResponse) -> Vec<St
 }
 
 /// Reports the running instances that stay on an older program.
-fn older(older: &OutdatedInstancesView) -> String {
+fn older(older: &OutdatedInstancesView, response: &DeployResponse) -> Option<String> {
+    let mut workers = response.programs.iter().flat_map(|it| &it.workers);
+    let worker = workers.find(|it| it.name == older.name);
+    let condition = match worker.map(api::WorkerView::kind) {
+        // The migration report has said when it follows.
+        Some("actor") => return None,
+        Some("workflow") => ", except at an `upgrade()`",
+        _ => "",
+    };
     let (name, file, count) = (&older.name, &older.file, older.instances);
     let more = if older.is_more { "at least " } else { "" };
     let (instances, stay) = match count {
         1 => ("instance", "stays"),
         _ => ("instances", "stay"),
     };
-    format!(
-        "{more}{count} running {instances} of {name} {stay} on the older program {} from {file}; pass --migrate to \
+    Some(format!(
+        "{more}{count} running {instances} of {name} {stay} on the older program {} from {file}{condition}; pass --migrate to \
          upgrade running instances",
         &older.program[..12.min(older.program.len())]
-    )
+    ))
 }
 
 /// Formats a warning about message recipients that match no worker or service, with suggestions for likely typos.

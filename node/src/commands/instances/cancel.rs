@@ -4,12 +4,12 @@
 use std::time::{Duration, Instant};
 
 use anyhow::anyhow;
-use api::{Accepted, InstanceView, LineView};
+use api::{Accepted, DeployedWorkerView, InstanceView, LineView};
 
 use super::all_instances::DISCARDS_FIELDS;
 use super::result::has_ended;
 use crate::arguments::{CancelArguments, Output};
-use crate::client::{Client, instance_path};
+use crate::client::{Client, instance_path, segment};
 use crate::output;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -20,7 +20,11 @@ pub(in crate::commands) fn run(arguments: &CancelArguments) -> anyhow::Result<()
     let client = Client::new(&arguments.instance.client);
     let accepted: Accepted = client.delete(&format!("{path}?undo=true"))?;
     let mut view: InstanceView = client.get(&path)?;
-    if view.is_class && keeps_fields(view.edition) && !has_ended(&view) {
+    if view.is_class
+        && keeps_fields(view.edition)
+        && !has_ended(&view)
+        && !is_workflow(&client, &view)
+    {
         return report_handlers(arguments, &view);
     }
     let mut undone = Ok(());
@@ -60,6 +64,13 @@ pub(in crate::commands) fn run(arguments: &CancelArguments) -> anyhow::Result<()
         output::line(&format!("note      {child}"));
     }
     undone
+}
+
+/// A class of edition 3 that is not a deployed actor is a workflow, perhaps an unexported one.
+fn is_workflow(client: &Client, view: &InstanceView) -> bool {
+    let deployed =
+        || client.get::<DeployedWorkerView>(&format!("/programs/{}", segment(&view.name)));
+    view.edition >= Some(3) && !deployed().is_ok_and(|it| it.worker.daemon)
 }
 
 fn keeps_fields(edition: Option<u32>) -> bool {

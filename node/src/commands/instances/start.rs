@@ -12,7 +12,7 @@ pub(in crate::commands) fn run(arguments: &StartArguments) -> anyhow::Result<()>
     let request = StartRequest {
         key: arguments.key.clone(),
         config: config
-            .map(|text| crate::commands::json::argument("--config", text))
+            .map(|text| crate::commands::json::argument("the input", text))
             .transpose()?,
         message: message
             .map(|text| crate::commands::json::argument("--message", text))

@@ -187,7 +187,7 @@ fn prepare(arguments: &RunArguments) -> anyhow::Result<(RunOptions, Vec<TimedMes
     let config = match &arguments.config {
         Some(text) => {
             vm::Data::from_exact_json(&crate::commands::json::argument_text(text)?, &limits)
-                .map_err(|error| anyhow::anyhow!("--config is not valid JSON: {error}"))?
+                .map_err(|error| anyhow::anyhow!("the input is not valid JSON: {error}"))?
         }
         None => vm::Data::Undefined,
     };

@@ -38,6 +38,13 @@ export interface Saga {
   scope: Scope;
   hasUndos: boolean;
   hasEnded: boolean;
+  /** The outermost saga around it, which decides whether its steps stay done. */
+  outermost?: Saga;
+  /** The ids of the keyed steps that it may still undo. */
+  claims?: string[];
+  /** The saga that has a key which this one needs. */
+  awaited?: Saga;
+  end?: PromiseWithResolvers<void>;
 }
 
 export type ErrorKind = "transient" | "refusal" | "bug";

@@ -1,7 +1,7 @@
 // The stored results of keyed steps. The shard keeps them, so they take no room in the instance and outlive its runs.
 
 import { misuse } from "./errors.ts";
-import type { Step } from "./records.ts";
+import type { Saga, Step } from "./records.ts";
 import { scheduler } from "./tasks.ts";
 
 const RETENTION = 90 * 86_400_000;
@@ -31,6 +31,31 @@ export async function exclusively<Result>(id: string, run: () => Promise<Result>
     running.delete(id);
     resolve();
   }
+}
+
+/** The outermost sagas that may still undo a keyed step, by its id. */
+const claims = new Map<string, Saga>();
+
+function waitsFor(saga: Saga | undefined, other: Saga): boolean {
+  return saga !== undefined && (saga === other || waitsFor(saga.awaited, other));
+}
+
+/** Waits until no other saga can undo the step, because a duplicate must not continue with a result that is then undone. */
+export async function claim(id: string, saga: Saga): Promise<void> {
+  // Sagas that need each other's keys would wait for ever, so the second one takes the stored result.
+  for (let holder = claims.get(id); holder && !waitsFor(holder, saga); holder = claims.get(id)) {
+    saga.awaited = holder;
+    await (holder.end ??= Promise.withResolvers()).promise;
+    saga.awaited = undefined;
+  }
+  if (claims.has(id) || saga.hasEnded) return;
+  claims.set(id, saga);
+  (saga.claims ??= []).push(id);
+}
+
+export function releaseClaims(saga: Saga): void {
+  saga.claims?.forEach(id => claims.delete(id));
+  saga.end?.resolve();
 }
 
 /** Returns the result of an earlier execution. Without one, the step takes over what is known of its keys. */

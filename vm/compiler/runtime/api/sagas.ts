@@ -5,7 +5,7 @@ import { mayHaveActed } from "./log.ts";
 import { suspend } from "./operator.ts";
 import { requireFunction } from "./options.ts";
 import type { Saga, Step, Task } from "./records.ts";
-import { save } from "./results.ts";
+import { releaseClaims, save } from "./results.ts";
 import { currentTask, scheduler } from "./tasks.ts";
 import { execute } from "./tries.ts";
 
@@ -86,6 +86,7 @@ export async function saga<Result>(body: () => Result | Promise<Result>): Promis
   requireFunction(body, "saga", "saga(async () => …)");
   const caller = currentTask();
   const own: Saga = { scope: runtime.beginSaga(), hasUndos: false, hasEnded: false };
+  if (caller.saga?.hasEnded === false) own.outermost = caller.saga.outermost ?? caller.saga;
   scheduler("setTask", own.scope, { ...caller, saga: own } satisfies Task);
   try {
     const result = await runtime.runIn(own.scope, body);
@@ -101,6 +102,7 @@ export async function saga<Result>(body: () => Result | Promise<Result>): Promis
     throw error;
   } finally {
     own.hasEnded = true;
+    releaseClaims(own);
     runtime.endSaga(own.scope);
   }
 }

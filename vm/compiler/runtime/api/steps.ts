@@ -4,7 +4,7 @@ import { dismiss, kindOf, mark, misuse } from "./errors.ts";
 import { readOptions, readStepOptions, requireFunction, requireOption } from "./options.ts";
 import type { Names, Step, StepOptions, Task } from "./records.ts";
 import { copyOf } from "./requests.ts";
-import { exclusively, load, save } from "./results.ts";
+import { claim, exclusively, load, save } from "./results.ts";
 import { addUndo } from "./sagas.ts";
 import { countUse, currentTask, existingTask, instanceId, isUsedOutside, scheduler } from "./tasks.ts";
 import { execute } from "./tries.ts";
@@ -71,6 +71,11 @@ async function performKeyed(caller: Task, fresh: Step): Promise<unknown> {
   return await perform(step);
 }
 
+async function performOnce(caller: Task, fresh: Step): Promise<unknown> {
+  if (fresh.options.undo) await claim(fresh.id, caller.saga!.outermost ?? caller.saga!);
+  return await exclusively(fresh.id, () => performKeyed(caller, fresh));
+}
+
 export function step(name: string, body: () => unknown, given?: object): Promise<unknown> {
   if (typeof name !== "string" || name === "" || name.length > NAME_LENGTH_MAX) {
     misuse("E0206", `\`step\` expects a name of 1 to ${NAME_LENGTH_MAX} characters, as in \`step("charge", () => …)\``);
@@ -83,7 +88,7 @@ export function step(name: string, body: () => unknown, given?: object): Promise
   // A message that is delivered again after its undos must perform those steps again.
   const generation = options.undo ? caller.frame.generation : 0;
   const fresh: Step = { name, id: idOf(caller, name, options), generation, body, options, caller, state: "new" };
-  if (options.key !== undefined) return (fresh.promise = exclusively(fresh.id, () => performKeyed(caller, fresh)));
+  if (options.key !== undefined) return (fresh.promise = performOnce(caller, fresh));
   const own = recordOf(caller, fresh);
   return (own.promise = perform(own));
 }

@@ -28,8 +28,8 @@ pub(super) fn check_concurrency(tasks: &Tasks, new: &WorkerDefinition) -> Result
 }
 
 /// Returns a copy without the work of the running handlers. It only serves to predict whether the run can migrate once
-/// they have finished.
-pub(crate) fn without_handlers(tasks: &Tasks) -> Tasks {
+/// they have finished. `with_timeouts` tells whether it keeps those that finished handlers have set.
+pub(crate) fn without_handlers(tasks: &Tasks, with_timeouts: bool) -> Tasks {
     let field = |id: HeapId, at: usize| tasks.node(id)?.slot(at).as_node();
     let is_outside = |inner: Option<HeapId>| {
         let mut scopes =
@@ -61,6 +61,7 @@ pub(crate) fn without_handlers(tasks: &Tasks) -> Tasks {
     table
         .timers
         .retain(|timer| is_outside(field(timer.terms, wait::SCOPE)));
+    (table.timers).retain(|timer| with_timeouts || !tasks.is_timeout_of_handler(timer));
     table.sagas.retain(|saga| is_outside(Some(saga.scope)));
     table
         .attempts
