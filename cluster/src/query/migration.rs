@@ -117,16 +117,7 @@ impl MigrationCheck<'_> {
         let mut steps = Vec::with_capacity(records.len() + 1);
         let is_workflow =
             (self.programs)(record.program)?.is_some_and(|it| worker.is_workflow(&it));
-        let mut is_revival = false;
-        for (number, step) in records.iter().rev() {
-            // Only a revival follows the failure of a run, and it has taken that turn back.
-            if matches!(step.outcome, TurnOutcome::Failed(_)) && is_workflow {
-                is_revival = true;
-                continue;
-            }
-            if std::mem::take(&mut is_revival) && matches!(step.input, TurnInput::Migrated { .. }) {
-                continue;
-            }
+        for (number, step) in without_revivals(records.iter().rev(), is_workflow) {
             match &step.input {
                 TurnInput::Start {
                     program, config, ..
@@ -212,4 +203,17 @@ impl MigrationCheck<'_> {
         }
         Ok(steps)
     }
+}
+
+/// Leaves out each turn in which a workflow has failed, and the revival that has taken it back.
+fn without_revivals<'a>(
+    steps: impl Iterator<Item = &'a (u64, HistoryRecord)>,
+    is_workflow: bool,
+) -> impl Iterator<Item = &'a (u64, HistoryRecord)> {
+    let mut has_failed = false;
+    steps.filter(move |(_, step)| {
+        let is_revival = has_failed && matches!(step.input, TurnInput::Migrated { .. });
+        has_failed = is_workflow && matches!(step.outcome, TurnOutcome::Failed(_));
+        !has_failed && !is_revival
+    })
 }

@@ -13,6 +13,7 @@ pub(super) mod fairness;
 pub(super) mod handler_errors;
 pub(super) mod idle;
 pub(super) mod jobs;
+mod kept_input;
 pub(super) mod kills;
 pub(super) mod labels;
 pub(super) mod mailbox;

@@ -113,29 +113,7 @@ impl Tasks {
             };
             of_promise(describe_call(call), call.promise, offset)
         });
-        let timers = table.timers.iter().filter_map(|timer| {
-            let callback = self
-                .field(timer.terms, wait::FUNCTION)
-                .and_then(|id| self.node(id));
-            let callback = callback.filter(|node| node.class == Class::Closure);
-            let function = callback.and_then(|node| code.functions.get(node.word as usize));
-            // The state of an actor shows its schedules.
-            let file = function.and_then(|function| {
-                js::source::Lookup::file_at(&code.sources, function.span.start)
-            });
-            let is_schedule =
-                file.is_some_and(|(source, _)| source.name == "troupe:api/schedules.ts");
-            (!is_schedule).then(|| Chain {
-                waits_for: match timer.period_ms {
-                    Some(period_ms) => format!("an interval of {period_ms} ms"),
-                    None if Some(timer) == table.continuation() => "its next turn".to_owned(),
-                    None => "the timer of a `setTimeout`".to_owned(),
-                },
-                terms: Some(timer.terms),
-                offset: function.map(|function| function.span.start),
-                calls: Vec::new(),
-            })
-        });
+        let timers = (table.timers.iter()).filter_map(|timer| self.chain_of_timer(program, timer));
         let mut chains: Vec<Chain> = waits.chain(calls).chain(timers).take(STACKS_MAX).collect();
         // The remaining calls await a promise that script code resolves. A callee is newer than its caller.
         let mut listed: BTreeSet<u32> = chains
@@ -165,6 +143,29 @@ impl Tasks {
             }
         }
         chains
+    }
+
+    fn chain_of_timer(&self, program: &Program, timer: &super::table::Timer) -> Option<Chain> {
+        let (table, code) = (self.table(), program.code());
+        let callback = self
+            .field(timer.terms, wait::FUNCTION)
+            .and_then(|id| self.node(id));
+        let callback = callback.filter(|node| node.class == Class::Closure);
+        let function = callback.and_then(|node| code.functions.get(node.word as usize));
+        // The state of an actor shows its schedules.
+        let file = function
+            .and_then(|function| js::source::Lookup::file_at(&code.sources, function.span.start));
+        let is_schedule = file.is_some_and(|(source, _)| source.name == "troupe:api/schedules.ts");
+        (!is_schedule).then(|| Chain {
+            waits_for: match timer.period_ms {
+                Some(period_ms) => format!("an interval of {period_ms} ms"),
+                None if Some(timer) == table.continuation() => "its next turn".to_owned(),
+                None => "the timer of a `setTimeout`".to_owned(),
+            },
+            terms: Some(timer.terms),
+            offset: function.map(|function| function.span.start),
+            calls: Vec::new(),
+        })
     }
 
     /// Returns the calls that depend on a promise through its first listener, then that one's result, and so on.

@@ -3,33 +3,19 @@
 //! The shard keeps the run as it was before its last turn, provided that nobody else has seen an effect of that turn.
 //! A revival puts that run back as a suspended one, and history records it like a migration to the same program.
 
-use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 use transport::Address;
 
 use super::facts::FactLog;
-use super::suspension::KeptInput;
+use super::kept_input::{BeforeFailure, KeptInput};
 use super::trigger::TurnTrigger;
-use super::turn::corrupt;
 use crate::codes;
 use crate::engine::{Effect, End, Run, TurnResult};
 use crate::entries::outcome::Rejection;
 use crate::keys;
 use crate::limits::FRAME_BYTES_MAX;
-use crate::message::Message;
-use crate::record::{InstanceRecord, InstanceStatus, TimerRecord, TurnInput, TurnOutcome};
+use crate::record::{InstanceRecord, InstanceStatus, TurnInput, TurnOutcome};
 use crate::shard::state::cache::Instance;
 use crate::shard::{Records, ShardError, Workers};
-
-/// A run before the turn in which it has failed.
-#[derive(Serialize, Deserialize)]
-pub(super) struct BeforeFailure {
-    /// The step of that turn.
-    step: u64,
-    snapshot: Bytes,
-    timers: Vec<TimerRecord>,
-    reply: Message,
-}
 
 fn is_private(effect: &Effect) -> bool {
     match effect {
@@ -123,11 +109,11 @@ impl Workers {
         instance: &mut Instance,
         before: BeforeFailure,
     ) -> Result<(), ShardError> {
-        let run = self.routing.program_of(instance)?.resume(&before.snapshot);
-        instance.set_decoded(run.map_err(|reason| corrupt(&instance.record, &reason))?);
+        *instance.run = None;
+        instance.record.snapshot = Some(before.snapshot.clone());
+        self.routing.load_run(instance)?;
         let record = &mut *instance.record;
         (record.status, record.ended_ms, record.failures) = (InstanceStatus::Running, None, 0);
-        record.snapshot = None;
         record.step += 1;
         record.retry_replies = vec![before.reply];
         let input = TurnInput::Migrated {

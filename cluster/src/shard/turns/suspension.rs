@@ -4,15 +4,14 @@
 //! record. The same limits therefore apply, and a kill or restart treats them in the same way. A resumed run first
 //! receives the input that suspended it, and then the others in the order of their times, one per job.
 
-use serde::{Deserialize, Serialize};
 use transport::{Address, HopKind, Stamp};
 use vm::Intent;
 
 use super::events::Event;
-use super::revival::BeforeFailure;
+use super::kept_input::KeptInput;
 use super::trigger::TurnTrigger;
 use crate::engine::Thrown;
-use crate::keys::{self, decode};
+use crate::keys;
 use crate::message::{Body, Message};
 use crate::record::{
     Failure, InstanceRecord, InstanceStatus, MessageFate, TurnInput, UNTIL_CAUGHT_UP, UNTIL_RESUMED,
@@ -20,25 +19,6 @@ use crate::record::{
 use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::state::queue::Job;
 use crate::shard::{Records, Routing, ShardError, Workers};
-
-/// The input on which a run was suspended. Variants are only ever appended: they are stored.
-#[derive(Serialize, Deserialize)]
-pub(super) enum KeptInput {
-    /// The next message in the mailbox.
-    Message,
-    /// The first held reply, progress report or update.
-    Reply,
-    /// A start or a timer.
-    Other {
-        stamp: Stamp,
-        input: Box<TurnInput>,
-        hops: u32,
-    },
-    /// The run has failed, and can be revived.
-    BeforeFailure(Box<BeforeFailure>),
-    /// The first held reply, on which a revived run has failed before.
-    Refusal,
-}
 
 impl Workers {
     /// Suspends a run after its turn was rolled back.
@@ -230,23 +210,6 @@ impl Records {
         mailbox.next = mailbox.next.max(number + 1);
         self.mailbox_return(instance, number, &message);
         KeptInput::Message
-    }
-
-    pub(super) fn put_kept_input(&mut self, record: &InstanceRecord, kept: &KeptInput) {
-        let bytes = keys::encode_record(kept);
-        self.store.put(&keys::kept_input(record.slot), bytes);
-    }
-
-    pub(super) fn kept_input(
-        &self,
-        record: &InstanceRecord,
-    ) -> Result<Option<KeptInput>, ShardError> {
-        let key = keys::kept_input(record.slot);
-        Ok(self
-            .store
-            .get(&key)?
-            .map(|bytes| decode(&key, &bytes))
-            .transpose()?)
     }
 
     /// Returns whether the run was suspended in its first turn.

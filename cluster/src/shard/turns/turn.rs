@@ -18,8 +18,8 @@ use crate::message::Message;
 use crate::record::{Fact, Failure, InstanceRecord, TurnInput, TurnOutcome};
 use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::turns::facts::FactLog;
+use crate::shard::turns::kept_input::BeforeFailure;
 use crate::shard::turns::monitor::quarantined;
-use crate::shard::turns::revival::BeforeFailure;
 use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{Records, Routing, ShardError, Workers};
 
