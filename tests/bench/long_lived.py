@@ -55,7 +55,7 @@ def measure_schedules(client: Client, server: Server, actors: int) -> None:
 
     def subscribe(key: int) -> None:
         message = {"type": "subscribe", "args": [int(due * 1000)]}
-        client.request("POST", f"/workers/Plan/instances/{key}/messages", message)
+        client.request("POST", f"/workers/Plan/instances/{key}/messages?wait=turn", message)
 
     def has_billed(key: int) -> bool:
         return bool(client.request("GET", f"/workers/Plan/instances/{key}")["state"][0]["bills"] == 1)
