@@ -141,7 +141,10 @@ impl Gateway {
         let run = match (wait, &fate) {
             (Wait::Outcome, MessageFate::Applied { run, .. }) => Some(*run),
             (Wait::Outcome, MessageFate::Started { .. }) => None,
-            (_, MessageFate::Waiting) => return Ok(Some(outcomes::kept())),
+            (_, MessageFate::Waiting) => {
+                let suspension = self.suspension_of(&instance).await?;
+                return Ok(Some(suspension.unwrap_or_else(outcomes::kept)));
+            }
             _ => return self.outcome_of(&fate, follow.shard).await,
         };
         let ends = follow.ends.filter(|_| follow.at == instance);
@@ -208,7 +211,7 @@ impl Gateway {
                 Some((fate @ MessageFate::Waiting, to))
                     if wait == Wait::Turn
                         && (self.defers_mailbox(follow.shard, &to).await?
-                            || self.is_suspended(&to).await?) =>
+                            || self.suspension_of(&to).await?.is_some()) =>
                 {
                     return Ok(Some((fate, to)));
                 }
@@ -223,10 +226,16 @@ impl Gateway {
         }
     }
 
-    async fn is_suspended(&self, instance: &Address) -> Result<bool, GatewayError> {
+    /// Returns the outcome of a message that waits because its instance is suspended.
+    async fn suspension_of(&self, instance: &Address) -> Result<Option<Outcome>, GatewayError> {
         let view = self.latest_run(instance, Consistency::Linearisable).await?;
-        Ok(view
-            .is_some_and(|view| view.display_status() == cluster::record::DisplayStatus::Suspended))
+        let view =
+            view.filter(|it| it.display_status() == cluster::record::DisplayStatus::Suspended);
+        Ok(view.map(|view| Outcome {
+            status: "suspended".to_owned(),
+            error: view.error.as_ref().map(outcomes::failure),
+            ..outcomes::kept()
+        }))
     }
 
     /// Returns whether an instance has set aside all its messages until the script is ready for them. Returns false
