@@ -100,7 +100,7 @@ function allPairs(old: string[], fresh: string[], isExplained: (old: string, fre
   return old.length === fresh.length && old.every((one, at) => one === fresh[at] || isExplained(one, fresh[at]));
 }
 
-/** Returns whether two texts differ only in readings of the clock and in values that are generated anew. */
+/** Returns whether two texts differ only in timestamps and random values. */
 export function isSame(old: string, fresh: string, log: Log): boolean {
   if (old === fresh) return true;
   const [before, after] = [split(old), split(fresh)];
