@@ -60,3 +60,26 @@ export const Handlers = actor(class {
   }
   ping() { return "pong"; }
 }, { concurrent: ["ping"] });
+
+export const Payroll = actor(class {
+  async pay(event, names) {
+    await step("pay", async () => {
+      for (const name of names) await post("transfers", { name });
+    }, { key: event });
+  }
+  async book() {
+    await saga(async () => {
+      await step("book", () => post("bookings"), { undo: () => post("cancellations") });
+      await sleep("1h");
+    });
+  }
+});
+
+export const Amended = workflow(() => saga(async () => {
+  let status = "new";
+  await step("pay", async () => {
+    await post("charges", { status });
+    status = "paid";
+    await post("receipts");
+  }, { undo: () => post("refunds") });
+}));

@@ -1,7 +1,7 @@
 // The five rules of steps and the kinds of error, as `docs/model.md` states them.
 
 import { record, serve } from "./mocks.js";
-import { Bare, Batch, Careless, Changing, Handlers, Invoice, Loop, Rate, Trip, Wallet } from "./steps.js";
+import { Amended, Bare, Batch, Careless, Changing, Handlers, Invoice, Loop, Payroll, Rate, Trip, Wallet } from "./steps.js";
 
 const paths = requests => requests.map(({ path }) => path);
 
@@ -205,5 +205,46 @@ describe("the error of a method", () => {
     await record(handlers, "Bank");
     await handlers.remote.late();
     expect([handlers.status, await handlers.remote.ping(), handlers.failures.length]).toEqual(["suspended", "pong", 1]);
+  });
+});
+
+describe("a cancellation", () => {
+  const pay = names => ({ type: "pay", args: ["march", names] });
+  const names = requests => requests.map(({ body }) => JSON.parse(body).name);
+
+  test("leaves the log of a keyed step to its duplicate", async () => {
+    const payroll = new Payroll();
+    const requests = await serve(payroll, (_, count) => (count === 2 ? undefined : 200));
+    await payroll.processMessage(pay(["ann", "bob", "cy"]));
+    await payroll.cancel();
+    await payroll.processMessage(pay(["ann", "bob", "cy"]));
+    expect(names(requests)).toEqual(["ann", "bob", "bob", "cy"]);
+    expect(requests[2].key).toBe(requests[1].key);
+  });
+
+  test("does not let a duplicate give one write the key of another", async () => {
+    const payroll = new Payroll();
+    const requests = await serve(payroll, (_, count) => (count === 1 ? undefined : 200));
+    await payroll.processMessage(pay(["ann", "bob"]));
+    await payroll.cancel();
+    await payroll.processMessage(pay(["bob"]));
+    expect([names(requests), payroll.error.code]).toEqual([["ann"], "E0364"]);
+  });
+
+  test("lets no other method run during the undos", async () => {
+    const payroll = new Payroll();
+    const requests = await serve(payroll, ({ url }) => (url.endsWith("cancellations") ? undefined : 200));
+    await payroll.processMessage({ type: "book", args: [] });
+    await payroll.cancel();
+    await payroll.processMessage(pay(["ann"]));
+    expect(paths(requests)).toEqual(["bookings", "cancellations"]);
+  });
+
+  test("is no decision about a changed write", async () => {
+    const amended = new Amended();
+    const requests = await serve(amended, (_, count) => (count === 2 ? 503 : 200));
+    await amended.advance("1m");
+    await amended.cancel();
+    expect([paths(requests), amended.error.code]).toEqual([["charges", "receipts"], "E0364"]);
   });
 });

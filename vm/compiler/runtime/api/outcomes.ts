@@ -67,7 +67,8 @@ function retryAfterOf(answer: Message): number | undefined {
 
 /** Records how an attempt has ended. A request that was in doubt stays so until it has a definite answer. */
 export function record(request: Request, value: unknown, isThrown: boolean, wasInDoubt: boolean): Outcome {
-  const isResent = !request.isRead && (wasInDoubt || (request.type === "http" && (value as Message | undefined)?.repeated === true));
+  const { repeated, status } = request.type === "http" ? ((value ?? {}) as Message) : ({} as Message);
+  const isResent = !request.isRead && (wasInDoubt || repeated === true || (status === 409 && request.isReleased === true));
   const { state, failure, obstacle } = judge(request, value, isThrown, isResent);
   const outcome: Outcome = { value, isThrown };
   if (failure) {

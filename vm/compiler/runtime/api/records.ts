@@ -90,8 +90,10 @@ export interface Step {
   isUndo?: boolean;
   /** The saga that has its undo. */
   saga?: Saga;
-  /** When an earlier execution of a keyed step began that has neither completed nor been refused. */
+  /** When an earlier execution of a keyed step began whose writes were not all stored. */
   doubtSince?: number;
+  /** Whether a keyed step has stopped storing its log at each write. */
+  hasLongLog?: boolean;
   promise?: Promise<unknown>;
   scope?: Scope;
   shield?: Scope;
@@ -171,6 +173,10 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "text" | "isRe
   doubtSince?: number;
   /** Why only an operator can have it sent again. */
   obstacle?: string;
+  /** Whether it differs from the write of an earlier try, and no operator has decided about it. */
+  isChanged?: boolean;
+  /** Whether an operator has had it resent, although the receiver may still be working on it. */
+  isReleased?: boolean;
   /** The credential in its `Authorization` header. */
   token?: string;
   /** Whether the node must not send it a second time on its own. */

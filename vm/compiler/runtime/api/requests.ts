@@ -7,6 +7,7 @@ import { requireDecision, takeRevival } from "./operator.ts";
 import { describeRequest, record, recordDecision } from "./outcomes.ts";
 import type { Decision } from "./outcomes.ts";
 import type { Listener, Log, Message, Outgoing, Request, Step, StepOptions } from "./records.ts";
+import { saveWrite } from "./results.ts";
 import { scheduler } from "./tasks.ts";
 
 /** Payment providers keep a key for a day. */
@@ -107,6 +108,7 @@ function send(step: Step, request: Request, outgoing: Outgoing, listener: Listen
   request.call = call;
   request.listener = listener;
   step.caller.frame.hasRequests = true;
+  if (!request.isRead && !isResent) saveWrite(step);
   link(call, listener);
   call.then(
     value => request.call === call && receive(step, request, [value, false, isResent]),
@@ -165,6 +167,7 @@ function obstacleTo(step: Step, request: Request): string | undefined {
 }
 
 export function applyDecision(request: Request, decision: Decision, message: unknown): void {
+  request.isChanged = false;
   if (request.call) {
     // A worker will reply to the call that it has.
     if (request.type === "worker" && decision.action === "resend") return;
@@ -178,6 +181,7 @@ export function applyDecision(request: Request, decision: Decision, message: unk
       request.key += "\0";
     }
     request.state = "unsent";
+    request.isReleased = request.doubtSince !== undefined;
     request.doubtSince = request.obstacle = undefined;
   } else {
     recordDecision(request, decision, message);
@@ -204,14 +208,17 @@ function proceed(step: Step, request: Request, outgoing: Outgoing, listener: Lis
   }
   if (request.state === "answered") request.doubtSince = step.log?.startedAt;
   const obstacle = obstacleTo(step, request);
-  if (obstacle === undefined) return send(step, request, outgoing, listener);
-  const problem = `may or may not have performed ${describeRequest(request)}, and ${obstacle}`;
-  askOperator(step, request, outgoing, listener, ["E0362", problem]).catch(listener.reject);
+  if (obstacle === undefined && !request.isChanged) return send(step, request, outgoing, listener);
+  const problem = request.isChanged
+    ? ["E0364", `is about to send ${describeRequest(request)}, which differs from its request in an earlier try, and may or may not be a new one`]
+    : ["E0362", `may or may not have performed ${describeRequest(request)}, and ${obstacle}`];
+  askOperator(step, request, outgoing, listener, problem).catch(listener.reject);
 }
 
 function addNew(step: Step, log: Log, outgoing: Outgoing): Request {
   const request = addRequest(step, log, outgoing);
-  if (!request.isRead) request.doubtSince = inherited(step, it => it.doubtSince);
+  const doubtSince = request.isRead ? undefined : inherited(step, it => it.doubtSince);
+  if (doubtSince !== undefined) Object.assign(request, { doubtSince, obstacle: "the record of its earlier execution is incomplete" });
   return request;
 }
 
@@ -221,10 +228,7 @@ async function diverge(step: Step, log: Log, outgoing: Outgoing, listener: Liste
   await (runtime.api as unknown as { until(test: () => boolean): Promise<void> }).until(() => true);
   const isInEffect = (other: Request): boolean => other.state !== "unsent" && other.outcome?.failure !== "refusal";
   const isChanged = expectedWrites(log, outgoing.kind).some(isInEffect);
-  const request = addNew(step, log, outgoing);
-  if (!isChanged) return proceed(step, request, outgoing, listener);
-  const problem = `is about to send ${describeRequest(request)}, which differs from its request in an earlier try, and may or may not be a new one`;
-  await askOperator(step, request, outgoing, listener, ["E0364", problem]);
+  proceed(step, Object.assign(addNew(step, log, outgoing), { isChanged }), outgoing, listener);
 }
 
 /** Returns the promise of the answer. `alias` is another promise that should stand for the call. */

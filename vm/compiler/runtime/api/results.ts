@@ -1,10 +1,15 @@
 // The stored results of keyed steps. The shard keeps them, so they take no room in the instance and outlive its runs.
 
+import { textOf } from "./contents.ts";
 import { misuse } from "./errors.ts";
-import type { Saga, Step } from "./records.ts";
+import { mayHaveActed } from "./log.ts";
+import type { Log, Request, Saga, Step } from "./records.ts";
 import { scheduler } from "./tasks.ts";
 
 const RETENTION = 90 * 86_400_000;
+/** The number of requests and inner steps up to which a log is stored at each write, in case the instance is killed. */
+const SHORT_LOG = 8;
+const LOG_LENGTH_MAX = 128 << 10;
 
 const { call, send } = runtime.api;
 
@@ -13,7 +18,9 @@ interface Stored {
   result?: [unknown];
   /** Whether the step has completed with a result that could not be stored. */
   isLost?: boolean;
-  /** When an execution began that may have had an effect, but has no result. */
+  /** The log of an execution that may have had an effect, but has no result. The next one is another try of it. */
+  log?: Log;
+  /** When that execution began, if the log lacks some of its writes. */
   startedAt?: number;
 }
 
@@ -58,12 +65,13 @@ export function releaseClaims(saga: Saga): void {
   saga.end?.resolve();
 }
 
-/** Returns the result of an earlier execution. Without one, the step takes over what is known of its keys. */
+/** Returns the result of an earlier execution. Without one, the step takes over its keys and its log. */
 export async function load(step: Step): Promise<[unknown] | undefined> {
   const stored = ((await call(scheduler("address", "results"), { id: step.id })) as { value: Stored } | null)?.value;
   if (stored?.isLost) misuse("E0303", `step "${step.name}" has completed before, but its result could not be stored; return plain data`);
   step.generation = stored?.generation ?? 0;
   step.doubtSince = stored?.startedAt;
+  step.log = stored?.log;
   return stored?.result;
 }
 
@@ -79,16 +87,54 @@ function storable(value: unknown): [unknown] | undefined {
   }
 }
 
-/** Stores the state of a step if it has a key. `isInDoubt` is true while it may act without having a result. */
-export function save(step: Step, isInDoubt: boolean): void {
+/** Returns the data of a log. Its open requests are in doubt, because no reply reaches a later execution. */
+function dataOf(log: Log, omit: () => void): Log {
+  const { startedAt, tries, resumes, kept, counts, reads, uuids } = log;
+  const requests = log.requests.map((it): Request => ({ ...it, state: it.state === "open" ? "unknown" : it.state, call: undefined, listener: undefined }));
+  const steps = new Map<string, Step>();
+  for (const { name, id, generation, options, state, value, fallback, hasNoEffect, log: own } of log.steps?.values() ?? []) {
+    // A saga may yet undo that step.
+    if (options.undo) omit();
+    if (options.undo || options.key !== undefined || state === "refused") continue;
+    const inner = { name, id, generation, options: {}, state: state === "running" ? "interrupted" : state, value, fallback, hasNoEffect };
+    steps.set(id, { ...inner, log: own && dataOf(own, omit) } as Step);
+  }
+  return { startedAt, tries, resumes, requests, kept, cursor: 0, counts, reads, readBytes: 0, steps, uuids };
+}
+
+function addLog(value: Stored, step: Step, log: Log): void {
+  const omit = (): void => void (value.startedAt ??= log.startedAt);
+  value.startedAt = step.doubtSince;
+  value.log = scheduler("copy", dataOf(log, omit))?.[0];
+  if (textOf(value.log).length > LOG_LENGTH_MAX) value.log = undefined;
+  if (!value.log || (step.hasLongLog && step.state === "running")) omit();
+}
+
+/** Stores the state of a step if it has a key. */
+export function save(step: Step): void {
   if (step.options.key === undefined) return;
   const value: Stored = { generation: step.generation };
   if (step.state === "completed" && !step.hasNoEffect) {
     value.result = storable(step.value);
     value.isLost = !value.result;
-  } else if (isInDoubt) {
-    value.startedAt = step.doubtSince ?? step.log?.startedAt ?? Date.now();
+  } else if ((step.state === "running" || step.state === "interrupted") && mayHaveActed(step)) {
+    addLog(value, step, step.log!);
   }
-  const isEmpty = !value.result && !value.isLost && !isInDoubt && value.generation === 0;
+  const isEmpty = !value.result && !value.isLost && !value.log && value.startedAt === undefined && value.generation === 0;
   send(scheduler("address", "results"), { id: step.id, value, keep: isEmpty ? undefined : (step.options.retention ?? RETENTION) });
+}
+
+function entriesOf(log: Log | undefined): number {
+  let count = log?.requests.length ?? 0;
+  log?.steps?.forEach(inner => (count += 1 + entriesOf(inner.log)));
+  return count;
+}
+
+/** Stores the logs of the keyed steps around a write that has just been sent. */
+export function saveWrite(inner: Step): void {
+  for (let step: Step | undefined = inner; step; step = step.caller.step) {
+    if (step.options.key === undefined || step.hasLongLog || step.state !== "running") continue;
+    step.hasLongLog = entriesOf(step.log) > SHORT_LOG;
+    save(step);
+  }
 }

@@ -35,7 +35,7 @@ function forget(step: Step): void {
     own.state = "new";
     own.value = own.fallback = own.saga = undefined;
     own.generation++;
-    save(own, false);
+    save(own);
   }
 }
 

@@ -65,7 +65,6 @@ async function performKeyed(caller: Task, fresh: Step): Promise<unknown> {
   if (step.state === "new") {
     const result = await load(step);
     if (result) return result[0];
-    save(step, true);
   }
   step.promise = fresh.promise;
   return await perform(step);

@@ -156,8 +156,8 @@ export async function execute(step: Step): Promise<unknown> {
     scheduler("endTask", scope, error);
     throw error;
   } finally {
-    const isOpen = (step.state as Step["state"]) === "interrupted";
-    save(step, isOpen && mayHaveActed(step));
-    if (!isOpen) step.log = step.scope = step.shield = step.promise = step.doubtSince = undefined;
+    save(step);
+    step.hasLongLog &&= false;
+    if ((step.state as Step["state"]) !== "interrupted") step.log = step.scope = step.shield = step.promise = step.doubtSince = undefined;
   }
 }

@@ -87,14 +87,10 @@ async function runWorkflow(method: Body, receiver: unknown, input: unknown, { sc
 }
 
 /** A bug after a request suspends a handler, because its caller could not tell what has been done. */
-async function finishHandler(result: Promise<unknown>): Promise<unknown> {
-  try {
-    return await result;
-  } catch (error) {
-    const frame = existingTask()?.frame;
-    if (frame?.hasRequests && isBug(error, frame) && scheduler("suspendTurn", error)) return never();
-    throw error;
-  }
+function suspendAfterRequest(error: unknown): Promise<never> {
+  const frame = existingTask()?.frame;
+  if (frame?.hasRequests && isBug(error, frame) && scheduler("suspendTurn", error)) return never();
+  throw error;
 }
 
 runtime.run = function run(body: Body, input: unknown): unknown {
@@ -107,7 +103,8 @@ runtime.handle = function handle(instance: Instance, name: string, tick: Tick | 
   const isDue = Array.isArray(tick);
   if (isDue && !accept(tick)) return undefined;
   const result = invoke(instance[name] as Body, instance, args, isDue ? undefined : definition.schemas[name], false);
-  return result instanceof Promise ? finishHandler(result) : result;
+  // An async wrapper would be younger than the handler, so a cancellation would end it before the handler's undos.
+  return result instanceof Promise ? result.catch(suspendAfterRequest) : result;
 };
 
 runtime.restarted = open;

@@ -8,7 +8,6 @@ mod world;
 use std::collections::BTreeMap;
 
 use cluster::record::{DisplayStatus, InstanceStatus};
-use vm::Data;
 
 use super::{EXAMPLES_MAX, budget, setting};
 use bank::HOUR_MS;
@@ -33,19 +32,13 @@ enum Verdict {
 
 /// Returns the money that has moved for an id: at the bank, or to another worker.
 fn balance(world: &World, id: u64) -> f64 {
-    let credited = world.view(&format!("Balance/{id}")).map(|view| {
-        match world.worker(&view).open_states()[0].property("cents") {
-            Some(Data::Number(cents)) => *cents,
-            other => panic!("{other:?}"),
-        }
-    });
     let charges = world
         .sandbox
         .services()
         .accounts
         .get(&id)
         .map_or(0, |it| it.charges.len());
-    credited.unwrap_or(0.0) + charges as f64
+    world.credit(id) + charges as f64
 }
 
 fn judge(world: &World, at: usize, order: &Order) -> Verdict {
@@ -124,7 +117,10 @@ fn describe(world: &World, at: usize) -> String {
 #[test]
 fn edition_3_pays_as_intended() {
     let programs = setting("TROUPE_TEST_CASES").unwrap_or(150);
-    let (mut counts, mut examples) = (BTreeMap::<Verdict, u64>::new(), 0);
+    let (mut counts, mut examples) = (
+        BTreeMap::<Verdict, u64>::new(),
+        BTreeMap::<Verdict, usize>::new(),
+    );
     let (mut correct, mut needless, mut suspended, mut migrated) = (0, 0, 0, [0; 2]);
     for seed in budget::seeds(programs.div_ceil(PROGRAMS_PER_SEED)) {
         let world = World::run(seed, PROGRAMS_PER_SEED);
@@ -143,10 +139,11 @@ fn edition_3_pays_as_intended() {
                 needless + u64::from(is_needless),
                 suspended + u64::from(!suspensions.is_empty()),
             );
-            if (verdict > Verdict::LostByRestore || verdict == Verdict::Reported || is_needless)
-                && examples < EXAMPLES_MAX
-            {
-                examples += 1;
+            let is_notable =
+                is_needless || !matches!(verdict, Verdict::Right | Verdict::LostByRestore);
+            let examples = examples.entry(verdict).or_default();
+            if is_notable && *examples < EXAMPLES_MAX {
+                *examples += 1;
                 println!(
                     "\nTROUPE_TEST_SEED={seed} TROUPE_TEST_CASES=1: {verdict:?}\n{}",
                     describe(&world, at)

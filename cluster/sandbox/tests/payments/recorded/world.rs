@@ -260,6 +260,10 @@ impl World {
                 .parse::<u64>()
                 .ok()
         };
+        if let Some(id) = number("performed Balance/") {
+            let is_performed = (self.credit(id) > 0.0) != message.contains("[-1]");
+            return json!({ "action": if is_performed { "answer" } else { "resend" } });
+        }
         let path = after("http://bank/").map_or("charges", |rest| rest.split(' ').next().unwrap());
         let done = number("\"done\":").map_or(Value::Null, Value::from);
         let account = number("\"id\":").and_then(|id| self.sandbox.services().accounts.get(&id));
@@ -344,6 +348,17 @@ impl World {
                 );
             }
         }
+    }
+
+    /// Returns the money that has moved to the worker `Balance/ID`.
+    pub(super) fn credit(&self, id: u64) -> f64 {
+        let view = self.view(&format!("Balance/{id}"));
+        view.map_or(0.0, |view| {
+            match self.worker(&view).open_states()[0].property("cents") {
+                Some(Data::Number(cents)) => *cents,
+                other => panic!("{other:?}"),
+            }
+        })
     }
 
     pub(super) fn worker(&self, view: &InstanceView) -> vm::Worker {
