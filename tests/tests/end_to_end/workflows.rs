@@ -34,12 +34,12 @@ export const Ticker = workflow(async () => {
 struct Shop(Cluster, tempfile::TempDir);
 
 impl Shop {
-    fn new() -> Shop {
+    fn with(source: &str) -> Shop {
         let shop = Shop(
             Cluster::single(&Options::default()),
             tempfile::tempdir().unwrap(),
         );
-        shop.deploy(SHOP).expect_code(0);
+        shop.deploy(source).expect_code(0);
         shop
     }
 
@@ -68,7 +68,7 @@ impl Shop {
 
 #[test]
 fn a_failed_run_continues_on_the_deployed_code_after_a_restart_of_its_node() {
-    let mut shop = Shop::new();
+    let mut shop = Shop::with(SHOP);
     let start = r#"start Order --key 7 --input {"cents":5}"#;
     shop.troupe(start).expect_code(0);
     shop.troupe(start).expect_code(0);
@@ -93,7 +93,7 @@ fn a_failed_run_continues_on_the_deployed_code_after_a_restart_of_its_node() {
 
 #[test]
 fn a_deploy_moves_actors_and_loops_but_needs_a_decision_for_a_renamed_field() {
-    let shop = Shop::new();
+    let shop = Shop::with(SHOP);
     shop.call("Stock/1 add 3");
     shop.troupe("start Ticker --key 1").expect_code(0);
     let renamed = SHOP
@@ -110,5 +110,123 @@ fn a_deploy_moves_actors_and_loops_but_needs_a_decision_for_a_renamed_field() {
     );
     shop.deploy(&decided).expect_code(0);
     assert_eq!(shop.call("Stock/1 take"), 2);
+    shop.await_status("Ticker/1", "completed");
+}
+
+#[test]
+fn a_deploy_checks_the_methods_that_schedules_call() {
+    let source = "import { actor, schedule } from 'troupe';
+export const Plan = actor(class { begin() { schedule.set('due', { every: '1h', method: 'bill' }); } bill() {} });";
+    let shop = Shop::with(source);
+    shop.call("Plan/1 begin");
+    let refused = shop
+        .deploy(&source.replace("bill", "invoice"))
+        .expect_code(1);
+    refused.reports(&["E-deploy-undecided", "calls `bill`"]);
+}
+
+#[test]
+fn cancel_ends_a_workflow_that_is_a_class() {
+    let shop = Shop::with(SHOP);
+    shop.troupe(r#"start Order --key 7 --input {"cents":5}"#)
+        .expect_code(0);
+    shop.troupe("cancel Order/7").expect_code(0);
+    shop.await_status("Order/7", "cancelled");
+}
+
+#[test]
+fn a_refused_request_can_be_corrected_and_resumed() {
+    let source = "import { FinalError, actor, remote, step, workflow } from 'troupe';
+export const Carrier = actor(class { ship(zip) { if (zip.length < 5) throw new FinalError('bad zip'); return zip; } });
+export const Parcel = workflow(zip => step('ship', () => remote(Carrier, 1).ship(String(zip))));";
+    let shop = Shop::with(source);
+    shop.troupe("start Parcel --key 1 --input 123")
+        .expect_code(0);
+    shop.await_status("Parcel/1", "failed");
+    shop.deploy(&source.replace("String(zip)", "String(zip).padStart(5, '0')"))
+        .expect_code(0);
+    shop.troupe("resume Parcel/1").expect_code(0);
+    assert_eq!(
+        shop.await_status("Parcel/1", "completed")["result"],
+        "00123"
+    );
+}
+
+#[test]
+fn every_json_value_is_a_valid_input() {
+    let shop = Shop::with(
+        "import { actor, remote, workflow } from 'troupe';
+export const Keys = actor(class { of(value) { return { $keys: Object.keys(value) }; } });
+export const Echo = workflow(input => remote(Keys, 1).of(input));",
+    );
+    let keys = |keys: &[&str]| serde_json::json!({ "$keys": keys });
+    assert_eq!(
+        shop.call(r#"Keys/1 of {"$address":5}"#),
+        keys(&["$address"])
+    );
+    shop.troupe(r#"start Echo --key 1 --input {"$ref":"a"}"#)
+        .expect_code(0);
+    assert_eq!(
+        shop.await_status("Echo/1", "completed")["result"],
+        keys(&["$ref"])
+    );
+}
+
+#[test]
+fn an_actor_follows_a_package_that_has_left_a_timer() {
+    let source = "import { actor, step } from 'troupe';
+import { request } from 'client';
+export const Caller = actor(class { ask() { return step('ask', request); } });";
+    let shop = Shop::with(SHOP);
+    let package = shop.1.path().join("node_modules/client");
+    std::fs::create_dir_all(&package).unwrap();
+    std::fs::write(
+        package.join("package.json"),
+        r#"{ "name": "client", "type": "module" }"#,
+    )
+    .unwrap();
+    for version in [1, 2] {
+        let code = format!(
+            "export function request() {{ setTimeout(() => {version}, 3_600_000); return {version}; }}"
+        );
+        std::fs::write(package.join("index.js"), code).unwrap();
+        shop.deploy(source).expect_code(0);
+        assert_eq!(shop.call("Caller/1 ask"), version);
+    }
+    shop.troupe("replay Caller/1").expect_code(0);
+}
+
+#[test]
+fn edition_2_can_upgrade_a_loop_and_continue_after_its_retries() {
+    let source = "'use edition 2';
+import { upgrade } from 'troupe';
+export const Ticker = act(async () => {
+  for (let round = 0; ; round++) {
+    await upgrade();
+    if (round > 0 && 'first' !== 'fir' + 'st') return round;
+    await step('tick', () => sleep(100));
+  }
+});
+export const Stock = act(class {
+  count = 0;
+  add(count) { return this.count += count; }
+  take() { if (this.count === 0) throw Object.assign(new Error('sold out'), { passing: true }); return --this.count; }
+});
+export const Order = act(async () => {
+  await step('charge', () => remote(Stock, 'paid').add(1));
+  return step('ship', () => remote(Stock, 1).take(), { retry: { attempts: 2, backoff: 10 }, timeout: '1m' });
+});";
+    let shop = Shop::with(source);
+    shop.troupe("start Ticker --key 1").expect_code(0);
+    shop.troupe("start Order --key 1").expect_code(0);
+    shop.await_status("Order/1", "failed");
+    shop.call("Stock/1 add 5");
+    shop.troupe("resume Order/1").expect_code(0);
+    assert_eq!(shop.await_status("Order/1", "completed")["result"], 4);
+    assert_eq!(shop.call("Stock/paid add 0"), 1);
+    shop.troupe("replay Order/1").expect_code(0);
+
+    shop.deploy(&source.replace("'first'", "'second'"))
+        .expect_code(0);
     shop.await_status("Ticker/1", "completed");
 }

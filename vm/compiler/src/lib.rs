@@ -7,11 +7,11 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod builder;
+mod deploy_checks;
 mod fixes;
 pub mod functions;
 #[cfg(test)]
 mod fuzz;
-mod keyed_steps;
 mod lints;
 pub mod modules;
 mod portability;
@@ -31,8 +31,8 @@ pub const TYPES: &str = include_str!("../types/troupe.d.ts");
 /// The contents of `troupe-testing.d.ts`: TypeScript declarations for the test API.
 pub const TESTING_TYPES: &str = include_str!("../types/troupe-testing.d.ts");
 
+pub use deploy_checks::{keyed_steps, upgrade_calls};
 pub use fixes::{AppliedFix, FixedFile, apply_fixes};
-pub use keyed_steps::keyed_steps;
 pub use modules::{FileError, Files, Rejected};
 pub use runtime::{LinkedFiles, link};
 pub use stage::{Compiled, PACKAGE_PROGRAM_FACTOR, compile, compile_files};

@@ -158,6 +158,8 @@ codes! {
     REPEATED_NONCE = "W0047" "retry repeats a nonce or a timestamp";
     KEYED_STEP = "W0048" "keyed step can run again";
     MODULE_STATE = "W0049" "module state that a deploy resets";
+    EARLY_START = "W0050" "message starts a run without its config";
+    ENDLESS_HISTORY = "W0051" "endless loop outgrows its history";
 }
 
 /// The code of the error with which a cancelled run ends.

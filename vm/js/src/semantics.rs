@@ -238,6 +238,8 @@ predicates! {
         runs_workflows,
         /// `attempt` and `step` wait at least as long as the `retryAfter` of the error before they try again.
         honours_retry_after,
+        /// A failed workflow keeps its run from before its last turn, so that an operator can let it continue.
+        revives_failed_runs,
         /// Steps, requests and undos find their records by index, and are not charged for the completed ones.
         indexes_ledger,
         /// Discarded changes, collections, and the values that the scheduler copies or compares are charged by their size.

@@ -8,8 +8,10 @@ use super::{Migrated, checked};
 use crate::commands::instruction::Instruction;
 use crate::program::{Program, WorkerDefinition};
 use crate::protocol::migration::Blocker;
-use crate::protocol::{RunCore, TurnContext, Used};
-use crate::tasks::migration::{MovedTasks, TaskPlan, foreign_plan, without_handlers};
+use crate::protocol::{Effect, RunCore, TurnContext, Used};
+use crate::tasks::migration::{
+    MovedTasks, TaskPlan, foreign_plan, without_handlers, without_package_timers,
+};
 use crate::tasks::{Tasks, migration};
 use crate::worker::Worker;
 
@@ -41,15 +43,14 @@ pub(super) fn migrate(
     }
     let move_heap = |worker: &Worker| match worker.tasks.as_deref() {
         Some(tasks) if !plan.needs_no_replay(old, tasks) => Err(Blocker::Unchecked),
-        _ => relink((old, new), (plan, name), worker, context),
+        _ => relink_resetting_timers((old, new), (plan, name), worker, context),
     };
     match (move_heap(worker), worker.tasks.as_deref()) {
-        (Err(reason), Some(tasks)) if worker.is_busy(old) && tasks.kind.has_lasting_fields() => {
+        (Err(reason), Some(tasks))
+            if worker.has_running_handler() && tasks.kind.has_lasting_fields() =>
+        {
             let idle = Worker {
-                tasks: Some(Box::new(without_handlers(
-                    tasks,
-                    !old.edition().has_workflows(),
-                ))),
+                tasks: Some(Box::new(without_handlers(tasks))),
                 ..worker.clone()
             };
             move_heap(&idle)?;
@@ -57,6 +58,34 @@ pub(super) fn migrate(
         }
         (moved, _) => moved,
     }
+}
+
+/// Relinks a run, without the timers that packages have left behind if it cannot move with them.
+fn relink_resetting_timers(
+    programs: (&Program, &Program),
+    plan: (&TaskPlan, &str),
+    worker: &Worker,
+    context: &TurnContext<'_>,
+) -> Result<Migrated, Blocker> {
+    relink(programs, plan, worker, context).or_else(|reason| {
+        let tasks = worker.tasks.as_deref();
+        let (rest, timers) = tasks
+            .and_then(|tasks| without_package_timers(programs.0, tasks))
+            .ok_or(reason)?;
+        let rest = Worker {
+            tasks: Some(Box::new(rest)),
+            ..worker.clone()
+        };
+        let mut moved = relink(programs, plan, &rest, context)?;
+        for (timer, package) in timers {
+            moved.effects.push(Effect::CancelTimer { timer });
+            let description = format!("a timer of the package {package}");
+            if !moved.reset.contains(&description) {
+                moved.reset.push(description);
+            }
+        }
+        Ok(moved)
+    })
 }
 
 /// Fails if a schedule calls a method that the new class lacks. Each of its times would become a dead letter.

@@ -51,13 +51,6 @@ impl Kind {
 }
 
 impl Tasks {
-    /// Returns whether a handler has set a timer that fires once. Those of schedules have no scope.
-    pub(crate) fn is_timeout_of_handler(&self, timer: &table::Timer) -> bool {
-        let terms = self.node(timer.terms);
-        let scope = terms.and_then(|it| it.slot(js::image::layout::wait::SCOPE).as_node());
-        timer.period_ms.is_none() && scope.is_some()
-    }
-
     /// Iterates over the running handlers of messages, which the `run` of a workflow is not.
     pub(crate) fn message_handlers(&self) -> impl Iterator<Item = &table::Handler> {
         let is_workflow = !self.kind.has_lasting_fields();

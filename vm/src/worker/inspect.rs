@@ -81,17 +81,6 @@ impl Worker {
         tasks.is_some_and(|tasks| tasks.message_handlers().next().is_some())
     }
 
-    /// Returns whether a class has work that can finish in the old code, after which a migration may succeed. In edition
-    /// 3, that includes a timeout that a method has left behind, as SDKs do.
-    pub fn is_busy(&self, program: &Program) -> bool {
-        let has_timeout = |tasks: &crate::tasks::Tasks| {
-            let mut timers = tasks.table().timers.iter();
-            tasks.kind.has_lasting_fields() && timers.any(|it| tasks.is_timeout_of_handler(it))
-        };
-        self.has_running_handler()
-            || program.edition().has_workflows() && self.tasks.as_deref().is_some_and(has_timeout)
-    }
-
     /// Returns whether the worker is an actor that handles a message although it is suspended.
     pub fn handles_while_suspended(&self, program: &Program, message: &js::data::Data) -> bool {
         let name = message.property("type").and_then(js::data::Data::as_text);
@@ -102,6 +91,15 @@ impl Worker {
             && concurrent
                 .zip(name)
                 .is_some_and(|(all, name)| all.iter().any(|it| *name == **it))
+    }
+
+    /// Returns whether a run that fails on a reply could make the request again. Before edition 3, only a retry can.
+    pub fn can_repeat_request(&self, program: &Program) -> bool {
+        let has_last_try = |tasks: &crate::tasks::Tasks| {
+            let mut attempts = tasks.table().attempts.iter();
+            tasks.kind == crate::tasks::Kind::Function && attempts.any(|it| it.is_in_last_try())
+        };
+        self.is_workflow(program) || self.tasks.as_deref().is_some_and(has_last_try)
     }
 
     /// Returns whether the worker is a workflow.

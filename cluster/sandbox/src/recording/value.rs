@@ -9,7 +9,7 @@ use serde_json::Value;
 use vm::data::tagged::{TAG_PROPERTY, Tag};
 use vm::{Data, Limits};
 
-/// The only property of an encoded value. No message has it, because keys that start with `$` are reserved.
+/// The only property of an encoded value. A value that has it too is always encoded.
 const ENCODED: &str = "$value";
 
 /// A script value in its recorded form.
@@ -31,7 +31,9 @@ impl RecordedValue {
         let round_trip = vm::data::parse_json(&text, &Limits::default(), true);
         let value = serde_json::from_str(&text);
         match (round_trip, value) {
-            (Ok(same), Ok(value)) if read_tags(&same).as_ref() == Some(data) => {
+            (Ok(same), Ok(value))
+                if read_tags(&same).as_ref() == Some(data) && same.property(ENCODED).is_none() =>
+            {
                 RecordedValue(value)
             }
             _ => RecordedValue(serde_json::json!({ ENCODED: STANDARD.encode(data.encode()) })),

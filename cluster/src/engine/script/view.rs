@@ -75,12 +75,16 @@ impl<'a> RunView<'a> {
     }
 
     /// Returns whether the run is a class that is in the middle of handling a message.
-    pub(crate) fn is_busy(self) -> bool {
-        self.read(|program, worker| worker.is_busy(program))
+    pub(crate) fn has_running_handler(self) -> bool {
+        self.read(|_, worker| worker.has_running_handler())
     }
 
     pub(crate) fn undoes(self) -> bool {
         self.read(|_, worker| worker.undoes())
+    }
+
+    pub(crate) fn can_repeat_request(self) -> bool {
+        self.read(|program, worker| worker.can_repeat_request(program))
     }
 
     pub(crate) fn is_workflow(self) -> bool {

@@ -1,4 +1,4 @@
-//! Lets a failed workflow of edition 3 continue at the request whose reply has made it fail.
+//! Lets a failed workflow continue at the request whose reply has made it fail.
 //!
 //! The shard keeps the run as it was before its last turn, provided that nobody else has seen an effect of that turn.
 //! A revival puts that run back as a suspended one, and history records it like a migration to the same program.
@@ -40,13 +40,12 @@ impl BeforeFailure {
         let (before, record) = (before?, &instance.record);
         let view = before.view();
         // The end of the run withdraws its other calls, fails its callers, and notifies its parent.
-        let is_unseen = view.is_workflow()
+        let is_unseen = view.can_repeat_request()
             && thrown.failure.code != vm::CANCELLED
             && ran.effects.iter().all(is_private)
             && view.requests().iter().all(|(other, _)| other == call)
             && !view.undoes()
             && view.unanswered().is_empty()
-            && view.unresolved() == instance.view().unresolved()
             && record.watcher.is_none();
         let snapshot = is_unseen.then(|| before.snapshot());
         Some(BeforeFailure {
@@ -60,7 +59,7 @@ impl BeforeFailure {
 
 impl Records {
     pub(super) fn allow_revival(&mut self, record: &InstanceRecord, before: BeforeFailure) {
-        if record.status == InstanceStatus::Failed {
+        if record.status == InstanceStatus::Failed && self.semantics.revives_failed_runs() {
             self.put_kept_input(record, &KeptInput::BeforeFailure(Box::new(before)));
         }
     }
@@ -83,22 +82,23 @@ impl Workers {
             return Ok(None);
         };
         let mut result = None;
-        if instance.record.status == InstanceStatus::Failed
-            && (self.routing.program_of(&instance)?)
+        if instance.record.status == InstanceStatus::Failed {
+            let program = self.routing.program_of(&instance)?;
+            let is_workflow = program
                 .worker(&instance.record.worker)
-                .is_some_and(|facts| facts.workflow)
-        {
-            result = Some(match self.routing.records.kept_input(&instance.record)? {
+                .is_some_and(|it| it.workflow);
+            result = match self.routing.records.kept_input(&instance.record)? {
                 Some(KeptInput::BeforeFailure(before)) if before.step == instance.record.step => {
-                    Ok(self.put_back_run(&mut instance, *before)?)
+                    Some(Ok(self.put_back_run(&mut instance, *before)?))
                 }
-                _ => Err(Rejection::new(
+                _ if is_workflow => Some(Err(Rejection::new(
                     codes::NOT_RESUMED,
                     format!(
                         "{address} has failed, and cannot continue: it did not fail on the reply to its only open request, it has sent something since, or another worker has received its error; `troupe restart` starts a new run"
                     ),
-                )),
-            });
+                ))),
+                _ => None,
+            };
         }
         self.cache.put(handle, instance);
         Ok(result)
@@ -109,9 +109,12 @@ impl Workers {
         instance: &mut Instance,
         before: BeforeFailure,
     ) -> Result<(), ShardError> {
+        self.routing.load_run(instance)?;
+        let reported = instance.view().unresolved();
         *instance.run = None;
         instance.record.snapshot = Some(before.snapshot.clone());
         self.routing.load_run(instance)?;
+        self.routing.records.note_unresolved(instance, &reported)?;
         let record = &mut *instance.record;
         (record.status, record.ended_ms, record.failures) = (InstanceStatus::Running, None, 0);
         record.step += 1;

@@ -84,12 +84,10 @@ impl Workers {
             .program_of(&instance)?
             .edition()
             .records_steps();
-        if !has_steps || self.routing.records.is_unstarted(&instance.record)? {
-            return self.catch_up(handle, instance);
-        }
         let decision = match self.routing.records.kept_input(&instance.record)? {
             Some(KeptInput::Refusal) => Body::from_data(vm::Data::text(vm::reserved::REVIVED)),
-            _ => decision,
+            _ if has_steps && !self.routing.records.is_unstarted(&instance.record)? => decision,
+            _ => return self.catch_up(handle, instance),
         };
         let operator = Address::bare(address.namespace().clone(), vm::reserved::OPERATOR).ok();
         let stamp = self.routing.records.own_stamp(Some(stamp));

@@ -35,7 +35,7 @@ struct Prepared {
     /// The calls that the run has accepted, with their callers.
     held_calls: Vec<(vm::CallId, transport::Address)>,
     unresolved: Vec<vm::Unresolved>,
-    was_busy: bool,
+    was_in_handler: bool,
 }
 
 impl Workers {
@@ -143,7 +143,7 @@ impl Workers {
         let view = instance.view();
         let needs_copy = facts.restarts
             || view.may_call_services()
-            || facts.workflow && matches!(trigger.input, TurnInput::Reply { .. });
+            || matches!(trigger.input, TurnInput::Reply { .. }) && view.can_repeat_request();
         Ok(Prepared {
             program,
             facts,
@@ -156,7 +156,7 @@ impl Workers {
                 .map(Run::copy),
             held_calls: self.routing.records.held_calls(instance),
             unresolved: view.unresolved(),
-            was_busy: view.is_busy(),
+            was_in_handler: view.has_running_handler(),
         })
     }
 
@@ -210,10 +210,8 @@ impl Workers {
         }
         // Readers must not see a state that `after_turn` has rolled back.
         self.publish_state(&mut instance, trigger)?;
-        let is_idle_actor =
-            || before.program.edition().has_workflows() && !instance.view().is_busy();
-        let is_free = before.was_busy && !facts.workflow && (ran.offers_again || is_idle_actor());
-        if is_free || ran.remarks.is_at_upgrade {
+        let has_left_handler = before.was_in_handler && ran.offers_again && !facts.workflow;
+        if has_left_handler || ran.remarks.is_at_upgrade {
             return self.put_after_handler(handle, instance);
         }
         self.cache.put(handle, instance);
@@ -300,7 +298,7 @@ impl Workers {
 
 impl Records {
     /// Updates the problem groups if a turn has changed the run's unresolved side effects.
-    fn note_unresolved(
+    pub(super) fn note_unresolved(
         &mut self,
         instance: &Instance,
         before: &[vm::Unresolved],

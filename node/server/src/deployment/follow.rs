@@ -1,4 +1,4 @@
-//! Deploys of edition 3 without flags: actors follow at once, and workflows when they call `upgrade()`.
+//! Deploys without flags: actors of edition 3 follow at once, and workflows of any edition when they call `upgrade()`.
 //!
 //! Every decision that this needs must be in the source. A check before the deploy refuses it if one is missing.
 
@@ -7,15 +7,14 @@ use std::collections::BTreeSet;
 use cluster::Rejection;
 use transport::{Address, Namespace};
 use vm::Program;
-use vm::migration::{AcceptedRisks, Blocker, Plan, text_of};
+use vm::migration::{AcceptedRisks, Blocker, Plan};
 
 use super::migrate::Migration;
 use super::{Deployed, Deployment, MigrationOptions};
 use crate::gateway::GatewayError;
 
 fn calls_upgrade(program: &Program) -> bool {
-    let mut own = program.sources().iter().filter(|source| source.is_own());
-    program.edition().has_workflows() && own.any(|source| source.text.contains("upgrade("))
+    !compiler::upgrade_calls(program).is_empty()
 }
 
 /// Returns what the source must say so that instances can move despite `blocker`.
@@ -62,6 +61,7 @@ fn blocked_upgrades(old: &Program, new: &Program, worker: &str) -> Vec<String> {
     let Ok(plan) = Plan::new(old, new, worker, AcceptedRisks::default()) else {
         return Vec::new();
     };
+    let places = compiler::upgrade_calls(old);
     let blocked = plan.waits(old, new).into_iter().filter_map(|(at, to)| {
         // The past of a run does not matter there.
         let blocker = to
@@ -74,23 +74,29 @@ fn blocked_upgrades(old: &Program, new: &Program, worker: &str) -> Vec<String> {
         } else {
             "keep the loop and its variables, and give a new variable a literal value"
         };
-        (is_class || text_of(old, &at).contains("upgrade("))
+        (is_class || places.contains(&at))
             .then(|| format!("{worker} cannot upgrade at {at}: {blocker}; {remedy}"))
     });
     blocked.collect()
 }
 
-fn names(
+/// Returns the workers that follow a deploy only in `upgrade()`, and the actors, which follow at once.
+fn followers(
     namespace: &Namespace,
     program: &Program,
-    workflows: bool,
-) -> Result<Vec<Address>, GatewayError> {
-    let workers = program
-        .workers()
-        .filter(|it| program.edition().has_workflows() && program.is_workflow(it) == workflows);
-    Ok(workers
-        .map(|it| Address::bare(namespace.clone(), &it.name))
-        .collect::<Result<_, _>>()?)
+) -> Result<(Vec<Address>, Vec<Address>), GatewayError> {
+    let (mut loops, mut actors, has_loops) = (Vec::new(), Vec::new(), calls_upgrade(program));
+    for worker in program.workers() {
+        let name = Address::bare(namespace.clone(), &worker.name)?;
+        if program.edition().has_workflows() && !program.is_workflow(worker) {
+            actors.push(name);
+        } else if has_loops
+            && (program.is_workflow(worker) || worker.is_async() && worker.class().is_none())
+        {
+            loops.push(name);
+        }
+    }
+    Ok((loops, actors))
 }
 
 impl Deployment {
@@ -104,12 +110,9 @@ impl Deployment {
         programs: &[Deployed],
     ) -> Result<Vec<Migration>, GatewayError> {
         let (mut problems, mut previews) = (BTreeSet::new(), Vec::new());
-        for Deployed { program, .. } in programs
-            .iter()
-            .filter(|it| it.program.edition().has_workflows())
-        {
-            problems.extend(self.check_code(namespace, program).await?);
-            let actors = names(namespace, program, false)?;
+        for Deployed { program, .. } in programs {
+            let (loops, actors) = followers(namespace, program)?;
+            problems.extend(self.check_code(program, &loops, &actors).await?);
             previews.extend(
                 self.migrate_workers(&actors, program, &MigrationOptions::default(), true)
                     .await?,
@@ -148,23 +151,22 @@ impl Deployment {
     /// Compares a program with those that its running instances have.
     async fn check_code(
         &self,
-        namespace: &Namespace,
         new: &Program,
+        loops: &[Address],
+        actors: &[Address],
     ) -> Result<Vec<String>, GatewayError> {
         let mut problems = Vec::new();
-        for worker in new.workers() {
-            let name = Address::bare(namespace.clone(), &worker.name)?;
-            if new.is_workflow(worker) && !calls_upgrade(new) {
-                continue;
-            }
-            for (_, old) in self.older_programs(&name, new).await?.1 {
-                if old.edition().has_workflows()
-                    && (!new.is_workflow(worker) || calls_upgrade(&old))
-                {
+        for name in loops.iter().chain(actors) {
+            let is_loop = loops.contains(name);
+            for (_, old) in self.older_programs(name, new).await?.1 {
+                if is_loop && !calls_upgrade(&old) {
+                    continue;
+                }
+                if old.edition().has_workflows() {
                     problems.extend(renamed_steps(&old, new));
                 }
-                if new.is_workflow(worker) && calls_upgrade(&old) {
-                    problems.extend(blocked_upgrades(&old, new, &worker.name));
+                if is_loop {
+                    problems.extend(blocked_upgrades(&old, new, name.name()));
                 }
             }
         }
@@ -181,19 +183,13 @@ impl Deployment {
         programs: &[Deployed],
     ) -> Result<Vec<Migration>, GatewayError> {
         let (options, mut migrations) = (MigrationOptions::default(), Vec::new());
-        for Deployed { program, .. } in programs
-            .iter()
-            .filter(|it| it.program.edition().has_workflows())
-        {
-            let actors = names(namespace, program, false)?;
+        for Deployed { program, .. } in programs {
+            let (loops, actors) = followers(namespace, program)?;
             migrations.extend(
                 self.migrate_workers(&actors, program, &options, false)
                     .await?,
             );
-            for name in names(namespace, program, true)?
-                .iter()
-                .filter(|_| calls_upgrade(program))
-            {
+            for name in &loops {
                 self.offer_upgrade(name, program, calls_upgrade).await?;
             }
         }

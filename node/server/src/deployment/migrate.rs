@@ -165,7 +165,7 @@ impl Deployment {
         options: &MigrationOptions,
         dry_run: bool,
     ) -> Result<Vec<Migration>, GatewayError> {
-        if !dry_run {
+        if !dry_run && !names.is_empty() {
             // Move queued starts to the new program too, which is safe because they have run no code. Otherwise,
             // children that keep spawning children would keep the old program in use forever.
             self.administration

@@ -69,7 +69,7 @@ async fn admit(
     message: &BusMessage,
 ) -> Result<(u16, serde_json::Value), GatewayError> {
     let to = target(gateway, message)?;
-    let body = gateway.read_message(&message.payload)?;
+    let body = gateway.read_message_to(&to, &message.payload).await?;
     let delivery = Delivery {
         trace: message.headers.trace().ok().flatten(),
         idempotency_key: message.headers.get("Idempotency-Key").map(str::to_owned),

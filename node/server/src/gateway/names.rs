@@ -44,13 +44,15 @@ impl Gateway {
         }
     }
 
+    /// Returns the deployed program of a worker.
+    pub(super) async fn deployed(&self, to: &Address) -> Option<Arc<Program>> {
+        let id = self.require_worker(to).await.ok()?;
+        self.program(id, to).await.ok()
+    }
+
     /// Returns whether an address names a deployed workflow.
     pub(crate) async fn is_workflow(&self, to: &Address) -> bool {
-        let Ok(id) = self.require_worker(to).await else {
-            return false;
-        };
-        let program = self.program(id, to).await;
-        program.is_ok_and(|it| {
+        self.deployed(to).await.is_some_and(|it| {
             it.worker(to.name())
                 .is_some_and(|worker| it.is_workflow(worker))
         })

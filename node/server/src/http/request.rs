@@ -303,6 +303,21 @@ impl Body {
         }
     }
 
+    /// Parses the body as a message for a worker.
+    pub(super) async fn message_to(
+        &self,
+        to: &transport::Address,
+        context: &Context,
+    ) -> Result<vm::Data, GatewayError> {
+        if self.is_form() {
+            return self.form();
+        }
+        context
+            .gateway()?
+            .read_message_to(to, self.text()?.as_bytes())
+            .await
+    }
+
     /// Parses a webhook body: as a form, as JSON (like the `Http` service parses responses), or as a string. Returns
     /// `None` if it is not text. Invalid JSON is an error if the body declares JSON: its sender would not repeat an
     /// accepted delivery, and its receiver would ignore a string.

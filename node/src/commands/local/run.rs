@@ -35,7 +35,7 @@ pub(in crate::commands) fn run(arguments: &RunArguments) -> anyhow::Result<ExitC
             return Ok(ExitCode::from(USAGE));
         }
     };
-    match prepare(arguments) {
+    match prepare(arguments, compiled.program.edition()) {
         Ok((options, messages)) => execute(&compiled, options, &messages),
         Err(error) => usage(&error),
     }
@@ -182,11 +182,19 @@ fn note_keys(program: &vm::Program, root: &sandbox::Address, messages: &[TimedMe
     }
 }
 
-fn prepare(arguments: &RunArguments) -> anyhow::Result<(RunOptions, Vec<TimedMessage>)> {
+fn prepare(
+    arguments: &RunArguments,
+    edition: vm::Edition,
+) -> anyhow::Result<(RunOptions, Vec<TimedMessage>)> {
     let limits = Limits::default();
     let config = match &arguments.config {
         Some(text) => {
-            vm::Data::from_exact_json(&crate::commands::json::argument_text(text)?, &limits)
+            let parse = if edition.has_workflows() {
+                vm::Data::from_plain_json
+            } else {
+                vm::Data::from_exact_json
+            };
+            parse(&crate::commands::json::argument_text(text)?, &limits)
                 .map_err(|error| anyhow::anyhow!("the input is not valid JSON: {error}"))?
         }
         None => vm::Data::Undefined,

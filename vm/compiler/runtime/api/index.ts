@@ -7,6 +7,7 @@ export { FinalError } from "./errors.ts";
 export { saga } from "./sagas.ts";
 export { schedule } from "./schedules.ts";
 export { forEach, step } from "./steps.ts";
+export { upgrade } from "./upgrade.ts";
 export { actor, workflow } from "./workers.ts";
 
 const api = runtime.api as unknown as Record<string, unknown>;
@@ -19,8 +20,4 @@ export const until = api.until;
 export function instanceKey(): string {
   const address = String(scheduler("address", "self"));
   return address.slice(address.indexOf("/") + 1);
-}
-
-export function upgrade(): Promise<void> {
-  return scheduler("awaitUpgrade");
 }

@@ -77,7 +77,10 @@ impl<'a> Compiler<'a> {
     /// Resolves a name imported from another file or from `troupe`.
     pub(super) fn imported(&mut self, file: &str, wanted: &str, span: Span) -> Binding {
         if file == "troupe" && !self.imports_api() {
-            return self.imported_from_language(wanted, span);
+            return match self.file.imports.get(crate::runtime::UPGRADE) {
+                Some(&target) if wanted == "upgrade" => self.export_of(target, wanted, span),
+                _ => self.imported_from_language(wanted, span),
+            };
         }
         match self.file.imports.get(file).copied() {
             Some(target) => self.export_of(target, wanted, span),

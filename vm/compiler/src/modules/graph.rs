@@ -52,6 +52,8 @@ pub(crate) struct Graph {
     pub(crate) compiles_templates: bool,
     /// The imports of Node.js modules, by file and specifier. They are resolved with the runtime's files.
     pub(crate) built_ins: Vec<(usize, String)>,
+    /// The files that import `upgrade`, which is no global of any edition.
+    pub(crate) upgrade_importers: Vec<usize>,
     /// The settings of the files whose classes are not compiled by the defaults.
     pub(crate) classes: BTreeMap<usize, ClassSettings>,
     /// For each file that only `import(…)` leads to, the file which that import names. Their errors reject it.
@@ -241,6 +243,10 @@ impl<'f> Loader<'f> {
         {
             self.workflow_import = Some(span.shifted(base));
             (self.graph.edition, self.graph.names_edition) = (Edition::Third, true);
+        }
+        if found.imports_upgrade {
+            self.graph.upgrade_importers.push(file);
+            self.graph.needs_standard = true;
         }
         for mut directive in found.editions {
             directive.span = directive.span.shifted(base);

@@ -33,6 +33,9 @@ pub(crate) const USING: &str = "language/using.ts";
 /// The module `troupe` of edition 3.
 const API: &str = "api/index.ts";
 
+/// The file that gives `upgrade` to earlier editions, and the specifier under which their files find it.
+pub(crate) const UPGRADE: &str = "api/upgrade.ts";
+
 /// Returns the globals that a program can lose if its reachable code does not name them.
 fn optional_globals(mentions: &Mentions) -> Vec<&'static str> {
     let globals = CATALOG.iter().flat_map(catalog::Entry::all_globals);
@@ -77,9 +80,16 @@ pub(crate) fn add_to(graph: &mut Graph, limits: &BuildLimits) -> Vec<Diagnostic>
     } else {
         0..0
     };
+    let upgrade_importers = std::mem::take(&mut graph.upgrade_importers);
     let mut loader = Loader::new(graph, &mentions, limits);
     for path in paths {
         loader.include(path);
+    }
+    for file in upgrade_importers
+        .into_iter()
+        .filter(|_| importers.is_empty())
+    {
+        loader.redirect(file, UPGRADE, UPGRADE);
     }
     for file in importers {
         loader.redirect(file, "troupe", API);

@@ -58,6 +58,7 @@ pub(crate) struct Requests {
     pub(crate) editions: Vec<EditionDirective>,
     /// The first import of `workflow` or `actor` from `troupe`, which selects edition 3.
     pub(crate) workflow_import: Option<Span>,
+    pub(crate) imports_upgrade: bool,
 }
 
 /// Parses a file whose module system is not known yet. Returns `None` if that could overflow the stack.
@@ -91,16 +92,16 @@ pub(crate) fn requests(source: &Source, limits: &BuildLimits) -> Requests {
         return requests;
     }
     requests.editions = edition_directives(&parsed.program, source.is_package());
-    let mut imports = parsed.module_record.import_entries.iter();
-    let is_worker = |name: &str| matches!(name, "workflow" | "actor");
-    requests.workflow_import = imports.find_map(|entry| match &entry.import_name {
-        ImportImportName::Name(it)
-            if entry.module_request.name == "troupe" && !entry.is_type && is_worker(&it.name) =>
-        {
-            Some(it.span.into())
-        }
-        _ => None,
-    });
+    let import_of = |names: &[&str]| {
+        let imports = parsed.module_record.import_entries.iter();
+        let mut values = imports.filter(|it| it.module_request.name == "troupe" && !it.is_type);
+        values.find_map(|entry| match &entry.import_name {
+            ImportImportName::Name(it) if names.contains(&it.name.as_str()) => Some(it.span.into()),
+            _ => None,
+        })
+    };
+    requests.workflow_import = import_of(&["workflow", "actor"]);
+    requests.imports_upgrade = import_of(&["upgrade"]).is_some();
     let mut scanner = Scanner {
         is_commonjs: may_be_commonjs(source) && !requests.has_module_syntax,
         values: source.is_typescript().then(BTreeSet::new),

@@ -52,7 +52,12 @@ impl Data {
 
     /// Like `from_json`, but rejects an integer that would be rounded. Use it for input that the sender can correct.
     pub fn from_exact_json(text: &str, limits: &Limits) -> Result<Data, JsonError> {
-        exact::parse_exact_json(text, limits)?.without_reserved_keys()
+        exact::parse_exact_json(text, limits, true)?.without_reserved_keys()
+    }
+
+    /// Like `from_exact_json`, for a worker of edition 3, to which no key is special.
+    pub fn from_plain_json(text: &str, limits: &Limits) -> Result<Data, JsonError> {
+        exact::parse_exact_json(text, limits, false)
     }
 
     /// Rejects top-level keys that start with `$`. `$schema` is allowed, because third parties put it into their

@@ -1,11 +1,14 @@
-//! The running handlers of a class, which may have to finish before it can migrate.
+//! The work that a run has in progress or has left behind, and that may keep it from migrating.
 
 use std::sync::Arc;
 
-use crate::program::WorkerDefinition;
+use super::script::Unit;
+use crate::program::{Program, WorkerDefinition};
 use crate::protocol::migration::Blocker;
 use crate::tasks::Tasks;
+use crate::tasks::table::Timer;
 use js::data::value::HeapId;
+use js::image::Class;
 use js::image::layout::{coroutine, promise, scope, wait};
 
 /// The maximum number of nested scopes that are searched for a handler.
@@ -28,8 +31,8 @@ pub(super) fn check_concurrency(tasks: &Tasks, new: &WorkerDefinition) -> Result
 }
 
 /// Returns a copy without the work of the running handlers. It only serves to predict whether the run can migrate once
-/// they have finished. `with_timeouts` tells whether it keeps those that finished handlers have set.
-pub(crate) fn without_handlers(tasks: &Tasks, with_timeouts: bool) -> Tasks {
+/// they have finished.
+pub(crate) fn without_handlers(tasks: &Tasks) -> Tasks {
     let field = |id: HeapId, at: usize| tasks.node(id)?.slot(at).as_node();
     let is_outside = |inner: Option<HeapId>| {
         let mut scopes =
@@ -61,7 +64,6 @@ pub(crate) fn without_handlers(tasks: &Tasks, with_timeouts: bool) -> Tasks {
     table
         .timers
         .retain(|timer| is_outside(field(timer.terms, wait::SCOPE)));
-    (table.timers).retain(|timer| with_timeouts || !tasks.is_timeout_of_handler(timer));
     table.sagas.retain(|saga| is_outside(Some(saga.scope)));
     table
         .attempts
@@ -70,4 +72,40 @@ pub(crate) fn without_handlers(tasks: &Tasks, with_timeouts: bool) -> Tasks {
         table: Some(Arc::new(table)),
         ..tasks.clone()
     }
+}
+
+/// Returns a copy without the timers that packages have set during steps, and those timers with the packages' names.
+///
+/// SDKs leave the timeout of a failed request pending, so a busy run is never without one. Such a timer is part of its
+/// package's state, which a deploy may reset. A run that has work in progress may still need it.
+pub(crate) fn without_package_timers(
+    program: &Program,
+    tasks: &Tasks,
+) -> Option<(Tasks, Vec<(u64, String)>)> {
+    let is_idle_actor = tasks.kind.has_lasting_fields() && tasks.table().handlers.is_empty();
+    let unit = Unit::of(program).filter(|_| is_idle_actor || tasks.waits_at_upgrade())?;
+    let field = |id: HeapId, at: usize| tasks.node(id)?.slot(at).as_node();
+    let package_of = |timer: &Timer| {
+        let scopes = std::iter::successors(field(timer.terms, wait::SCOPE), |id| {
+            field(*id, scope::PARENT)
+        });
+        let mut records = scopes
+            .take(SCOPES_MAX)
+            .filter_map(|id| tasks.node(field(id, scope::TASK)?));
+        records.find(|task| task.properties.get(&"step".into()).is_some())?;
+        let callback = tasks.node(field(timer.terms, wait::FUNCTION)?)?;
+        unit.package_of(callback.word)
+            .filter(|_| callback.class == Class::Closure)
+    };
+    let (mut table, mut removed) = (tasks.table().clone(), Vec::new());
+    table.timers.retain(|timer| {
+        let package = package_of(timer);
+        removed.extend(package.map(|name| (timer.timer, name.to_owned())));
+        package.is_none()
+    });
+    let rest = Tasks {
+        table: Some(Arc::new(table)),
+        ..tasks.clone()
+    };
+    (!removed.is_empty()).then_some((rest, removed))
 }

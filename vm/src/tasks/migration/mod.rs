@@ -47,7 +47,7 @@ use replayed::Replayed;
 use script::{Script, Unit};
 
 pub(crate) use check::{Decision, INSTRUCTIONS_MAX, Move, Past, RunState, TaskChecker};
-pub(crate) use handlers::without_handlers;
+pub(crate) use handlers::{without_handlers, without_package_timers};
 pub(crate) use plan::TaskPlan;
 pub(crate) use waits::waits;
 
@@ -79,24 +79,24 @@ pub(crate) fn plan(
         ..TaskPlan::default()
     };
     let forms = (form(old.1), form(new.1));
-    let scripts = (
-        Script::new(old, &renames),
-        Script::new(old, &none),
-        Script::new(new, &none),
-    );
-    let ((Some(old), Some(unrenamed), Some(new)), true) = (scripts, forms.0 == forms.1) else {
+    let scripts = (Script::new(old, &none), Script::new(new, &none));
+    let renamed = (!renames.is_empty())
+        .then(|| Script::new(old, &renames))
+        .flatten();
+    let ((Some(unrenamed), Some(new)), true) = (scripts, forms.0 == forms.1) else {
         plan.refusal = Some(Blocker::Form(forms.0.to_owned(), forms.1.to_owned()));
         return Ok(plan);
     };
+    let old = renamed.as_ref().unwrap_or(&unrenamed);
     let (root, (new_root, migrate)) = (old.unit.roots(old.worker).0, new.unit.roots(new.worker));
     plan.main = old
         .main()
-        .filter(|_| is_called_once(&old) && is_called_once(&new));
+        .filter(|_| is_called_once(old) && is_called_once(&new));
     plan.links = links::plan(old.unit, new.unit, root.zip(new_root));
     let outlines = [&Outline::of(old.unit), &Outline::of(new.unit)];
-    let pairs = functions::pair([&old, &new], outlines, manual);
+    let pairs = functions::pair([old, &new], outlines, manual);
     let frames = FramePlanner {
-        old: &old,
+        old,
         new: &new,
         accepted,
         manual,
@@ -104,12 +104,7 @@ pub(crate) fn plan(
     };
     plan.functions = vec![FunctionMove::Missing; old.unit.code.functions.len()];
     for (&from, &to) in pairs.iter().filter(|(from, _)| !old.is_unreachable(**from)) {
-        let function = captures::plan(
-            [&old, &new],
-            outlines,
-            (from, to),
-            plan.main.and(new.main()),
-        );
+        let function = captures::plan([old, &new], outlines, (from, to), plan.main.and(new.main()));
         if !matches!(function, FunctionMove::Same(_)) && !old.is_of_other_worker(from) {
             let moves = frames.plan(from, to)?.into_iter();
             plan.frames
@@ -117,7 +112,7 @@ pub(crate) fn plan(
         }
         plan.functions[from as usize] = function;
     }
-    plan.states = states::plan(&old, &new, &pairs, accepted);
+    plan.states = states::plan(old, &new, &pairs, accepted);
     plan_conversion(&mut plan, old.worker, new.worker, migrate);
     let converted = root.filter(|_| plan.conversion.is_some());
     plan.classes = classes::plan(&unrenamed, &new, &plan.links, &renames, converted);
@@ -144,7 +139,8 @@ fn plan_checks([old, new]: [&Script<'_>; 2], plan: &TaskPlan, accepted: Accepted
             members: shapes::changed_members(old.unit, new.unit, &plan.links),
         },
         message_loops: waits::message_loops(old),
-        accepts_requests: accepted.requests,
+        // A step that records its requests never sends a finished one again, whatever the code would now put into it.
+        accepts_requests: accepted.requests || old.unit.program.edition().records_steps(),
         accepts_values: accepted.values,
         accepts_history: accepted.history,
         accepts_recompute: accepted.recompute,

@@ -12,11 +12,9 @@ use super::plan::{
 };
 use super::script::Unit;
 use crate::protocol::migration::Blocker;
-use crate::tasks::inspect::module_of;
 use crate::tasks::table::Location;
 use crate::tasks::{Table, Tasks};
 use js::bytecode::Instruction;
-use js::bytecode::standard::FileOrigin;
 use js::data::value::HeapId;
 use js::image::layout::{coroutine, cursor};
 use js::image::{Class, HeapNode, Image, Slot};
@@ -276,14 +274,8 @@ impl<'a, 'p> Relinker<'a, 'p> {
     }
 
     fn unpaired(&self, function: u32) -> Blocker {
-        let code = self
-            .old
-            .function(function)
-            .filter(|(_, details)| details.origin == FileOrigin::Package);
-        match code.and_then(|(code, _)| self.old.code.sources.locate(code.span.start)) {
-            Some((source, _)) => {
-                Blocker::Changed(format!("the package {}", module_of(&source.name)))
-            }
+        match self.old.package_of(function) {
+            Some(name) => Blocker::Changed(format!("the package {name}")),
             None => Blocker::Reference(self.old.describe_function(function)),
         }
     }

@@ -7,6 +7,7 @@ use crate::commands::instruction;
 use crate::commands::instruction::OperandIndex;
 use crate::program::{Program, WorkerDefinition};
 use crate::tasks::Tasks;
+use crate::tasks::inspect::module_of;
 use crate::tasks::table::Location;
 use js::bytecode::standard::{Details, FileOrigin, Standard, Statement};
 use js::bytecode::{Code, Function, Instruction};
@@ -47,6 +48,13 @@ impl<'a> Unit<'a> {
         &self,
     ) -> impl Iterator<Item = (u32, (&'a Function, &'a Details))> + use<'a> {
         (0..).zip(self.code.functions.iter().zip(&self.standard.functions))
+    }
+
+    /// Returns the name of the package that defines a function.
+    pub(super) fn package_of(&self, index: u32) -> Option<&'a str> {
+        let (function, details) = self.function(index)?;
+        let (source, _) = self.code.sources.locate(function.span.start)?;
+        (details.origin == FileOrigin::Package).then(|| module_of(&source.name))
     }
 
     pub(super) fn node(&self, id: HeapId) -> Option<&'a HeapNode> {

@@ -64,7 +64,8 @@ fn pasts_of_class(script: &Script<'_>, digests: &mut Digests<'_>) -> Pasts {
     let own = script
         .unit
         .functions()
-        .filter(|(_, (_, details))| details.origin == FileOrigin::Script);
+        .filter(|(_, (_, details))| details.origin == FileOrigin::Script)
+        .filter(|(function, _)| !script.is_of_other_worker(*function));
     let waits = own.flat_map(|(function, _)| {
         script
             .body(function)

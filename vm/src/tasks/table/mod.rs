@@ -280,6 +280,12 @@ pub(crate) struct Attempt {
     pub(crate) current: Try,
 }
 
+impl Attempt {
+    pub(crate) fn is_in_last_try(&self) -> bool {
+        (self.policy).is_some_and(|policy| self.failures.saturating_add(1) >= policy.attempts)
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Saga {
     pub(crate) scope: HeapId,

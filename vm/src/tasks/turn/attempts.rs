@@ -92,6 +92,17 @@ impl<'p> Scheduler<'_, 'p> {
         Ok(Value::number(delay_ms.max(self.requested_delay_ms(error))))
     }
 
+    /// Gives the attempts that are in their last try as many tries again, because an operator has resumed the failed run.
+    pub(super) fn renew_attempts(&mut self) {
+        for attempt in &mut self.changes.table.attempts {
+            if attempt.is_in_last_try()
+                && let Some(policy) = &mut attempt.policy
+            {
+                policy.attempts = policy.attempts.saturating_mul(2);
+            }
+        }
+    }
+
     /// Returns the `retryAfter` of an error, or of its cause. Getters do not run.
     fn requested_delay_ms(&self, error: Value<'p>) -> f64 {
         let own = |object: Value<'p>, name: &str| {

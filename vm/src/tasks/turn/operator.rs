@@ -1,4 +1,4 @@
-//! The waits of edition 3 that the host must know of: for an operator's decision, and for a newer program.
+//! The waits that the host must know of: for an operator's decision, and for a newer program.
 //!
 //! Both are sleeps with a detail. The suspension follows from the open waits after every turn, so nothing that lifts
 //! it, such as a cancellation, can leave a step waiting unseen.
@@ -83,7 +83,11 @@ impl<'p> Scheduler<'_, 'p> {
     /// Continues the steps that wait for an operator. Only the one whose error was shown gets the decision.
     pub(super) fn resume(&mut self, decision: &Data) -> Result<Step<'p>, Abort> {
         if decision.as_text().is_some_and(|it| *it == *REVIVED) {
-            return Ok(self.runtime_callback("revived")?);
+            if self.edition().records_steps() {
+                return Ok(self.runtime_callback("revived")?);
+            }
+            self.renew_attempts();
+            return Ok(Step::Continue);
         }
         let waiting = self
             .sleeps()

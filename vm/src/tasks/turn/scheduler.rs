@@ -290,7 +290,7 @@ impl<'s, 'p> Scheduler<'s, 'p> {
         }
         if *end != End::Waiting {
             self.finish_run(end);
-        } else if self.edition().records_steps() {
+        } else {
             self.note_special_waits();
         }
     }

@@ -259,7 +259,7 @@ impl Workers {
                 .migrate_run(&instance, to, migration, verdict)?
         };
         let Some(moved) = moved else {
-            let is_in_handler = instance.view().is_busy();
+            let is_in_handler = instance.view().has_running_handler();
             self.cache.put(handle, instance);
             return Ok(if is_in_handler {
                 Attempt::InHandler

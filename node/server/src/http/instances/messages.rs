@@ -113,8 +113,8 @@ async fn send(
     let typed = gateway.address(path.namespace(), path.get("name"), key)?;
     let to = gateway.resolve_key(typed).await?;
     let call = SendCall {
+        body: body.message_to(&to, context).await?,
         to,
-        body: body.message(context)?,
         from_subscription: false,
         expects_reply: parameters.wait == WaitName::Reply || expects_reply(headers)?,
         existing: parameters.start == StartName::Never,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::{Accepted, JsonText, Outcome, StartRequest};
+use api::{Accepted, Outcome, StartRequest};
 use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
@@ -14,7 +14,7 @@ use super::messages;
 use crate::gateway::{GatewayError, StartCall, Wait};
 use crate::http::Context;
 use crate::http::preferences::WaitLimit;
-use crate::http::request::{Body, Parameters, PathParameters, WaitName, delivery, message};
+use crate::http::request::{Body, Parameters, PathParameters, WaitName, delivery};
 
 /// `?wait=&if_exists=&deliver=`
 #[derive(Debug, Deserialize, utoipa::IntoParams)]
@@ -54,17 +54,23 @@ pub(in crate::http) async fn post(
         body.json()?
     };
     let gateway = context.gateway()?;
-    let data = |value: Option<&JsonText>| {
-        value
-            .map(|value| message(value.as_str(), &context))
-            .transpose()
-    };
     let to = gateway.address(path.namespace(), path.get("name"), request.key.as_deref())?;
+    let mut values = [None, None];
+    for (value, text) in values.iter_mut().zip([&request.config, &request.message]) {
+        if let Some(text) = text {
+            *value = Some(
+                gateway
+                    .read_message_to(&to, text.as_str().as_bytes())
+                    .await?,
+            );
+        }
+    }
+    let [config, message] = values;
     let call = StartCall {
         once: parameters.if_exists.is_some() || gateway.is_workflow(&to).await,
         to,
-        config: data(request.config.as_ref())?,
-        message: data(request.message.as_ref())?,
+        config,
+        message,
         delivery: delivery(&headers, parameters.wait)?,
         deliver: parameters.deliver,
         expects_reply: parameters.deliver && messages::expects_reply(&headers)?,

@@ -13,6 +13,7 @@ mod races;
 mod repeats;
 mod requests;
 mod retries;
+mod run_traps;
 mod sagas;
 mod script;
 mod skipped_steps;
@@ -102,6 +103,7 @@ fn check_acts(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
     found.extend(timeouts::check(script, &retries));
     if script.program.edition.has_steps() {
         found.extend(step_traps::check(script));
+        found.extend(run_traps::check(script));
     }
     found
 }

@@ -13,8 +13,12 @@ use crate::text::number::number_to_text;
 /// # Errors
 ///
 /// Fails like [`super::parse_json`], and if an integer would be rounded.
-pub(super) fn parse_exact_json(text: &str, limits: &Limits) -> Result<Data, JsonError> {
-    let mut reader = Reader::new(text, limits, BuildData { addresses: true });
+pub(super) fn parse_exact_json(
+    text: &str,
+    limits: &Limits,
+    addresses: bool,
+) -> Result<Data, JsonError> {
+    let mut reader = Reader::new(text, limits, BuildData { addresses });
     let data = reader.only_value()?;
     reject_rounded(&reader)?;
     Ok(data)

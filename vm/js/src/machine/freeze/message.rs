@@ -69,7 +69,7 @@ impl Machine<'_> {
         self.cannot_freeze("a regular expression cannot be sent: send `re.source` and `re.flags`, and write `RegExp(source, flags)` where they arrive")
     }
 
-    /// Rejects top-level keys that start with `$`, which are reserved.
+    /// Rejects top-level keys that start with `$`, which are reserved before edition 3.
     pub(in crate::machine) fn check_reserved_keys(&mut self, data: &Data) -> Result<(), Trap> {
         let Data::Object(object) = data else {
             return Ok(());
@@ -77,7 +77,10 @@ impl Machine<'_> {
         let reserved = object
             .properties()
             .keys()
-            .find(|key| key.unit_at(0) == Some(u16::from(b'$')));
+            .find(|key| key.unit_at(0) == Some(u16::from(b'$')))
+            .filter(|_| {
+                !(self.code.standard.as_ref()).is_some_and(|it| it.edition.has_workflows())
+            });
         match reserved.cloned() {
             Some(key) => {
                 let message = format!(
