@@ -83,3 +83,12 @@ export const Amended = workflow(() => saga(async () => {
     await post("receipts");
   }, { undo: () => post("refunds") });
 }));
+
+export const Bundle = actor(class {
+  buy(event) {
+    return step("buy", () => saga(async () => {
+      await step("pay", () => post("charges"), { undo: () => post("refunds") });
+      await step("ship", () => post("shipments"));
+    }), { key: event });
+  }
+});

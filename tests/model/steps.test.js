@@ -1,7 +1,7 @@
 // The five rules of steps and the kinds of error, as `docs/model.md` states them.
 
 import { record, serve } from "./mocks.js";
-import { Amended, Bare, Batch, Careless, Changing, Handlers, Invoice, Loop, Payroll, Rate, Trip, Wallet } from "./steps.js";
+import { Amended, Bare, Batch, Bundle, Careless, Changing, Handlers, Invoice, Loop, Payroll, Rate, Trip, Wallet } from "./steps.js";
 
 const paths = requests => requests.map(({ path }) => path);
 
@@ -229,6 +229,16 @@ describe("a cancellation", () => {
     await payroll.cancel();
     await payroll.processMessage(pay(["bob"]));
     expect([names(requests), payroll.error.code]).toEqual([["ann"], "E0364"]);
+  });
+
+  test("makes a duplicate repeat what a saga inside its keyed step has undone, with new keys", async () => {
+    const bundle = new Bundle();
+    const requests = await serve(bundle, (_, count) => (count === 2 ? 429 : 200));
+    await bundle.processMessage({ type: "buy", args: ["a"] });
+    await bundle.cancel();
+    await bundle.remote.buy("a");
+    expect(paths(requests)).toEqual(["charges", "shipments", "refunds", "charges", "shipments"]);
+    expect(requests[3].key).not.toBe(requests[0].key);
   });
 
   test("lets no other method run during the undos", async () => {

@@ -96,3 +96,21 @@ test("a decision resumes a run that a step has suspended", async ({ page, freshN
   await button("Fail request").click();
   expect((await ns.waitFor("Payout/failed", "failed")).error?.message).toContain("no longer needed");
 });
+
+const PARCEL = `import { FinalError, actor, remote, step, workflow } from "troupe";
+export const Carrier = actor(class {
+  ship(zip) { if (zip.length < 5) throw new FinalError("the ZIP code is too short"); return zip; }
+});
+export const Parcel = workflow(() => step("ship", () => remote(Carrier, 1).ship("123")));`;
+
+test("a failed workflow continues at its refused request after a fix", async ({ page, freshNamespace }) => {
+  const ns = await freshNamespace({ empty: true });
+  await ns.deploy({ "parcel.js": PARCEL });
+  await ns.post("/workers/Parcel/instances", { key: "a" });
+  await ns.waitFor("Parcel/a", "failed");
+  await page.goto(`/console/ns/${ns.namespace}/instances/Parcel/a`);
+  await checkScreen(page, "failed-workflow");
+  await ns.deploy({ "parcel.js": PARCEL.replace('"123"', '"00123"') });
+  await page.getByRole("button", { name: "Resume", exact: true }).click();
+  expect((await ns.waitFor("Parcel/a", "completed")).result).toBe("00123");
+});

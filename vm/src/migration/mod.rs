@@ -271,6 +271,15 @@ impl Plan {
         }
         self.commands.waits((old, before), (new, after))
     }
+
+    /// Returns the lines of an async worker from which no run can move without its history, each with the reason.
+    #[must_use]
+    pub fn unmatched_waits(&self, old: &Program, new: &Program) -> Vec<(String, Blocker)> {
+        let parts = self.tasks.as_ref().zip(old.worker(&self.worker));
+        parts.map_or_else(Vec::new, |(plan, worker)| {
+            tasks::unmatched_waits(plan, (old, worker), new)
+        })
+    }
 }
 
 /// Returns the `FILE:LINE` at which a run waits. With several branches, it is the first in source order.

@@ -1,9 +1,12 @@
 //! Answers the host's questions about an async or class worker, without running its code.
 
+use std::collections::BTreeSet;
+
 use super::table::{Call, Caller, SentRequest, StepInDoubt};
+use super::turn::recorded_key;
 use super::{Kind, Tasks};
 use crate::program::Program;
-use crate::protocol::{CallId, Unresolved, UnresolvedKind};
+use crate::protocol::{CallId, StepKey, Unresolved, UnresolvedKind};
 use js::bytecode::standard::FileOrigin;
 use js::data::value::HeapId;
 use js::data::{Address, Data, FunctionIndex};
@@ -36,6 +39,32 @@ impl Tasks {
             && table.sagas.is_empty()
             && table.handlers.len() <= 1
             && matches!(&table.waits[..], [open] if open.kind == wait::SLEEP && is_upgrade(open.promise) == Some(true))
+    }
+
+    /// Returns whether a step waits for the decision of an operator.
+    pub(crate) fn waits_for_operator(&self) -> bool {
+        let mut sleeps = self
+            .table()
+            .waits
+            .iter()
+            .filter(|open| open.kind == wait::SLEEP);
+        sleeps.any(|open| {
+            let terms = self
+                .node(open.promise)
+                .and_then(|it| it.slot(promise::WAIT).as_node());
+            let terms = terms.and_then(|id| self.node(id));
+            terms.is_some_and(|it| it.slot(wait::DETAIL).as_node().is_some())
+        })
+    }
+
+    /// Returns the keys of the writes that edition 3 may have to resend. `Request` in `records.ts` describes their records.
+    pub(crate) fn unsettled_keys(&self) -> BTreeSet<StepKey> {
+        let keys = self.image.nodes().filter_map(|node| {
+            let property = |name: &str| Some(&node.properties.get(&name.into())?.value);
+            property("doubtSince")?.as_number()?;
+            Some(recorded_key(&property("key")?.as_text()?.to_string_lossy()))
+        });
+        keys.collect()
     }
 
     /// Iterates over the open calls, including those of awaited and cancelled children.

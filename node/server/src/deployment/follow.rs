@@ -62,22 +62,24 @@ fn blocked_upgrades(old: &Program, new: &Program, worker: &str) -> Vec<String> {
         return Vec::new();
     };
     let places = compiler::upgrade_calls(old);
-    let blocked = plan.waits(old, new).into_iter().filter_map(|(at, to)| {
-        // The past of a run does not matter there.
+    let advice = "keep the loop and its variables, and give a new variable a literal value";
+    let waits = plan
+        .unmatched_waits(old, new)
+        .into_iter()
+        .filter(|(at, _)| places.contains(at));
+    let waits =
+        waits.map(|(at, blocker)| format!("{worker} cannot upgrade at {at}: {blocker}; {advice}"));
+    let is_class = old.worker(worker).is_some_and(|it| it.class().is_some());
+    let fields = plan.waits(old, new).into_iter().filter_map(|(_, to)| {
         let blocker = to
             .err()
-            .filter(|it| !matches!(it, Blocker::Unchecked | Blocker::MovedStep(_)))?;
-        let is_class = old.worker(worker)?.class().is_some()
-            && matches!(blocker, Blocker::Lost(_) | Blocker::Field(_));
-        let remedy = if is_class {
+            .filter(|it| is_class && matches!(it, Blocker::Lost(_) | Blocker::Field(_)))?;
+        Some(format!(
+            "{worker} cannot upgrade: {blocker}; {}",
             remedy(&blocker)
-        } else {
-            "keep the loop and its variables, and give a new variable a literal value"
-        };
-        (is_class || places.contains(&at))
-            .then(|| format!("{worker} cannot upgrade at {at}: {blocker}; {remedy}"))
+        ))
     });
-    blocked.collect()
+    waits.chain(fields).collect()
 }
 
 /// Returns the workers that follow a deploy only in `upgrade()`, and the actors, which follow at once.

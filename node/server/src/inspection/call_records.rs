@@ -57,6 +57,7 @@ impl Inspection {
                     .for_each(|call| abandon(call, end.1.time_ms));
             }
         }
+        (calls.records).retain(|call| call.request.target != vm::reserved::STORED_RESULTS);
         let program = self.gateway.program(view.program, address).await?;
         Ok(CallRecordPage {
             calls: calls.records,

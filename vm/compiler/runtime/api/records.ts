@@ -92,6 +92,8 @@ export interface Step {
   saga?: Saga;
   /** When an earlier execution of a keyed step began whose writes were not all stored. */
   doubtSince?: number;
+  /** Whether an undo is running that makes it forget its result. */
+  isUndoing?: boolean;
   /** Whether a keyed step has stopped storing its log at each write. */
   hasLongLog?: boolean;
   promise?: Promise<unknown>;

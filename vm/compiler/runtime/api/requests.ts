@@ -218,7 +218,7 @@ function proceed(step: Step, request: Request, outgoing: Outgoing, listener: Lis
 function addNew(step: Step, log: Log, outgoing: Outgoing): Request {
   const request = addRequest(step, log, outgoing);
   const doubtSince = request.isRead ? undefined : inherited(step, it => it.doubtSince);
-  if (doubtSince !== undefined) Object.assign(request, { doubtSince, obstacle: "the record of its earlier execution is incomplete" });
+  if (doubtSince !== undefined) Object.assign(request, { doubtSince, obstacle: "an earlier execution or its undo was stopped midway" });
   return request;
 }
 

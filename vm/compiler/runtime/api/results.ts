@@ -88,36 +88,38 @@ function storable(value: unknown): [unknown] | undefined {
 }
 
 /** Returns the data of a log. Its open requests are in doubt, because no reply reaches a later execution. */
-function dataOf(log: Log, omit: () => void): Log {
-  const { startedAt, tries, resumes, kept, counts, reads, uuids } = log;
-  const requests = log.requests.map((it): Request => ({ ...it, state: it.state === "open" ? "unknown" : it.state, call: undefined, listener: undefined }));
-  const steps = new Map<string, Step>();
-  for (const { name, id, generation, options, state, value, fallback, hasNoEffect, log: own } of log.steps?.values() ?? []) {
-    // A saga may yet undo that step.
-    if (options.undo) omit();
-    if (options.undo || options.key !== undefined || state === "refused") continue;
-    const inner = { name, id, generation, options: {}, state: state === "running" ? "interrupted" : state, value, fallback, hasNoEffect };
-    steps.set(id, { ...inner, log: own && dataOf(own, omit) } as Step);
-  }
-  return { startedAt, tries, resumes, requests, kept, cursor: 0, counts, reads, readBytes: 0, steps, uuids };
+function dataOf({ startedAt, tries, resumes, requests, kept, counts, reads, steps, uuids }: Log): Log {
+  const closed = requests.map((it): Request => ({ ...it, state: it.state === "open" ? "unknown" : it.state, call: undefined, listener: undefined }));
+  // A keyed step has a record of its own.
+  const inner = [...(steps?.values() ?? [])].filter(it => it.options.key === undefined).map((it): [string, Step] => [it.id, innerData(it)]);
+  return { startedAt, tries, resumes, requests: closed, kept, cursor: 0, counts, reads, readBytes: 0, steps: new Map(inner), uuids };
+}
+
+function innerData({ name, id, generation, state, value, fallback, hasNoEffect, isUndoing, doubtSince, log }: Step): Step {
+  const fresh = { name, id, generation, options: {}, state: "new", doubtSince } as Step;
+  if (isUndoing) return { ...fresh, generation: generation + 1, doubtSince: Date.now() };
+  if (state === "completed") return { ...fresh, state, value, hasNoEffect };
+  return log ? { ...fresh, state: "interrupted", fallback, log: dataOf(log) } : fresh;
 }
 
 function addLog(value: Stored, step: Step, log: Log): void {
-  const omit = (): void => void (value.startedAt ??= log.startedAt);
-  value.startedAt = step.doubtSince;
-  value.log = scheduler("copy", dataOf(log, omit))?.[0];
+  value.log = scheduler("copy", dataOf(log))?.[0];
   if (textOf(value.log).length > LOG_LENGTH_MAX) value.log = undefined;
-  if (!value.log || (step.hasLongLog && step.state === "running")) omit();
+  const isComplete = value.log && !(step.hasLongLog && step.state === "running");
+  value.startedAt = step.doubtSince ?? (isComplete ? undefined : log.startedAt);
 }
 
 /** Stores the state of a step if it has a key. */
 export function save(step: Step): void {
   if (step.options.key === undefined) return;
   const value: Stored = { generation: step.generation };
-  if (step.state === "completed" && !step.hasNoEffect) {
+  if (step.isUndoing) {
+    // If the instance is killed now, only an operator can tell whether the result still holds.
+    Object.assign(value, { generation: step.generation + 1, startedAt: Date.now() });
+  } else if (step.state === "completed" && !step.hasNoEffect) {
     value.result = storable(step.value);
     value.isLost = !value.result;
-  } else if ((step.state === "running" || step.state === "interrupted") && mayHaveActed(step)) {
+  } else if ((step.state === "running" || step.state === "interrupted") && (mayHaveActed(step) || step.log!.steps)) {
     addLog(value, step, step.log!);
   }
   const isEmpty = !value.result && !value.isLost && !value.log && value.startedAt === undefined && value.generation === 0;
@@ -137,4 +139,9 @@ export function saveWrite(inner: Step): void {
     step.hasLongLog = entriesOf(step.log) > SHORT_LOG;
     save(step);
   }
+}
+
+/** Stores a step and those around it, whose records include its own. */
+export function saveWithOuter(inner: Step): void {
+  for (let step: Step | undefined = inner; step; step = step.caller.step) save(step);
 }

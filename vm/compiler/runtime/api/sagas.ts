@@ -5,7 +5,7 @@ import { mayHaveActed } from "./log.ts";
 import { suspend } from "./operator.ts";
 import { requireFunction } from "./options.ts";
 import type { Saga, Step, Task } from "./records.ts";
-import { releaseClaims, save } from "./results.ts";
+import { releaseClaims, saveWithOuter } from "./results.ts";
 import { currentTask, scheduler } from "./tasks.ts";
 import { execute } from "./tries.ts";
 
@@ -29,14 +29,16 @@ async function persist(step: Step): Promise<unknown> {
   }
 }
 
-/** Forgets a result and renews the keys, also of the completed steps around it, whose results rest on that one. */
+/** Returns a completed step, and the completed ones around it, whose results rest on that one. */
+function withDependents(step: Step | undefined): Step[] {
+  return step?.state === "completed" ? [step, ...withDependents(step.caller.step)] : [];
+}
+
+/** Forgets a result and renews the keys. */
 function forget(step: Step): void {
-  for (let own: Step | undefined = step; own?.state === "completed"; own = own.caller.step) {
-    own.state = "new";
-    own.value = own.fallback = own.saga = undefined;
-    own.generation++;
-    save(own);
-  }
+  step.state = "new";
+  step.value = step.fallback = step.saga = undefined;
+  step.generation++;
 }
 
 async function undo(step: Step): Promise<void> {
@@ -50,17 +52,25 @@ async function undo(step: Step): Promise<void> {
   if (step.state !== "completed" || step.hasNoEffect) return;
   const { name, value, caller } = step;
   const { undo, retry, timeout, idempotent, keyLifetime } = step.options;
-  await persist({
-    name,
-    id: `${step.id}\0${step.generation}\0undo`,
-    generation: 0,
-    body: () => undo!(value),
-    options: { retry, timeout, idempotent, keyLifetime },
-    caller: { frame: caller.frame, names: caller.names },
-    state: "new",
-    isUndo: true,
-  });
-  forget(step);
+  const undone = withDependents(step);
+  undone.forEach(it => (it.isUndoing = true));
+  saveWithOuter(step);
+  try {
+    await persist({
+      name,
+      id: `${step.id}\0${step.generation}\0undo`,
+      generation: 0,
+      body: () => undo!(value),
+      options: { retry, timeout, idempotent, keyLifetime },
+      caller: { frame: caller.frame, names: caller.names },
+      state: "new",
+      isUndo: true,
+    });
+    undone.forEach(forget);
+  } finally {
+    undone.forEach(it => (it.isUndoing = false));
+    saveWithOuter(step);
+  }
 }
 
 export function addUndo(step: Step, saga: Saga): void {

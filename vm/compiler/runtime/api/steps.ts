@@ -71,7 +71,8 @@ async function performKeyed(caller: Task, fresh: Step): Promise<unknown> {
 }
 
 async function performOnce(caller: Task, fresh: Step): Promise<unknown> {
-  if (fresh.options.undo) await claim(fresh.id, caller.saga!.outermost ?? caller.saga!);
+  // An inner step may have an undo even if this one has none.
+  if (caller.saga?.hasEnded === false) await claim(fresh.id, caller.saga.outermost ?? caller.saga);
   return await exclusively(fresh.id, () => performKeyed(caller, fresh));
 }
 

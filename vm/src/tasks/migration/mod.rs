@@ -49,7 +49,7 @@ use script::{Script, Unit};
 pub(crate) use check::{Decision, INSTRUCTIONS_MAX, Move, Past, RunState, TaskChecker};
 pub(crate) use handlers::{without_handlers, without_package_timers};
 pub(crate) use plan::TaskPlan;
-pub(crate) use waits::waits;
+pub(crate) use waits::{unmatched_waits, waits};
 
 type Side<'a> = (&'a Program, &'a WorkerDefinition);
 

@@ -1,11 +1,12 @@
 //! Describes the waits of a script without any run, for `troupe check --against`.
 
-use super::bodies::Renames;
+use super::bodies::{Renames, key, variable_at};
 use super::check::TaskChecker;
 use super::digests::loop_around;
 use super::plan::{FunctionMove, Source, TaskPlan};
 use super::script::{Script, Unit};
 use super::{Side, complete};
+use crate::program::Program;
 use crate::protocol::migration::{AFTER_HANDLER, Blocker};
 use crate::tasks::table::Location;
 use js::bytecode::standard::FileOrigin;
@@ -72,6 +73,48 @@ pub(crate) fn waits(
     let mut waits: Vec<_> = waits.into_iter().map(|(_, at, to)| (at, to)).collect();
     waits.dedup();
     waits
+}
+
+/// Lists the lines from which a run cannot move without a replay, whatever its past, each with the reason.
+pub(crate) fn unmatched_waits(
+    plan: &TaskPlan,
+    old: Side<'_>,
+    new: &Program,
+) -> Vec<(String, Blocker)> {
+    let renames = Renames::new();
+    let Some((script, unit)) = Script::new(old, &renames).zip(Unit::of(new)) else {
+        return Vec::new();
+    };
+    let blocker = |function: u32, at: u32| match (plan.function(function), plan.frame(function, at))
+    {
+        (FunctionMove::Same(_), _) => None,
+        (FunctionMove::Blocked(blocker), _) => Some(Blocker::clone(blocker)),
+        (_, Some(Err(blocker))) => Some(blocker.clone()),
+        (_, None) => Some(Blocker::NoMatch),
+        (_, Some(Ok(frame))) => {
+            let slot = frame
+                .registers
+                .iter()
+                .flatten()
+                .position(|it| it.source == Source::Replayed)?;
+            let variable = variable_at(
+                unit.function(frame.function)?.1,
+                slot as u16,
+                frame.instruction,
+            );
+            Some(Blocker::Variable {
+                name: variable
+                    .map(|it| key(unit.code, it.name))
+                    .unwrap_or_default(),
+                function: unit.describe_function(frame.function),
+            })
+        }
+    };
+    let waits = own_functions(&script)
+        .flat_map(|(index, _)| script.body(index).waits().map(move |wait| (index, wait.at)));
+    waits
+        .filter_map(|(index, at)| Some((script.unit.line_at(index, at), blocker(index, at)?)))
+        .collect()
 }
 
 /// A wait that the plan cannot move is only undecided, because a replay may still move its runs.

@@ -103,6 +103,14 @@ impl Bank {
         }
     }
 
+    pub(super) fn is_working_for(&self, order: u64) -> bool {
+        let mut operations = self
+            .pending
+            .values()
+            .filter_map(|(key, _)| self.operations.get(key));
+        operations.any(|it| it.body["id"].as_u64().unwrap() / super::generate::IDS == order)
+    }
+
     pub(super) fn drop_connections(&mut self) {
         self.pending.values_mut().for_each(|(_, to)| *to = None);
     }

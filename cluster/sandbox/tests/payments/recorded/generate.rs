@@ -48,6 +48,8 @@ struct Writer<'r> {
     random: &'r mut Random,
     order: Order,
     next_id: u64,
+    /// Whether one keyed step encloses the whole handler, instead of each payment having a key.
+    is_enclosed: bool,
 }
 
 impl Writer<'_> {
@@ -90,7 +92,9 @@ impl Writer<'_> {
         let mut options = Vec::new();
         let (function, undo) = self.function(&mut options);
         options.extend(self.order.has_undos.then(|| format!("undo: {undo}")));
-        options.extend((self.order.kind == Kind::Events).then(|| "key: event".to_owned()));
+        options.extend(
+            (self.order.kind == Kind::Events && !self.is_enclosed).then(|| "key: event".to_owned()),
+        );
         options.extend(self.random.one_in(4).then(|| "timeout: '10s'".to_owned()));
         let step = format!(
             "step('pay {}', {function}, {{ {} }})",
@@ -122,6 +126,9 @@ impl Writer<'_> {
         }
         if self.order.has_undos {
             body = format!("await saga(async () => {{ {body} }});");
+        }
+        if self.is_enclosed {
+            body = format!("await step('all', async () => {{ {body} }}, {{ key: event }});");
         }
         format!("{body} emit({:?});", self.order.ids)
     }
@@ -158,6 +165,7 @@ pub(super) fn order(random: &mut Random, number: u64) -> Order {
         has_mistake: false,
     };
     let mut writer = Writer {
+        is_enclosed: kind == Kind::Events && random.one_in(3),
         random,
         order,
         next_id: number * IDS,

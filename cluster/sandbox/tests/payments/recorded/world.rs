@@ -290,12 +290,17 @@ impl World {
 
     fn operate(&mut self, order: usize) {
         let name = self.orders[order].name.clone();
-        for _ in 0..8 {
+        for _ in 0..12 {
             let view = self.view(&format!("{name}/1"));
             let Some(view) = view.filter(|view| view.display_status() == DisplayStatus::Suspended)
             else {
                 return;
             };
+            // The bank's records do not show a request that is still in progress.
+            if self.sandbox.services().is_working_for(order as u64 + 1) {
+                self.advance(self.sandbox.services().now_ms + 30_000);
+                continue;
+            }
             let error = view.error.clone().unwrap();
             self.suspensions
                 .entry(name.clone())

@@ -17,7 +17,9 @@ use crate::keys::{self, decode};
 use crate::large;
 use crate::message::ProgramId;
 use crate::query;
-use crate::record::{InstanceRecord, InstanceStatus, LabelsRecord, TurnInput, TurnOutcome};
+use crate::record::{
+    Failure, InstanceRecord, InstanceStatus, LabelsRecord, TurnInput, TurnOutcome,
+};
 use crate::shard::state::cache::{CacheHandle, Instance};
 use crate::shard::turns::facts::FactLog;
 use crate::shard::turns::trigger::TurnTrigger;
@@ -37,7 +39,7 @@ enum Attempt {
     Moved(u64),
     /// It may be able to migrate once its handler has finished.
     InHandler,
-    Blocked,
+    Blocked(String),
 }
 
 /// The program to which an instance moves once its handler has ended, and the migration to it.
@@ -112,7 +114,7 @@ impl Workers {
                         is_postponed = true;
                         self.routing.records.postpone_migration(migrate);
                     }
-                    Attempt::InHandler | Attempt::Blocked => {}
+                    Attempt::InHandler | Attempt::Blocked(_) => {}
                 }
             }
             last = Some(stored.address);
@@ -195,15 +197,25 @@ impl Workers {
         handle: CacheHandle,
         instance: Box<Instance>,
     ) -> Result<(), ShardError> {
-        match self.postponed_migration(&instance.record)? {
-            Some((to, migration)) => self
-                .migrate_one(handle, instance, to, &*migration, None)
-                .map(drop),
-            None => {
-                self.cache.put(handle, instance);
-                Ok(())
-            }
+        let Some((to, migration)) = self.postponed_migration(&instance.record)? else {
+            self.cache.put(handle, instance);
+            return Ok(());
+        };
+        let address = instance.record.address.clone();
+        if let Attempt::Blocked(reason) =
+            self.migrate_one(handle, instance, to, &*migration, None)?
+            && self.routing.records.semantics.runs_workflows()
+            && let Some((handle, instance)) = self.take(&address)?
+        {
+            // The deploy has long returned, so nobody else can report this. A later migration clears it.
+            let message = format!("the instance stays on an older program: {reason}");
+            let failure = Failure::new(crate::codes::UNDECIDED, message);
+            self.routing
+                .records
+                .add_handler_error(&instance.record, &failure)?;
+            self.cache.put(handle, instance);
         }
+        Ok(())
     }
 
     fn postponed_migration(
@@ -252,20 +264,23 @@ impl Workers {
             && !instance.record.is_suspended()
             && facts.is_some_and(|facts| facts.restarts_from_start);
         let moved = if restarts_from_start {
-            None
+            Err("it is about to restart".to_owned())
         } else {
             self.routing
                 .records
                 .migrate_run(&instance, to, migration, verdict)?
         };
-        let Some(moved) = moved else {
-            let is_in_handler = instance.view().has_running_handler();
-            self.cache.put(handle, instance);
-            return Ok(if is_in_handler {
-                Attempt::InHandler
-            } else {
-                Attempt::Blocked
-            });
+        let moved = match moved {
+            Ok(moved) => moved,
+            Err(reason) => {
+                let is_in_handler = instance.view().has_running_handler();
+                self.cache.put(handle, instance);
+                return Ok(if is_in_handler {
+                    Attempt::InHandler
+                } else {
+                    Attempt::Blocked(reason)
+                });
+            }
         };
         let used = moved.instructions;
         self.install_migrated(handle, instance, to, moved)?;
@@ -364,14 +379,14 @@ impl Records {
         self.store.put(&key, keys::encode_record(migrate));
     }
 
-    /// Computes the migrated run. Returns `None` if the migration is impossible or panics.
+    /// Computes the migrated run, or the reason why that is impossible.
     fn migrate_run(
         &self,
         instance: &Instance,
         to: ProgramId,
         migration: &dyn Migration,
         verdict: Option<&[u8]>,
-    ) -> Result<Option<MigratedRun>, ShardError> {
+    ) -> Result<Result<MigratedRun, String>, ShardError> {
         let context = Context {
             now_ms: self.now_ms,
             seed: [0; 16],
@@ -383,13 +398,13 @@ impl Records {
             origin: None,
         };
         let Some(run) = instance.run.as_deref() else {
-            return Ok(None);
+            return Ok(Err("it has no run".to_owned()));
         };
         let unconverted = query::frame_before(&*self.store, &instance.record, to)?;
         let unconverted = unconverted.as_ref().map(|frame| &*frame.snapshot);
         let moved = catch_unwind(AssertUnwindSafe(|| {
             migration.migrate(run, unconverted, verdict, &context)
         }));
-        Ok(moved.ok().and_then(Result::ok))
+        Ok(moved.unwrap_or_else(|_| Err("the migration has failed".to_owned())))
     }
 }

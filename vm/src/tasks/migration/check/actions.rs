@@ -1,6 +1,8 @@
 //! [`Action`]: an effect of a turn that others can observe, in a form that can be compared between programs.
 
-use crate::protocol::{CallId, Effect, Intent, Note, StepKey, Target, Turn, is_read, target_of};
+use crate::protocol::{
+    CallId, Effect, Intent, Note, StepKey, Target, Turn, is_read, reserved, target_of,
+};
 use js::data::{Address, Data};
 
 /// The length at which a value in a report is cut, in bytes.
@@ -132,6 +134,8 @@ fn parts_of(effect: &Effect) -> Option<(Form, Option<&Address>, &Data, Option<u6
             intent,
         } => match (to, intent, intent.call_id()) {
             (_, Intent::Withdraw(_) | Intent::Progress(_) | Intent::Reopen(_), _) => return None,
+            // What a step stores about itself follows from its requests.
+            (Target::Address(to), _, None) if to.name == reserved::STORED_RESULTS => return None,
             (Target::Outbox, _, call) => {
                 (Form::Output, None, message, call.map(|call| call.number))
             }

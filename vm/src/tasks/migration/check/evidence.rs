@@ -182,10 +182,18 @@ impl<'a> TaskChecker<'a> {
             plan: Some(self.plan),
         };
         let values = comparison.differences();
+        let is_recorded = self.sides[0].0.edition().records_steps();
+        let changed_resend = is_recorded
+            .then(|| evidence.replay.changed_resend(run.tasks))
+            .flatten();
         let mut requests = evidence
             .findings
             .iter()
-            .filter(|finding| !finding.is_minor && finding.kind() != DifferenceKind::Removed);
+            .filter(|finding| match finding.kind() {
+                DifferenceKind::Removed => false,
+                DifferenceKind::Changed if is_recorded => false,
+                _ => !finding.is_minor,
+            });
         evidence.is_true &= values.is_empty()
             && requests.all(|finding| evidence.is_known(finding))
             && undo_count(tasks.table()) >= undo_count(run.tasks.table())
@@ -194,6 +202,7 @@ impl<'a> TaskChecker<'a> {
                 && self.loses_state(run));
         let loses_fields = run.tasks.kind.has_lasting_fields() && is_from_start;
         evidence.is_adoptable = !is_guessed
+            && changed_resend.is_none()
             && !evidence.has_undo_of_skipped_step(run.tasks.table(), tasks.table())
             && check_concurrency(run.tasks, self.sides[1].1).is_ok()
             && !self.plan.converts(run.tasks)
@@ -205,6 +214,11 @@ impl<'a> TaskChecker<'a> {
         evidence
             .findings
             .extend(values.into_iter().map(Finding::from));
+        // With its own heap, the run stops before a retry that differs. A method avoids that by finishing in the old code.
+        let can_finish = run.tasks.kind.has_lasting_fields() && !run.tasks.waits_for_operator();
+        evidence
+            .findings
+            .extend(changed_resend.filter(|_| can_finish));
         Some(evidence)
     }
 

@@ -10,7 +10,7 @@ use crate::tasks::turn::requests::{Label, Recorded};
 use js::data::Address;
 
 /// Services remember these keys, so this function must never change.
-pub(in crate::tasks::turn) fn recorded_key(name: &str) -> StepKey {
+pub(crate) fn recorded_key(name: &str) -> StepKey {
     StepKey(step_hash(b"recorded", &[name.as_bytes()]))
 }
 

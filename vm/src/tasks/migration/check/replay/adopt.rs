@@ -110,6 +110,20 @@ impl Replay<'_> {
         findings.collect()
     }
 
+    /// Returns a difference if the replay would resend an unsettled write with other contents than it had at first.
+    pub(in crate::tasks::migration::check) fn changed_resend(
+        &self,
+        actual: &Tasks,
+    ) -> Option<Finding> {
+        let keys = actual.unsettled_keys();
+        let mut unsettled = self
+            .pairs
+            .iter()
+            .filter(|(old, _)| old.key.is_some_and(|key| keys.contains(&key)));
+        let (old, _) = unsettled.find(|(old, new)| !old.is_harmless() && !old.equals(new))?;
+        Some(Finding::key(old, "would retry it with other contents"))
+    }
+
     /// Returns the open waits whose deadlines differ.
     pub(in crate::tasks::migration::check) fn timer_findings(
         &self,
