@@ -92,3 +92,19 @@ export const Bundle = actor(class {
     }), { key: event });
   }
 });
+
+/** Like an SDK, it retries from a timer whatever the error was. */
+const persistently = (path, left = 2) => post(path).catch(error => {
+  if (left === 0) throw error;
+  return new Promise(resolve => setTimeout(() => resolve(persistently(path, left - 1)), 500));
+});
+
+export const Together = workflow(() => saga(() => Promise.all([
+  step("slow", () => persistently("charges"), { undo: () => post("refunds") }),
+  step("declined", () => post("deposits")),
+])));
+
+export const Impatient = workflow(async () => {
+  await step("slow", () => persistently("charges"), { timeout: "1s" });
+  await sleep("1m");
+});

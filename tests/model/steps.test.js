@@ -1,7 +1,7 @@
 // The five rules of steps and the kinds of error, as `docs/model.md` states them.
 
 import { record, serve } from "./mocks.js";
-import { Amended, Bare, Batch, Bundle, Careless, Changing, Handlers, Invoice, Loop, Payroll, Rate, Trip, Wallet } from "./steps.js";
+import { Amended, Bare, Batch, Bundle, Careless, Changing, Handlers, Impatient, Invoice, Loop, Payroll, Rate, Together, Trip, Wallet } from "./steps.js";
 
 const paths = requests => requests.map(({ path }) => path);
 
@@ -25,6 +25,15 @@ describe("a step runs once", () => {
     await wallet.advance("89d");
     expect([await wallet.remote.pay("a"), await wallet.remote.pay("b")]).toEqual(["pay 1", "pay 2"]);
     expect(calls).toEqual(["pay 1", "pay 2"]);
+  });
+
+  test("after a refusal, a duplicate repeats only the refused write, with a new key", async () => {
+    const payroll = new Payroll();
+    const requests = await serve(payroll, (_, count) => (count === 2 ? 402 : 200));
+    await expect(payroll.remote.pay("march", ["ann", "bob"])).rejects.toThrow("402");
+    await payroll.remote.pay("march", ["ann", "bob"]);
+    expect(requests.map(({ body }) => JSON.parse(body).name)).toEqual(["ann", "bob", "bob"]);
+    expect(requests[2].key).not.toBe(requests[1].key);
   });
 
   test("a stored result expires", async () => {
@@ -248,6 +257,16 @@ describe("a cancellation", () => {
     await payroll.cancel();
     await payroll.processMessage(pay(["ann"]));
     expect(paths(requests)).toEqual(["bookings", "cancellations"]);
+  });
+
+  test.each([["a refusal", Together, "failed"], ["a timeout", Impatient, "waiting"]])("by %s ends the retries of a library", async (_, Worker, status) => {
+    const worker = new Worker();
+    const requests = await serve(worker, ({ url }) => (url.endsWith("deposits") ? 402 : url.endsWith("charges") ? undefined : 200));
+    await worker.advance("3s");
+    await worker.reply("Http", { status: 200, body: "{}" });
+    await worker.advance("10s");
+    expect(paths(requests).filter(path => path === "charges")).toEqual(["charges"]);
+    expect([worker.status, worker.openCalls]).toEqual([status, []]);
   });
 
   test("is no decision about a changed write", async () => {

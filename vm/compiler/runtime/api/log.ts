@@ -20,7 +20,7 @@ export function hasSucceeded({ isRead, state, outcome }: Request): boolean {
 }
 
 export function beginTry(step: Step): Log {
-  const log = (step.log ??= { startedAt: Date.now(), tries: 0, resumes, requests: [], kept: 0, cursor: 0, reads: 0, readBytes: 0 });
+  const log = (step.log ??= { id: `${step.id}\0${step.generation}`, startedAt: Date.now(), tries: 0, resumes, requests: [], kept: 0, cursor: 0, reads: 0, readBytes: 0 });
   if (log.tries++ === 0) return log;
   const isReplayable = (request: Request, at: number): boolean =>
     !request.isRead || (at < log.kept && request.state === "answered" && (!request.parts || request.parts.all !== undefined));
@@ -63,10 +63,10 @@ export function discard(log: Log, request: Request): void {
   if (at < log.kept) log.kept--;
 }
 
-export function addRequest(step: Step, log: Log, outgoing: Outgoing): Request {
+export function addRequest(log: Log, outgoing: Outgoing): Request {
   const { type, kind, text, isRead, keyHeader, libraryKey } = outgoing;
   const slot = isRead ? log.reads++ : `${kind}\0${countUse(log, kind)}`;
-  const key = `${step.id}\0${step.generation}\0${slot}`;
+  const key = `${log.id}\0${slot}`;
   const position = log.requests.length;
   const request: Request = { type, kind, text, isRead, keyHeader, libraryKey, key, position, state: "unsent", firstTry: log.tries, usedIn: log.tries };
   log.requests.push(request);
@@ -129,7 +129,7 @@ export function mayHaveActed({ log, doubtSince }: Step): boolean {
 }
 
 export function reportUnknown(step: Step, request: Request): void {
-  if (request.isRead || request.doubtSince === undefined || (request.type === "worker" && request.state === "open")) return;
+  if (request.isRead || request.isReported || request.doubtSince === undefined || (request.type === "worker" && request.state === "open")) return;
   request.isReported = true;
   scheduler("report", "open-call", labelOf(step), `${request.kind} may have taken effect`, request.key);
 }

@@ -29,6 +29,8 @@ export interface Task {
   frame: Frame;
   names: Names;
   step?: Step;
+  /** The try of that step. It is abandoned once it has failed or was cancelled. */
+  attempt?: { isAbandoned: boolean };
   saga?: Saga;
   /** The task in which the step was called. */
   outer?: Task;
@@ -105,6 +107,8 @@ export interface Step {
 /** What the tries of an unfinished step have done. */
 export interface Log {
   startedAt: number;
+  /** The prefix of its keys and of the ids of its inner steps. */
+  id: string;
   /** The number of the current try. */
   tries: number;
   /** The number of resumes at the start of the current try. */

@@ -143,6 +143,7 @@ function withdrawRefusal(request: Request): void {
 export function settle(request: Request): void {
   request.first = undefined;
   if (request.isReported) scheduler("resolveReport", request.key);
+  request.isReported &&= false;
 }
 
 function deliver({ log }: Step, request: Request, listener: Listener): void {
@@ -216,7 +217,7 @@ function proceed(step: Step, request: Request, outgoing: Outgoing, listener: Lis
 }
 
 function addNew(step: Step, log: Log, outgoing: Outgoing): Request {
-  const request = addRequest(step, log, outgoing);
+  const request = addRequest(log, outgoing);
   const doubtSince = request.isRead ? undefined : inherited(step, it => it.doubtSince);
   if (doubtSince !== undefined) Object.assign(request, { doubtSince, obstacle: "an earlier execution or its undo was stopped midway" });
   return request;

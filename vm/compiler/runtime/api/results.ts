@@ -87,23 +87,30 @@ function storable(value: unknown): [unknown] | undefined {
   }
 }
 
-/** Returns the data of a log. Its open requests are in doubt, because no reply reaches a later execution. */
-function dataOf({ startedAt, tries, resumes, requests, kept, counts, reads, steps, uuids }: Log): Log {
-  const closed = requests.map((it): Request => ({ ...it, state: it.state === "open" ? "unknown" : it.state, call: undefined, listener: undefined }));
-  // A keyed step has a record of its own.
-  const inner = [...(steps?.values() ?? [])].filter(it => it.options.key === undefined).map((it): [string, Step] => [it.id, innerData(it)]);
-  return { startedAt, tries, resumes, requests: closed, kept, cursor: 0, counts, reads, readBytes: 0, steps: new Map(inner), uuids };
+/** An open request is in doubt, because no reply reaches a later execution. After a refusal, that one needs new keys. */
+function requestData(request: Request, isRefused: boolean): Request {
+  const data: Request = { ...request, state: request.state === "open" ? "unknown" : request.state, call: undefined, listener: undefined };
+  return isRefused && request.outcome?.failure === "refusal" ? { ...data, state: "unsent", key: `${data.key}\0`, outcome: undefined } : data;
 }
 
-function innerData({ name, id, generation, state, value, fallback, hasNoEffect, isUndoing, doubtSince, log }: Step): Step {
+function dataOf(step: Step): Log {
+  const { id, startedAt, tries, resumes, requests, kept, counts, reads, steps, uuids } = step.log!;
+  const all = requests.map(it => requestData(it, step.state === "refused"));
+  // A keyed step has a record of its own.
+  const inner = [...(steps?.values() ?? [])].filter(it => it.options.key === undefined).map((it): [string, Step] => [it.id, innerData(it)]);
+  return { id, startedAt, tries, resumes, requests: all, kept, cursor: 0, counts, reads, readBytes: 0, steps: new Map(inner), uuids };
+}
+
+function innerData(step: Step): Step {
+  const { name, id, generation, state, value, fallback, hasNoEffect, isUndoing, doubtSince, log } = step;
   const fresh = { name, id, generation, options: {}, state: "new", doubtSince } as Step;
   if (isUndoing) return { ...fresh, generation: generation + 1, doubtSince: Date.now() };
   if (state === "completed") return { ...fresh, state, value, hasNoEffect };
-  return log ? { ...fresh, state: "interrupted", fallback, log: dataOf(log) } : fresh;
+  return log ? { ...fresh, state: "interrupted", fallback, log: dataOf(step) } : fresh;
 }
 
 function addLog(value: Stored, step: Step, log: Log): void {
-  value.log = scheduler("copy", dataOf(log))?.[0];
+  value.log = scheduler("copy", dataOf(step))?.[0];
   if (textOf(value.log).length > LOG_LENGTH_MAX) value.log = undefined;
   const isComplete = value.log && !(step.hasLongLog && step.state === "running");
   value.startedAt = step.doubtSince ?? (isComplete ? undefined : log.startedAt);
@@ -119,8 +126,8 @@ export function save(step: Step): void {
   } else if (step.state === "completed" && !step.hasNoEffect) {
     value.result = storable(step.value);
     value.isLost = !value.result;
-  } else if ((step.state === "running" || step.state === "interrupted") && (mayHaveActed(step) || step.log!.steps)) {
-    addLog(value, step, step.log!);
+  } else if (step.log && step.state !== "completed" && (mayHaveActed(step) || step.log.steps)) {
+    addLog(value, step, step.log);
   }
   const isEmpty = !value.result && !value.isLost && !value.log && value.startedAt === undefined && value.generation === 0;
   send(scheduler("address", "results"), { id: step.id, value, keep: isEmpty ? undefined : (step.options.retention ?? RETENTION) });

@@ -15,12 +15,14 @@ let outermost: Task | undefined;
 export function existingTask(): Task | undefined {
   let task = innermostTask() as Task | undefined;
   // Work that outlives its step belongs to the code around that step.
-  while (task?.step && !task.step.log) task = task.outer;
+  while (task?.step && !task.step.scope && !task.attempt!.isAbandoned) task = task.outer;
   return task;
 }
 
 export function currentTask(): Task {
   const existing = existingTask();
+  // An SDK that retries from a timer survives a cancellation, and would repeat the writes of the next try.
+  if (existing?.attempt?.isAbandoned) throw Object.assign(new Error("the try of this step has ended"), { code: "E-cancelled" });
   if (existing) return existing;
   const task: Task = { frame: { generation: 0, hasRequests: false }, names: { id: "" } };
   const cause = scheduler("beginFrame", task);

@@ -69,7 +69,8 @@ async function tryUntilSettled(step: Step): Promise<unknown> {
   const { options, caller } = step;
   for (let failures = 1; ; failures++) {
     const log = beginTry(step);
-    const task: Task = { frame: caller.frame, names: { id: `${step.id}\0${step.generation}` }, step, saga: caller.saga, outer: caller };
+    const attempt = { isAbandoned: false };
+    const task: Task = { frame: caller.frame, names: { id: log.id }, step, attempt, saga: caller.saga, outer: caller };
     const scope = scheduler("beginTask", task, log.tries > 1 ? "try" : "plain", log.tries);
     try {
       const value = await runtime.runIn(scope, options.timeout === undefined ? step.body : () => within(step, options.timeout!));
@@ -77,6 +78,7 @@ async function tryUntilSettled(step: Step): Promise<unknown> {
       if (log.tries > 1) scheduler("endTask", scope);
       return value;
     } catch (error) {
+      attempt.isAbandoned = true;
       if (isCancellation(error)) throw error;
       scheduler("endTask", scope, error);
       const kind = classify(step, log, error);
@@ -84,7 +86,9 @@ async function tryUntilSettled(step: Step): Promise<unknown> {
       const isResumed = log.resumes !== resumes;
       if (kind === "bug" && !isResumed) throw mark(error, kind, caller.frame);
       dismiss(error);
-      await runtime.cancelScope(scope);
+      // The `finally` blocks of the work that the try has left running may still make requests.
+      attempt.isAbandoned = false;
+      await runtime.cancelScope(scope).finally(() => (attempt.isAbandoned = true));
       if (kind === "refusal") throw mark(error, kind, caller.frame);
       if (isResumed) failures = 0;
       else if (failures < (options.retry ?? DEFAULT_RETRY).attempts) await scheduler("backOff", backoff(step, log, failures));
@@ -122,7 +126,9 @@ function refuse(step: Step, log: Log, error: unknown): void {
   if (source) discard(log, source);
   forEachRequest(step, (request, owner) => reportUnknown(owner, request));
   step.doubtSince = undefined;
-  if ((step.options.undo || step.options.key !== undefined) && mayHaveActed(step)) {
+  // A duplicate continues with the log, so that it repeats only what was refused.
+  if (!mayHaveActed(step)) step.log = undefined;
+  else if (step.options.undo || step.options.key !== undefined) {
     scheduler("report", "not-undone", labelOf(step), "it was refused after an earlier write; give each write a step of its own");
   }
   step.state = "refused";
@@ -158,6 +164,8 @@ export async function execute(step: Step): Promise<unknown> {
   } finally {
     save(step);
     step.hasLongLog &&= false;
-    if ((step.state as Step["state"]) !== "interrupted") step.log = step.scope = step.shield = step.promise = step.doubtSince = undefined;
+    const state = step.state as Step["state"];
+    if (state === "completed") step.log = undefined;
+    if (state !== "interrupted") step.scope = step.shield = step.promise = step.doubtSince = undefined;
   }
 }

@@ -5,15 +5,20 @@ class CardError extends Error {}
 const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 
 export class Client {
-  async charge(id) {
+  /** It uses callbacks, as `stripe` does, so a cancellation does not interrupt it. */
+  charge(id) {
     const headers = { "Idempotency-Key": `pay-retry-${crypto.randomUUID()}` };
-    for (let left = 2; ; left--) {
-      const options = { method: "POST", headers, body: JSON.stringify({ id }), signal: AbortSignal.timeout(8000) };
-      const response = await fetch("http://bank/charges", options).catch(() => undefined);
-      if (response?.ok) return response.json();
-      if (left === 0 || (response && response.status < 500 && response.status !== 409)) throw new CardError("the charge has failed");
-      await pause(500);
-    }
+    return new Promise((resolve, reject) => {
+      const send = left => {
+        const options = { method: "POST", headers, body: JSON.stringify({ id }), signal: AbortSignal.timeout(8000) };
+        void fetch("http://bank/charges", options).catch(() => undefined).then(response => {
+          if (response?.ok) resolve(response.json());
+          else if (left === 0 || (response && response.status < 500 && response.status !== 409)) reject(new CardError("the charge has failed"));
+          else setTimeout(send, 500, left - 1);
+        });
+      };
+      send(2);
+    });
   }
 }
 
