@@ -41,22 +41,6 @@ impl Tasks {
             && matches!(&table.waits[..], [open] if open.kind == wait::SLEEP && is_upgrade(open.promise) == Some(true))
     }
 
-    /// Returns whether a step waits for the decision of an operator.
-    pub(crate) fn waits_for_operator(&self) -> bool {
-        let mut sleeps = self
-            .table()
-            .waits
-            .iter()
-            .filter(|open| open.kind == wait::SLEEP);
-        sleeps.any(|open| {
-            let terms = self
-                .node(open.promise)
-                .and_then(|it| it.slot(promise::WAIT).as_node());
-            let terms = terms.and_then(|id| self.node(id));
-            terms.is_some_and(|it| it.slot(wait::DETAIL).as_node().is_some())
-        })
-    }
-
     /// Returns the keys of the writes that edition 3 may have to resend. `Request` in `records.ts` describes their records.
     pub(crate) fn unsettled_keys(&self) -> BTreeSet<StepKey> {
         let keys = self.image.nodes().filter_map(|node| {

@@ -129,11 +129,15 @@ impl Gateway {
         if let Some(fix) = plans.get(&key) {
             return Ok(Some(Arc::clone(fix)));
         }
-        let plan =
-            Plan::new(&old, &new, &view.worker, AcceptedRisks::default()).map_err(|error| {
-                let message = format!("{} stays suspended: {error}", view.address);
-                GatewayError::Refused(Rejection::new(codes::NOT_RESUMED, message))
-            })?;
+        // A suspended method cannot finish in the old code. A step that records its requests stops before a changed resend.
+        let accepted = AcceptedRisks {
+            keys: old.edition().records_steps(),
+            ..AcceptedRisks::default()
+        };
+        let plan = Plan::new(&old, &new, &view.worker, accepted).map_err(|error| {
+            let message = format!("{} stays suspended: {error}", view.address);
+            GatewayError::Refused(Rejection::new(codes::NOT_RESUMED, message))
+        })?;
         let by = MigrationTarget {
             program: new.encode().into(),
             plans: vec![(view.program, plan.encode().into())],

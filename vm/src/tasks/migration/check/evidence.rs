@@ -215,7 +215,7 @@ impl<'a> TaskChecker<'a> {
             .findings
             .extend(values.into_iter().map(Finding::from));
         // With its own heap, the run stops before a retry that differs. A method avoids that by finishing in the old code.
-        let can_finish = run.tasks.kind.has_lasting_fields() && !run.tasks.waits_for_operator();
+        let can_finish = run.tasks.kind.has_lasting_fields();
         evidence
             .findings
             .extend(changed_resend.filter(|_| can_finish));
