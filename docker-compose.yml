@@ -82,7 +82,7 @@ services:
       - jaeger
     restart: unless-stopped
     # A node transfers its leaderships before it exits.
-    stop_grace_period: 20s
+    stop_grace_period: 60s
 
 volumes:
   secrets:

@@ -195,6 +195,12 @@ impl Subjects {
         self.build(&format!("shard.{shard}.withdrawn"))
     }
 
+    /// `troupe.C.shard.N.streams`: how much the callers have read of the responses that a former leader is receiving.
+    #[must_use]
+    pub fn stream_positions(&self, shard: ShardId) -> Subject {
+        self.build(&format!("shard.{shard}.streams"))
+    }
+
     /// `troupe.C.answer.SHARD.TOKEN`: responses to one of a shard's requests to services.
     #[must_use]
     pub fn answer(&self, shard: ShardId, token: &str) -> Subject {

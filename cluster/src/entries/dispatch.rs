@@ -92,6 +92,9 @@ impl Dispatch {
     }
 }
 
+/// The time for which a former leader claims a request to `Http` that it is still finishing. It renews the claim.
+pub const HANDOVER_LEASE_MS: u64 = 10_000;
+
 /// Returns whether a request to `Http` may stay open for minutes, as a call to a language model does.
 #[must_use]
 pub fn is_long_request(request: &Data) -> bool {

@@ -89,3 +89,6 @@ pub const OUTPUT_GAP: &str = "Troupe-Output-Gap";
 
 /// The preference, in the header `Prefer`, for a slow response to arrive as the last event of a stream.
 pub const KEEP_ALIVE: &str = "troupe-keep-alive";
+
+/// The kind of the [`NodeProblem`] by which a node reports that its settings have refused the request of a worker.
+pub const REFUSED_REQUEST: &str = "request";

@@ -65,6 +65,7 @@ pub struct Node {
     sink: Option<Arc<OtlpSink>>,
     console: Option<Arc<ConsoleExport>>,
     leaving: watch::Sender<bool>,
+    shutdown_grace: Duration,
     // Held for the node's lifetime, because two nodes in one data directory would corrupt the log.
     _lock: File,
 }
@@ -107,7 +108,10 @@ impl Node {
         settings.program_spans = sink.clone().map(|it| it as Arc<dyn ProgramSpanSink>);
         let groups = Groups::start(settings, ports).await?;
         identify(&groups, &config.name, sink.as_deref(), console.as_deref());
-        groups.set_problem_source(problems);
+        let policy = Arc::clone(&egress);
+        groups.set_problem_source(Box::new(move || {
+            [problems(), policy.refused.problems()].concat()
+        }));
         check_bus(&*bus)?;
         let of_turns = config.turn_limits()?.unwrap_or_default();
         let limits = gateway_limits(config);
@@ -143,6 +147,7 @@ impl Node {
             sink,
             console,
             leaving,
+            shutdown_grace: Duration::from_secs(config.shutdown_grace_seconds.into()),
             _lock: lock,
         })
     }
@@ -151,15 +156,15 @@ impl Node {
     pub async fn stop(self) {
         self.leaving.send_replace(true);
         self.tasks.iter().for_each(JoinHandle::abort);
-        if tokio::time::timeout(LEAVE_DEADLINE, self.groups.shutdown())
-            .await
-            .is_err()
-        {
-            tracing::warn!(
-                "leadership transfer timed out; the remaining nodes will hold an election"
-            );
-        }
+        let stopping = self.groups.shutdown_within(self.shutdown_grace);
+        let stopped = tokio::time::timeout(LEAVE_DEADLINE + self.shutdown_grace, stopping).await;
         self.server.stop().await;
+        match stopped {
+            Ok(stopped) => stopped.finish_requests().await,
+            Err(_) => tracing::warn!(
+                "leadership transfer timed out; the remaining nodes will hold an election"
+            ),
+        }
         if let Some(sink) = &self.sink {
             sink.flush().await;
         }
@@ -310,6 +315,7 @@ fn client(config: &Config, http: SocketAddr, egress: &Arc<EgressPolicy>) -> Outg
     let public_url = config.public_url.clone();
     let public_url = public_url.unwrap_or_else(|| advertised(config, http));
     OutgoingClient::new(Arc::clone(egress), public_url)
+        .with_response_budget((config.worker_memory_mib << 20) / 4)
 }
 
 fn groups_config(config: &Config, http: SocketAddr) -> anyhow::Result<GroupsConfig> {

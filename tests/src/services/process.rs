@@ -72,7 +72,8 @@ impl Process {
         lines[lines.len().saturating_sub(20)..].join("\n")
     }
 
-    pub(super) fn signal(&mut self, name: &str) {
+    /// Sends the signal with this name, such as `TERM`, unless the process has ended.
+    pub fn signal(&mut self, name: &str) {
         if self.ended().is_some() {
             return; // The pid may have been reused.
         }

@@ -18,6 +18,8 @@ pub(crate) enum Ending {
     RecoveryBeforeSplit {
         child: bool,
     },
+    /// Recovers the new group of a split from a machine that missed it, after the lower one from another machine.
+    RecoveryOfHalves,
     /// Recovers the system group from a machine whose shard map lacks a split.
     SystemRecoveryBeforeSplit,
     /// Splits a group while one of its replicas diverges.
@@ -26,11 +28,12 @@ pub(crate) enum Ending {
 
 impl Ending {
     /// The endings from which a seed chooses.
-    pub(crate) const ALL: [Self; 6] = [
+    pub(crate) const ALL: [Self; 7] = [
         Self::None,
         Self::Recovery,
         Self::RecoveryBeforeSplit { child: false },
         Self::RecoveryBeforeSplit { child: true },
+        Self::RecoveryOfHalves,
         Self::SystemRecoveryBeforeSplit,
         Self::Quarantine,
     ];
@@ -54,6 +57,7 @@ impl Ending {
                 world.propose_until_done(move |state| operator::recover(state, from));
             }
             Self::RecoveryBeforeSplit { child } => recover_before_split(world, child),
+            Self::RecoveryOfHalves => recover_halves(world),
             Self::SystemRecoveryBeforeSplit => recover_system_before_split(world),
             Self::Quarantine => quarantine(world),
         }
@@ -85,9 +89,8 @@ fn split_without(world: &mut World, isolated: usize, at: ShardId) -> usize {
     other
 }
 
-fn recover_before_split(world: &mut World, child: bool) {
-    let (at, parent, survivor) = next_split(world);
-    let from = world.node_of(survivor);
+/// Keeps the replicas of a group where they are.
+fn pin_replicas(world: &mut World, parent: ShardId) {
     // With a spare machine, the controller could move the survivor's replica away while it is isolated.
     let pinned = Placement {
         leader: None,
@@ -96,6 +99,32 @@ fn recover_before_split(world: &mut World, child: bool) {
     };
     let pin = SystemCommand::SetPlacements(vec![(parent, Some(pinned))]);
     world.propose_until_done(|_| vec![pin.clone()]);
+}
+
+fn recover_halves(world: &mut World) {
+    let (at, parent, survivor) = next_split(world);
+    pin_replicas(world, parent);
+    let other = split_without(world, survivor, at);
+    let (state, outdated) = (world.state(other), world.node_of(survivor));
+    let mut holders = state.groups[&parent].replicas.iter().copied();
+    let current = holders.find(|node| *node != outdated).unwrap();
+    let commands =
+        [(parent, current), (at, outdated)].map(|(shard, from)| SystemCommand::Recover {
+            shard,
+            incarnation: state.groups[&shard].incarnation,
+            from,
+        });
+    world.writers.restart();
+    world.propose_until_done(|_| commands.to_vec());
+    // The survivor must not catch up with the old incarnation.
+    world.wait_ms(1_000);
+    world.faults.isolate(None);
+}
+
+fn recover_before_split(world: &mut World, child: bool) {
+    let (at, parent, survivor) = next_split(world);
+    let from = world.node_of(survivor);
+    pin_replicas(world, parent);
     let other = split_without(world, survivor, at);
     let recovered = |shard: &ShardId| *shard == parent || child && *shard == at;
     let is_wanted = |command: &SystemCommand| match command {

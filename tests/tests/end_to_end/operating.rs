@@ -3,6 +3,7 @@
 mod console;
 mod details;
 mod erasure;
+mod handovers;
 mod jobs;
 mod later;
 mod overview;

@@ -240,6 +240,8 @@ predicates! {
         honours_retry_after,
         /// A failed workflow keeps its run from before its last turn, so that an operator can let it continue.
         revives_failed_runs,
+        /// An HTTP request that the settings of the node have refused is not in doubt.
+        knows_refused_requests,
         /// Steps, requests and undos find their records by index, and are not charged for the completed ones.
         indexes_ledger,
         /// Discarded changes, collections, and the values that the scheduler copies or compares are charged by their size.

@@ -104,6 +104,30 @@ impl Group {
         changed.map(drop).map_err(|error| self.write_error(&error))
     }
 
+    /// Completes a change of the voters that an election or a split has interrupted between its two entries. Until then,
+    /// the group needs a quorum of both sets. The former voters become learners.
+    ///
+    /// # Errors
+    /// `NotLeader`, `Stopped`, `Refused`.
+    pub async fn finish_change(&self) -> Result<(), GroupError> {
+        match self.voter_sets().as_slice() {
+            [_, .., wanted] => self.change_voters(wanted.clone(), true).await,
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the sets of voters, of which there are two during a change.
+    #[must_use]
+    pub fn voter_sets(&self) -> Vec<BTreeSet<ReplicaId>> {
+        let metrics = self.inner.raft.server_metrics();
+        let metrics = metrics.borrow_watched();
+        metrics
+            .membership_config
+            .membership()
+            .get_joint_config()
+            .clone()
+    }
+
     /// Removes voters or learners from the group.
     ///
     /// # Errors

@@ -4,6 +4,7 @@
 //! purged.
 
 mod elections;
+pub(crate) mod handover;
 mod housekeeping;
 mod members;
 pub mod opener;
@@ -41,6 +42,7 @@ use crate::replication::messages::ReplicaAddress;
 use crate::state_machine::host::{Host, Raft, StateMachine};
 use crate::types::{Config, EntryData, NodeId, ReplicaId};
 use elections::Elections;
+use handover::Handover;
 use retention::{Retention, Share};
 use timing::Timing;
 
@@ -69,6 +71,7 @@ struct Inner {
     /// How long a read without a lease waits for a quorum.
     read_wait: Duration,
     lease_guard: LeaseGuard,
+    handover: Handover,
     housekeeper: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -155,6 +158,7 @@ impl Group {
             read_lease: timing.read_lease,
             read_wait: timing.long_lease(),
             lease_guard,
+            handover: Handover::default(),
             housekeeper: Mutex::new(Some(housekeeper)),
         };
         Ok(Self {
@@ -339,6 +343,10 @@ impl Group {
         Some(since_last_ack.elapsed())
     }
 
+    pub(crate) fn handover(&self) -> &Handover {
+        &self.inner.handover
+    }
+
     /// Transfers leadership to `node` and waits until another node is the leader. The group accepts no entries during a
     /// transfer, so an unresponsive or lagging target is rejected.
     ///
@@ -355,9 +363,14 @@ impl Group {
         {
             return Err(self.rejected(&format!("node {node:016x} is lagging behind the leader")));
         }
-        let Some(replica) = self.replica_of(node) else {
-            return Err(self.rejected(&format!("node {node:016x} has no replica")));
+        // A learner cannot be elected, and the group would accept no entries until the transfer has timed out.
+        let Some(replica) = self
+            .replica_of(node)
+            .filter(|one| self.replicas().0.contains(one))
+        else {
+            return Err(self.rejected(&format!("node {node:016x} has no voting replica")));
         };
+        let _handover = self.inner.handover.begin().await;
         let triggered = self.inner.raft.trigger().transfer_leader(replica).await;
         triggered.map_err(|error| stopped(self.inner.id, &error))?;
         let local = self.inner.local;

@@ -1,8 +1,9 @@
 //! Decides how much of its log a replica keeps after a snapshot.
 //!
 //! Every replica keeps `keep_entries`. A leader also keeps the entries that a lagging or absent member lacks, so that
-//! the member needs no snapshot after a restart. The groups of a node share one byte limit for this, and keep nothing
-//! extra if the disk is nearly full.
+//! the member needs no snapshot after a restart. The groups of a node share one byte limit for this. It does not apply to
+//! a member that is responding, which could otherwise never finish catching up under heavy writes. Nothing extra is kept
+//! if the disk is nearly full.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,6 +23,9 @@ const PURGE_BATCH: u64 = 256;
 /// The minimum size that an entry counts for. It limits the default 256 MiB to about a million entries, and thereby the
 /// log's index in memory and the time to catch up.
 const ENTRY_BYTES_MIN: u32 = 256;
+
+/// The most entries that are kept for a responding member, because the log's index is in memory.
+const CATCH_UP_ENTRIES_MAX: u64 = 8 << 20;
 
 /// The silence after which a member no longer counts as receiving a snapshot.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
@@ -67,14 +71,14 @@ impl Share {
         let first = metrics.purged.next_index();
         let end = snapshot_end.saturating_sub(self.retention.keep_entries);
         let mut wanted = self.wanted(metrics, first);
-        wanted.retain(|from| *from < end);
+        wanted.retain(|(from, _)| *from < end);
         wanted.sort_unstable();
         let end = self.reserve(&wanted, end);
         (end >= first + PURGE_BATCH).then(|| end - 1)
     }
 
-    /// Returns the first index that each member needs, or nothing on a follower.
-    fn wanted(&mut self, metrics: &Metrics, first: u64) -> Vec<u64> {
+    /// Returns the first index that each member needs and whether it is responding, or nothing on a follower.
+    fn wanted(&mut self, metrics: &Metrics, first: u64) -> Vec<(u64, bool)> {
         let (Some(matched), Some(acknowledged)) = (&metrics.replication, &metrics.heartbeat) else {
             return Vec::new();
         };
@@ -88,13 +92,13 @@ impl Share {
             let acknowledged_at = acknowledged.get(id).copied().flatten();
             let is_responding = acknowledged_at.is_some_and(|at| at.elapsed() < SILENCE_MAX);
             // A member behind the log's start needs a snapshot. The log is useful to it only once that is on its way.
-            (next >= first || is_responding).then_some(next.max(first))
+            (next >= first || is_responding).then_some((next.max(first), is_responding))
         });
         wanted.collect()
     }
 
     /// Reserves the entries from the earliest of `wanted` that fits the limit up to `end`, and returns their start.
-    fn reserve(&self, wanted: &[u64], end: u64) -> u64 {
+    fn reserve(&self, wanted: &[(u64, bool)], end: u64) -> u64 {
         let Retention {
             log, keep_bytes, ..
         } = &*self.retention;
@@ -103,9 +107,9 @@ impl Share {
         kept.remove(&self.group);
         let available = keep_bytes.saturating_sub(kept.values().sum());
         let group = log::GroupId(u64::from(self.group.0));
-        for from in wanted.iter().filter(|_| has_space) {
+        for (from, is_responding) in wanted.iter().filter(|_| has_space) {
             let bytes = log.bytes_of(group, *from..end, ENTRY_BYTES_MIN);
-            if bytes <= available {
+            if bytes <= available || *is_responding && end - from <= CATCH_UP_ENTRIES_MAX {
                 kept.insert(self.group, bytes);
                 return *from;
             }
@@ -197,6 +201,16 @@ mod tests {
         assert_eq!(second.purge_through(&lagging, END), Some(999));
         drop(second);
         assert_eq!(first.purge_through(&lagging, END), Some(999));
+    }
+
+    #[tokio::test]
+    async fn the_limit_does_not_apply_to_a_member_that_responds() {
+        let ([mut share, _], _threads) = two_groups();
+        let mut metrics = leader(&[Some(299)]);
+        assert_eq!(share.purge_through(&metrics, END), Some(1_999));
+        let now = SerdeInstant::new(TokioInstant::now());
+        metrics.heartbeat = Some([(2.into(), Some(now))].into());
+        assert_eq!(share.purge_through(&metrics, END), Some(299));
     }
 
     #[tokio::test]

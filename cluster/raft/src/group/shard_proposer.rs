@@ -4,6 +4,7 @@ use cluster::placement::Layout;
 use cluster::{Command, Outcome};
 use transport::ShardId;
 
+use super::handover::Handover;
 use super::proposer::Proposer;
 use crate::errors::{ProposeError, group_name};
 use crate::state_machine::shard_protocol::ShardProtocol;
@@ -14,6 +15,7 @@ use crate::types::group_of;
 pub struct ShardProposer {
     pub(crate) proposer: Proposer<ShardProtocol>,
     pub(crate) layout: Layout,
+    pub(crate) handover: Handover,
 }
 
 impl ShardProposer {
@@ -29,6 +31,13 @@ impl ShardProposer {
         if self.layout.groups.is_none() {
             return self.proposer.propose(commands).await;
         }
+        // The departing shards get another leader.
+        let is_split = commands.iter().any(|it| matches!(it, Command::Split(_)));
+        let _handover = if is_split {
+            Some(self.handover.begin().await)
+        } else {
+            None
+        };
         commands.insert(0, Command::Select(shard));
         let mut outcomes = self.proposer.propose(commands).await?;
         match outcomes.remove(0) {

@@ -49,7 +49,13 @@ async fn call_once(parts: &DriverParts, call: &ServiceCall) -> EffectResult {
     let start = parts.clock.unix_nanos();
     let (result, error) = match BuiltIn::of(call.service.name()) {
         Some(service) => {
-            let (report, error) = services::perform(parts, service, &dispatch_of(call)).await;
+            let (report, error) = services::perform(
+                parts,
+                service,
+                &dispatch_of(call),
+                &super::exchange::Exchange::default(),
+            )
+            .await;
             (result_of(report), error)
         }
         None => call_external(parts, call).await,

@@ -6,6 +6,7 @@
 mod channels;
 pub(crate) mod checkpoints;
 pub(crate) mod election;
+mod exchange;
 pub(crate) mod history;
 mod incarnations;
 mod legacy;

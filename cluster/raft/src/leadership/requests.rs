@@ -23,6 +23,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use transport::{Address, Headers, MessageId};
 
+use super::exchange::Exchange;
 use super::{DriverParts, services};
 use crate::errors::ProposeError;
 use crate::spans;
@@ -91,9 +92,7 @@ impl Requests {
             // Sending cannot fail: the receiving tasks run until this node loses leadership.
             Some(BuiltIn::Bus) => drop(self.bus.send(request)),
             Some(BuiltIn::Log) => drop(self.log.send(request)),
-            Some(BuiltIn::Http) => {
-                self.tasks.spawn(self.http.start(parts, request));
-            }
+            Some(BuiltIn::Http) => self.http.start(parts, request),
             None => {
                 let notifications = self.pending.subscribe(request.stamp.id);
                 let pending = Arc::clone(&self.pending);
@@ -174,7 +173,7 @@ async fn run_ordered(
             if let Some(error) = request.repeat_error(parts.time.now_ms()) {
                 break Some(RequestEvent::Error(error));
             }
-            let report = perform_once(&parts, service, &request).await;
+            let report = perform_once(&parts, service, &request, &Exchange::default()).await;
             let is_over = parts.time.now_ms() >= request.until_ms;
             if is_over || !matches!(report, RequestEvent::NoResponse { .. }) {
                 break Some(report);
@@ -192,9 +191,14 @@ async fn run_ordered(
     }
 }
 
-async fn perform_once(parts: &DriverParts, service: BuiltIn, request: &Dispatch) -> RequestEvent {
+async fn perform_once(
+    parts: &DriverParts,
+    service: BuiltIn,
+    request: &Dispatch,
+    exchange: &Exchange,
+) -> RequestEvent {
     let start = parts.clock.unix_nanos();
-    let (report, error) = services::perform(parts, service, request).await;
+    let (report, error) = services::perform(parts, service, request, exchange).await;
     note_attempt(parts, request, start, error);
     report
 }

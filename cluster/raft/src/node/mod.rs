@@ -10,6 +10,7 @@ mod ports;
 mod prepare;
 pub mod recovery;
 mod requests;
+mod shutdown;
 mod start;
 pub mod startup;
 mod tasks;
@@ -52,6 +53,7 @@ pub use config::Config;
 pub use error::StartError;
 use parts::Parts;
 pub use ports::Ports;
+pub use shutdown::StoppedGroups;
 use tasks::Running;
 
 /// Counts by worker or service name.
@@ -218,6 +220,12 @@ impl Groups {
     pub fn holds(&self, shard: ShardId) -> bool {
         let local = self.router().local(shard);
         local.is_some_and(|local| local.has_state_of(shard) && !local.group.is_being_repaired())
+    }
+
+    /// Returns the raft group of this node's replica of `shard`.
+    #[must_use]
+    pub fn group(&self, shard: ShardId) -> Option<crate::group::Group> {
+        Some(self.router().local(shard)?.group.clone())
     }
 
     /// Returns a reader for the local replica of `shard`. If `linearisable` is set, it sees everything committed before
@@ -569,6 +577,7 @@ impl Groups {
 
     /// Stops immediately, like a killed process, without transferring leadership or flushing.
     pub fn abort(&self) {
+        self.router().handed_over.send_replace(true);
         let running = &self.inner.running;
         let running = running.lock().take();
         drop(self.router().open.take_groups());
@@ -584,17 +593,6 @@ impl Groups {
                 tokio::time::sleep(std::time::Duration::from_millis(10)).await;
             }
         }
-    }
-
-    /// Transfers leadership, stops all groups, and flushes their state.
-    pub fn shutdown(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            self.finish_span_exports().await;
-            self.transfer_all().await;
-            let running = self.inner.running.lock().take();
-            let Some(running) = running else { return };
-            running.close(self.router()).await;
-        })
     }
 
     /// Starts a consistent backup of all groups.

@@ -61,6 +61,7 @@ pub(super) fn router(
         states,
         open: Arc::new(OpenReplicas::default()),
         forwarder: Arc::default(),
+        handed_over: tokio::sync::watch::Sender::new(false),
     })
 }
 

@@ -53,7 +53,7 @@ pub(super) async fn start(
         tasks: Tasks::default(),
         requests,
         _server: prepared.server,
-        _heartbeats: prepared.heartbeats,
+        heartbeats: prepared.heartbeats,
         threads: prepared.threads,
     };
     match serve(&config, ports, &parts, &mut running.tasks).await {

@@ -23,13 +23,13 @@ pub(super) struct Running {
     pub(super) tasks: Tasks,
     pub(super) requests: RpcServer,
     pub(super) _server: Server,
-    pub(super) _heartbeats: HeartbeatListener,
+    pub(super) heartbeats: HeartbeatListener,
     pub(super) threads: LogThreads,
 }
 
 impl Running {
-    /// Stops all tasks and groups, and flushes their state.
-    pub(super) async fn close(self, router: &Router) {
+    /// Stops all tasks and groups, and flushes their state. Returns the one part that can outlive them.
+    pub(super) async fn close(self, router: &Router) -> HeartbeatListener {
         self.tasks.stop().await;
         self.requests.stop().await;
         let locals = router.open.take_groups();
@@ -42,6 +42,7 @@ impl Running {
         if closed.is_err() {
             tracing::error!("the log did not close cleanly");
         }
+        self.heartbeats
     }
 }
 

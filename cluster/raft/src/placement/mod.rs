@@ -179,6 +179,7 @@ async fn maintain_members(
     state: &SystemState,
     health: &BTreeMap<NodeId, Health>,
 ) -> Result<(), GroupError> {
+    group.finish_change().await?;
     let (voters, nodes) = group.members();
     for member in state.members.keys() {
         if !nodes.contains(&member.0) {

@@ -43,6 +43,12 @@ pub(crate) async fn run(router: Arc<Router>) {
                 shard: *shard,
                 assignment,
             };
+            if local.group.leads()
+                && let Err(error) = local.group.finish_change().await
+            {
+                tracing::debug!(%shard, %error, "failed to complete a change of voters; will retry");
+                continue;
+            }
             if local.group.leads() && adoption::correct_map(&router, &local, known).await {
                 continue;
             }

@@ -205,6 +205,34 @@ impl HttpError {
         matches!(self, Self::Unreachable(_)) || self.is_outcome_unknown()
     }
 
+    /// Returns whether the settings of the node have refused the request.
+    #[must_use]
+    pub const fn is_refusal(&self) -> bool {
+        matches!(
+            self,
+            Self::NotAllowed { .. }
+                | Self::NotAllowedInNamespace { .. }
+                | Self::PrivateAddress { .. }
+                | Self::SecretUnknown { .. }
+                | Self::SecretHost { .. }
+                | Self::SecretPlace { .. }
+        )
+    }
+
+    /// Returns whether the server of `url` has certainly received nothing. Another host is that of a redirect.
+    #[must_use]
+    pub fn is_unsent(&self, url: &str) -> bool {
+        match self {
+            Self::NotAllowed { host }
+            | Self::NotAllowedInNamespace { host, .. }
+            | Self::PrivateAddress { host } => {
+                let authority = url.split(['/', '?']).nth(2).unwrap_or_default();
+                authority.to_ascii_lowercase().contains(host.as_str())
+            }
+            other => other.is_refusal() || matches!(other, Self::Unreachable(_)),
+        }
+    }
+
     /// Returns whether the server may have processed the request.
     #[must_use]
     pub const fn is_outcome_unknown(&self) -> bool {

@@ -5,7 +5,7 @@
 
 use cluster::store::KeyPrefix;
 use cluster::system::ShardAssignment;
-use cluster::{SystemCommand, SystemState};
+use cluster::{ShardIdentity, SystemCommand, SystemState};
 use transport::{NodeId, ShardId};
 
 use super::{ReplicaError, Replicas};
@@ -13,7 +13,7 @@ use crate::errors::MachineError;
 use crate::ports::blocking;
 use crate::state_machine::applied::Applied;
 use crate::state_machine::splits::Child;
-use crate::types::{LogId, group_of};
+use crate::types::{LogId, ReplicaId, group_of};
 
 impl Replicas {
     /// Returns whether a split created the group, and this node has never taken part in it.
@@ -49,7 +49,12 @@ impl Replicas {
         #[cfg(feature = "mutants")]
         let is_pending = is_pending && !cluster::shard::Mutant::ChildOpensEarly.is_seeded();
         let Some((child, last)) = self.origin(first).await? else {
-            return Ok(!is_pending);
+            // An empty source would pass for the group's state, and no other copy could replace it.
+            let is_source = assignment.recovered_from == Some(local);
+            if is_source && !is_pending {
+                tracing::error!(shard = %first, "this node has no data to recover the group from; restore a backup");
+            }
+            return Ok(!is_pending && !is_source);
         };
         let is_recovered_here =
             assignment.recovered_from == Some(local) && assignment.incarnation > child.incarnation;
@@ -73,6 +78,48 @@ impl Replicas {
         Ok(true)
     }
 
+    /// Saves the shards that a closed replica has only because it missed a split, before it is set aside or deleted. They
+    /// may be the last copy of their group. If they cannot be saved, the whole state is set aside.
+    pub(super) async fn release_children(&self, first: ShardId) -> Result<(), ReplicaError> {
+        let (state, group) = (
+            std::sync::Arc::clone(&self.router.states.borrow()),
+            group_of(first),
+        );
+        let layout = state.layout();
+        let later = state.groups.keys().copied().filter(|at| *at > first);
+        let mut children: Vec<ShardId> = later
+            .take_while(|at| layout.founding_shards(*at).is_empty())
+            .collect();
+        children.reverse();
+        let is_stored = self
+            .stores
+            .groups()
+            .map_err(MachineError::from)?
+            .contains(&group);
+        let Some(cluster) = state.cluster.filter(|_| is_stored && !children.is_empty()) else {
+            return Ok(());
+        };
+        let identity = ShardIdentity {
+            cluster,
+            shard: first,
+            incarnation: self.incarnations.of(group),
+            shard_count: state.shard_count,
+        };
+        let own = (
+            ReplicaId::new(self.local().0, self.incarnations.number(group)),
+            self.info.clone(),
+        );
+        if let Err(error) = self
+            .opener
+            .split_store((identity, layout), own, children)
+            .await
+        {
+            tracing::warn!(shard = %first, %error, "cannot separate the shards of a missed split; setting the state aside");
+            self.stores.set_aside(group).map_err(MachineError::from)?;
+        }
+        Ok(())
+    }
+
     /// Returns whether a local replica of a lower group still has the shard `first`, or cannot tell.
     fn is_in_parent(&self, state: &SystemState, first: ShardId) -> bool {
         let layout = state.layout();
@@ -81,7 +128,15 @@ impl Replicas {
         lower.any(|(lower, assignment)| match self.open.group(*lower) {
             Some(local) => local.extent.stores(first),
             // A quarantined replica applies nothing more.
-            None => assignment.replicas.contains(&self.local()) && !self.quarantine.holds(*lower),
+            None => {
+                let is_stored = self
+                    .stores
+                    .groups()
+                    .is_ok_and(|all| all.contains(&group_of(*lower)));
+                (is_stored && assignment.recovered_from.is_some()
+                    || assignment.replicas.contains(&self.local()))
+                    && !self.quarantine.holds(*lower)
+            }
         })
     }
 

@@ -3,12 +3,14 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32};
 
-use cluster::ShardIdentity;
+use cluster::command::Split;
 use cluster::engine::Engine;
 use cluster::placement::Layout;
 use cluster::store::{StateReader, StoreProvider};
+use cluster::{Command, Entry, EntryStamp, ShardIdentity};
 use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinHandle;
+use transport::ShardId;
 
 use crate::clock::{NodeTime, ShardTime};
 use crate::errors::{GroupError, MachineError};
@@ -23,15 +25,17 @@ use crate::ports::http::HttpClient;
 use crate::replication::messages::ReplicaAddress;
 use crate::routing::Router;
 use crate::state_machine::agreement::AgreementStatus;
+use crate::state_machine::applied::Applied;
 use crate::state_machine::apply_threads::{ApplyThreads, Lane};
 use crate::state_machine::events::EventBoard;
 use crate::state_machine::extent::Extent;
 use crate::state_machine::host::Host;
 use crate::state_machine::load::Load;
+use crate::state_machine::machine::Machine;
 use crate::state_machine::shard::{DriverEvent, MachineParts, ShardMachine};
 use crate::state_machine::splits::Splits;
 use crate::state_machine::watchdog::Watchdog;
-use crate::types::{ReplicaId, group_of};
+use crate::types::{NodeInfo, ReplicaId, group_of};
 
 /// The dependencies shared by all shard replicas of a node.
 pub(crate) struct ReplicaOpener {
@@ -81,6 +85,7 @@ impl ReplicaOpener {
                 Some(self.router.states.clone()),
             ),
             layout,
+            handover: group.handover().clone(),
         };
         let parts = DriverParts {
             shard: identity.shard,
@@ -122,6 +127,51 @@ impl ReplicaOpener {
             span_backlog: machine.span_backlog,
             tasks: spawn_tasks(Arc::new(parts), driven, host, self.report.clone()),
         }))
+    }
+
+    /// Gives the shards from each of `children` on, which are in descending order, a store of their own. The replica must
+    /// be closed, and its remaining state is of no use to its group afterwards.
+    pub(super) async fn split_store(
+        &self,
+        (identity, layout): (ShardIdentity, Layout),
+        (own, info): (ReplicaId, NodeInfo),
+        children: Vec<ShardId>,
+    ) -> Result<(), MachineError> {
+        let (group, stores) = (group_of(identity.shard), Arc::clone(&self.stores));
+        let parts = self.machine_parts((identity, own), layout, mpsc::unbounded_channel().0);
+        let split = move || {
+            let store = stores.open(group)?;
+            let is_stored = |at: &ShardId| {
+                Ok(!store
+                    .scan(&layout.prefix(*at).key(&[]), None, 1)?
+                    .is_empty())
+            };
+            let mut commands = Vec::new();
+            for at in children {
+                let is_stored: Result<bool, MachineError> = is_stored(&at);
+                commands.extend(is_stored?.then_some(Command::Split(Split {
+                    at,
+                    is_repeated: true,
+                })));
+            }
+            if commands.is_empty() {
+                return Ok(());
+            }
+            commands.insert(0, Command::Select(identity.shard));
+            let entry = Entry {
+                stamp: EntryStamp::default(),
+                commands,
+            };
+            let mut machine = ShardMachine::open(identity, store, parts)?;
+            let (prefix, unit) = (machine.prefix(), machine.store().committed() + 1);
+            let position = Applied::of_single_member(unit, (own, info))?;
+            machine.apply(&position, &entry.encode().map_err(MachineError::broken)?)?;
+            position.write(machine.store(), prefix);
+            machine.store().commit(unit)?;
+            machine.committed()
+        };
+        let lane = Lane::new(Arc::clone(&self.apply), group.0);
+        lane.run(split).await.map_err(MachineError::broken)?
     }
 
     fn machine_parts(

@@ -176,6 +176,7 @@ impl Replicas {
                 self.groups.claim(group, own, self.info.clone()).await?;
             } else {
                 // This replica may have entries that the source lacks, so an operator must still be able to read it.
+                self.release_children(shard).await?;
                 self.stores.set_aside(group).map_err(failed)?;
                 self.groups.remove(group).await?;
             }

@@ -57,7 +57,8 @@ impl Replicas {
             return false;
         }
         self.open.remove(local.id);
-        local.group.shutdown().await;
+        // After a recovery, the state is kept, so all of it must be flushed.
+        local.group.close().await;
         self.report.trigger();
         true
     }
@@ -113,6 +114,7 @@ impl Replicas {
         let predates_recovery =
             self.groups.has_vote(group) && self.incarnations.of(group) < assignment.incarnation;
         if predates_recovery {
+            self.release_children(shard).await?;
             self.stores.set_aside(group).map_err(MachineError::from)?;
         }
         self.groups.remove(group).await?;

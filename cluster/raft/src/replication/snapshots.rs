@@ -1,6 +1,7 @@
 //! Sends a snapshot in chunks and reassembles it on the receiver's disk.
 //!
-//! Chunks are accepted once and in order, and a new transfer replaces an unfinished one. Only a complete snapshot is
+//! Chunks are stored once and in order, and are resent after a network error. A new transfer replaces an unfinished one.
+//! Only a complete snapshot is
 //! installed. Each side holds one chunk in memory, and sending is rate-limited.
 
 use std::sync::Arc;
@@ -25,6 +26,10 @@ use crate::ports::blocking;
 use crate::state_machine::host::{Raft, Snapshot, SnapshotData, SnapshotMeta};
 use crate::state_machine::spool::Spool;
 use crate::types::{Config, NodeId, Vote};
+
+/// A failed chunk would otherwise start the whole transfer again.
+const CHUNK_RETRIES: u32 = 5;
+const CHUNK_RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// The source of transfer ids.
 static TRANSFERS: AtomicU64 = AtomicU64::new(1);
@@ -210,10 +215,18 @@ async fn send_chunk(
     chunk: WireChunk,
     deadline: Duration,
 ) -> Result<Vote, RPCError<Config>> {
+    let is_last = chunk.is_last;
     let requests = [(group, Request::Chunk(chunk))];
-    let result = network
-        .call(target, RaftChannel::Snapshot, &requests, deadline)
-        .await;
+    let call = || network.call(target, RaftChannel::Snapshot, &requests, deadline);
+    let mut result = call().await;
+    // The last chunk installs the snapshot, after which raft finds out by itself that it has arrived.
+    for _ in 0..if is_last { 0 } else { CHUNK_RETRIES } {
+        if matches!(result, Ok(_) | Err(CallError::Closed)) {
+            break;
+        }
+        tokio::time::sleep(CHUNK_RETRY_DELAY).await;
+        result = call().await;
+    }
     let failed = |error| {
         call_error(
             error,
@@ -293,6 +306,10 @@ async fn store(
     chunk: WireChunk,
 ) -> Result<Incoming, Response> {
     let mut incoming = take_out(network, group, &chunk).ok_or(Response::Restart)?;
+    // The response to its first delivery was lost.
+    if chunk.number < incoming.next {
+        return Ok(incoming);
+    }
     incoming.next += 1;
     incoming.bytes += bytes_of(&chunk.pairs) as u64;
     let bytes_max = network.timing.snapshot_bytes_max;
@@ -328,7 +345,10 @@ fn take_out(network: &Network, group: ReplicaAddress, chunk: &WireChunk) -> Opti
             ),
         });
     }
-    known.filter(|one| one.transfer == chunk.transfer && one.next == chunk.number)
+    known.filter(|one| {
+        one.transfer == chunk.transfer
+            && (chunk.number..=chunk.number.saturating_add(1)).contains(&one.next)
+    })
 }
 
 /// Restores the transfer that `take_out` removed, unless a later transfer has started meanwhile.

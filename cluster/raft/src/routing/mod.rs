@@ -48,6 +48,8 @@ pub struct Router {
     pub(crate) open: Arc<OpenReplicas>,
     /// Batches proposals to other nodes.
     pub(crate) forwarder: Arc<Forwarder>,
+    /// Has a receiver for each HTTP request that this node is finishing for the next leader. `true` ends them.
+    pub(crate) handed_over: watch::Sender<bool>,
 }
 
 impl Router {

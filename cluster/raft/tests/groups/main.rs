@@ -22,6 +22,7 @@ mod failover;
 mod failures;
 mod leadership_transfer;
 mod lossy;
+mod memberships;
 mod newcomers;
 mod overtaking;
 mod payloads;

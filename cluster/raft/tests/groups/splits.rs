@@ -277,3 +277,37 @@ async fn a_recovery_repeats_a_split_that_the_survivor_lacks() {
     work.send_many(&left, 60).await;
     work.await_all(&left).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_missed_a_split_keeps_the_upper_half_when_another_recovers_the_lower() {
+    let network = MemoryNetwork::default();
+    let (machines, nodes, mut work) = one_group(&network).await;
+    let group = cluster::system::NewGroup {
+        first: UPPER,
+        incarnation: transport::Incarnation(1),
+        replicas: nodes.iter().map(|node| (NodeId(node.local()), 0)).collect(),
+    };
+    propose(&nodes[0], SystemCommand::RecordSplit(group))
+        .await
+        .unwrap();
+    let recover = |shard, from: &Groups| SystemCommand::Recover {
+        shard,
+        incarnation: transport::Incarnation(1),
+        from: NodeId(from.local()),
+    };
+    propose(&nodes[0], recover(ShardId(0), &nodes[1]))
+        .await
+        .unwrap();
+    eventually("the others have set the lower half aside", || async {
+        machines[2]
+            .stores()
+            .groups()
+            .unwrap()
+            .contains(&group_of(ShardId(0)).aside())
+    })
+    .await;
+    propose(&nodes[0], recover(UPPER, &nodes[2])).await.unwrap();
+    work.await_all(&nodes[2]).await;
+    work.send_many(&nodes[2], 60).await;
+    work.await_all(&nodes[2]).await;
+}

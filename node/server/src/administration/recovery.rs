@@ -11,15 +11,18 @@ use cluster::system::{Adoption, ShardAssignment, SystemCommand};
 use cluster::{SystemState, codes};
 use cluster_raft::status::{GroupCopy, ReplicaStatus};
 use tokio::time::Instant;
-use transport::{Incarnation, NodeId, ShardId};
+use transport::{Address, Incarnation, Namespace, NodeId, ShardId};
 
 use super::Administration;
+use crate::gateway::queries::Serving;
 use crate::gateway::{GatewayError, group_range};
 
 /// How long a recovery waits for reachable nodes to open their replicas.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long it then waits for the ends of their logs, which they send twice a second.
 const LOG_END_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// How long it waits for the recovered shards. With one more attempt, that is within the timeout of the CLI.
+const SERVING_TIMEOUT: Duration = Duration::from_secs(45);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 const DIVERGED: &str = ": its replicas have diverged; choose one with --from";
@@ -192,7 +195,7 @@ impl Administration {
     ///
     /// # Errors
     /// If a reachable node has a newer copy, the group was recovered in the meantime, or the system group has no leader
-    /// in time.
+    /// in time. `E-unavailable` if a shard cannot be read afterwards.
     pub async fn recover(&self, recovery: &Recovery) -> Result<(), GatewayError> {
         if let Some(name) = &recovery.newer {
             return Err(refused(
@@ -211,7 +214,43 @@ impl Administration {
             incarnation: recovery.incarnation,
             from: NodeId(recovery.from.node),
         })
-        .await
+        .await?;
+        self.read_recovered(recovery).await
+    }
+
+    /// Waits until every shard of a recovered group has accepted an entry and answered a read.
+    async fn read_recovered(&self, Recovery { group, .. }: &Recovery) -> Result<(), GatewayError> {
+        let deadline = Instant::now() + SERVING_TIMEOUT;
+        for shard in (group.first..=group.last).map(ShardId) {
+            while let Err(error) = self.probe(shard).await {
+                if Instant::now() >= deadline {
+                    let detail = format!(
+                        "the recovery of {} has begun, but shard {shard} cannot be read: {error}; if the source has missed a split, recover the lower group too, and otherwise see its log",
+                        group.label()
+                    );
+                    return Err(GatewayError::Unavailable {
+                        detail,
+                        unknown: true,
+                    });
+                }
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+        }
+        Ok(())
+    }
+
+    async fn probe(&self, shard: ShardId) -> Result<(), GatewayError> {
+        let submitted = self
+            .gateway
+            .groups()
+            .submit(shard, Vec::new(), STARTUP_TIMEOUT)
+            .await;
+        submitted.map_err(|error| GatewayError::Unavailable {
+            detail: error.to_string(),
+            unknown: false,
+        })?;
+        let name = Address::bare(Namespace::default(), "Recovery")?;
+        self.gateway.read(shard, Serving(name)).await.map(drop)
     }
 }
 

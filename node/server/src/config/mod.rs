@@ -139,6 +139,8 @@ pub struct Config {
     pub requests_waiting_max: u32,
     /// The total bandwidth for sending snapshots, in MiB per second.
     pub snapshot_mib_per_second: u64,
+    /// How long a stopping node waits for the HTTP requests of workers to finish, in seconds.
+    pub shutdown_grace_seconds: u32,
     /// Overrides of the limits on one turn (the processing of one input), such as `turn_sends = 20000`. Each shard
     /// adopts the limits of its leader, so use the same values on all nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -199,6 +201,7 @@ impl Default for Config {
             requests_max: 4_096,
             requests_waiting_max: 16_384,
             snapshot_mib_per_second: 64,
+            shutdown_grace_seconds: 30,
             limits: None,
             recover_system: false,
             quarantine: Vec::new(),

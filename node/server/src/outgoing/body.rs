@@ -9,10 +9,11 @@ use futures::StreamExt;
 use http_body_util::BodyExt;
 use hyper::Response;
 use hyper::body::Incoming;
+use tokio::sync::OwnedSemaphorePermit;
 use url::Url;
 
 use super::redaction::Redactor;
-use super::{encoding, pool};
+use super::{budget, encoding, pool};
 
 /// The media types whose parts a client processes as they arrive.
 const INCREMENTAL_TYPES: [&str; 7] = [
@@ -41,13 +42,16 @@ pub(super) async fn within<T>(
     }
 }
 
+/// A response with its whole body or else the rest of it, and the memory that is reserved for it.
+pub(super) type Received = (HttpResponse, Option<Reader>, Option<OwnedSemaphorePermit>);
+
 /// Reads a response whose whole body has at most `max` bytes. The caller redacts all but the stream.
-pub(super) async fn read(
+pub(super) async fn read<F: Future<Output = Option<OwnedSemaphorePermit>>>(
     url: &Url,
     response: Response<Incoming>,
-    max: usize,
-    options: ReadOptions,
-) -> Result<(HttpResponse, Option<Reader>), HttpError> {
+    (max, options): (usize, ReadOptions),
+    reserve: impl Fn(usize) -> F,
+) -> Result<Received, HttpError> {
     let (parts, body) = response.into_parts();
     let mut head = HttpResponse {
         status: parts.status.as_u16(),
@@ -78,15 +82,17 @@ pub(super) async fn read(
         pending: Bytes::new(),
         decoder: Decoder::Identity,
     };
-    let mut bytes = BytesMut::new();
-    while !is_incremental && bytes.len() <= max {
-        let Some(data) = within(options, reader.frame()).await? else {
-            break;
-        };
-        bytes.extend_from_slice(&data);
-    }
-    reader.pending = bytes.freeze();
     if !is_incremental {
+        reader.fill(max.min(budget::FREE_BYTES), options).await?;
+        let mut reservation = None;
+        if reader.body.is_some() {
+            let length = header("content-length")
+                .parse()
+                .ok()
+                .filter(|_| header("content-encoding").is_empty());
+            reservation = reserve(length.unwrap_or(max).min(max)).await;
+            reader.fill(max, options).await?;
+        }
         let whole = HttpResponse {
             body: reader.pending.clone(),
             ..head.clone()
@@ -96,17 +102,17 @@ pub(super) async fn read(
             Some(_) => Err(HttpError::TooLarge { max }),
         };
         if whole.is_ok() || !may_stream {
-            return Ok((whole?, None));
+            return Ok((whole?, None, reservation));
         }
     }
     reader.decoder = match header("content-encoding").to_ascii_lowercase().as_str() {
         "gzip" | "x-gzip" => Decoder::Gzip(Box::new(MultiGzDecoder::new(Vec::new()))),
         "deflate" => Decoder::Zlib(Box::new(ZlibDecoder::new(Vec::new()))),
-        _ => return Ok((head, Some(reader))),
+        _ => return Ok((head, Some(reader), None)),
     };
     head.headers
         .retain(|(name, _)| name != "content-encoding" && name != "content-length");
-    Ok((head, Some(reader)))
+    Ok((head, Some(reader), None))
 }
 
 fn joined(headers: &hyper::HeaderMap) -> Vec<(String, String)> {
@@ -138,6 +144,18 @@ pub(super) struct Reader {
 }
 
 impl Reader {
+    /// Receives until the body ends or more than `max` bytes are pending.
+    async fn fill(&mut self, max: usize, options: ReadOptions) -> Result<(), HttpError> {
+        let mut bytes = BytesMut::from(std::mem::take(&mut self.pending));
+        while bytes.len() <= max
+            && let Some(data) = within(options, self.frame()).await?
+        {
+            bytes.extend_from_slice(&data);
+        }
+        self.pending = bytes.freeze();
+        Ok(())
+    }
+
     async fn frame(&mut self) -> Result<Option<Bytes>, HttpError> {
         while let Some(body) = &mut self.body {
             match body.frame().await {

@@ -4,12 +4,14 @@
 //! response size is bounded. Scripts can see its error messages.
 
 mod body;
+mod budget;
 mod connect;
 mod encoding;
 mod policy;
 mod pool;
 mod redaction;
 mod redirect;
+mod refusals;
 mod secrets;
 mod signing;
 mod stream;
@@ -27,6 +29,7 @@ use url::Url;
 
 use crate::access::AddressScope;
 use crate::proxy::Proxies;
+use budget::{Deadline, ResponseBudget};
 use connect::{Connector, Tls};
 pub use policy::EgressPolicy;
 pub(crate) use pool::PooledClient;
@@ -43,6 +46,7 @@ pub struct OutgoingClient {
     private: PooledClient<Full<Bytes>>,
     any: PooledClient<Full<Bytes>>,
     public_url: String,
+    budget: ResponseBudget,
 }
 
 impl OutgoingClient {
@@ -73,7 +77,15 @@ impl OutgoingClient {
             private: pool(AddressScope::Private),
             any: pool(AddressScope::Any),
             public_url,
+            budget: ResponseBudget::new(u64::MAX),
         }
+    }
+
+    /// Limits the total size of the large responses that are being read or committed.
+    #[must_use]
+    pub fn with_response_budget(self, bytes: u64) -> OutgoingClient {
+        let budget = ResponseBudget::new(bytes);
+        OutgoingClient { budget, ..self }
     }
 
     /// Sends a request and follows its redirects.
@@ -81,11 +93,11 @@ impl OutgoingClient {
         &self,
         request: &HttpRequest,
         options: ReadOptions,
-        redactor: &mut Redactor,
-    ) -> Result<(HttpResponse, Option<body::Reader>), HttpError> {
+        (redactor, deadline): (&mut Redactor, &Deadline),
+    ) -> Result<body::Received, HttpError> {
         let egress = &*self.egress;
         if request.url.starts_with(signing::SCHEME) {
-            return Ok((signing::answer_hmac(egress, request)?, None));
+            return Ok((signing::answer_hmac(egress, request)?, None, None));
         }
         let mut url = redirect::parse(&request.url)?;
         let mut hop = redirect::Hop::first(request)?;
@@ -114,7 +126,14 @@ impl OutgoingClient {
                 None => None,
             };
             let Some((next, max)) = next else {
-                return body::read(&url, response, request.response_bytes_max, options).await;
+                let reserve = |bytes| self.budget.reserve(bytes, deadline);
+                return body::read(
+                    &url,
+                    response,
+                    (request.response_bytes_max, options),
+                    reserve,
+                )
+                .await;
             };
             redirects += 1;
             if redirects > max {
@@ -144,14 +163,19 @@ impl HttpClient for OutgoingClient {
     ) -> BoxFuture<'_, Result<(HttpResponse, Option<BodyStream>), HttpError>> {
         Box::pin(async move {
             let mut redactor = Redactor::default();
-            let done = tokio::time::timeout(
-                request.deadline,
-                self.exchange(&request, options, &mut redactor),
-            )
-            .await;
-            let done = done.unwrap_or(Err(HttpError::Deadline(request.deadline)));
-            let (response, rest) = done.map_err(|error| redactor.error(error))?;
-            let response = redactor.response(response);
+            let deadline = Deadline::after(request.deadline);
+            let done = tokio::select! {
+                biased;
+                done = self.exchange(&request, options, (&mut redactor, &deadline)) => done,
+                () = deadline.expired() => Err(HttpError::Deadline(request.deadline)),
+            };
+            let done = done.map_err(|error| redactor.error(error));
+            if let Some(error) = done.as_ref().err().filter(|it| it.is_refusal()) {
+                self.egress.refused.note(error);
+            }
+            let (response, rest, reservation) = done?;
+            let mut response = redactor.response(response);
+            response.body = budget::attach(response.body, reservation);
             Ok((response, rest.map(|rest| rest.into_stream(redactor))))
         })
     }

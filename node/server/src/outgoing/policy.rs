@@ -22,6 +22,8 @@ pub struct EgressPolicy {
     access: Option<Arc<Access>>,
     /// The secrets that `troupe dev` has read from `.env`. They have no rules.
     development: RwLock<BTreeMap<String, String>>,
+    /// The requests that these rules have recently refused.
+    pub refused: super::refusals::RefusedRequests,
 }
 
 impl EgressPolicy {
@@ -32,6 +34,7 @@ impl EgressPolicy {
             hosts,
             access,
             development: RwLock::default(),
+            refused: super::refusals::RefusedRequests::default(),
         }
     }
 

@@ -59,6 +59,7 @@ pub(in crate::commands) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
         },
         // Check the host name even with `--open`, to prevent DNS rebinding.
         http_hosts: vec!["localhost".to_owned()],
+        shutdown_grace_seconds: 0,
         ..Config::default()
     }
     .normalized()?;

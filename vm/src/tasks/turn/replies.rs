@@ -10,11 +10,21 @@ use js::codes;
 use js::data::value::Value;
 use js::data::{Data, ErrorData};
 use js::image::layout::wait;
+use js::semantics::Semantics;
+
+/// Returns whether the settings of the node have kept a request from being sent.
+pub(super) fn is_refused_by_node(reply: &Data) -> bool {
+    let is_false = |name: &str| reply.property(name) == Some(&Data::Boolean(false));
+    reply.property("type") == Some(&Data::text("error")) && is_false("sent") && is_false("passing")
+}
 
 /// Returns whether a reply leaves open if the request has taken effect, or asks for the request to be repeated.
-fn is_in_doubt(call: &Call, reply: &Data) -> bool {
+fn is_in_doubt(call: &Call, reply: &Data, semantics: Semantics) -> bool {
     if let Data::Error(error) = reply {
         return !is_definite(error);
+    }
+    if semantics.knows_refused_requests() && is_refused_by_node(reply) {
+        return false;
     }
     let is_repeat = call
         .request
@@ -70,7 +80,7 @@ impl<'p> Scheduler<'_, 'p> {
             .retries
             .as_ref()
             .is_some_and(|retries| retries.attempts > 1);
-        let is_in_doubt = is_in_doubt(call, reply);
+        let is_in_doubt = is_in_doubt(call, reply, self.machine.semantics);
         if is_in_doubt {
             self.add_doubt(call, None);
         }

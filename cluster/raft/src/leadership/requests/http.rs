@@ -1,14 +1,20 @@
 //! Runs the attempts of `Http` requests: each waits for a connection slot, and is aborted when its call ends.
+//!
+//! A loss of leadership aborts it too, unless it has been [handed over](crate::group::handover).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
-use cluster::BuiltIn;
-use cluster::dispatch::{Dispatch, RequestEvent, is_long_request};
+use cluster::dispatch::{Dispatch, RequestEvent, ServiceReport, is_long_request};
+use cluster::{BuiltIn, Command};
 use tokio::sync::{Semaphore, watch};
 use transport::MessageId;
 
-use super::{DriverParts, admission, observe_attempt, perform_once, record};
+use super::admission::{self, Rejection};
+use super::{DriverParts, observe_attempt, perform_once, record};
+use crate::group::handover::Ticket;
+use crate::leadership::exchange::Exchange;
 
 /// The requests that have an attempt queued or in flight.
 pub(super) struct Attempts {
@@ -45,12 +51,8 @@ impl Attempts {
         )
     }
 
-    /// Returns the task that runs one attempt.
-    pub(super) fn start(
-        &mut self,
-        parts: Arc<DriverParts>,
-        request: Dispatch,
-    ) -> impl Future<Output = ()> + use<> {
+    /// Starts one attempt.
+    pub(super) fn start(&mut self, parts: Arc<DriverParts>, request: Dispatch) {
         // The shard limits its requests in flight, so removing finished ones bounds the size of the map.
         self.started.retain(|_, started| !started.is_closed());
         let started = self.started.entry(request.stamp.id).or_default();
@@ -58,13 +60,12 @@ impl Attempts {
         let attempt = Attempt {
             number: *started.borrow(),
             started: started.subscribe(),
+            exchange: Exchange::default(),
         };
         let slots = self.slots_for(&parts, &request);
-        async move {
-            if let Some(report) = attempt.run(&parts, &slots, &request).await {
-                record(&parts, request.stamp.id, report).await;
-            }
-        }
+        drop(tokio::spawn(async move {
+            attempt.run(&parts, &slots, &request).await
+        }));
     }
 
     pub(super) fn abort(&mut self, request: MessageId) {
@@ -75,32 +76,66 @@ impl Attempts {
 struct Attempt {
     number: u64,
     started: watch::Receiver<u64>,
+    exchange: Exchange,
+}
+
+/// Waits until this node may send a request. Returns when it must not, or never if it has lost the shard.
+async fn admit(parts: &DriverParts, request: &Dispatch) -> Result<Ticket, Rejection> {
+    let check = || async {
+        while !(parts.group.leads() && parts.extent.shards().contains(&parts.shard.0)) {
+            tokio::time::sleep(Duration::from_millis(parts.limits.propose_retry_ms)).await;
+        }
+        admission::admit(parts, request).await
+    };
+    parts.group.handover().admit(check).await
 }
 
 impl Attempt {
-    /// Sends the HTTP request once a slot is free. Returns the result to commit, or `None` if it is obsolete.
-    async fn run(
-        &self,
-        parts: &DriverParts,
-        slots: &Semaphore,
-        request: &Dispatch,
-    ) -> Option<RequestEvent> {
-        let queued = async {
-            (
-                slots.acquire().await,
-                admission::admit(parts, request).await,
-            )
-        };
-        let (_slot, admitted) = self.unless_aborted(queued).await?;
-        if let Err(rejection) = admitted {
-            return rejection.report(request);
+    /// Sends the HTTP request once a slot is free, and commits its result.
+    async fn run(&self, parts: &DriverParts, slots: &Semaphore, request: &Dispatch) -> Option<()> {
+        // The streams that a handover waits for need their acknowledgements, which reach no server.
+        if request
+            .body
+            .data()
+            .is_ok_and(|body| body.property("read").is_some())
+        {
+            let report = perform_once(parts, BuiltIn::Http, request, &self.exchange).await;
+            return self
+                .unless_aborted(record(parts, request.stamp.id, report))
+                .await
+                .map(drop);
         }
+        let queued = async { (slots.acquire().await, admit(parts, request).await) };
+        let (slot, ticket) = match self.unless_aborted(queued).await? {
+            (slot, Ok(ticket)) => (slot, ticket),
+            (_, Err(rejection)) => {
+                let report = rejection.report(request)?;
+                return self
+                    .unless_aborted(record(parts, request.stamp.id, report))
+                    .await
+                    .map(drop);
+            }
+        };
         if self.is_superseded() {
             return None;
         }
+        let (mut ticket, mut stopping) = (Some(ticket), None);
         let start = parts.clock.unix_nanos();
-        let performed = perform_once(parts, BuiltIn::Http, request);
-        let Some(report) = self.unless_aborted(performed).await else {
+        let kept = async {
+            let stopping = stopping.insert(self.await_handover(parts, ticket.as_ref()?).await?);
+            tokio::select! {
+                biased;
+                () = self.exchange.renew_lease(parts, request.stamp.id, ticket.take()?) => Some(()),
+                _ = stopping.wait_for(|has_ended| *has_ended) => Some(()),
+            }
+        };
+        let report = tokio::select! {
+            biased;
+            _ = kept => None,
+            report = perform_once(parts, BuiltIn::Http, request, &self.exchange) => Some(report),
+        };
+        drop(slot);
+        let Some(report) = report else {
             let timed_out = admission::is_expired(parts, request);
             let error = timed_out.then(|| "no response before the call timed out".to_owned());
             // In the program's trace, the span of the call shows the timeout.
@@ -109,7 +144,50 @@ impl Attempt {
         };
         // Drop a retryable network error if a newer attempt has started: the shard already counted this one as failed.
         let is_lost = matches!(&report, RequestEvent::Error(error) if error.passing && error.status.is_none());
-        (!(is_lost && self.is_superseded())).then_some(report)
+        if is_lost && self.is_superseded() {
+            return None;
+        }
+        self.commit(parts, request, report, ticket).await
+    }
+
+    /// Commits the result. A handover that begins meanwhile waits for that.
+    async fn commit(
+        &self,
+        parts: &DriverParts,
+        request: &Dispatch,
+        event: RequestEvent,
+        ticket: Option<Ticket>,
+    ) -> Option<()> {
+        let request = request.stamp.id;
+        if !self.exchange.is_handed_over() {
+            let recorded = self.unless_aborted(record(parts, request, event.clone()));
+            let _stopping = tokio::select! {
+                biased;
+                stopping = self.exchange.await_handover(parts, ticket.as_ref()?) => stopping,
+                _ = recorded => return Some(()),
+            };
+            return self.forward(parts, ServiceReport { request, event }).await;
+        }
+        self.forward(parts, ServiceReport { request, event }).await
+    }
+
+    async fn forward(&self, parts: &DriverParts, report: ServiceReport) -> Option<()> {
+        let forwarded = self
+            .exchange
+            .propose(parts, Command::ServiceReport(report))
+            .await;
+        let failed = |error| tracing::warn!(shard = %parts.shard, %error, "failed to forward the response to a request");
+        forwarded.map(drop).map_err(failed).ok()
+    }
+
+    /// Returns `None` if the attempt is aborted first.
+    async fn await_handover(
+        &self,
+        parts: &DriverParts,
+        ticket: &Ticket,
+    ) -> Option<watch::Receiver<bool>> {
+        self.unless_aborted(self.exchange.await_handover(parts, ticket))
+            .await
     }
 
     fn is_superseded(&self) -> bool {

@@ -21,6 +21,7 @@ use vm::{Data, StepKey};
 use super::request::Fields;
 use super::{Performed, ServiceFault};
 use crate::leadership::DriverParts;
+use crate::leadership::exchange::Exchange;
 use crate::limits::DriverLimits;
 use crate::ports::http::{HttpError, HttpRequest, HttpResponse, charset};
 use outcome::AcceptedStatuses;
@@ -82,11 +83,12 @@ pub(super) async fn perform(
     parts: &DriverParts,
     call: &Dispatch,
     body: &Data,
+    exchange: &Exchange,
 ) -> Result<Performed, ServiceFault> {
-    if parts.streams.acknowledge(body) {
+    if stream::acknowledge(parts, body).await {
         return Ok(Performed::Done);
     }
-    let done = send_request(parts, call, body).await;
+    let done = send_request(parts, call, body, exchange).await;
     match done {
         Err(fault) if webhook::is_wanted(body) => {
             let error = ServiceError::new(fault.code, fault.message, fault.is_retryable);
@@ -100,6 +102,7 @@ async fn send_request(
     parts: &DriverParts,
     call: &Dispatch,
     body: &Data,
+    exchange: &Exchange,
 ) -> Result<Performed, ServiceFault> {
     let hooked = webhook::with_callback_url((parts.http.public_url(), parts.shard), call, body)?;
     let body = hooked.as_ref().unwrap_or(body);
@@ -121,7 +124,7 @@ async fn send_request(
     let format = BodyFormat::read(&fields)?;
     let options = stream::configure(parts, call, &fields, &mut request)?;
     if options.may_stream && stream::has_begun(parts, call) {
-        return Ok(stream::fail_lost(parts, call).await);
+        return Ok(stream::fail_lost(parts, (call, exchange)).await);
     }
     // Without `attempts`, the shard cannot raise errors in the caller, so every HTTP status counts as a reply.
     let wanted = match call.attempts {
@@ -140,11 +143,18 @@ async fn send_request(
         });
     }
     let is_last = call.attempts.is_none_or(|most| call.attempt >= most);
+    let url = request.url.clone();
     match parts.http.open(request, options).await {
-        Ok((head, Some(body))) => {
-            Ok(Box::pin(stream::forward(parts, call, &head, body, options)).await)
-        }
+        Ok((head, Some(body))) => Ok(Box::pin(stream::forward(
+            parts,
+            (call, exchange),
+            &head,
+            body,
+            options,
+        ))
+        .await),
         Ok((response, None)) => {
+            exchange.keep(response.body.clone());
             let now_ms = parts.time.now_ms();
             let performed = outcome::performed(call, &wanted, &response, format, now_ms);
             Ok(match (hooked, performed) {
@@ -157,7 +167,7 @@ async fn send_request(
             Ok(Performed::AwaitingWebhook(None))
         }
         Err(error) => {
-            let mut error = service_error(call, &error);
+            let mut error = service_error(call, &url, &error);
             if wanted.delivers_errors() {
                 error = error.with_error_reply("Http", body.property("tag"));
             }
@@ -167,8 +177,8 @@ async fn send_request(
 }
 
 /// Converts the error of a request without a response. It has `sent: false` if no attempt has reached the server.
-fn service_error(call: &Dispatch, error: &HttpError) -> ServiceError {
-    let is_unsent = matches!(error, HttpError::Unreachable(_)) && !call.may_repeat;
+fn service_error(call: &Dispatch, url: &str, error: &HttpError) -> ServiceError {
+    let is_unsent = error.is_unsent(url) && !call.may_repeat;
     let details = Data::object_from([("sent", Data::Boolean(false))]).ok();
     ServiceError {
         details: details.filter(|_| is_unsent).map(cluster::Body::from_data),

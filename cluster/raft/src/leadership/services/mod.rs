@@ -14,6 +14,7 @@ use cluster::limits::BODY_BYTES_MAX;
 use vm::Data;
 
 use super::DriverParts;
+use super::exchange::Exchange;
 use crate::ports::http::BAD_REQUEST;
 pub use http::OpenStreams;
 
@@ -66,13 +67,14 @@ pub(super) async fn perform(
     parts: &DriverParts,
     service: BuiltIn,
     request: &Dispatch,
+    exchange: &Exchange,
 ) -> (RequestEvent, Option<String>) {
     let body = match request.body.data() {
         Ok(body) => body,
         Err(error) => return failed(service, None, &ServiceFault::request(error.to_string())),
     };
     let performed = match service {
-        BuiltIn::Http => http::perform(parts, request, &body).await,
+        BuiltIn::Http => http::perform(parts, request, &body, exchange).await,
         BuiltIn::Bus => bus::perform(parts, request, &body).await,
         BuiltIn::Log => {
             log::perform(parts, request, &body);

@@ -21,7 +21,7 @@ use crate::keys::{self, decode, number_of};
 use crate::limits::{LONG_REQUESTS_PER_HOST_MAX, SERVICE_CONCURRENCY_MAX};
 use crate::message::Message;
 use crate::query;
-use crate::record::{Claim, DispatcherRecord, RequestRecord, Ticket};
+use crate::record::{Claim, DispatcherRecord, RequestRecord, RequestState, Ticket};
 use crate::shard::state::table::Table;
 use crate::shard::{Records, Workers};
 use crate::store::{StateRead, StateStore};
@@ -169,7 +169,7 @@ impl Dispatcher {
     }
 
     /// Returns the requests of `Http` whose responses have begun. Their connections were those of an earlier leader, so
-    /// the new one ends them.
+    /// the new one ends them. One that has been handed over ends only if its short lease does.
     fn open_streams(&self, records: &Records) -> Result<Vec<Action>, ShardError> {
         let (store, slot) = (&*records.store, self.record.slot);
         let from = keys::requests(slot, keys::RequestSection::Timed);
@@ -179,6 +179,7 @@ impl Dispatcher {
             if let Some(request) = query::calls::request(store, decode(&key, &bytes)?)?
                 && let Some(call) = request.message.intent.call_id()
                 && query::calls::has_stream(store, &call)?
+                && !matches!(request.state, RequestState::Accepted(until_ms) if until_ms <= records.now_ms + crate::dispatch::HANDOVER_LEASE_MS)
             {
                 actions.extend(send_action(records, &request, true)?);
             }

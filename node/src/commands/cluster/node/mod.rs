@@ -21,6 +21,8 @@ pub(in crate::commands) fn run(arguments: &NodeArguments) -> anyhow::Result<()> 
     }
     telemetry::start_logs(config.log_format, None);
     crate::commands::runtime()?.block_on(async {
+        // Log rotation and closing terminals send this. Without a handler, it would end the node at once.
+        let _hangup = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::hangup())?;
         let (buses, direct) = buses::connect(&config).await?;
         let node = Node::start(&config, buses).await?;
         let signal = crate::commands::signal();
@@ -40,8 +42,10 @@ pub(in crate::commands) fn run(arguments: &NodeArguments) -> anyhow::Result<()> 
             }
         }
         tracing::info!("leaving: transferring leadership");
-        node.stop().await;
-        tracing::info!("left");
+        tokio::select! {
+            () = node.stop() => tracing::info!("left"),
+            _ = crate::commands::signal() => bail!("stopped at once by a second signal"),
+        }
         Ok(())
     })
 }

@@ -11,7 +11,8 @@ const SHOWN: usize = 60;
 
 pub(in crate::commands) fn problems(arguments: &ProblemsArguments) -> anyhow::Result<()> {
     let path = with_query("/problems", [("worker", arguments.name.clone())]);
-    let page: ProblemPage = Client::new(&arguments.client).get(&path)?;
+    let client = Client::new(&arguments.client);
+    let page: ProblemPage = client.get(&path)?;
     if arguments.client.output == Output::Json {
         return output::json(&page);
     }
@@ -48,6 +49,17 @@ pub(in crate::commands) fn problems(arguments: &ProblemsArguments) -> anyhow::Re
             ],
             rows,
         );
+    }
+    // This may explain failures whose errors hide their cause. Not every token may read it.
+    let cluster = client.get::<api::ClusterView>("/cluster");
+    for node in cluster.into_iter().flat_map(|it| it.nodes) {
+        for problem in node
+            .problems
+            .iter()
+            .filter(|it| it.kind == api::REFUSED_REQUEST)
+        {
+            output::line(&format!("warning: {}: {}", node.name, problem.message));
+        }
     }
     if page.is_more {
         eprintln!("only the largest groups are shown; name a worker to see more");

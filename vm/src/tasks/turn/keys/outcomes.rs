@@ -48,7 +48,10 @@ fn outcome_of(sent: &SentRequest, call: &Call, reply: &Data, is_in_doubt: bool) 
         thrown.is_some_and(|thrown| thrown.property("passing") == Some(&Data::Boolean(true)));
     if is_in_doubt || hides_outcome || passes_on_doubt {
         RequestOutcome::Unknown
-    } else if matches!(reply, Data::Error(_)) || status >= 400 {
+    } else if matches!(reply, Data::Error(_))
+        || status >= 400
+        || super::super::replies::is_refused_by_node(reply)
+    {
         RequestOutcome::Rejected
     } else {
         RequestOutcome::Succeeded

@@ -10,18 +10,20 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::{Bytes, BytesMut};
-use cluster::dispatch::{Dispatch, HostEvent, HostReport, ServiceError};
+use cluster::dispatch::{Dispatch, HANDOVER_LEASE_MS, HostEvent, HostReport, ServiceError};
 use cluster::{Body, Command, Outcome, query};
 use futures::StreamExt;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
+use transport::{Headers, SubscribeOptions};
 use vm::Data;
 
 use super::super::request::Fields;
 use super::super::{Performed, ServiceFault};
 use super::{BodyFormat, response_fields};
 use crate::leadership::DriverParts;
+use crate::leadership::exchange::Exchange;
 use crate::ports::http::{BodyStream, HttpError, HttpRequest, HttpResponse, ReadOptions};
 
 /// A batch is committed once it has this size, or this long after the previous one.
@@ -37,6 +39,8 @@ const IDLE_DEFAULT: Duration = Duration::from_secs(600);
 const RAW_BYTES_MAX: usize = 8 << 20;
 const WHOLE_BYTES_MAX: usize = 6_000_000;
 
+type Call<'a> = (&'a Dispatch, &'a Exchange);
+
 /// The responses that a shard's leader is forwarding, each with the number of bytes that its caller has read.
 #[derive(Default)]
 pub struct OpenStreams {
@@ -49,18 +53,66 @@ impl OpenStreams {
         self.read.lock()
     }
 
-    /// Applies a message `{ stream, read }`. Returns false for any other message.
-    pub(super) fn acknowledge(&self, message: &Data) -> bool {
-        let (Some(Data::Text(stream)), Some(Data::Number(read))) =
-            (message.property("stream"), message.property("read"))
-        else {
-            return false;
-        };
-        if let Some(known) = self.lock().get(&stream.to_string_lossy()) {
-            known.send_modify(|known| *known = (*known).max(*read as u64));
-        }
-        true
+    /// Notes how much the caller has read. Returns false if this leader does not have the stream.
+    fn advance(&self, stream: &str, read: u64) -> bool {
+        let streams = self.lock();
+        let known = streams.get(stream);
+        known
+            .inspect(|it| it.send_modify(|known| *known = (*known).max(read)))
+            .is_some()
     }
+}
+
+/// Applies a message `{ stream, read }`. Returns false for any other message.
+pub(super) async fn acknowledge(parts: &DriverParts, message: &Data) -> bool {
+    let (Some(Data::Text(stream)), Some(Data::Number(read))) =
+        (message.property("stream"), message.property("read"))
+    else {
+        return false;
+    };
+    let (stream, read, endpoint) = (
+        stream.to_string_lossy(),
+        *read as u64,
+        &parts.router.endpoint,
+    );
+    if !parts.streams.advance(&stream, read) {
+        // A former leader may still be receiving it. A later acknowledgement replaces a lost one.
+        let (subject, text) = (
+            endpoint.subjects.stream_positions(parts.shard),
+            format!("{stream} {read}"),
+        );
+        let _ = endpoint
+            .buses
+            .traffic
+            .publish(subject, Headers::new(), text.into())
+            .await;
+    }
+    true
+}
+
+/// Applies the acknowledgements that the next leader receives for a stream, once that has been handed over.
+async fn follow_acknowledgements(parts: &DriverParts, exchange: &Exchange, stream: &str) {
+    exchange.handed_over().await;
+    let endpoint = &parts.router.endpoint;
+    let subject = endpoint.subjects.stream_positions(parts.shard).pattern();
+    if let Ok(mut messages) = endpoint
+        .buses
+        .traffic
+        .subscribe(subject, SubscribeOptions::default())
+        .await
+    {
+        while let Some(message) = messages.next().await {
+            let text = String::from_utf8_lossy(&message.payload);
+            if let Some(Ok(read)) = text
+                .strip_prefix(stream)
+                .and_then(|it| it.strip_prefix(' '))
+                .map(str::parse)
+            {
+                parts.streams.advance(stream, read);
+            }
+        }
+    }
+    std::future::pending::<()>().await;
 }
 
 /// Removes a stream from the open ones when its task ends or is aborted.
@@ -117,7 +169,7 @@ pub(super) fn has_begun(parts: &DriverParts, call: &Dispatch) -> bool {
 }
 
 /// Ends a call whose connection was that of an earlier leader or attempt.
-pub(super) async fn fail_lost(parts: &DriverParts, call: &Dispatch) -> Performed {
+pub(super) async fn fail_lost(parts: &DriverParts, call: Call<'_>) -> Performed {
     let reason =
         "the node that was receiving the response has stopped, or no longer leads the shard";
     fail(parts, call, None, &HttpError::Connection(reason.to_owned())).await
@@ -125,7 +177,7 @@ pub(super) async fn fail_lost(parts: &DriverParts, call: &Dispatch) -> Performed
 
 async fn fail(
     parts: &DriverParts,
-    call: &Dispatch,
+    call: Call<'_>,
     stream: Option<u64>,
     error: &HttpError,
 ) -> Performed {
@@ -137,7 +189,7 @@ async fn fail(
 /// Commits an event, and returns whether the caller still wants the response.
 async fn commit(
     parts: &DriverParts,
-    call: &Dispatch,
+    (call, exchange): Call<'_>,
     stream: Option<u64>,
     event: HostEvent,
 ) -> bool {
@@ -147,9 +199,9 @@ async fn commit(
         stream,
         event,
     });
-    // The shard skips a repeated batch, and a loss of leadership aborts this task.
+    // The shard skips a repeated batch, and a loss of leadership or of the lease aborts this task.
     loop {
-        match parts.try_propose(command.clone()).await {
+        match exchange.propose(parts, command.clone()).await {
             Ok(outcomes) => {
                 return (outcomes.iter())
                     .any(|it| matches!(it, Outcome::Accepted(_) | Outcome::Wanted(true)));
@@ -164,13 +216,27 @@ async fn commit(
 /// Commits the head and the body of a response, and returns what ends the call.
 pub(super) async fn forward(
     parts: &DriverParts,
-    call: &Dispatch,
+    call: Call<'_>,
     head: &HttpResponse,
     body: BodyStream,
     options: ReadOptions,
 ) -> Performed {
     let stream = parts.streams.count.fetch_add(1, Ordering::Relaxed);
-    let registration = Registration(&parts.streams, format!("{}-{stream}", call.stamp.id));
+    let registration = Registration(&parts.streams, format!("{}-{stream}", call.0.stamp.id));
+    tokio::select! {
+        biased;
+        performed = commit_parts(parts, call, (stream, &registration), (head, body), options) => performed,
+        () = follow_acknowledgements(parts, call.1, &registration.1) => Performed::Done,
+    }
+}
+
+async fn commit_parts(
+    parts: &DriverParts,
+    call: Call<'_>,
+    (stream, registration): (u64, &Registration<'_>),
+    (head, body): (&HttpResponse, BodyStream),
+    options: ReadOptions,
+) -> Performed {
     let (sender, read) = watch::channel(0);
     parts.streams.lock().insert(registration.1.clone(), sender);
     let mut fields = response_fields(head, BodyFormat::Raw);
@@ -201,7 +267,11 @@ pub(super) async fn forward(
             offset,
             chunks: Body::from_data(Data::array(vec![chunk]).unwrap_or_default()),
             // This task reports a stall itself, after waiting for the caller and for the server.
-            for_ms: 3 * reader.idle.as_millis() as u64 + 60_000,
+            for_ms: if call.1.is_handed_over() {
+                HANDOVER_LEASE_MS
+            } else {
+                3 * reader.idle.as_millis() as u64 + 60_000
+            },
         };
         let commit = std::pin::pin!(commit(parts, call, Some(stream), event));
         if !reader.read_during(commit).await {
