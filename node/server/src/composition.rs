@@ -115,13 +115,8 @@ impl Node {
         check_bus(&*bus)?;
         let of_turns = config.turn_limits()?.unwrap_or_default();
         let limits = gateway_limits(config);
-        let gateway = Arc::new(Gateway::new(
-            groups.clone(),
-            bus,
-            sink.clone(),
-            limits,
-            of_turns,
-        ));
+        let gateway = Gateway::new(groups.clone(), bus, sink.clone(), limits, of_turns);
+        let gateway = Arc::new(gateway);
         serve_queries(&gateway);
         let bus_gateway = serve_bus(&gateway).await?;
         let subscriptions = serve_subscriptions(&gateway, &egress, statuses);

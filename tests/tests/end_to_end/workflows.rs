@@ -1,8 +1,12 @@
 //! Tests edition 3 through the command line: starts, deploys without flags, and runs that continue.
 
+use std::collections::BTreeSet;
 use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use tests::cluster::{Cluster, CommandOutput, Options, run, troupe_binary};
+use tests::services::HttpServer;
 use tests::wait::{TIMEOUT, until};
 
 const SHOP: &str =
@@ -35,10 +39,11 @@ struct Shop(Cluster, tempfile::TempDir);
 
 impl Shop {
     fn with(source: &str) -> Shop {
-        let shop = Shop(
-            Cluster::single(&Options::default()),
-            tempfile::tempdir().unwrap(),
-        );
+        Shop::with_options(source, &Options::default())
+    }
+
+    fn with_options(source: &str, options: &Options) -> Shop {
+        let shop = Shop(Cluster::single(options), tempfile::tempdir().unwrap());
         shop.deploy(source).expect_code(0);
         shop
     }
@@ -229,4 +234,67 @@ export const Order = act(async () => {
     shop.deploy(&source.replace("'first'", "'second'"))
         .expect_code(0);
     shop.await_status("Ticker/1", "completed");
+}
+
+#[test]
+fn a_write_in_doubt_keeps_its_key_when_a_deploy_changes_its_step() {
+    let is_up = Arc::new(AtomicBool::new(false));
+    let bank = HttpServer::start({
+        let is_up = Arc::clone(&is_up);
+        let response = "HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n";
+        move |_| is_up.load(Ordering::SeqCst).then(|| response.to_owned())
+    });
+    let edits = [
+        ("Renamed", "step('charge', charge, { retry })"),
+        (
+            "Nested",
+            "step('all', () => step('pay', charge, { retry }))",
+        ),
+        (
+            "Looped",
+            "forEach([1], () => step('pay', charge, { retry }))",
+        ),
+        ("Keyed", "step('pay', charge, { retry, key: 1 })"),
+    ];
+    let source = |is_edited: bool| {
+        let actors = edits.map(|(name, edited)| {
+            let original = "step('pay', charge, { retry })";
+            let pay = if is_edited { edited } else { original };
+            format!(
+                "export const {name} = actor(class {{ n = 0; async pay() {{ await {pay}; this.n++; }} paid() {{ return this.n; }} }});"
+            )
+        });
+        format!(
+            "import {{ actor, forEach, instanceKey, step }} from 'troupe';
+const retry = {{ attempts: Infinity, backoff: 200, most: 200 }};
+const charge = async () => (await fetch(`http://{}/${{instanceKey()}}`, {{ method: 'POST' }})).status;
+{}",
+            bank.host(),
+            actors.join("\n")
+        )
+    };
+    let keys = |name: &str| -> BTreeSet<String> {
+        let requests = bank.requests().into_iter();
+        requests
+            .filter(|request| request.path[1..] == *name)
+            .map(|request| request.header("idempotency-key").unwrap().to_owned())
+            .collect()
+    };
+    let options = Options {
+        settings: format!("http_allow = [\"{}\"]\n", bank.host()),
+        ..Options::default()
+    };
+    let shop = Shop::with_options(&source(false), &options);
+    for (name, _) in edits {
+        shop.troupe(&format!("send {name}/{name} pay"))
+            .expect_code(0);
+        until("the charge", TIMEOUT, || keys(name).pop_first());
+    }
+
+    shop.deploy(&source(true)).expect_code(0);
+    is_up.store(true, Ordering::SeqCst);
+    for (name, _) in edits {
+        assert_eq!(shop.call(&format!("{name}/{name} paid")), 1);
+        assert_eq!(keys(name).len(), 1, "{name}");
+    }
 }

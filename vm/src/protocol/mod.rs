@@ -33,8 +33,10 @@ pub use key::key_text;
 pub(crate) use key::{child_key, key_text_for};
 pub(crate) use renewals::{Renewals, Scope};
 pub use reports::{CallContext, FailedMessage, HandlerFailure, KeyOrigin};
-pub(crate) use requests::{HTTP_FIELDS, explicit_key, is_read, request_of, step_hash, target_of};
-pub(crate) use retries::{NEVER, is_definite, is_no_reply, retry_after_ms};
+pub(crate) use requests::{
+    HTTP_FIELDS, explicit_key, is_read, recorded_key, request_of, step_hash, target_of,
+};
+pub(crate) use retries::{NEVER, is_definite, is_no_reply, is_refused_by_node, retry_after_ms};
 pub(crate) use rows::{Row, Rows};
 pub use run::{Identity, KeptState, Phase};
 pub(crate) use run::{PendingExit, RunCore, SagaRecords};

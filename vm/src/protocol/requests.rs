@@ -29,6 +29,11 @@ pub(crate) fn explicit_key(worker: &Address, key: &str) -> StepKey {
     StepKey(step_hash(b"own", &[worker.as_bytes(), key.as_bytes()]))
 }
 
+/// Returns the key that a step of edition 3 has named. Services remember these keys, so this function must never change.
+pub(crate) fn recorded_key(name: &str) -> StepKey {
+    StepKey(step_hash(b"recorded", &[name.as_bytes()]))
+}
+
 pub(crate) fn step_hash(domain: &[u8], parts: &[&[u8]]) -> [u8; 16] {
     let mut hasher = blake3::Hasher::new_derive_key("troupe steps 1");
     for part in [domain].iter().chain(parts) {

@@ -16,6 +16,12 @@ pub(crate) fn is_no_reply(error: &Data) -> bool {
     error.property("code") == Some(&Data::text(codes::NO_REPLY))
 }
 
+/// Returns whether the settings of the node have kept a request from being sent.
+pub(crate) fn is_refused_by_node(reply: &Data) -> bool {
+    let is_false = |name: &str| reply.property(name) == Some(&Data::Boolean(false));
+    reply.property("type") == Some(&Data::text("error")) && is_false("sent") && is_false("passing")
+}
+
 /// Returns the minimum retry delay that a service has requested, in milliseconds.
 pub(crate) fn retry_after_ms(error: &Data) -> u64 {
     match error.property("retryAfter") {

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::table::{Call, Caller, SentRequest, StepInDoubt};
-use super::turn::recorded_key;
 use super::{Kind, Tasks};
 use crate::program::Program;
-use crate::protocol::{CallId, StepKey, Unresolved, UnresolvedKind};
+use crate::protocol::{CallId, StepKey, Unresolved, UnresolvedKind, recorded_key};
 use js::bytecode::standard::FileOrigin;
 use js::data::value::HeapId;
 use js::data::{Address, Data, FunctionIndex};

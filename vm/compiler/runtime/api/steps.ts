@@ -4,7 +4,7 @@ import { dismiss, kindOf, mark, misuse } from "./errors.ts";
 import { readOptions, readStepOptions, requireFunction, requireOption } from "./options.ts";
 import type { Names, Step, StepOptions, Task } from "./records.ts";
 import { copyOf } from "./requests.ts";
-import { claim, exclusively, load, save } from "./results.ts";
+import { claim, exclusively, load } from "./results.ts";
 import { addUndo } from "./sagas.ts";
 import { countUse, currentTask, existingTask, instanceId, isUsedOutside, scheduler } from "./tasks.ts";
 import { execute } from "./tries.ts";

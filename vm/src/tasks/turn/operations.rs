@@ -1,10 +1,9 @@
 //! The operations on which `runtime/api` builds edition 3. Its `natives.d.ts` describes each of them.
 
 use super::Scheduler;
-use super::keys::recorded_key;
 
 use crate::commands::schedule::{Missed, Schedule};
-use crate::protocol::{Cause, Unresolved, UnresolvedKind, reserved};
+use crate::protocol::{Cause, Unresolved, UnresolvedKind, recorded_key, reserved};
 use crate::spans::Operation;
 use js::codes;
 use js::data::value::Value;

@@ -3,7 +3,7 @@
 use super::{Abort, Scheduler, Step};
 use crate::protocol::{
     CallId, Effect, Intent, NEVER, Note, Unresolved, UnresolvedKind, child_not_undone, is_definite,
-    is_no_reply, is_retryable, retry_after_ms,
+    is_no_reply, is_refused_by_node, is_retryable, retry_after_ms,
 };
 use crate::tasks::table::Call;
 use js::codes;
@@ -11,12 +11,6 @@ use js::data::value::Value;
 use js::data::{Data, ErrorData};
 use js::image::layout::wait;
 use js::semantics::Semantics;
-
-/// Returns whether the settings of the node have kept a request from being sent.
-pub(super) fn is_refused_by_node(reply: &Data) -> bool {
-    let is_false = |name: &str| reply.property(name) == Some(&Data::Boolean(false));
-    reply.property("type") == Some(&Data::text("error")) && is_false("sent") && is_false("passing")
-}
 
 /// Returns whether a reply leaves open if the request has taken effect, or asks for the request to be repeated.
 fn is_in_doubt(call: &Call, reply: &Data, semantics: Semantics) -> bool {

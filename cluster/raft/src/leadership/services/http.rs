@@ -126,15 +126,7 @@ async fn send_request(
     if options.may_stream && stream::has_begun(parts, call) {
         return Ok(stream::fail_lost(parts, (call, exchange)).await);
     }
-    // Without `attempts`, the shard cannot raise errors in the caller, so every HTTP status counts as a reply.
-    let wanted = match call.attempts {
-        Some(_) => AcceptedStatuses::read(&fields)?,
-        None => AcceptedStatuses::Any,
-    };
-    let wanted = match (&hooked, wanted) {
-        (Some(_), AcceptedStatuses::Any) => AcceptedStatuses::Success(Vec::new()),
-        (_, wanted) => wanted,
-    };
+    let wanted = accepted_statuses(call, &fields, hooked.is_some())?;
     if let Some(error) = call.repeat_error(parts.time.now_ms()) {
         return Err(ServiceFault {
             code: cluster::codes::OUTCOME_UNKNOWN,
@@ -174,6 +166,22 @@ async fn send_request(
             Ok(Performed::Failed(Box::new(error), None))
         }
     }
+}
+
+fn accepted_statuses(
+    call: &Dispatch,
+    fields: &Fields<'_>,
+    has_webhook: bool,
+) -> Result<AcceptedStatuses, ServiceFault> {
+    // Without `attempts`, the shard cannot raise errors in the caller, so every HTTP status counts as a reply.
+    let wanted = match call.attempts {
+        Some(_) => AcceptedStatuses::read(fields)?,
+        None => AcceptedStatuses::Any,
+    };
+    Ok(match wanted {
+        AcceptedStatuses::Any if has_webhook => AcceptedStatuses::Success(Vec::new()),
+        wanted => wanted,
+    })
 }
 
 /// Converts the error of a request without a response. It has `sent: false` if no attempt has reached the server.

@@ -8,10 +8,10 @@ use super::replay::{Replay, Strategy};
 use super::variables::{Comparison, Heap};
 use super::{Run, TaskChecker};
 use crate::protocol::migration::{Difference, DifferenceKind};
-use crate::tasks::Table;
 use crate::tasks::migration::Side;
 use crate::tasks::migration::handlers::check_concurrency;
 use crate::tasks::migration::replayed::Replayed;
+use crate::tasks::{Table, Tasks};
 
 /// The number of differences that are shown for a replay that has diverged. Later ones are mostly consequences.
 const FIRST_FINDINGS: usize = 2;
@@ -186,31 +186,16 @@ impl<'a> TaskChecker<'a> {
         let changed_resend = is_recorded
             .then(|| evidence.replay.changed_resend(run.tasks))
             .flatten();
-        let mut requests = evidence
-            .findings
-            .iter()
-            .filter(|finding| match finding.kind() {
-                DifferenceKind::Removed => false,
-                DifferenceKind::Changed if is_recorded => false,
-                _ => !finding.is_minor,
-            });
         evidence.is_true &= values.is_empty()
-            && requests.all(|finding| evidence.is_known(finding))
+            && evidence.has_known_requests(is_recorded)
             && undo_count(tasks.table()) >= undo_count(run.tasks.table())
             && !(self.is_between_messages(run.tasks)
                 && comparison.loses_variable()
                 && self.loses_state(run));
-        let loses_fields = run.tasks.kind.has_lasting_fields() && is_from_start;
         evidence.is_adoptable = !is_guessed
             && changed_resend.is_none()
             && !evidence.has_undo_of_skipped_step(run.tasks.table(), tasks.table())
-            && check_concurrency(run.tasks, self.sides[1].1).is_ok()
-            && !self.plan.converts(run.tasks)
-            && !loses_fields
-            && run
-                .tasks
-                .states()
-                .all(|(name, _)| tasks.states().any(|(other, _)| other == name));
+            && self.can_replace(run.tasks, tasks, is_from_start);
         evidence
             .findings
             .extend(values.into_iter().map(Finding::from));
@@ -220,6 +205,16 @@ impl<'a> TaskChecker<'a> {
             .findings
             .extend(changed_resend.filter(|_| can_finish));
         Some(evidence)
+    }
+
+    /// Returns whether the heap of a replay has all the state that the run's own would have after the migration.
+    fn can_replace(&self, actual: &Tasks, replayed: &Tasks, is_from_start: bool) -> bool {
+        let loses_fields = actual.kind.has_lasting_fields() && is_from_start;
+        let has_state = |name| replayed.states().any(|(other, _)| other == name);
+        check_concurrency(actual, self.sides[1].1).is_ok()
+            && !self.plan.converts(actual)
+            && !loses_fields
+            && actual.states().all(|(name, _)| has_state(name))
     }
 
     fn loses_state(&self, run: Run<'_>) -> bool {
@@ -232,6 +227,15 @@ impl<'a> TaskChecker<'a> {
 }
 
 impl Evidence<'_> {
+    /// Returns whether every request that differs in a way that matters has differed in the old code too.
+    fn has_known_requests(&self, is_recorded: bool) -> bool {
+        self.findings.iter().all(|finding| match finding.kind() {
+            DifferenceKind::Removed => true,
+            DifferenceKind::Changed if is_recorded => true,
+            _ => finding.is_minor || self.is_known(finding),
+        })
+    }
+
     /// Returns whether the replay may have registered an undo for a step that the run never performed.
     fn has_undo_of_skipped_step(&self, actual: &Table, replayed: &Table) -> bool {
         let is_removed = |finding: &Finding| finding.kind() == DifferenceKind::Removed;

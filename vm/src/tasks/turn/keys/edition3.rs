@@ -4,15 +4,10 @@
 //! scheduler only hashes it, and keeps no record.
 
 use super::{Outgoing, Prepared, RequestKey};
-use crate::protocol::{CallContext, Cause, KeyOrigin, StepKey, step_hash};
+use crate::protocol::{CallContext, Cause, KeyOrigin, recorded_key};
 use crate::tasks::turn::Scheduler;
 use crate::tasks::turn::requests::{Label, Recorded};
 use js::data::Address;
-
-/// Services remember these keys, so this function must never change.
-pub(crate) fn recorded_key(name: &str) -> StepKey {
-    StepKey(step_hash(b"recorded", &[name.as_bytes()]))
-}
 
 pub(super) fn prepare(
     turn: &Scheduler<'_, '_>,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::protocol::StepKey;
+use crate::protocol::{StepKey, is_refused_by_node};
 use crate::tasks::table::{Call, LibraryKey, Link, RequestOutcome, SentRequest, Tag};
 use crate::tasks::turn::Scheduler;
 use js::codes::CANCELLED;
@@ -48,10 +48,7 @@ fn outcome_of(sent: &SentRequest, call: &Call, reply: &Data, is_in_doubt: bool) 
         thrown.is_some_and(|thrown| thrown.property("passing") == Some(&Data::Boolean(true)));
     if is_in_doubt || hides_outcome || passes_on_doubt {
         RequestOutcome::Unknown
-    } else if matches!(reply, Data::Error(_))
-        || status >= 400
-        || super::super::replies::is_refused_by_node(reply)
-    {
+    } else if matches!(reply, Data::Error(_)) || status >= 400 || is_refused_by_node(reply) {
         RequestOutcome::Rejected
     } else {
         RequestOutcome::Succeeded

@@ -110,7 +110,7 @@ impl Replay<'_> {
         findings.collect()
     }
 
-    /// Returns a difference if the replay would resend an unsettled write with other contents than it had at first.
+    /// Returns a difference if the replay would resend an unsettled write with other contents or another key than at first.
     pub(in crate::tasks::migration::check) fn changed_resend(
         &self,
         actual: &Tasks,
@@ -120,8 +120,12 @@ impl Replay<'_> {
             .pairs
             .iter()
             .filter(|(old, _)| old.key.is_some_and(|key| keys.contains(&key)));
-        let (old, _) = unsettled.find(|(old, new)| !old.is_harmless() && !old.equals(new))?;
-        Some(Finding::key(old, "would retry it with other contents"))
+        let (old, _) = unsettled
+            .find(|(old, new)| !old.is_harmless() && (!old.equals(new) || old.key != new.key))?;
+        Some(Finding::key(
+            old,
+            "would retry it with other contents, or in another step",
+        ))
     }
 
     /// Returns the open waits whose deadlines differ.

@@ -1,0 +1,200 @@
+//! Lists the keyed steps of a program of edition 3, so that a deploy can notice that one has been renamed.
+//!
+//! A step counts as keyed unless its options visibly lack a key. Names are followed through constants and helpers.
+
+use std::collections::BTreeMap;
+
+use oxc_ast::AstKind;
+use oxc_ast::ast::{CallExpression, Expression};
+use oxc_span::GetSpan;
+use vm::Program;
+
+use crate::syntax::literal_text;
+use crate::syntax::parsed::{File, with_file};
+
+/// How many helpers may pass a name on to `step`.
+const HELPERS_MAX: usize = 3;
+
+#[derive(Default)]
+struct Search {
+    /// The functions that take the name of a keyed step, with the position of that argument.
+    helpers: BTreeMap<String, usize>,
+    /// The string constants of all files, by name.
+    constants: BTreeMap<String, String>,
+    steps: BTreeMap<String, bool>,
+}
+
+/// Returns the names under which the keyed steps store their results. The value is true if the step has
+/// `formerly: null`, which declares that it continues no other.
+#[must_use]
+pub fn keyed_steps(program: &Program) -> BTreeMap<String, bool> {
+    let mut search = Search::default();
+    for _ in 0..=HELPERS_MAX {
+        let known = (search.helpers.len(), search.constants.len());
+        search.steps.clear();
+        for source in program.sources().iter().filter(|source| source.is_own()) {
+            with_file(source, |file| search.read(file));
+        }
+        if known == (search.helpers.len(), search.constants.len()) {
+            break;
+        }
+    }
+    search.steps
+}
+
+fn argument<'a>(call: &'a CallExpression<'a>, at: usize) -> Option<&'a Expression<'a>> {
+    Some(
+        call.arguments
+            .get(at)?
+            .as_expression()?
+            .get_inner_expression(),
+    )
+}
+
+fn declaration(file: &File<'_, '_>, name: &Expression<'_>) -> Option<oxc_semantic::NodeId> {
+    let (scoping, reference) = (file.semantic.scoping(), name.get_identifier_reference()?);
+    let symbol = scoping
+        .get_reference(reference.reference_id.get()?)
+        .symbol_id()?;
+    Some(scoping.symbol_declaration(symbol))
+}
+
+/// Returns the initializer of a variable, and any other expression itself.
+fn value<'a>(file: &File<'_, 'a>, expression: &'a Expression<'a>) -> &'a Expression<'a> {
+    let variable = declaration(file, expression)
+        .and_then(|id| file.semantic.nodes().kind(id).as_variable_declarator());
+    let plain = variable.filter(|it| it.id.get_binding_identifier().is_some());
+    plain
+        .and_then(|it| it.init.as_ref())
+        .map_or(expression, Expression::get_inner_expression)
+}
+
+fn may_have_key<'a>(file: &File<'_, 'a>, options: &'a Expression<'a>) -> bool {
+    let Expression::ObjectExpression(options) = value(file, options) else {
+        return true;
+    };
+    options.properties.iter().any(|it| {
+        it.as_property()
+            .is_none_or(|it| it.key.is_specific_static_name("key"))
+    })
+}
+
+/// Returns the name of the function of which `name` is a parameter, and its position.
+fn parameter(file: &File<'_, '_>, name: &Expression<'_>) -> Option<(String, usize)> {
+    let (nodes, id) = (file.semantic.nodes(), declaration(file, name)?);
+    let own = nodes.kind(id).as_formal_parameter()?;
+    let mut around = nodes.ancestor_kinds(id);
+    let at = around
+        .next()?
+        .as_formal_parameters()?
+        .items
+        .iter()
+        .position(|it| it.span == own.span)?;
+    let function = around.take(2).find_map(|kind| match kind {
+        AstKind::Function(it) => Some(it.id.as_ref()?.name.to_string()),
+        AstKind::VariableDeclarator(it) => Some(it.id.get_binding_identifier()?.name.to_string()),
+        AstKind::MethodDefinition(it) => Some(it.key.name()?.into_owned()),
+        AstKind::ObjectProperty(it) => Some(it.key.name()?.into_owned()),
+        _ => None,
+    });
+    Some((function?, at))
+}
+
+impl Search {
+    fn read(&mut self, file: &File<'_, '_>) {
+        for node in file.semantic.nodes().iter() {
+            match node.kind() {
+                AstKind::VariableDeclarator(variable) => {
+                    let text = variable.init.as_ref().and_then(literal_text);
+                    let constant = variable.id.get_binding_identifier().zip(text);
+                    self.constants.extend(
+                        constant.map(|(name, text)| (name.name.to_string(), text.to_owned())),
+                    );
+                }
+                AstKind::CallExpression(call) => drop(self.read_call(file, call)),
+                _ => {}
+            }
+        }
+    }
+
+    fn read_call<'a>(&mut self, file: &File<'_, 'a>, call: &'a CallExpression<'a>) -> Option<()> {
+        let callee = match &call.callee {
+            Expression::PrivateFieldExpression(it) => it.field.name.as_str(),
+            _ => call.callee_name()?,
+        };
+        let at = match callee {
+            "step" => may_have_key(file, argument(call, 2)?).then_some(0)?,
+            helper => *self.helpers.get(helper)?,
+        };
+        let name = argument(call, at)?;
+        if let Some((helper, at)) = parameter(file, name) {
+            self.helpers.insert(helper, at);
+            return Some(());
+        }
+        let objects =
+            (0..call.arguments.len()).filter_map(|at| match value(file, argument(call, at)?) {
+                Expression::ObjectExpression(it) => {
+                    Some(it.properties.iter().filter_map(|it| it.as_property()))
+                }
+                _ => None,
+            });
+        let former = objects
+            .flatten()
+            .find(|it| it.key.is_specific_static_name("formerly"));
+        let former = former.map(|it| &it.value);
+        let is_new = former.is_some_and(Expression::is_null);
+        self.steps.insert(
+            self.text(file, former.filter(|_| !is_new).unwrap_or(name)),
+            is_new,
+        );
+        Some(())
+    }
+
+    /// Returns the value of a name, or else what stays the same while its value does.
+    fn text<'a>(&self, file: &File<'_, 'a>, name: &'a Expression<'a>) -> String {
+        match value(file, name) {
+            Expression::StringLiteral(it) => it.value.to_string(),
+            Expression::TemplateLiteral(it) => {
+                Vec::from_iter(it.quasis.iter().map(|it| it.value.raw.as_str())).join("${…}")
+            }
+            Expression::Identifier(it) => self
+                .constants
+                .get(it.name.as_str())
+                .cloned()
+                .unwrap_or_else(|| "${…}".to_owned()),
+            other => other.span().source_text(&file.source.text).to_owned(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_followed_through_constants_templates_and_helpers() {
+        let source = "import { actor, step } from 'troupe';
+const NAME = 'constant', retried = { retry: false }, f = () => 1;
+const once = (key, name, more) => step(name, f, { key, ...more }), keyed = key => ({ key });
+export const Payer = actor(class {
+  #twice(name) { return once(1, name); }
+  async pay(key) {
+    await step(NAME, f, { key });
+    await step(`template ${key}`, f, keyed(key));
+    await step('plain', f, retried);
+    await once(key, 'renamed', { formerly: 'helper' });
+    await once(key, 'new', { formerly: null });
+    await this.#twice('method');
+  }
+});";
+        let files = BTreeMap::from([("a.js".to_owned(), source.to_owned())]);
+        let compiled = crate::compile_files("a.js", &files, &vm::BuildLimits::default());
+        let steps = keyed_steps(&compiled.unwrap().program);
+        let names = Vec::from_iter(steps.keys());
+        assert_eq!(
+            names,
+            ["constant", "helper", "method", "new", "template ${…}"]
+        );
+        assert!(steps["new"] && !steps["helper"]);
+    }
+}
