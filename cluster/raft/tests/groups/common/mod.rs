@@ -346,6 +346,10 @@ pub async fn write_until_purged(nodes: &[Groups], shard: u32) {
             return;
         }
         assert!(started_at.elapsed() < TIMEOUT, "never: the log is purged");
+        // A leader keeps its whole log until a stopped member has been silent for some seconds.
+        if number > 300 {
+            tokio::time::sleep(Duration::from_millis(250)).await;
+        }
     }
 }
 
