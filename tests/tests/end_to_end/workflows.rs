@@ -59,6 +59,15 @@ impl Shop {
         self.troupe("deploy shop.js")
     }
 
+    /// Writes the package `client`.
+    fn install(&self, code: &str) {
+        let package = self.1.path().join("node_modules/client");
+        std::fs::create_dir_all(&package).unwrap();
+        let manifest = r#"{ "name": "client", "type": "module" }"#;
+        std::fs::write(package.join("package.json"), manifest).unwrap();
+        std::fs::write(package.join("index.js"), code).unwrap();
+    }
+
     fn call(&self, words: &str) -> serde_json::Value {
         self.troupe(&format!("call {words}")).expect_code(0).json()
     }
@@ -183,18 +192,11 @@ fn an_actor_follows_a_package_that_has_left_a_timer() {
 import { request } from 'client';
 export const Caller = actor(class { ask() { return step('ask', request); } });";
     let shop = Shop::with(SHOP);
-    let package = shop.1.path().join("node_modules/client");
-    std::fs::create_dir_all(&package).unwrap();
-    std::fs::write(
-        package.join("package.json"),
-        r#"{ "name": "client", "type": "module" }"#,
-    )
-    .unwrap();
     for version in [1, 2] {
         let code = format!(
             "export function request() {{ setTimeout(() => {version}, 3_600_000); return {version}; }}"
         );
-        std::fs::write(package.join("index.js"), code).unwrap();
+        shop.install(&code);
         shop.deploy(source).expect_code(0);
         assert_eq!(shop.call("Caller/1 ask"), version);
     }
@@ -297,4 +299,26 @@ const charge = async () => (await fetch(`http://{}/${{instanceKey()}}`, {{ metho
         assert_eq!(shop.call(&format!("{name}/{name} paid")), 1);
         assert_eq!(keys(name).len(), 1, "{name}");
     }
+}
+
+#[test]
+fn a_resume_sends_the_corrected_request_although_a_package_retries() {
+    let source = "import { FinalError, actor, remote, step, workflow } from 'troupe';
+import { retrying } from 'client';
+export const Bank = actor(class { funds = 0; add(cents) { this.funds += cents; }
+  charge(cents) { if (cents > this.funds) throw new FinalError('declined'); return cents; } });
+export const Order = workflow(cents => step('pay', () => retrying(it => remote(Bank, 1).charge(it), cents * 100)));";
+    let shop = Shop::with(SHOP);
+    shop.install(
+        "export async function retrying(send, body) {
+  for (;;) try { return await send(body); } catch (error) { if (!error.passing) throw error; }
+}",
+    );
+    shop.deploy(source).expect_code(0);
+    shop.troupe("start Order --key 1 --input 5").expect_code(0);
+    shop.await_status("Order/1", "failed");
+    shop.troupe("send Bank/1 add 1000").expect_code(0);
+    shop.deploy(&source.replace(" * 100", "")).expect_code(0);
+    shop.troupe("resume Order/1").expect_code(0);
+    assert_eq!(shop.await_status("Order/1", "completed")["result"], 5);
 }

@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use super::Metrics;
 use super::timing::Timing;
 use crate::log::{self, Log};
+use crate::types::ReplicaId;
 
 /// The minimum number of entries to purge at a time.
 const PURGE_BATCH: u64 = 256;
@@ -79,7 +80,7 @@ impl Share {
 
     /// Returns the first index that each member needs and whether it is responding, or nothing on a follower.
     fn wanted(&mut self, metrics: &Metrics, first: u64) -> Vec<(u64, bool)> {
-        let (Some(matched), Some(acknowledged)) = (&metrics.replication, &metrics.heartbeat) else {
+        let Some(matched) = &metrics.replication else {
             return Vec::new();
         };
         let term = metrics.current_term;
@@ -89,8 +90,7 @@ impl Share {
         let wanted = others.filter_map(|(id, matched)| {
             // The position of a member that has not responded in this term, such as the last leader, is unknown.
             let next = matched.map_or(start, |matched| matched.index() + 1);
-            let acknowledged_at = acknowledged.get(id).copied().flatten();
-            let is_responding = acknowledged_at.is_some_and(|at| at.elapsed() < SILENCE_MAX);
+            let is_responding = is_responding(metrics, *id);
             // A member behind the log's start needs a snapshot. The log is useful to it only once that is on its way.
             (next >= first || is_responding).then_some((next.max(first), is_responding))
         });
@@ -116,6 +116,20 @@ impl Share {
         }
         end
     }
+}
+
+fn is_responding(metrics: &Metrics, member: ReplicaId) -> bool {
+    let acknowledged = metrics.heartbeat.as_ref();
+    let at = acknowledged.and_then(|all| *all.get(&member)?);
+    at.is_some_and(|at| at.elapsed() < SILENCE_MAX)
+}
+
+/// Returns the last index of the snapshot that no responding member still needs from the log, if any.
+pub(crate) fn last_replicated(metrics: &Metrics) -> Option<u64> {
+    let members = metrics.replication.iter().flatten();
+    let responding = members.filter(|(id, _)| is_responding(metrics, **id));
+    let matched = responding.map(|(_, matched)| matched.index());
+    matched.fold(metrics.snapshot.index(), Option::min)
 }
 
 impl Drop for Share {
@@ -211,6 +225,18 @@ mod tests {
         let now = SerdeInstant::new(TokioInstant::now());
         metrics.heartbeat = Some([(2.into(), Some(now))].into());
         assert_eq!(share.purge_through(&metrics, END), Some(299));
+    }
+
+    #[tokio::test]
+    async fn only_a_member_that_responds_holds_back_the_purge_of_payloads() {
+        let mut metrics = leader(&[Some(299), None]);
+        metrics.snapshot = Some(id(END));
+        assert_eq!(last_replicated(&metrics), Some(END));
+        let now = Some(SerdeInstant::new(TokioInstant::now()));
+        metrics.heartbeat = Some([(2.into(), now)].into());
+        assert_eq!(last_replicated(&metrics), Some(299));
+        metrics.heartbeat = Some([(2.into(), now), (3.into(), now)].into());
+        assert_eq!(last_replicated(&metrics), None);
     }
 
     #[tokio::test]

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cluster::store::GroupId;
 
-use crate::group::Group;
+use crate::group::{Group, retention};
 use crate::log::{self, Log};
 use crate::payloads::PayloadStore;
 use crate::ports::blocking;
@@ -40,7 +40,8 @@ async fn collect_garbage(store: &Arc<PayloadStore>, log: &Log, router: &Router) 
     }
 }
 
-/// Purges a log up to its snapshot if it refers to too many payload bytes. Only lagging followers need those entries.
+/// Purges a log up to its snapshot if it refers to too many payload bytes. It keeps the entries for a member that is catching
+/// up, unless the disk is nearly full.
 async fn purge_if_large(log: &Log, group: &Group, named_bytes_max: u64) {
     let GroupId(number) = group.id();
     let referenced = log.payloads_of(log::GroupId(u64::from(number)));
@@ -48,8 +49,14 @@ async fn purge_if_large(log: &Log, group: &Group, named_bytes_max: u64) {
     if bytes <= named_bytes_max {
         return;
     }
-    if let Some(snapshot) = group.metrics().snapshot
-        && let Err(error) = group.raft().trigger().purge_log(snapshot.index).await
+    let metrics = group.metrics();
+    let last = if log.has_ample_space() {
+        retention::last_replicated(&metrics)
+    } else {
+        metrics.snapshot.map(|snapshot| snapshot.index)
+    };
+    if let Some(last) = last
+        && let Err(error) = group.raft().trigger().purge_log(last).await
     {
         tracing::debug!(group = %group.id(), %error, "failed to purge the log");
     }

@@ -181,6 +181,8 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "text" | "isRe
   obstacle?: string;
   /** Whether it differs from the write of an earlier try, and no operator has decided about it. */
   isChanged?: boolean;
+  /** Whether the workflow had failed on its refusal, and an operator has resumed it. */
+  isRevived?: boolean;
   /** Whether an operator has had it resent, although the receiver may still be working on it. */
   isReleased?: boolean;
   /** The credential in its `Authorization` header. */

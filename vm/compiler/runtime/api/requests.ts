@@ -124,20 +124,25 @@ function receive(step: Step, request: Request, [value, isThrown, isResent]: [unk
     return listener?.reject(value);
   }
   const { failure } = record(request, value, isThrown, isResent);
-  if (takeRevival() && failure === "refusal") withdrawRefusal(request);
-  else if (isThrown && failure) mark(value, failure, step.caller.frame);
+  if (takeRevival() && failure === "refusal") request.isRevived = true;
+  if (isThrown && failure) mark(value, failure, step.caller.frame);
   if (request.state === "answered") settle(request);
   if (request.isRead && step.log) limitReads(step.log, request);
   if (listener) deliver(step, request, listener);
 }
 
-/** Makes the step try again, with a key for which the receiver has stored no refusal. */
-function withdrawRefusal(request: Request): void {
+/**
+ * Makes the step try again, with a key for which the receiver has stored no refusal. Call it once the try has ended: a library that got this
+ * error would retry by itself, with the contents that the old code gave it.
+ */
+export function withdrawRefusal(request: Request): Error {
   settle(request);
+  request.isRevived = false;
   const error = Object.assign(new Error("the request is repeated after a resume"), { passing: true });
   request.key += "\0";
   request.state = "unsent";
   request.outcome = { value: mark(error, "transient"), isThrown: true, failure: "transient" };
+  return error;
 }
 
 export function settle(request: Request): void {

@@ -6,7 +6,7 @@ import { labelOf, resumes, suspend } from "./operator.ts";
 import { DEFAULT_RETRY } from "./options.ts";
 import { describeFailure } from "./outcomes.ts";
 import type { ErrorKind, Log, Step, Task } from "./records.ts";
-import { applyDecision } from "./requests.ts";
+import { applyDecision, withdrawRefusal } from "./requests.ts";
 import { save } from "./results.ts";
 import { scheduler } from "./tasks.ts";
 
@@ -26,6 +26,7 @@ async function within(step: Step, timeout: number): Promise<unknown> {
 function checkLastRequest(step: Step, { last }: Log): void {
   const { failure, status } = last?.outcome ?? {};
   if (!last || !failure) return;
+  if (last.isRevived) throw withdrawRefusal(last);
   const mustRepeat = failure === "transient" && (isUnsettled(last) || (step.name === "" && last.isRead));
   const hasNotUndone = step.isUndo && !last.isRead && !GONE.includes(status!);
   if (mustRepeat || hasNotUndone) throw mark(new Error(describeFailure(last)), failure);
@@ -77,10 +78,12 @@ async function tryUntilSettled(step: Step): Promise<unknown> {
       checkLastRequest(step, log);
       if (log.tries > 1) scheduler("endTask", scope);
       return value;
-    } catch (error) {
+    } catch (thrown) {
       attempt.isAbandoned = true;
-      if (isCancellation(error)) throw error;
-      scheduler("endTask", scope, error);
+      if (isCancellation(thrown)) throw thrown;
+      scheduler("endTask", scope, thrown);
+      if (log.last?.isRevived) dismiss(thrown);
+      const error = log.last?.isRevived ? withdrawRefusal(log.last) : thrown;
       const kind = classify(step, log, error);
       // The operator may have removed the cause of a bug, such as a wrong secret, so the step tries once more.
       const isResumed = log.resumes !== resumes;
