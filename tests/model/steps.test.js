@@ -134,6 +134,15 @@ describe("a write in doubt", () => {
     expect([invoice.result, requests.length, invoice.failures.length]).toEqual([{ id: "found" }, 2, 1]);
   });
 
+  test.each([[true, 3, "completed"], [false, 2, "waiting"]])("is resent after two timeouts, if `idempotent` is %s", async (idempotent, count, status) => {
+    const invoice = new Invoice({ input: { timeout: "10s", idempotent } });
+    const requests = await serve(invoice, (_, count) => (count === 2 ? undefined : 200));
+    await invoice.advance("20s");
+    expect(requests).toHaveLength(2);
+    await invoice.advance("5s");
+    expect([requests.length, requests.at(-1).key, invoice.status]).toEqual([count, requests[1].key, status]);
+  });
+
   test("can be declared as refused", async () => {
     const [invoice] = await inDoubt({ idempotent: false });
     await invoice.resume({ fail: "not needed" });
@@ -262,7 +271,7 @@ describe("a cancellation", () => {
   test.each([["a refusal", Together, "failed"], ["a timeout", Impatient, "waiting"]])("by %s ends the retries of a library", async (_, Worker, status) => {
     const worker = new Worker();
     const requests = await serve(worker, ({ url }) => (url.endsWith("deposits") ? 402 : url.endsWith("charges") ? undefined : 200));
-    await worker.advance("3s");
+    await worker.advance(2700);
     await worker.reply("Http", { status: 200, body: "{}" });
     await worker.advance("10s");
     expect(paths(requests).filter(path => path === "charges")).toEqual(["charges"]);

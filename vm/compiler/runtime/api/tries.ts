@@ -16,10 +16,19 @@ const JITTER = 0.2;
 const GONE = [404, 410];
 
 async function within(step: Step, timeout: number): Promise<unknown> {
+  const { requests } = step.log!;
+  const inherited = requests.flatMap(({ type, call, isSentOnce }) => (call && type === "http" && !isSentOnce ? [call] : []));
   const work = (async (): Promise<[unknown]> => [await step.body()])();
   const result = await Promise.race([work, runtime.api.sleep(timeout)]);
   if (result) return result[0];
-  throw mark(coded(new Error(`the step has no result after ${timeout} ms`), "E0317"), "transient");
+  const error = mark(coded(new Error(`the step has no result after ${timeout} ms`), "E0317"), "transient");
+  // A slow write gets a second try to finish. After that, its connection may be dead, so the next try resends it.
+  for (const request of requests) {
+    if (!request.call || !inherited.includes(request.call)) continue;
+    request.listener = undefined;
+    runtime.abortCall(request.call, error);
+  }
+  throw error;
 }
 
 /** Throws if the function has returned although its last request has failed, as `fetch` lets it. */
