@@ -61,6 +61,7 @@ describe("a retry repeats only what is unsettled", () => {
     const requests = await serve(changing, () => 503);
     await changing.advance("1m");
     expect([changing.error.code, requests.length, changing.failures.length]).toEqual(["E0364", 1, 1]);
+    expect(changing.error.message).toContain(`key ${requests[0].key}`);
   });
 });
 

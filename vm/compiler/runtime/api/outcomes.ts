@@ -99,13 +99,19 @@ export function recordDecision(request: Request, decision: Exclude<Decision, { a
   request.doubtSince = request.obstacle = request.parts = undefined;
 }
 
-/** Describes a request so that an operator can look it up at its receiver. */
-export function describeRequest({ type, kind, text, key, keyHeader, libraryKey, doubtSince }: Request): string {
+export function quoteRequest({ type, kind, text }: Request): string {
   const contents = text.replace("\n", " ").trim();
   const target = type === "http" ? kind.slice(0, kind.indexOf(" ")) : kind;
+  return `${target} ${contents.length > QUOTE_MAX ? `${contents.slice(0, QUOTE_MAX)}…` : contents}`;
+}
+
+/** Describes a request that was sent, so that an operator can look it up at its receiver. */
+export function describeRequest(request: Request): string {
+  const { type, key, keyHeader, libraryKey, doubtSince } = request;
   const hasOwnKey = type !== "worker" && (keyHeader === undefined || libraryKey !== undefined);
   const facts = [hasOwnKey && `key ${scheduler("keyText", key)}`, doubtSince && `first sent at ${new Date(doubtSince).toISOString()}`];
-  return `${target} ${contents.length > QUOTE_MAX ? `${contents.slice(0, QUOTE_MAX)}…` : contents} (${facts.filter(Boolean).join(", ")})`;
+  const known = facts.filter(Boolean).join(", ");
+  return known ? `${quoteRequest(request)} (${known})` : quoteRequest(request);
 }
 
 /** Describes the failure of a request for a message. */

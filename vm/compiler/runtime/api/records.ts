@@ -179,8 +179,8 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "text" | "isRe
   doubtSince?: number;
   /** Why only an operator can have it sent again. */
   obstacle?: string;
-  /** Whether it differs from the write of an earlier try, and no operator has decided about it. */
-  isChanged?: boolean;
+  /** The write of an earlier try from which it differs, until an operator has decided about it. */
+  differsFrom?: Request;
   /** Whether the workflow had failed on its refusal, and an operator has resumed it. */
   isRevived?: boolean;
   /** Whether an operator has had it resent, although the receiver may still be working on it. */

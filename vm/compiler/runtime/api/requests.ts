@@ -4,7 +4,7 @@ import { textOf } from "./contents.ts";
 import { isCancellation, mark } from "./errors.ts";
 import { addRequest, expectedWrites, isUnsettled, limitReads, takeEarlier } from "./log.ts";
 import { requireDecision, takeRevival } from "./operator.ts";
-import { describeRequest, record, recordDecision } from "./outcomes.ts";
+import { describeRequest, quoteRequest, record, recordDecision } from "./outcomes.ts";
 import type { Decision } from "./outcomes.ts";
 import type { Listener, Log, Message, Outgoing, Request, Step, StepOptions } from "./records.ts";
 import { saveWrite } from "./results.ts";
@@ -173,7 +173,7 @@ function obstacleTo(step: Step, request: Request): string | undefined {
 }
 
 export function applyDecision(request: Request, decision: Decision, message: unknown): void {
-  request.isChanged = false;
+  request.differsFrom = undefined;
   if (request.call) {
     // A worker will reply to the call that it has.
     if (request.type === "worker" && decision.action === "resend") return;
@@ -214,9 +214,9 @@ function proceed(step: Step, request: Request, outgoing: Outgoing, listener: Lis
   }
   if (request.state === "answered") request.doubtSince = step.log?.startedAt;
   const obstacle = obstacleTo(step, request);
-  if (obstacle === undefined && !request.isChanged) return send(step, request, outgoing, listener);
-  const problem = request.isChanged
-    ? ["E0364", `is about to send ${describeRequest(request)}, which differs from its request in an earlier try, and may or may not be a new one`]
+  if (obstacle === undefined && !request.differsFrom) return send(step, request, outgoing, listener);
+  const problem = request.differsFrom
+    ? ["E0364", `is about to send ${quoteRequest(request)}, which may repeat the ${describeRequest(request.differsFrom)} of an earlier try`]
     : ["E0362", `may or may not have performed ${describeRequest(request)}, and ${obstacle}`];
   askOperator(step, request, outgoing, listener, problem).catch(listener.reject);
 }
@@ -233,8 +233,8 @@ async function diverge(step: Step, log: Log, outgoing: Outgoing, listener: Liste
   // Concurrent code gets its recorded answers in another order, and may yet repeat them.
   await (runtime.api as unknown as { until(test: () => boolean): Promise<void> }).until(() => true);
   const isInEffect = (other: Request): boolean => other.state !== "unsent" && other.outcome?.failure !== "refusal";
-  const isChanged = expectedWrites(log, outgoing.kind).some(isInEffect);
-  proceed(step, Object.assign(addNew(step, log, outgoing), { isChanged }), outgoing, listener);
+  const differsFrom = expectedWrites(log, outgoing.kind).find(isInEffect);
+  proceed(step, Object.assign(addNew(step, log, outgoing), { differsFrom }), outgoing, listener);
 }
 
 /** Returns the promise of the answer. `alias` is another promise that should stand for the call. */
