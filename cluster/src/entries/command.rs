@@ -530,8 +530,16 @@ pub struct Migrate {
     pub to: ProgramId,
     /// Encoded plans (`vm::migration`), each with its source program.
     pub plans: Vec<(ProgramId, Bytes)>,
-    /// Migrate only instances after this one.
+    /// Migrate only instances after this one. The name itself, which is no instance, makes the command an offer.
     pub after: Option<Address>,
+}
+
+impl Migrate {
+    /// Returns whether the shard only stores the plans, for the runs that call `upgrade()`.
+    #[must_use]
+    pub fn is_offer(&self) -> bool {
+        self.after.as_ref() == Some(&self.name)
+    }
 }
 
 /// The migration of runs whose histories have been checked outside the log.

@@ -211,7 +211,7 @@ export const Ticker = act(async () => {
   for (let round = 0; ; round++) {
     await upgrade();
     if (round > 0 && 'first' !== 'fir' + 'st') return round;
-    await step('tick', () => sleep(100));
+    await step('tick', () => sleep(1000));
   }
 });
 export const Stock = act(class {

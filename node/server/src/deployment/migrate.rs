@@ -247,14 +247,15 @@ impl Deployment {
             .into_iter()
             .filter(|_| !plans.is_empty())
         {
-            self.migrate_in(
-                shard,
-                name,
-                ProgramId(new.hash().0),
-                &plans,
-                &options.progress,
-            )
-            .await?;
+            let offer = Command::Migrate(Migrate {
+                name: name.clone(),
+                to: ProgramId(new.hash().0),
+                plans: plans.clone(),
+                after: Some(name.clone()),
+            });
+            if let Outcome::Rejected(refusal) = self.gateway.propose(shard, offer).await? {
+                return Err(GatewayError::Refused(refusal));
+            }
         }
         Ok(())
     }

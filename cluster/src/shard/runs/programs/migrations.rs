@@ -75,7 +75,8 @@ impl Workers {
             .installed(migrate.to)?
             .ok()
             .and_then(|it| it.worker(migrate.name.name()));
-        if facts.is_some_and(|facts| facts.workflow) {
+        let is_offer = migrate.is_offer() && self.routing.records.semantics.runs_workflows();
+        if is_offer || facts.is_some_and(|facts| facts.workflow) {
             self.routing.records.postpone_migration(migrate);
             return Ok(Ok(Migrated {
                 moved: 0,
