@@ -78,7 +78,7 @@ pub enum PermitStep {
 pub struct PermitNotice {
     /// The stamp, which the request has caused.
     pub stamp: Stamp,
-    /// What is limited: a service by its name, or a host as `Http/HOST`.
+    /// The target of the limit: a service by its name, or a host as `Http/HOST`.
     pub target: Address,
     /// The permit.
     pub id: PermitId,

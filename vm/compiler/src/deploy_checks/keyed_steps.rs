@@ -12,7 +12,7 @@ use vm::Program;
 use crate::syntax::literal_text;
 use crate::syntax::parsed::{File, with_file};
 
-/// How many helpers may pass a name on to `step`.
+/// The maximum depth of helpers that pass a name to `step`.
 const HELPERS_MAX: usize = 3;
 
 #[derive(Default)]
