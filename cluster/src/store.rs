@@ -215,6 +215,17 @@ pub trait StoreView: StateRead + Send + Sync {
     fn page(&self, after: Option<&[u8]>, bytes_max: usize) -> Result<Vec<Pair>, StoreError>;
 }
 
+/// The state of a requested compaction.
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Compaction {
+    /// Whether it has not finished yet.
+    pub is_running: bool,
+    /// The current size of the files.
+    pub disk_bytes: u64,
+    /// Why the last one that finished left deleted data behind.
+    pub problem: Option<String>,
+}
+
 /// The stores of all groups on a node.
 pub trait StoreProvider: Send + Sync {
     /// Opens the store of a group, which is empty if it was never written.
@@ -241,6 +252,17 @@ pub trait StoreProvider: Send + Sync {
     /// reason persists until the content is removed or set aside. A provider without files never has one.
     fn damage(&self, _group: GroupId) -> Option<Arc<str>> {
         None
+    }
+
+    /// Allows large values to be stored in a form that releases before semantics version 6 cannot read.
+    fn use_value_files(&self) {}
+
+    /// Starts to remove all deleted data from the files, in the background.
+    fn start_compaction(&self) {}
+
+    /// Returns the state of the compaction that was started last.
+    fn compaction(&self) -> Compaction {
+        Compaction::default()
     }
 
     /// Returns the groups that have durable content, ascending, with set-aside ones last.

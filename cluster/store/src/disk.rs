@@ -3,10 +3,13 @@
 //!
 //! Each commit stores a unit: an atomic batch of changes with its raft log index. Commits go to memory and never wait.
 //! One writer thread persists a group's pending units and their last index as one table file, without a journal. After
-//! a restart the store holds the state as of some earlier commit, and raft replays the rest from its log.
+//! a restart the store holds the state as of some earlier commit, and raft replays the rest from its log. Large values
+//! are kept in files of their own, to which the tables refer.
 
+mod base;
 mod catalog;
 mod checksums;
+mod collect;
 mod damage;
 mod engine;
 mod group;
@@ -19,7 +22,9 @@ mod replace;
 mod scrub;
 mod split;
 mod store;
+mod table;
 mod unused;
+mod values;
 mod view;
 mod writer;
 
@@ -28,21 +33,18 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
-use cluster::store::{GroupId, StateStore, StoreError, StoreProvider};
+use cluster::store::{Compaction, GroupId, StateStore, StoreError, StoreProvider};
 use fjall::{Database, KeyspaceCreateOptions};
 use parking_lot::Mutex;
 
 use crate::limits::{DiskSettings, MERGING_THREADS};
 use catalog::{all_records, record_of};
 use damage::{io_error, open_error};
-use engine::Engine;
+use engine::{DAMAGE_MARKER, Engine};
 use group::Group;
 use record::RECORDS;
 use store::DiskStore;
 use unused::UnusedRanges;
-
-/// The marker file that is written when a merge fails on a damaged table.
-const DAMAGE_MARKER: &str = "damaged";
 
 /// The stores of one node. Clones share them. Dropping the last clone and store shuts down without flushing, so call
 /// [`StateStore::flush`] on each store first.
@@ -105,7 +107,7 @@ impl DiskStores {
             database,
             records,
             unused,
-            directory.join(DAMAGE_MARKER),
+            directory.to_owned(),
         ));
         engine
             .advance_sequence_number()
@@ -174,7 +176,7 @@ impl DiskStores {
             bytes: counters.bytes.load(Ordering::Relaxed),
             postponed: counters.postponed.load(Ordering::Relaxed),
             unflushed_bytes: engine.unflushed.load(Ordering::Relaxed),
-            disk_bytes: engine.database.disk_space().unwrap_or_default(),
+            disk_bytes: engine.disk_bytes(),
         }
     }
 }
@@ -254,6 +256,28 @@ impl StoreProvider for DiskStores {
 
     fn damage(&self, group: GroupId) -> Option<Arc<str>> {
         self.running.engine.damaged.reason(group)
+    }
+
+    fn use_value_files(&self) {
+        let engine = &self.running.engine;
+        engine.uses_value_files.store(true, Ordering::Relaxed);
+    }
+
+    fn start_compaction(&self) {
+        let mut compaction = self.running.engine.compaction.lock();
+        compaction.requested += 1;
+    }
+
+    fn compaction(&self) -> Compaction {
+        let engine = &self.running.engine;
+        // The journal is a sparse file that holds almost nothing.
+        let journal_bytes = engine.database.journal_disk_space().unwrap_or_default();
+        let compaction = engine.compaction.lock();
+        Compaction {
+            is_running: compaction.requested > compaction.finished,
+            disk_bytes: engine.disk_bytes().saturating_sub(journal_bytes),
+            problem: compaction.problem.clone(),
+        }
     }
 
     fn groups(&self) -> Result<Vec<GroupId>, StoreError> {

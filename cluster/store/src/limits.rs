@@ -16,6 +16,22 @@ pub(crate) const SCRUB_BYTES_PER_SECOND: u64 = 32 * MIB;
 /// unused keys. Only a few tables per level can have both, so this bounds the rewrite whatever the keyspace's size.
 pub(crate) const RECLAIM_REWRITE_FACTOR: u64 = 3;
 
+/// After searching a keyspace for garbage, the reclaimer pauses this many times as long, unless the disk is full.
+pub(crate) const SEARCH_PAUSE_FACTOR: u32 = 50;
+
+/// A value file is small if `value_file_bytes` is over this many times the size of its values.
+pub(crate) const SMALL_FILE_DIVISOR: usize = 16;
+
+/// The number of small value files that the reclaimer merges. A quiet node writes one for each flush.
+pub(crate) const SMALL_FILES_MIN: usize = 16;
+
+/// The free space that compactions leave for the raft log and for flushes.
+pub(crate) const SPARE_BYTES: u64 = 32 * MIB;
+
+/// The number of level 0 tables from which a compaction starts even if it might fill the disk. fjall can store at most
+/// 255 in a level.
+pub(crate) const UNMERGED_TABLES_ON_FULL_DISK: usize = 192;
+
 /// Settings of the stores of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiskSettings {
@@ -46,8 +62,15 @@ pub struct DiskSettings {
     pub scrub_delay: Duration,
     /// Time between two verifications of the checksums of a group's files. Default 6 h.
     pub scrub_interval: Duration,
-    /// How often the reclaimer looks for key ranges that lost their group after a split. Default 5 s.
+    /// How often the reclaimer looks for work. Default 1 s.
     pub reclaim_interval: Duration,
+    /// The size from which a value is stored in a value file. Default 2 KiB: half of a table's block.
+    pub large_value_bytes: usize,
+    /// The size of the rows whose large values share a file. Default 16 MiB. It bounds the memory and the free space
+    /// that writing and collecting a file take.
+    pub value_file_bytes: usize,
+    /// The free space below which the reclaimer works harder. Default 256 MiB.
+    pub reserve_bytes: u64,
 }
 
 impl Default for DiskSettings {
@@ -63,7 +86,10 @@ impl Default for DiskSettings {
             retry_interval: Duration::from_millis(5),
             scrub_delay: Duration::from_secs(3),
             scrub_interval: Duration::from_secs(6 * 60 * 60),
-            reclaim_interval: Duration::from_secs(5),
+            reclaim_interval: Duration::from_secs(1),
+            large_value_bytes: 2 << 10,
+            value_file_bytes: 16 << 20,
+            reserve_bytes: 256 * MIB,
         }
     }
 }
@@ -83,6 +109,9 @@ impl DiskSettings {
             scrub_delay: Duration::from_millis(20),
             scrub_interval: Duration::from_millis(20),
             reclaim_interval: Duration::from_millis(2),
+            large_value_bytes: 16,
+            value_file_bytes: 16 << 10,
+            reserve_bytes: 0,
         }
     }
 

@@ -13,10 +13,16 @@ struct Disk {
     stores: Option<DiskStores>,
 }
 
+fn open_stores(directory: &TempDir, settings: &DiskSettings) -> DiskStores {
+    let stores = DiskStores::open(directory.path(), settings.clone()).unwrap();
+    stores.use_value_files();
+    stores
+}
+
 impl Disk {
     fn new(settings: DiskSettings) -> Self {
         let directory = TempDir::new().unwrap();
-        let stores = Some(DiskStores::open(directory.path(), settings.clone()).unwrap());
+        let stores = Some(open_stores(&directory, &settings));
         Self {
             directory,
             settings,
@@ -34,7 +40,7 @@ impl Subject for Disk {
     fn crash(&mut self, open: Vec<Box<dyn StateStore>>, _seed: u64) {
         drop(open);
         self.stores = None;
-        self.stores = Some(DiskStores::open(self.directory.path(), self.settings.clone()).unwrap());
+        self.stores = Some(open_stores(&self.directory, &self.settings));
     }
 }
 

@@ -23,7 +23,9 @@ const SEED: &str = "STORE_CRASH_SEED";
 const GROUPS: u32 = 3;
 
 fn open(directory: &Path) -> DiskStores {
-    DiskStores::open(directory, DiskSettings::tiny()).unwrap()
+    let stores = DiskStores::open(directory, DiskSettings::tiny()).unwrap();
+    stores.use_value_files();
+    stores
 }
 
 /// Makes the commit with this index: sets one of 64 keys and a counter. Every seventh commit also deletes a key.

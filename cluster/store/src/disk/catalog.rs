@@ -5,8 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cluster::store::{GroupId, StoreError};
-use fjall::{Keyspace, PersistMode};
+use fjall::PersistMode;
 
+use super::base::Base;
 use super::damage::{io_error, open_error};
 use super::engine::Engine;
 use super::group::Group;
@@ -82,6 +83,8 @@ pub(super) fn sweep(engine: &Engine) -> Result<(), StoreError> {
     let records = all_records(engine)?;
     for name in engine.database.list_keyspace_names() {
         if &*name != RECORDS {
+            let opened = engine.keyspace(&name);
+            opened.map_err(|error| open_error("list its value files", &error))?;
             release(engine, &records, &name);
         }
     }
@@ -102,15 +105,15 @@ fn release(engine: &Engine, records: &Records, name: &str) {
 }
 
 /// Returns a keyspace if it exists. The caller must prevent its deletion, by holding `catalog` or `groups`.
-pub(super) fn open(engine: &Engine, name: &str) -> Option<Keyspace> {
+pub(super) fn open(engine: &Engine, name: &str) -> Option<Base> {
     let exists = engine.database.keyspace_exists(name);
-    // Only the creation of a keyspace can fail.
+    // Only the creation of a keyspace can fail, and its first opening, which `sweep` has done.
     exists.then(|| engine.keyspace(name).ok()).flatten()
 }
 
 /// Creates an empty keyspace for a group, and returns it with its record, which is not stored yet. Skips the names of
 /// the group's earlier keyspaces that a set-aside copy or the other half of a split still uses.
-pub(super) fn create(engine: &Engine, group: &Group) -> Result<(Keyspace, Record), StoreError> {
+pub(super) fn create(engine: &Engine, group: &Group) -> Result<(Base, Record), StoreError> {
     let _catalog = engine.catalog.lock();
     let records = all_records(engine)?;
     let named: BTreeSet<String> = records.values().map(Record::keyspace_name).collect();
@@ -127,7 +130,8 @@ pub(super) fn create(engine: &Engine, group: &Group) -> Result<(Keyspace, Record
 
 /// Removes a keyspace that no group uses any more. Its files are deleted when the last view of it is dropped. If the
 /// removal fails, the next startup tries again.
-pub(super) fn discard(engine: &Engine, keyspace: Keyspace) {
+pub(super) fn discard(engine: &Engine, Base { keyspace, .. }: Base) {
+    engine.value_files.lock().remove(&keyspace.id());
     let name = keyspace.name().clone();
     if let Err(error) = engine.database.delete_keyspace(keyspace) {
         tracing::warn!(keyspace = %&*name, %error, "cannot remove the files of a replaced group");

@@ -1,4 +1,4 @@
-//! Verifies table files against the checksums recorded when they were written.
+//! Verifies tables and value files against the checksums recorded when they were written.
 //!
 //! Reads the files directly, so that the block cache neither hides damage nor gets evicted.
 
@@ -7,16 +7,17 @@ use std::io::{self, Read};
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use fjall::{AbstractTree, Keyspace};
+use fjall::AbstractTree;
 use xxhash_rust::xxh3::Xxh3;
 
+use super::base::Base;
 use super::damage::is_io_damage;
 
 pub(super) const CHUNK_BYTES: usize = 256 << 10;
 
-/// Returns a description of the first damaged table file, if any. `pace` runs after each chunk to throttle or abort.
+/// Returns a description of the first damaged file, if any. `pace` runs after each chunk to throttle or abort.
 pub(super) fn find_damage(
-    keyspace: &Keyspace,
+    keyspace: &Base,
     mut pace: impl FnMut() -> ControlFlow<()>,
 ) -> Option<String> {
     // Holding fjall's current version (its list of tables) keeps the files on disk even if a compaction replaces them.
@@ -27,6 +28,23 @@ pub(super) fn find_damage(
             Ok(None) => return None,
             Ok(Some(found)) if found == table.checksum().into_u128() => {}
             Ok(Some(_)) => return Some(format!("the checksum of `{path}` does not match")),
+            Err(error) if is_io_damage(&error) => {
+                return Some(format!("cannot read `{path}`: {error}"));
+            }
+            Err(error) => tracing::warn!(%path, %error, "cannot verify a state file"),
+        }
+    }
+    drop(version);
+    let values = &keyspace.values;
+    for id in values.ids() {
+        let verified = (values.file(id)).and_then(|file| file.verify(CHUNK_BYTES, &mut pace));
+        let path = values.path(id);
+        let path = path.display();
+        match verified {
+            Ok(ControlFlow::Break(())) => return None,
+            Ok(ControlFlow::Continue(())) => {}
+            // The reclaimer has deleted it meanwhile.
+            Err(_) if !values.ids().contains(&id) => {}
             Err(error) if is_io_damage(&error) => {
                 return Some(format!("cannot read `{path}`: {error}"));
             }

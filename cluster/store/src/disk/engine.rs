@@ -3,9 +3,10 @@
 //! After the first failed write all commits are rejected, so that no later commit reaches the disk after a lost one.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use cluster::store::{GroupId, StoreError};
@@ -14,12 +15,17 @@ use fjall::config::CompressionPolicy;
 use fjall::{CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 use parking_lot::{Condvar, Mutex};
 
+use super::base::Base;
 use super::checksums::find_damage;
 use super::damage::{DamagedGroups, describe};
 use super::group::Group;
 use super::record::STARTED;
 use super::unused::UnusedRanges;
+use super::values::ValueFiles;
 use crate::limits::DiskSettings;
+
+/// The marker file that tells the next startup that a compaction failed on a damaged table.
+pub(super) const DAMAGE_MARKER: &str = "damaged";
 
 /// The database of a node and the state that its handles share.
 pub(super) struct Engine {
@@ -42,8 +48,19 @@ pub(super) struct Engine {
     failure: OnceLock<Arc<str>>,
     pub(super) counters: Counters,
     pub(super) damaged: DamagedGroups,
-    /// Path of the marker file that tells the next startup that a compaction failed on a damaged table.
-    damage_marker: PathBuf,
+    directory: PathBuf,
+    /// The value files of each keyspace, by its id.
+    pub(super) value_files: Mutex<BTreeMap<u64, Arc<ValueFiles>>>,
+    pub(super) uses_value_files: AtomicBool,
+    pub(super) compaction: Mutex<CompactionRequests>,
+}
+
+/// The requests for a complete compaction, numbered from 1.
+#[derive(Default)]
+pub(super) struct CompactionRequests {
+    pub(super) requested: u64,
+    pub(super) finished: u64,
+    pub(super) problem: Option<String>,
 }
 
 /// Pending requests to the writer thread.
@@ -72,7 +89,7 @@ impl Engine {
         database: Database,
         records: Keyspace,
         unused: UnusedRanges,
-        damage_marker: PathBuf,
+        directory: PathBuf,
     ) -> Self {
         Self {
             settings,
@@ -89,7 +106,10 @@ impl Engine {
             failure: OnceLock::new(),
             counters: Counters::default(),
             damaged: DamagedGroups::default(),
-            damage_marker,
+            directory,
+            value_files: Mutex::default(),
+            uses_value_files: AtomicBool::new(false),
+            compaction: Mutex::default(),
         }
     }
 
@@ -107,6 +127,35 @@ impl Engine {
         let mut batch = batch.durability(Some(PersistMode::SyncAll));
         batch.insert(&self.records, STARTED, &[][..]);
         batch.commit()
+    }
+
+    /// Returns the sequence number below which no reader needs overwritten rows or replaced tables.
+    pub(super) fn oldest_needed_sequence_number(&self) -> fjall::Result<u64> {
+        // fjall recomputes it only after an ingestion, and never includes the latest change.
+        self.advance_sequence_number()?;
+        self.records.start_ingestion()?.finish()?;
+        let tracker = &self.database.supervisor.snapshot_tracker;
+        Ok(tracker.get_seqno_safe_to_gc())
+    }
+
+    /// Returns the free space of the disk. If it is unknown, writes are attempted.
+    pub(super) fn free_bytes(&self) -> u64 {
+        let status = rustix::fs::statvfs(&self.directory);
+        status.map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+    }
+
+    pub(super) fn is_low_on_space(&self) -> bool {
+        self.free_bytes() < self.settings.reserve_bytes
+    }
+
+    pub(super) fn disk_bytes(&self) -> u64 {
+        let values: u64 = self
+            .value_files
+            .lock()
+            .values()
+            .map(|files| files.bytes())
+            .sum();
+        values + self.database.disk_space().unwrap_or_default()
     }
 
     /// Notifies the writer thread that a commit of `bytes` bytes is waiting to be persisted.
@@ -181,7 +230,7 @@ impl Engine {
         let names = self.database.list_keyspace_names();
         let mut keyspaces = names.iter().filter_map(|name| self.keyspace(name).ok());
         let reason = keyspaces.find_map(|one| find_damage(&one, || ControlFlow::Continue(())))?;
-        if let Err(error) = std::fs::write(&self.damage_marker, &reason) {
+        if let Err(error) = std::fs::write(self.directory.join(DAMAGE_MARKER), &reason) {
             tracing::error!(%error, "cannot mark the state directory as damaged");
         }
         Some(reason)
@@ -198,16 +247,21 @@ impl Engine {
     }
 
     /// Opens or creates a keyspace for a group's content.
-    pub(super) fn keyspace(&self, name: &str) -> fjall::Result<Keyspace> {
+    pub(super) fn keyspace(&self, name: &str) -> fjall::Result<Base> {
         let merging = Leveled::default()
             .with_l0_threshold(self.settings.merged_tables)
             .with_table_target_size(self.settings.table_bytes);
-        self.database.keyspace(name, || {
+        let keyspace = self.database.keyspace(name, || {
             KeyspaceCreateOptions::default()
                 .compaction_strategy(Arc::new(merging))
                 .data_block_compression_policy(CompressionPolicy::all(CompressionType::Lz4))
                 .manual_journal_persist(true)
-        })
+        })?;
+        let values = match self.value_files.lock().entry(keyspace.id()) {
+            Entry::Occupied(known) => Arc::clone(known.get()),
+            Entry::Vacant(new) => Arc::clone(new.insert(ValueFiles::open(keyspace.path())?.into())),
+        };
+        Ok(Base { keyspace, values })
     }
 }
 

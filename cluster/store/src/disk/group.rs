@@ -9,9 +9,9 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use cluster::store::{GroupId, Layer, StoreError};
-use fjall::Keyspace;
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
+use super::base::Base;
 use super::damage::DamagedGroups;
 use super::record::Record;
 
@@ -48,7 +48,7 @@ pub(super) struct Overlay {
     /// Log index of the last commit that was handed to the writer thread.
     taken: u64,
     /// The keyspace with the durable content; `None` until the group is first written to disk.
-    pub(super) base: Option<Keyspace>,
+    pub(super) base: Option<Base>,
     /// The name of `base`, and the group's part of it.
     pub(super) record: Record,
     /// Whether `record` is on disk already.
@@ -63,7 +63,7 @@ pub(super) struct PendingUnits {
     pub(super) since: Instant,
     pub(super) flush_requested: bool,
     /// The group's keyspace, if it has one yet.
-    pub(super) base: Option<Keyspace>,
+    pub(super) base: Option<Base>,
 }
 
 /// The changes of a group that the writer thread is persisting.
@@ -79,7 +79,7 @@ impl Group {
     /// Creates a group from its keyspace and record. The group adds its unflushed bytes to the node's counter `total`.
     pub(super) fn new(
         id: GroupId,
-        base: Option<(Keyspace, Record)>,
+        base: Option<(Base, Record)>,
         index: u64,
         total: Arc<AtomicU64>,
         damaged: DamagedGroups,
@@ -210,7 +210,7 @@ impl Group {
     }
 
     /// Sets the group's first keyspace. Called by the writer.
-    pub(super) fn set_first_keyspace(&self, base: Keyspace, record: Record) {
+    pub(super) fn set_first_keyspace(&self, base: Base, record: Record) {
         let mut overlay = self.write();
         assert!(overlay.base.is_none(), "the group has no keyspace yet");
         overlay.base = Some(base);
@@ -233,7 +233,7 @@ impl Group {
     }
 
     /// Switches to a keyspace filled from a snapshot. The caller must hold `writing`.
-    pub(super) fn switch(&self, base: Keyspace, record: Record, index: u64) {
+    pub(super) fn switch(&self, base: Base, record: Record, index: u64) {
         let mut overlay = self.write();
         self.moves.fetch_add(1, Ordering::AcqRel);
         overlay.base = Some(base);
@@ -255,7 +255,7 @@ impl Group {
     }
 
     /// Closes the group, so that reads and commits fail, and returns its keyspace. The caller must hold `writing`.
-    pub(super) fn close(&self) -> Option<Keyspace> {
+    pub(super) fn close(&self) -> Option<Base> {
         let mut overlay = self.write();
         self.moves.fetch_add(1, Ordering::AcqRel);
         overlay.closed = true;

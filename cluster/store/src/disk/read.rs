@@ -6,12 +6,13 @@
 use bytes::Bytes;
 use cluster::store::merge::{Range, changes, over};
 use cluster::store::{GroupId, KeyRange, Layer, Pair, StoreError};
-use fjall::{Guard, Keyspace, Readable, Snapshot};
+use fjall::{Guard, Keyspace, Readable, Snapshot, UserValue};
 
 use super::damage::DamagedGroups;
 use super::engine::Engine;
 use super::group::Group;
 use super::key;
+use super::values::ValueReader;
 
 /// Returns the last committed value of a key.
 pub(super) fn get(group: &Group, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
@@ -24,17 +25,24 @@ pub(super) fn get(group: &Group, key: &[u8]) -> Result<Option<Bytes>, StoreError
         let Some(base) = base.filter(|_| overlay.record.range.contains(key)) else {
             return Ok(None);
         };
-        let moves = group.moves();
+        let (moves, mut values) = (group.moves(), base.values.reader());
         // The key has no unflushed change, so a concurrent flush can only store a newer value. The lock is not needed.
         drop(overlay);
-        let value = base
-            .get(key::stored(key))
+        let value = value(base.get(key::stored(key)), &mut values)
             .map_err(|error| group.damaged.read_error(group.id, "read a key", &error))?;
         // If the group gave up this range meanwhile, the key may have been reclaimed or written by another group.
         if group.moves() == moves {
-            return Ok(value.map(|value| Bytes::copy_from_slice(&value)));
+            return Ok(value);
         }
     }
+}
+
+/// Returns the value of a row that was looked up after `values` was created.
+pub(super) fn value(
+    row: fjall::Result<Option<UserValue>>,
+    values: &mut ValueReader,
+) -> fjall::Result<Option<Bytes>> {
+    Ok(row?.map(|row| values.value(&row)).transpose()?)
 }
 
 /// Scans the committed state with the uncommitted changes in `unit` applied on top.
@@ -56,17 +64,18 @@ pub(super) fn scan(
     let base = overlay
         .base
         .clone()
-        .map(|base| (base, engine.database.snapshot()));
+        .map(|base| (base.values.reader(), engine.database.snapshot(), base));
     let owned = overlay.record.range.clone();
     drop(overlay);
     let damage = (group.id, &group.damaged);
-    let pairs = base.map(|(base, snapshot)| pairs(&snapshot, (&base, &owned), range, damage));
+    let pairs = base
+        .map(|(values, snapshot, base)| pairs((&snapshot, values), (&base, &owned), range, damage));
     over(changes, pairs.into_iter().flatten(), range)
 }
 
 /// Iterates over the pairs in a range of a keyspace, leaving out the keys that the group does not own.
 pub(super) fn pairs(
-    snapshot: &Snapshot,
+    (snapshot, mut values): (&Snapshot, ValueReader),
     (base, owned): (&Keyspace, &KeyRange),
     range: &Range<'_>,
     (group, damaged): (GroupId, &DamagedGroups),
@@ -75,8 +84,9 @@ pub(super) fn pairs(
         return Box::new(std::iter::empty());
     };
     let damaged = damaged.clone();
-    let pair =
-        move |entry| pair(entry).map_err(|error| damaged.read_error(group, "read a range", &error));
+    let pair = move |entry| {
+        pair(entry, &mut values).map_err(|error| damaged.read_error(group, "read a range", &error))
+    };
     let entries = snapshot.range(base, bounds);
     if range.back {
         Box::new(entries.rev().map(pair))
@@ -85,9 +95,9 @@ pub(super) fn pairs(
     }
 }
 
-fn pair(entry: Guard) -> fjall::Result<Pair> {
+fn pair(entry: Guard, values: &mut ValueReader) -> fjall::Result<Pair> {
     let (key, value) = entry.into_inner()?;
     // Copy, because a slice would keep its whole block in memory.
     let key = Bytes::copy_from_slice(key::original(&key));
-    Ok((key, Bytes::copy_from_slice(&value)))
+    Ok((key, values.value(&value)?))
 }

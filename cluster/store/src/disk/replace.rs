@@ -4,14 +4,15 @@
 
 use bytes::Bytes;
 use cluster::store::{Pair, StoreError, check_pair};
-use fjall::Keyspace;
 
+use super::base::Base;
 use super::catalog::{self, discard};
 use super::damage::io_error;
 use super::engine::Engine;
 use super::group::Group;
 use super::key;
 use super::record::encode_index;
+use super::table::{Separator, ingest};
 
 /// Replaces the content of `group` with `pairs` as of `index`.
 pub(super) fn replace(
@@ -24,7 +25,7 @@ pub(super) fn replace(
     engine.check()?;
     let (base, record) = catalog::create(engine, group)?;
     // Filling takes long, so it holds no lock. The group may be closed meanwhile, which is checked afterwards.
-    let filled = fill(&base, index, pairs);
+    let filled = fill(engine, &base, index, pairs);
     let _writing = group.writing.lock();
     if let Err(error) = filled.and_then(|()| group.read().map(drop)) {
         discard(engine, base);
@@ -37,30 +38,35 @@ pub(super) fn replace(
     })
 }
 
-/// Writes ascending pairs directly to tables, which are durable when this returns.
+/// Writes ascending pairs directly to tables, which are durable when this returns. After an error, the caller
+/// must discard the keyspace.
 fn fill(
-    base: &Keyspace,
+    engine: &Engine,
+    base: &Base,
     index: u64,
     pairs: &mut dyn Iterator<Item = Result<Pair, StoreError>>,
 ) -> Result<(), StoreError> {
-    let failed = |error| io_error("write a snapshot", &error);
-    let mut tables = base.start_ingestion().map_err(failed)?;
-    tables
-        .write(key::INDEX, &encode_index(index)[..])
-        .map_err(failed)?;
     let mut last: Option<Bytes> = None;
-    for (count, pair) in pairs.enumerate() {
+    let pairs = (0..).zip(pairs).map(|(count, pair)| {
         let (key, value) = pair?;
         check_pair(&key, Some(&value))?;
-        if last.as_ref().is_some_and(|last| *last >= key) {
-            return Err(StoreError::Order {
-                pairs: count as u64,
-            });
+        match last.replace(key.clone()) {
+            Some(last) if last >= key => Err(StoreError::Order { pairs: count }),
+            _ => Ok((key, value)),
         }
-        tables
-            .write(&*key::stored(&key), &value[..])
-            .map_err(failed)?;
-        last = Some(key);
-    }
-    tables.finish().map_err(failed)
+    });
+    let (mut separator, mut invalid) = (Separator::new(engine, base), None);
+    let written = ingest(engine, base, |table| {
+        table(key::INDEX, Some(&encode_index(index)))?;
+        for (key, value) in pairs.map_while(|pair| pair.map_err(|error| invalid = Some(error)).ok())
+        {
+            separator.write(table, &key::stored(&key), Some(&value))?;
+        }
+        separator.flush(table)
+    });
+    separator.finish();
+    invalid.map_or_else(
+        || written.map_err(|error| io_error("write a snapshot", &error)),
+        Err,
+    )
 }

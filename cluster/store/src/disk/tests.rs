@@ -1,6 +1,7 @@
 //! Tests beyond the conformance suite: stalled and failing disks, corruption, and files left by crashes.
 
 mod splits;
+mod values;
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -12,6 +13,15 @@ use super::record::record_key;
 use super::*;
 
 const GROUP: GroupId = GroupId(1);
+
+/// Returns bytes that do not compress.
+pub(super) fn noise(seed: u64, bytes: usize) -> Vec<u8> {
+    let word = |at: u64| xxhash_rust::xxh3::xxh3_64_with_seed(&at.to_le_bytes(), seed);
+    (0..)
+        .flat_map(|at| word(at).to_le_bytes())
+        .take(bytes)
+        .collect()
+}
 
 fn opened(settings: DiskSettings) -> (TempDir, DiskStores, Box<dyn StateStore>) {
     let directory = TempDir::new().unwrap();
@@ -306,7 +316,7 @@ fn a_group_without_its_files_is_corrupt_and_others_are_not() {
     }
     let engine = &stores.running.engine;
     let files = engine.keyspace("group-1-1").unwrap();
-    engine.database.delete_keyspace(files).unwrap();
+    engine.database.delete_keyspace(files.keyspace).unwrap();
     engine.records.insert(record_key(GroupId(3)), "?").unwrap();
     drop((store, other));
     let missing = stores.open(GROUP).err().unwrap();

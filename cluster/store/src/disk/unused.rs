@@ -28,7 +28,7 @@ impl Gap {
         (from, until.map_or(Bound::Unbounded, Bound::Excluded))
     }
 
-    fn contains(&self, key: &[u8]) -> bool {
+    pub(super) fn contains(&self, key: &[u8]) -> bool {
         *key >= *self.from && self.until.as_ref().is_none_or(|until| *key < **until)
     }
 }
@@ -74,8 +74,8 @@ impl UnusedRanges {
         self.gaps().remove(keyspace);
     }
 
-    pub(super) fn all(&self) -> BTreeMap<String, Vec<Gap>> {
-        self.gaps().clone()
+    pub(super) fn of(&self, keyspace: &str) -> Vec<Gap> {
+        self.gaps().get(keyspace).cloned().unwrap_or_default()
     }
 
     /// Returns the source of compaction filters for a keyspace.
@@ -98,8 +98,7 @@ impl Factory for FilterFactory {
     }
 
     fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
-        let gaps = self.unused.gaps().get(&self.keyspace).cloned();
-        Box::new(GapFilter(gaps.unwrap_or_default()))
+        Box::new(GapFilter(self.unused.of(&self.keyspace)))
     }
 }
 

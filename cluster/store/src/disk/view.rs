@@ -5,13 +5,15 @@
 use bytes::Bytes;
 use cluster::store::merge::Range;
 use cluster::store::{GroupId, KeyRange, Pair, StateRead, StoreError, StoreView, successor};
-use fjall::{Keyspace, Readable, Snapshot};
+use fjall::{Readable, Snapshot};
 
+use super::base::Base;
 use super::damage::DamagedGroups;
 use super::engine::Engine;
 use super::group::Group;
 use super::key;
-use super::read::pairs;
+use super::read::{pairs, value};
+use super::values::ValueReader;
 
 /// A fjall snapshot of one group's keyspace. Empty if the group has never been written to disk.
 pub(super) struct DiskView {
@@ -19,7 +21,7 @@ pub(super) struct DiskView {
     damaged: DamagedGroups,
     index: u64,
     range: KeyRange,
-    content: Option<(Snapshot, Keyspace)>,
+    content: Option<(Snapshot, Base, ValueReader)>,
 }
 
 impl DiskView {
@@ -31,6 +33,7 @@ impl DiskView {
         let (base, record) = (overlay.base.clone(), overlay.record.clone());
         // A keyspace without a record is empty: the group's first write failed.
         let base = base.filter(|_| overlay.recorded);
+        let base = base.map(|base| (base.values.reader(), base));
         drop(overlay);
         let snapshot = engine.database.snapshot();
         let empty = Self {
@@ -40,13 +43,13 @@ impl DiskView {
             range: record.range.clone(),
             content: None,
         };
-        let Some(base) = base else {
+        let Some((values, base)) = base else {
             return Ok(empty);
         };
-        let stored = snapshot.get(&base, record.index_key());
+        let stored = snapshot.get(&*base, record.index_key());
         Ok(Self {
             index: record.index(group.id, stored, &group.damaged)?,
-            content: Some((snapshot, base)),
+            content: Some((snapshot, base, values)),
             ..empty
         })
     }
@@ -54,7 +57,14 @@ impl DiskView {
     fn pairs(&self, range: &Range<'_>) -> impl Iterator<Item = Result<Pair, StoreError>> {
         let damage = (self.group, &self.damaged);
         (self.content.as_ref())
-            .map(|(snapshot, base)| pairs(snapshot, (base, &self.range), range, damage))
+            .map(|(snapshot, base, values)| {
+                pairs(
+                    (snapshot, values.clone()),
+                    (base, &self.range),
+                    range,
+                    damage,
+                )
+            })
             .into_iter()
             .flatten()
     }
@@ -62,15 +72,16 @@ impl DiskView {
 
 impl StateRead for DiskView {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        let Some((snapshot, base)) = self.content.as_ref().filter(|_| self.range.contains(key))
+        let Some((snapshot, base, values)) =
+            self.content.as_ref().filter(|_| self.range.contains(key))
         else {
             return Ok(None);
         };
-        let value = snapshot.get(base, key::stored(key)).map_err(|error| {
+        let row = snapshot.get(&**base, key::stored(key));
+        value(row, &mut values.clone()).map_err(|error| {
             self.damaged
                 .read_error(self.group, "read a key of a view", &error)
-        })?;
-        Ok(value.map(|value| Bytes::copy_from_slice(&value)))
+        })
     }
 
     fn scan_range(&self, range: &Range<'_>) -> Result<Vec<Pair>, StoreError> {

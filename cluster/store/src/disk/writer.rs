@@ -12,11 +12,13 @@ use std::time::Instant;
 use cluster::store::StoreError;
 use fjall::{AbstractTree, Keyspace, PersistMode};
 
+use super::base::Base;
 use super::catalog;
 use super::engine::{Counters, Engine};
 use super::group::{FrozenChanges, Group, PendingUnits};
 use super::key;
 use super::record::encode_index;
+use super::table::{Separator, ingest};
 
 /// Determines when the writer starts its next round, unless a flush is requested earlier.
 #[derive(Default)]
@@ -153,7 +155,7 @@ fn write_group(engine: &Engine, group: &Group) -> Result<(), StoreError> {
     let Some(taken) = group.freeze() else {
         return Ok(());
     };
-    write_table(&base, &taken).map_err(|error| engine.poison("write a table", &error))?;
+    write_table(engine, &base, &taken).map_err(|error| engine.poison("write a table", &error))?;
     prune_table_lists(engine, &base);
     if !taken.recorded {
         let changes = [(group.id, Some(&taken.record))];
@@ -166,21 +168,21 @@ fn write_group(engine: &Engine, group: &Group) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Writes the changes directly as a table file, bypassing fjall's journal and memtable. On return, the file and fjall's
-/// updated list of tables are durable. The table becomes visible only once that list is written.
-fn write_table(base: &Keyspace, taken: &FrozenChanges) -> fjall::Result<()> {
-    let mut table = base.start_ingestion()?;
-    table.write(taken.record.index_key(), &encode_index(taken.index)[..])?;
-    let mut bytes = Vec::new();
-    for (key, change) in taken.changes.iter() {
-        key.write(&mut bytes);
-        let key = key::stored(&bytes);
-        match change {
-            Some(value) => table.write(&*key, &value[..])?,
-            None => table.write_tombstone(&*key)?,
+/// Writes the changes and their log index atomically and durably.
+fn write_table(engine: &Engine, base: &Base, taken: &FrozenChanges) -> fjall::Result<()> {
+    let _writing = base.values.writing.lock();
+    let mut separator = Separator::new(engine, base);
+    ingest(engine, base, |table| {
+        table(taken.record.index_key(), Some(&encode_index(taken.index)))?;
+        let mut bytes = Vec::new();
+        for (key, change) in taken.changes.iter() {
+            key.write(&mut bytes);
+            separator.write(table, &key::stored(&bytes), change.as_ref())?;
         }
-    }
-    table.finish()
+        separator.flush(table)
+    })?;
+    separator.finish();
+    Ok(())
 }
 
 /// Deletes old versions of fjall's list of tables that no reader needs, and the tables that only those versions refer
@@ -196,7 +198,7 @@ pub(super) fn prune_table_lists(engine: &Engine, base: &Keyspace) {
 
 /// Creates a group's keyspace on its first write. Creating it when the group is opened would make a node's first
 /// startup wait for the files of all groups.
-fn create_keyspace(engine: &Engine, group: &Group) -> Result<Keyspace, StoreError> {
+fn create_keyspace(engine: &Engine, group: &Group) -> Result<Base, StoreError> {
     let (base, record) =
         catalog::create(engine, group).map_err(|error| engine.fail(error.to_string()))?;
     group.set_first_keyspace(base.clone(), record);
@@ -205,7 +207,7 @@ fn create_keyspace(engine: &Engine, group: &Group) -> Result<Keyspace, StoreErro
 
 /// Returns whether the keyspace has too many uncompacted tables while a compaction is running. fjall starts compactions
 /// only when a table is added, so postponing writes while none is running would stall the group forever.
-fn is_behind(engine: &Engine, base: &Keyspace) -> bool {
+pub(super) fn is_behind(engine: &Engine, base: &Keyspace) -> bool {
     base.l0_table_count() >= engine.settings.unmerged_tables_max
         && engine.database.active_compactions() > 0
 }
