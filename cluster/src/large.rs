@@ -11,7 +11,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use crate::keys::{self, QueryError};
 use crate::store::{StateRead, StateStore};
 use segmented::Head;
-pub(crate) use segmented::Segments;
+pub(crate) use segmented::{Segments, is_segmented};
 
 /// The first byte of a value that holds only a piece count. Records start with a version byte instead.
 const IN_PIECES: u8 = 0xff;

@@ -32,11 +32,11 @@ pub use crate::keys::QueryError;
 pub use channels::{ChannelHead, channel, channels, last_cut, received, sent};
 pub use dead_letters::{LetterCounts, LetterFilter, count_dead_letters, dead_letter, dead_letters};
 pub use history::{HistorySize, history_size};
-pub use instance_counts::{backlog, instance_counts, instances_by_status};
+pub use instance_counts::{backlog, instance_counts, instances_by_status, running_by_program};
 pub(crate) use instances::frame_before;
 pub use instances::{
     InstanceLinks, InstanceView, frame, has_only_deferred_messages, history, instance,
-    instance_without_snapshot, instances, links, next_timer,
+    instance_without_snapshot, instances, is_large, links, next_timer,
 };
 pub(crate) use isolation::rows;
 pub use isolation::{Backlog, Usage, UsageCursor, backlogs, quotas, share, stored_bytes, usage};

@@ -477,6 +477,29 @@ impl Shard {
         workers.cache.evict(workers.cache_bytes_max, now_ms);
     }
 
+    /// Returns a running instance's program and a copy of its run, which it caches. It changes no state. Call it between
+    /// entries.
+    ///
+    /// # Errors
+    ///
+    /// If the instance cannot be read.
+    pub fn running(
+        &mut self,
+        address: &Address,
+    ) -> Result<Option<(crate::ProgramId, vm::Worker)>, ShardError> {
+        let workers = &mut self.workers;
+        let Some((handle, mut instance)) = workers.take(address)? else {
+            return Ok(None);
+        };
+        let loaded = match instance.record.status {
+            crate::record::InstanceStatus::Running => workers.routing.load_run(&mut instance),
+            _ => Ok(()),
+        };
+        let copy = (instance.view().worker()).map(|worker| (instance.record.program, worker));
+        workers.cache.put(handle, instance);
+        loaded.map(|()| copy)
+    }
+
     /// Returns the approximate memory used by decoded instances, in bytes.
     #[must_use]
     pub fn cache_bytes(&self) -> usize {

@@ -20,6 +20,7 @@ const PAST_ACTIVITY: [u8; 2] = [INDEX, 5];
 /// The prefix of the records that list the activity keys of each past minute.
 pub(crate) const ACTIVITY_EXPIRY: [u8; 2] = [INDEX, 6];
 const INCIDENTS: [u8; 2] = [INDEX, 7];
+const RUNNING: [u8; 2] = [INDEX, 8];
 
 /// The worker name under which the entries of a whole namespace are stored. No real name is empty.
 pub(crate) const ALL_WORKERS: &str = "";
@@ -102,6 +103,14 @@ pub(crate) fn read_text(mut bytes: &[u8]) -> Option<(String, &[u8])> {
 pub(crate) fn read_instance(namespace: &Namespace, bytes: &[u8]) -> Option<Address> {
     let (name, rest) = read_text(bytes)?;
     Address::instance(namespace.clone(), name, read_text(rest)?.0).ok()
+}
+
+/// The prefix of the numbers of a worker's running instances. The id of a program follows it.
+pub(crate) fn running(name: &Address) -> Vec<u8> {
+    Key(RUNNING.to_vec())
+        .namespace(name.namespace())
+        .text(name.name())
+        .0
 }
 
 /// The range of all instance records.

@@ -19,6 +19,10 @@ const SEGMENTED: u8 = 0xfe;
 /// The largest row, and the largest summary. Longer segments are split.
 const ROW_BYTES_MAX: usize = 64 << 10;
 
+/// Shorter rows are not searched for, because they may occur by chance.
+const REUSED_BYTES_MIN: usize = 1 << 10;
+const SEARCHED_BYTES_MAX: usize = 3 * ROW_BYTES_MAX;
+
 /// The number of the row that lists the others.
 const ORDER_ROW: u32 = u32::MAX;
 
@@ -32,6 +36,11 @@ pub(super) struct Head {
     id: u64,
     /// The record without its large fields, unless that is large too.
     pub(super) summary: Option<Bytes>,
+}
+
+/// Returns whether the value under a record's key is a [`Head`].
+pub(crate) fn is_segmented(value: &[u8]) -> bool {
+    value.first() == Some(&SEGMENTED)
 }
 
 impl Head {
@@ -123,6 +132,23 @@ impl Segments {
     pub(crate) fn hash(&self) -> u128 {
         let digests = self.rows.iter().map(|row| row.digest);
         digests.fold(Digest::EMPTY, Digest::then).finish()
+    }
+
+    /// Splits a part of the next record around the stored rows that it contains, so that they are not written again.
+    pub(crate) fn split_like_rows(&self, mut part: Bytes) -> Vec<Bytes> {
+        let mut segments = Vec::new();
+        for row in self
+            .rows
+            .iter()
+            .filter(|row| row.bytes.len() >= REUSED_BYTES_MIN)
+        {
+            let searched = &part[..part.len().min(SEARCHED_BYTES_MAX)];
+            if let Some(at) = memchr::memmem::find(searched, &row.bytes) {
+                segments.extend([part.split_to(at), part.split_to(row.bytes.len())]);
+            }
+        }
+        segments.push(part);
+        segments
     }
 
     /// Replaces the record. Segments that are clones of stored ones are recognised without reading their bytes.

@@ -3,11 +3,14 @@
 //! These queries read no instance that they do not return. They return `None` until the shard has counted all its
 //! instances.
 
+use std::collections::BTreeMap;
+
 use transport::{Address, Namespace};
 
 use super::instances::{InstanceView, instance};
 use crate::keys::{self, QueryError, decode};
 use crate::limits::PAGE_ROWS_MAX;
+use crate::message::ProgramId;
 use crate::record::CountProgress;
 use crate::record::{DisplayStatus, InstanceCounts};
 use crate::store::{StateRead, prefix_end, successor};
@@ -29,6 +32,32 @@ pub fn instance_counts(
     let page = reader.scan(&from, prefix_end(&prefix).as_deref(), PAGE_ROWS_MAX)?;
     let read = page.iter().map(|(key, bytes)| decode(key, bytes));
     read.collect::<Result<_, _>>().map(Some)
+}
+
+/// Returns the number of a worker's running instances by program. Returns `None` while some of them have run on their
+/// program since before semantics version 6.
+pub fn running_by_program(
+    reader: &dyn StateRead,
+    name: &Address,
+) -> Result<Option<BTreeMap<ProgramId, u64>>, QueryError> {
+    /// An entry may be applied between the two reads.
+    const TRIES: usize = 8;
+    let (key, prefix) = (keys::instance_counts(name), keys::index::running(name));
+    for _ in 0..if is_complete(reader)? { TRIES } else { 0 } {
+        let all = reader
+            .get(&key)?
+            .map(|bytes| decode::<(Address, InstanceCounts)>(&key, &bytes));
+        let mut counts = BTreeMap::new();
+        for (key, bytes) in reader.scan(&prefix, prefix_end(&prefix).as_deref(), usize::MAX)? {
+            let count: u64 = decode(&key, &bytes)?;
+            counts.extend(key.last_chunk().map(|id| (ProgramId(*id), count)));
+        }
+        // No stored count is too high, so they are all exact if their sum is.
+        if counts.values().sum::<u64>() == all.transpose()?.map_or(0, |(_, all)| all.running()) {
+            return Ok(Some(counts));
+        }
+    }
+    Ok(None)
 }
 
 /// Returns one page of the workers that have messages in their mailboxes, each with its message count.

@@ -88,6 +88,12 @@ pub fn instance_without_snapshot(
     }))
 }
 
+/// Returns whether an instance is so large that it is stored in segments.
+pub fn is_large(reader: &dyn StateRead, address: &Address) -> Result<bool, QueryError> {
+    let value = reader.get(&keys::instance(address))?;
+    Ok(value.is_some_and(|value| large::is_segmented(&value)))
+}
+
 /// Returns when the instance's next delay or timeout ends, in milliseconds of shard time.
 pub fn next_timer(reader: &dyn StateRead, address: &Address) -> Result<Option<u64>, QueryError> {
     let timers = summary(reader, address)?.map(|record| record.timers);

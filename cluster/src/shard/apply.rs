@@ -250,7 +250,7 @@ impl Workers {
         self.cache.write(records, &mut self.counts);
         let store = &mut *records.store;
         self.counts.write(store);
-        records.index.write(store)?;
+        records.index.write(store, records.semantics)?;
         records.activity.write(store);
         self.cache.evict(self.cache_bytes_max, records.now_ms);
         queue.write(store);

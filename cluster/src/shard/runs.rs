@@ -9,5 +9,6 @@ pub(super) mod next_run;
 pub(super) mod programs;
 pub(super) mod replies;
 pub(super) mod starts;
+pub(super) mod stored_input;
 mod unresolved;
 pub(super) mod workflows;

@@ -1,6 +1,7 @@
 //! Types for cluster status and administration (`/v1/cluster`).
 
 pub(crate) mod clock;
+pub(crate) mod compaction;
 pub(crate) mod groups;
 pub(crate) mod pause;
 

@@ -31,6 +31,7 @@ pub use calls::{
     FailCallRequest, StepCallView,
 };
 pub use cluster::clock::{AdvanceClock, ClockView};
+pub use cluster::compaction::{CompactionView, NodeCompaction};
 pub use cluster::groups::{GroupView, ShardRange, SplitRequest, SplitView};
 pub use cluster::pause::{RequestCount, RequestCountPage, ResumeCluster, ResumedCluster};
 pub use cluster::{
@@ -65,8 +66,9 @@ pub use messages::{
 pub use problem::{Problem, limit_remedy};
 pub use programs::{
     Accept, ChangedStates, DeployRequest, DeployResponse, DeployedWorkerPage, DeployedWorkerView,
-    DifferenceView, LintView, MigrateRequest, MigratedView, ObsoleteView, OutdatedInstancesView,
-    PackageLink, ProgramView, ReplacedView, RollbackResponse, SourceFile, WaitView, WorkerView,
+    DifferenceView, LintView, MigrateRequest, MigratedView, MovingView, ObsoleteView,
+    OutdatedInstancesView, PackageLink, ProgramView, ReplacedView, RollbackResponse, SourceFile,
+    WaitView, WorkerView,
 };
 pub use reactive::{ReactiveEvent, ReactiveView, SourceView};
 pub use replay::{

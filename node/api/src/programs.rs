@@ -51,6 +51,17 @@ pub struct PackageLink {
     pub directory: String,
 }
 
+/// An actor whose instances move to the deployed code before their next method, or when a job reaches them.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct MovingView {
+    /// The actor's name.
+    pub name: String,
+    /// The number of its instances that have not moved yet.
+    pub instances: u64,
+    /// The id of the migration that moves them.
+    pub job: String,
+}
+
 /// Options for migrating running instances to a new program.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -128,6 +139,9 @@ pub struct DeployResponse {
     /// The results of the migration, if one was requested.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub migrated: Vec<MigratedView>,
+    /// The actors that have too many instances to move them during the deploy.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub moving: Vec<MovingView>,
     /// The deployed workers that their file or project no longer defines.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub obsolete: Vec<ObsoleteView>,

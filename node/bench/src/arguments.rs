@@ -141,6 +141,9 @@ pub struct BenchArguments {
     /// CPU quota of each node, in cores [default: 55% of the machine, divided by the largest size]
     #[arg(long, value_name = "CORES", help_heading = "Scale")]
     pub cpu_quota: Option<f64>,
+    /// Call actors and wait for their replies, instead of sending to command trees
+    #[arg(long, help_heading = "Scale")]
+    pub actors: bool,
 
     /// Output format
     #[arg(long, short, value_enum, default_value_t = OutputFormat::Table, help_heading = "Results")]

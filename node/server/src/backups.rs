@@ -6,15 +6,17 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use anyhow::Context;
 use api::{BackupStatus, StoredBackup};
 use cluster_raft::backup::Backup;
+use cluster_raft::backup::incremental::Base;
 use cluster_raft::ports::{Clock, SystemClock};
 use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 use transport::ClusterId;
 
 use crate::gateway::Gateway;
-use crate::object_storage::{BackupName, Bucket, Policy};
+use crate::object_storage::{BackupName, Bucket, Contents, Policy};
 
 const POLL_EVERY: Duration = Duration::from_millis(250);
 /// How often the bucket is listed while no backup is due, to notice that backups were deleted or access was lost.
@@ -41,6 +43,8 @@ struct State {
     has_data_since_ms: Option<u64>,
     error: Option<String>,
     failures: u64,
+    /// The last full backup that this process has taken, with its signatures.
+    base: Option<Arc<Contents>>,
 }
 
 impl ScheduledBackups {
@@ -150,18 +154,39 @@ impl ScheduledBackups {
             return Ok(());
         }
         if self.missed(1) > 0 {
-            self.take(gateway).await?;
+            self.take(gateway, self.next_contents(&backups)?).await?;
             backups = self.list(&owner).await?;
         }
-        backups.truncate(backups.len().saturating_sub(self.policy.keep));
-        self.expire(&backups).await
+        self.expire(expired(&backups, self.policy.keep)).await
+    }
+
+    /// Decides what the backup after these contains. An incremental one is always based on the newest full one.
+    fn next_contents(&self, backups: &[StoredBackup]) -> anyhow::Result<Arc<Contents>> {
+        if self.policy.full_every == 1 {
+            return Ok(Arc::new(Contents::Full));
+        }
+        let known = self.state.lock().base.clone();
+        if let Some(Contents::Incremental(base, _)) = known.as_deref()
+            && let Some([full, later @ ..]) =
+                backups.iter().rposition(is_full).map(|at| &backups[at..])
+            && full.name == base.name
+            && later.len() + 1 < self.policy.full_every
+            && later.last().is_none_or(|last| last.bytes < full.bytes / 2)
+            && let Some(known) = known.clone()
+        {
+            return Ok(known);
+        }
+        let file = tempfile::tempfile_in(&self.policy.directory);
+        Ok(Arc::new(Contents::FullWithSignatures(
+            file.context("cannot create a temporary file")?,
+        )))
     }
 
     /// Deletes backups, oldest first. One that is locked must not keep the others, but a few failures end the attempt.
-    async fn expire(&self, backups: &[StoredBackup]) -> anyhow::Result<()> {
+    async fn expire(&self, backups: Vec<&StoredBackup>) -> anyhow::Result<()> {
         let mut errors = Vec::new();
         for backup in backups {
-            match self.bucket.delete(&backup.name).await {
+            match self.bucket.delete(backup).await {
                 Ok(()) => tracing::info!(
                     url = self.bucket.url(&backup.name),
                     "expired backup deleted"
@@ -185,16 +210,17 @@ impl ScheduledBackups {
         Ok(backups)
     }
 
-    async fn take(&self, gateway: &Gateway) -> anyhow::Result<()> {
+    async fn take(&self, gateway: &Gateway, contents: Arc<Contents>) -> anyhow::Result<()> {
         let (groups, recipients) = (gateway.groups(), self.policy.recipients.clone());
         let backup = groups.begin_backup(env!("CARGO_PKG_VERSION")).await;
         let backup = backup
             .map_err(|error| anyhow::anyhow!("{}: {error}", cluster::codes::BACKUP_FAILED))?;
         let head = backup.head().clone();
         let name = BackupName {
-            cluster: head.name,
+            cluster: head.name.clone(),
             at_ms: head.unix_ms,
             owner: Some(owner(head.cluster)),
+            is_incremental: matches!(*contents, Contents::Incremental(..)),
             is_encrypted: recipients.encrypts(),
         };
         let chunks = futures::stream::try_unfold(backup, |mut backup: Backup| async move {
@@ -202,7 +228,12 @@ impl ScheduledBackups {
             Ok(bytes.map(|bytes| (bytes, backup)))
         });
         let name = name.to_string();
-        let uploaded = Box::pin(self.bucket.upload(&name, chunks, recipients)).await;
+        let uploaded = Box::pin(self.bucket.upload(
+            &name,
+            chunks,
+            (Arc::clone(&contents), recipients),
+        ))
+        .await;
         // False means that it has expired already.
         let _ = groups.release_backup(head.cut);
         let bytes = uploaded?.bytes;
@@ -211,8 +242,29 @@ impl ScheduledBackups {
             bytes,
             "scheduled backup complete"
         );
+        if let Contents::FullWithSignatures(file) = &*contents {
+            let base = Contents::Incremental(Base { name, head }, file.try_clone()?);
+            self.state.lock().base = Some(Arc::new(base));
+        }
         Ok(())
     }
+}
+
+fn is_full(backup: &StoredBackup) -> bool {
+    BackupName::parse(&backup.name).is_some_and(|name| !name.is_incremental)
+}
+
+/// Returns the backups other than the newest `keep` and the full one that those need, oldest first. A full one follows
+/// its incremental ones, so that an interruption leaves none of them without its base.
+fn expired(backups: &[StoredBackup], keep: usize) -> Vec<&StoredBackup> {
+    let (old, kept) = backups.split_at(backups.len().saturating_sub(keep));
+    let needs_base = kept.first().is_some_and(|oldest| !is_full(oldest));
+    let base = old.iter().rfind(|backup| needs_base && is_full(backup));
+    let chains = old.chunk_by(|_, next| !is_full(next));
+    let ordered = chains.flat_map(|chain| chain[1..].iter().chain(&chain[..1]));
+    ordered
+        .filter(|backup| base.is_none_or(|base| base.name != backup.name))
+        .collect()
 }
 
 /// Returns a tenth of the time between two backups, within [`RETRY_MS`].
@@ -241,4 +293,32 @@ pub fn run_backups(
             backups.run(&gateway).await;
         }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_backup_outlives_the_incremental_ones_that_need_it() {
+        let backups = Vec::from_iter((0..).zip("FiiFii".chars()).map(|(at_ms, kind)| {
+            StoredBackup {
+                name: BackupName {
+                    cluster: "shop".to_owned(),
+                    at_ms,
+                    owner: None,
+                    is_incremental: kind == 'i',
+                    is_encrypted: false,
+                }
+                .to_string(),
+                at_ms,
+                bytes: 1,
+            }
+        }));
+        let expired = |keep| Vec::from_iter(expired(&backups, keep).iter().map(|it| it.at_ms));
+        assert_eq!(expired(1), [1, 2, 0, 4]);
+        assert_eq!(expired(3), [1, 2, 0]);
+        assert_eq!(expired(4), [1]);
+        assert!(expired(5).is_empty() && expired(9).is_empty());
+    }
 }

@@ -276,6 +276,8 @@ fn ports(
     let folder = |name: &str| subdirectory(&config.data, name);
     let stores = DiskSettings {
         cache_bytes: config.store_cache_mib << 20,
+        // The stores must free space before the node has to refuse work.
+        reserve_bytes: (config.disk_reserve_mib << 20).saturating_mul(2),
         ..DiskSettings::default()
     };
     // Only a clustered node can restore damaged state from its peers.

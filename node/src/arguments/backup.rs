@@ -17,6 +17,7 @@ Examples:
   troupe backup
   troupe backup --to /backups/
   troupe backup --to bank.backup --url http://node-2:7070
+  troupe backup --to monday.backup --since sunday.backup
   troupe backup --to s3://backups/bank --recipient age1…
   troupe backup --to - | zstd > bank.backup.zst
   troupe restore --check bank.backup")]
@@ -28,6 +29,12 @@ pub struct BackupArguments {
     /// Encrypt the backup for this age public key; may be repeated
     #[arg(long, value_name = "KEY", value_delimiter = ',')]
     pub recipient: Vec<String>,
+    /// Store only what has changed since this full backup, which a restore then needs too
+    #[arg(long, value_name = "FILE|URL", value_hint = ValueHint::FilePath)]
+    pub since: Option<PathBuf>,
+    /// File with the age private key, if the backup in --since is encrypted
+    #[arg(long, env = "TROUPE_BACKUP_IDENTITY", value_name = "FILE", value_hint = ValueHint::FilePath, value_parser = super::path())]
+    pub identity: Option<PathBuf>,
     #[command(flatten)]
     pub client: ClientArguments,
 }
@@ -57,6 +64,9 @@ pub struct RestoreArguments {
     /// File with the age private key for an encrypted backup
     #[arg(long, short, env = "TROUPE_BACKUP_IDENTITY", value_name = "FILE", value_hint = ValueHint::FilePath, value_parser = super::path())]
     pub identity: Option<PathBuf>,
+    /// The full backup that an incremental one needs [default: the one beside it, under its original name]
+    #[arg(long, value_name = "FILE|URL", value_hint = ValueHint::FilePath, conflicts_with = "list")]
+    pub base: Option<PathBuf>,
     /// Succeed without restoring if the data directory already contains a node
     #[arg(long, conflicts_with_all = ["check", "list"])]
     pub if_empty: bool,

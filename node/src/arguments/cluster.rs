@@ -22,6 +22,11 @@ pub enum ClusterCommand {
     Rebalance(RebalanceArguments),
     /// Split groups of shards in half, so that they can use more nodes or cores; this cannot be undone
     Split(SplitArguments),
+    /// Remove deleted and overwritten data from the state files of all nodes now, and wait until that is done
+    Compact {
+        #[command(flatten)]
+        client: ClientArguments,
+    },
     /// Move all shard leaders and replicas off a node, so that it can be stopped or removed
     Drain(DrainArguments),
     /// Allow a drained node to lead shards and store replicas again

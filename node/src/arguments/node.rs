@@ -199,6 +199,9 @@ pub struct NodeArguments {
     /// Number of scheduled backups to retain [default: 24]
     #[arg(long, env = "TROUPE_BACKUP_KEEP", value_name = "N")]
     pub backup_keep: Option<u32>,
+    /// Make one in this many scheduled backups a full one, and the others incremental [default: 1]
+    #[arg(long, env = "TROUPE_BACKUP_FULL_EVERY", value_name = "N")]
+    pub backup_full_every: Option<u32>,
     /// Encrypt scheduled backups for these age public keys
     #[arg(
         long,

@@ -22,13 +22,15 @@ pub(crate) enum Ending {
     RecoveryOfHalves,
     /// Recovers the system group from a machine whose shard map lacks a split.
     SystemRecoveryBeforeSplit,
+    /// Recovers each group from a random copy, after random splits and during a move, and then crashes nodes.
+    GeneratedRecovery,
     /// Splits a group while one of its replicas diverges.
     Quarantine,
 }
 
 impl Ending {
     /// The endings from which a seed chooses.
-    pub(crate) const ALL: [Self; 7] = [
+    pub(crate) const ALL: [Self; 9] = [
         Self::None,
         Self::Recovery,
         Self::RecoveryBeforeSplit { child: false },
@@ -36,6 +38,8 @@ impl Ending {
         Self::RecoveryOfHalves,
         Self::SystemRecoveryBeforeSplit,
         Self::Quarantine,
+        Self::GeneratedRecovery,
+        Self::GeneratedRecovery,
     ];
 
     /// Whether the ending needs a group that can still split, and a quorum without one of its replicas.
@@ -59,6 +63,7 @@ impl Ending {
             Self::RecoveryBeforeSplit { child } => recover_before_split(world, child),
             Self::RecoveryOfHalves => recover_halves(world),
             Self::SystemRecoveryBeforeSplit => recover_system_before_split(world),
+            Self::GeneratedRecovery => recover_generated(world),
             Self::Quarantine => quarantine(world),
         }
         world.add_more();
@@ -162,6 +167,75 @@ fn recover_system_before_split(world: &mut World) {
     world.until("the recovered shard map learns of the split", |world| {
         world.state(survivor).groups.contains_key(&at)
     });
+}
+
+fn recover_generated(world: &mut World) {
+    let (at, parent, absent) = next_split(world);
+    let is_absent = world.random.below(2) == 0;
+    let mut other = (absent + 1) % world.machines.len();
+    if is_absent {
+        pin_replicas(world, parent);
+        other = split_without(world, absent, at);
+    }
+    for _ in 0..world.random.below(3) {
+        let at = ShardId(1 + world.random.below(crate::SHARDS as usize - 1) as u32);
+        // The group may lack a leader or be moving.
+        let _ = world.run_on(other, |groups| async move { groups.split(at).await });
+    }
+    let state = world.state(other);
+    let mut nodes = Vec::from_iter(state.members.keys().copied());
+    // A move must not remove the copy that the group is recovered from, so the sources are chosen first.
+    let sources = Vec::from_iter(state.groups.iter().map(|(shard, group)| {
+        let copies = &group.replicas;
+        (*shard, copies[world.random.below(copies.len())])
+    }));
+    let (moved, source) = sources[world.random.below(sources.len())];
+    nodes.retain(|node| *node != source);
+    while nodes.len() >= crate::NODES {
+        nodes.remove(world.random.below(nodes.len()));
+    }
+    nodes.push(source);
+    nodes.sort_unstable();
+    let place = |(shard, _): &(ShardId, _)| {
+        let replicas = if *shard == moved {
+            &nodes
+        } else {
+            &state.groups[shard].replicas
+        };
+        let placement = Placement {
+            leader: None,
+            replicas: replicas.clone(),
+            reason: PlacementReason::Transfer,
+        };
+        (*shard, Some(placement))
+    };
+    let placements = SystemCommand::SetPlacements(sources.iter().map(place).collect());
+    world.propose_until_done(|_| vec![placements.clone()]);
+    let delay_ms = world.random.below(600);
+    world.wait_ms(delay_ms as u64);
+
+    let recover = |(shard, from): &(ShardId, _)| SystemCommand::Recover {
+        shard: *shard,
+        incarnation: state.groups[shard].incarnation,
+        from: *from,
+    };
+    let commands = Vec::from_iter(sources.iter().map(recover));
+    world
+        .trace
+        .record(format_args!("recovers with {commands:?}"));
+    world.writers.restart();
+    world.propose_until_done(|_| commands.clone());
+    world.wait_ms(1_000);
+    world.faults.isolate(None);
+    for _ in 0..world.random.below(3) {
+        let (delay_ms, machine) = (
+            world.random.below(300),
+            world.random.below(world.machines.len()),
+        );
+        world.wait_ms(delay_ms as u64);
+        world.machines[machine].crash();
+    }
+    world.propose_until_done(operator::revert_all);
 }
 
 fn quarantine(world: &mut World) {

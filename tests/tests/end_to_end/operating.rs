@@ -19,6 +19,7 @@ mod results;
 mod schedules;
 mod splits;
 mod status_notes;
+mod storage;
 mod zones;
 
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -296,5 +296,15 @@ predicates! {
         orders_shared_output,
         /// A message starts an instance with a generated key only if that key was generated for it.
         never_reruns_children,
+        /// A completed run keeps a large input only in its history, and instances of 16 KiB are stored in segments.
+        stores_inputs_once,
+        /// A node keeps large values in files of their own, which earlier releases cannot read.
+        separates_large_values,
+        /// A snapshot transfer reuses the chunks that the receiver has from an interrupted one.
+        resumes_snapshots,
+        /// A shard counts the running instances of each worker by program.
+        counts_programs,
+        /// An actor that a deploy has not moved yet moves before its next message or timer.
+        follows_deploys_on_demand,
     }
 }

@@ -157,6 +157,12 @@ impl WorkerDefinition {
             })
     }
 
+    /// Returns whether two versions of a class agree in the options that convert or rename fields.
+    pub fn has_field_options_of(&self, other: &Self) -> bool {
+        let version = |worker: &Self| worker.class().map(|class| class.version);
+        version(self) == version(other) && self.field_options() == other.field_options()
+    }
+
     /// Returns the option `budget`.
     pub fn budget(&self) -> Option<u32> {
         self.declarations()

@@ -118,6 +118,21 @@ impl Worker {
         &self.core.config
     }
 
+    /// Returns a copy without the `config`, which an ended run no longer reads.
+    #[must_use]
+    pub fn without_config(&self) -> Worker {
+        let mut worker = self.clone();
+        worker.core.config = Data::Undefined;
+        worker
+    }
+
+    /// Estimates the memory of an async function's or a class's heap. Also returns its size by the state limit's
+    /// measure, which is close to its encoded size.
+    pub fn heap_memory_bytes(&self) -> Option<(usize, usize)> {
+        let image = &self.tasks.as_ref()?.image;
+        Some((image.memory_bytes(), image.stored_bytes() as usize))
+    }
+
     /// Returns the recipient of the run's output, or `None` if the run has no parent and the host publishes its output.
     pub fn outbox(&self) -> Option<&Address> {
         self.core.outbox.as_ref()

@@ -8,6 +8,7 @@ use std::io::{self, Read};
 
 use bytes::Bytes;
 use cluster::store::Pair;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use transport::{ClusterId, Incarnation};
 
@@ -79,13 +80,28 @@ pub enum FormatError {
     /// An I/O error.
     #[error("cannot read the backup file: {0}")]
     Io(io::Error),
+    /// The destination failed.
+    #[error("cannot write the backup: {0}")]
+    Write(io::Error),
+    /// The file is an incremental backup, where a full one is needed.
+    #[error("E-backup-base: the file is an incremental backup, but a full one is needed")]
+    Incremental,
+    /// The file is not the base of the incremental backup, which has this name.
+    #[error(
+        "E-backup-base: the incremental backup needs the full backup that was named `{0}`, but this is another one"
+    )]
+    OtherBase(String),
+    /// An error in the base, of this name, of an incremental backup.
+    #[error("{1} (in the full backup `{0}`)")]
+    InBase(String, Box<FormatError>),
     /// The file is not a backup.
     #[error("E-backup-foreign: the file is not a Troupe backup")]
     Foreign,
     /// The format version is unsupported.
     #[error(
-        "E-backup-version: the backup has format version {found}, but this build reads versions 1 to {VERSION}; \
-         restore it with the Troupe version that wrote it"
+        "E-backup-version: the backup has format version {found}, but this build reads versions 1 to {}; \
+         restore it with the Troupe version that wrote it",
+        super::incremental::VERSION
     )]
     Version {
         /// The file's version.
@@ -117,7 +133,7 @@ pub fn preamble(version: u8) -> Bytes {
 
 /// Encodes a record as a frame.
 #[must_use]
-pub fn frame(record: &Record) -> Bytes {
+pub fn frame<T: Serialize>(record: &T) -> Bytes {
     let record = postcard::to_stdvec(record).expect("postcard encodes every record");
     let length = u32::try_from(record.len()).expect("a record is far smaller than 4 GiB");
     let mut bytes = Vec::with_capacity(FRAME_HEAD_BYTES + record.len());
@@ -182,6 +198,9 @@ impl<R: Read> Reader<R> {
             );
         }
         let version = magic[MAGIC.len()];
+        if version == super::incremental::VERSION {
+            return Err(FormatError::Incremental);
+        }
         if !matches!(version, VERSION_OF_SHARDS | VERSION) {
             return Err(FormatError::Version { found: version });
         }
@@ -206,6 +225,23 @@ impl<R: Read> Reader<R> {
         self.offset
     }
 
+    /// Returns the file's format version.
+    #[must_use]
+    pub fn version(&self) -> u8 {
+        self.version
+    }
+
+    /// Reads the first record.
+    ///
+    /// # Errors
+    /// See [`Reader::read`].
+    pub fn header(&mut self) -> Result<Header, FormatError> {
+        match self.read()? {
+            Some(Record::Header(head)) => Ok(head),
+            _ => Err(damaged(self.offset, "the header is missing")),
+        }
+    }
+
     /// Returns the next record, or `None` after the last one.
     ///
     /// # Errors
@@ -220,44 +256,10 @@ impl<R: Read> Reader<R> {
             };
         }
         let before = self.hasher.clone();
-        let bytes = self.read_frame()?;
-        let record: Record = match postcard::take_from_bytes(&bytes) {
-            Ok((record, [])) => record,
-            Ok(_) => return Err(damaged(begin, "a record has trailing bytes")),
-            Err(error) => return Err(damaged(begin, &error.to_string())),
-        };
+        let mut from = Hashed(&mut self.from, &mut self.hasher);
+        let record = read_value(&mut from, &mut self.offset)?;
         self.check(begin, &record, &before)?;
         Ok(Some(record))
-    }
-
-    fn read_frame(&mut self) -> Result<Vec<u8>, FormatError> {
-        let begin = self.offset;
-        let mut head = [0; FRAME_HEAD_BYTES];
-        self.read_exact(&mut head)?;
-        let [a, b, c, d, e, f, g, h] = head;
-        let length = u32::from_le_bytes([a, b, c, d]) as usize;
-        if length > RECORD_BYTES_MAX {
-            return Err(damaged(begin, "invalid record length"));
-        }
-        let mut bytes = vec![0; length];
-        self.read_exact(&mut bytes)?;
-        if crc32fast::hash(&bytes) != u32::from_le_bytes([e, f, g, h]) {
-            return Err(damaged(begin, "checksum mismatch"));
-        }
-        Ok(bytes)
-    }
-
-    fn read_exact(&mut self, bytes: &mut [u8]) -> Result<(), FormatError> {
-        let filled = fill(&mut self.from, bytes).map_err(FormatError::Io)?;
-        self.hasher.update(&bytes[..filled]);
-        self.offset += filled as u64;
-        if filled == bytes.len() {
-            Ok(())
-        } else {
-            Err(FormatError::Incomplete {
-                offset: self.offset,
-            })
-        }
     }
 
     fn check(
@@ -325,7 +327,54 @@ impl<R: Read> Reader<R> {
     }
 }
 
-fn damaged(offset: u64, reason: &str) -> FormatError {
+/// Hashes what is read through it.
+struct Hashed<'a, R>(&'a mut R, &'a mut blake3::Hasher);
+
+impl<R: Read> Read for Hashed<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.0.read(buffer)?;
+        self.1.update(&buffer[..count]);
+        Ok(count)
+    }
+}
+
+/// Reads and decodes the frame at `offset`, and advances that.
+pub(super) fn read_value<T: DeserializeOwned>(
+    from: &mut impl Read,
+    offset: &mut u64,
+) -> Result<T, FormatError> {
+    let begin = *offset;
+    let mut read_exact = |bytes: &mut [u8]| {
+        // The source may itself read backups.
+        let filled =
+            fill(from, bytes).map_err(|error| error.downcast().unwrap_or_else(FormatError::Io))?;
+        *offset += filled as u64;
+        if filled == bytes.len() {
+            Ok(())
+        } else {
+            Err(FormatError::Incomplete { offset: *offset })
+        }
+    };
+    let mut head = [0; FRAME_HEAD_BYTES];
+    read_exact(&mut head)?;
+    let [a, b, c, d, e, f, g, h] = head;
+    let length = u32::from_le_bytes([a, b, c, d]) as usize;
+    if length > RECORD_BYTES_MAX {
+        return Err(damaged(begin, "invalid record length"));
+    }
+    let mut bytes = vec![0; length];
+    read_exact(&mut bytes)?;
+    if crc32fast::hash(&bytes) != u32::from_le_bytes([e, f, g, h]) {
+        return Err(damaged(begin, "checksum mismatch"));
+    }
+    match postcard::take_from_bytes(&bytes) {
+        Ok((value, [])) => Ok(value),
+        Ok(_) => Err(damaged(begin, "a record has trailing bytes")),
+        Err(error) => Err(damaged(begin, &error.to_string())),
+    }
+}
+
+pub(super) fn damaged(offset: u64, reason: &str) -> FormatError {
     FormatError::Damaged {
         offset,
         reason: reason.to_owned(),

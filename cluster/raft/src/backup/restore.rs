@@ -169,6 +169,9 @@ pub async fn restore<R: Read>(
         return Err(RestoreError::Groups { groups, shards });
     }
     let (system, has_prefixes) = restorer.system(&mut source, &name, groups).await?;
+    if system.state().semantics.separates_large_values() {
+        ports.stores.use_value_files();
+    }
     restorer
         .shards(&mut source, (&system, has_prefixes))
         .await?;

@@ -23,7 +23,7 @@ use bytes::Bytes;
 use cluster::placement::Placement;
 use cluster::query::{self, HistorySize, QueryError};
 use cluster::record::{InstanceCounts, ProblemKind};
-use cluster::store::{StateRead, StateReader};
+use cluster::store::{Compaction, StateRead, StateReader};
 use cluster::system::MemberState;
 use cluster::{Command, Outcome, SystemCommand, SystemOutcome, SystemState};
 use futures::future::BoxFuture;
@@ -43,7 +43,7 @@ use crate::placement;
 use crate::replication::OutgoingStatistics;
 use crate::replication::repairs::RepairStatistics;
 use crate::routing::Router;
-use crate::rpc::CallHandler;
+use crate::rpc::{self, CallHandler, Request, Response};
 use crate::state_machine::activity::WorkerActivity;
 use crate::state_machine::events::{ShardEvent, Topic, TopicSubscription};
 use crate::state_machine::memory::MemoryStatistics;
@@ -307,6 +307,50 @@ impl Groups {
     pub fn repairs(&self) -> RepairStatistics {
         let overview = &self.inner.parts.overview;
         overview.repairs.statistics(&overview.groups())
+    }
+
+    /// Returns the program and a copy of the run of a large running instance, without decoding it if it is cached. Returns
+    /// `None` for other instances, and if the local replica cannot provide it soon.
+    pub fn large_run(
+        &self,
+        (shard, address): (ShardId, Address),
+        linearisable: bool,
+    ) -> BoxFuture<'_, Option<(cluster::ProgramId, vm::Worker)>> {
+        /// A query must not depend on the thread that applies entries, which a long turn can occupy.
+        const WAIT_MAX: Duration = Duration::from_millis(200);
+        Box::pin(async move {
+            let local = self.router().local(shard)?;
+            if !cluster::query::is_large(&*local.reader(shard), &address).ok()? {
+                return None;
+            }
+            self.router().read(shard, linearisable).await.ok()?;
+            let host = Arc::clone(self.router().local(shard)?.group.host());
+            let copy = host.with(move |machine| machine.running(shard, &address));
+            tokio::time::timeout(WAIT_MAX, copy).await.ok()?.ok()?
+        })
+    }
+
+    /// Returns the state of a node's requested compaction, after starting one if `start` is set.
+    ///
+    /// # Errors
+    /// If the node does not respond.
+    pub fn compaction(
+        &self,
+        node: NodeId,
+        start: bool,
+    ) -> BoxFuture<'_, Result<Compaction, ProposeError>> {
+        Box::pin(async move {
+            if node == self.local() {
+                return Ok(requests::compaction(&*self.inner.parts.stores, start));
+            }
+            let (endpoint, request) = (&self.router().endpoint, Request::Compaction { start });
+            match rpc::call(endpoint, node, &request, Duration::from_secs(5)).await? {
+                Response::Compaction(state) => Ok(state),
+                _ => Err(ProposeError::Unavailable {
+                    reason: "unexpected response".to_owned(),
+                }),
+            }
+        })
     }
 
     /// Returns this node's health problems.

@@ -35,6 +35,7 @@ pub(super) struct Parts {
     /// Opens groups, and owns the log, network and memory budget that they share.
     pub(super) opener: Arc<Opener>,
     pub(super) router: Arc<Router>,
+    pub(super) stores: Arc<dyn cluster::store::StoreProvider>,
     pub(super) backups: Backups,
     /// This node's view of the cluster.
     pub(super) overview: Arc<Overview>,
@@ -99,6 +100,7 @@ impl Parts {
             time: Arc::clone(router.board.time()),
             repairs: Arc::clone(&prepared.network.repairs),
             turns: turn_status(config, ports, prepared, &router),
+            network: Arc::clone(&prepared.network),
             other_problems: OnceLock::new(),
         });
         let system = SystemGroup {
@@ -133,6 +135,7 @@ impl Parts {
             unwanted: Mutex::default(),
         });
         Ok(Self {
+            stores: Arc::clone(&ports.stores),
             identity_store: Arc::clone(&prepared.identity_store),
             opener,
             router,

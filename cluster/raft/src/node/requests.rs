@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use cluster::store::{Compaction, StoreProvider};
 use cluster::{SystemCommand, SystemOutcome};
 use futures::future::{BoxFuture, FutureExt, join_all};
 use transport::ClusterId;
@@ -23,7 +24,16 @@ pub(crate) struct RequestHandler {
     pub(crate) handler: Arc<OnceLock<Arc<dyn CallHandler>>>,
     pub(crate) holds: Arc<Holds>,
     pub(crate) payloads: Arc<Payloads>,
+    pub(crate) stores: Arc<dyn StoreProvider>,
     pub(crate) info: NodeInfo,
+}
+
+/// Returns the state of the requested compaction, after starting one if `start` is set.
+pub(super) fn compaction(stores: &dyn StoreProvider, start: bool) -> Compaction {
+    if start {
+        stores.start_compaction();
+    }
+    stores.compaction()
 }
 
 impl RpcHandler for RequestHandler {
@@ -53,6 +63,9 @@ impl RequestHandler {
                 Ok(Response::ReadIndex(units))
             }
             Request::Join { member, cluster } => self.join(member, cluster).await,
+            Request::Compaction { start } => {
+                Ok(Response::Compaction(compaction(&*self.stores, start)))
+            }
             Request::Identify => Ok(Response::Identity(self.info.clone())),
             Request::Promise(proposal) => Ok(discovery::promise(&self.identity_store, &proposal)),
             Request::Call(call) => match self.handler.get() {

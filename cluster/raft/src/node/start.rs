@@ -44,6 +44,7 @@ pub(super) async fn start(
         router: Arc::clone(&router),
         identity_store: Arc::clone(&prepared.identity_store),
         handler: Arc::clone(handler),
+        stores: Arc::clone(&ports.stores),
         info: config.info.clone(),
     });
     let requests = rpc::serve(&router.endpoint, request_handler).await?;

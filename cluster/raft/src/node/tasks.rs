@@ -74,6 +74,7 @@ impl Tasks {
             fatal,
         ));
         self.spawn(health::payloads::run(payloads, log(), router()));
+        self.spawn(health::formats::enable(router(), Arc::clone(&parts.stores)));
         self.spawn(moves::run(router()));
         self.spawn(splits::run(router()));
         self.spawn(health::removal::watch(router()));

@@ -128,6 +128,12 @@ impl Network {
         let _ = self.leader_probes.states.set(states);
     }
 
+    /// Returns whether every member can list the chunks that it has received.
+    pub(super) fn resumes_snapshots(&self) -> bool {
+        let states = self.leader_probes.states.get();
+        states.is_some_and(|states| states.borrow().semantics.resumes_snapshots())
+    }
+
     /// Returns whether every leader in the cluster limits its reads to the short lease.
     pub(crate) fn has_short_leases(&self) -> bool {
         #[cfg(feature = "mutants")]

@@ -9,6 +9,7 @@ use openraft::raft::{
 use serde::{Deserialize, Serialize};
 use transport::Incarnation;
 
+use super::resumption::ChunkSummary;
 use crate::rpc::encoding::{WireError, WireLogId, WireMembership, WireStoredMembership, WireVote};
 use crate::rpc::pieces::Piece;
 use crate::types::{
@@ -288,6 +289,10 @@ pub enum Request {
     Chunk(WireChunk),
     /// A piece of a request that exceeds the message limit.
     Piece(Piece),
+    /// Lists the chunks of interrupted snapshots that start after this key. Requires semantics version 6.
+    ListChunks(Bytes),
+    /// A chunk without pairs, which stands for one that the receiver has listed. Requires semantics version 6.
+    ReusedChunk(WireChunk, ChunkSummary),
 }
 
 impl Request {
@@ -325,6 +330,8 @@ pub enum Response {
     Part,
     /// The entries are flushed, and a request on that node is waiting for them to be applied.
     AppendedAwaited,
+    /// A page of the received chunks; empty at the end.
+    Chunks(Vec<ChunkSummary>),
 }
 
 impl Response {

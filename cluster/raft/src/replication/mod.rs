@@ -14,8 +14,10 @@ pub mod messages;
 mod quorum;
 mod release;
 pub mod repairs;
+mod resumption;
 pub mod server;
 mod snapshots;
+mod stalls;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -110,6 +112,7 @@ pub struct Network {
     /// Replicas of this node that are damaged or being repaired.
     pub(crate) repairs: Arc<Repairs>,
     outgoing: Outgoing,
+    stalls: stalls::Stalls,
     /// The directory for incoming snapshots.
     spool_disk: Arc<dyn Disk>,
 }
@@ -129,6 +132,7 @@ impl Network {
             liveness: Liveness::new(timing.quorum_silence),
             leader_probes: LeaderProbes::default(),
             outgoing,
+            stalls: stalls::Stalls::default(),
             endpoint,
             timing,
             groups: RwLock::default(),
@@ -181,6 +185,14 @@ impl Network {
     pub(crate) fn receiving(&self, group: ReplicaAddress) -> Option<u64> {
         let incoming = self.incoming.lock();
         incoming.get(&group).map(Incoming::bytes)
+    }
+
+    /// Describes the outgoing snapshots that do not bring their replica up to date.
+    pub(crate) fn stalled_transfers(
+        &self,
+        state: &cluster::system::SystemState,
+    ) -> Vec<crate::types::Problem> {
+        self.stalls.problems(state)
     }
 
     /// Returns the counts of outgoing snapshots.

@@ -167,6 +167,12 @@ async fn handle(
             }
         }
         Request::Chunk(chunk) => receive_chunk(&network, (group, &member), chunk).await,
+        Request::ListChunks(after) => {
+            Response::Chunks(super::snapshots::list(&network, group, &after))
+        }
+        Request::ReusedChunk(chunk, reused) => {
+            super::snapshots::receive(&network, group, &member.raft, (chunk, Some(reused))).await
+        }
         Request::Piece(piece) => match network.accept_piece(&piece) {
             Ok((whole, Request::Chunk(chunk))) if whole == group => {
                 receive_chunk(&network, (group, &member), chunk).await
@@ -186,7 +192,7 @@ async fn receive_chunk(
     if chunk.is_last {
         member.renew_lease(chunk.vote.into());
     }
-    super::snapshots::receive(network, group, &member.raft, chunk).await
+    super::snapshots::receive(network, group, &member.raft, (chunk, None)).await
 }
 
 async fn vote(

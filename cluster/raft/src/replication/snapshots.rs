@@ -1,9 +1,10 @@
 //! Sends a snapshot in chunks and reassembles it on the receiver's disk.
 //!
-//! Chunks are stored once and in order, and are resent after a network error. A new transfer replaces an unfinished one.
-//! Only a complete snapshot is
-//! installed. Each side holds one chunk in memory, and sending is rate-limited.
+//! Chunks are stored once and in order, and are resent after a network error. A new transfer replaces an unfinished one,
+//! and reuses its unchanged chunks. Only a complete snapshot is installed. Each side holds one chunk in memory, and
+//! sending is rate-limited.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -19,8 +20,9 @@ use transport::RaftChannel;
 
 use super::failures::{call_error, network_error, refused};
 use super::messages::{ReplicaAddress, Request, Response, WireChunk};
+use super::resumption::{ChunkSummary, Received, align};
 use super::{CallError, Network};
-use crate::limits::install_time;
+use crate::limits::{SPOOL_FILE_BYTES, install_time};
 use crate::operation::{Operation, OperationKind};
 use crate::ports::blocking;
 use crate::state_machine::host::{Raft, Snapshot, SnapshotData, SnapshotMeta};
@@ -39,11 +41,26 @@ pub(super) struct Incoming {
     next: u32,
     bytes: u64,
     spool: Spool,
+    received: Received,
 }
 
 impl Incoming {
     pub(super) fn bytes(&self) -> u64 {
         self.bytes
+    }
+
+    /// Appends the next chunk to the spool. Blocks.
+    fn append(&mut self, pairs: &[Pair], reused: Option<ChunkSummary>) -> std::io::Result<()> {
+        if let Some(reused) = reused {
+            let position = self
+                .received
+                .find(&reused)
+                .ok_or(std::io::ErrorKind::NotFound)?;
+            self.spool.append_again(position);
+        } else if let Some(summary) = ChunkSummary::of(pairs) {
+            self.received.insert(summary, self.spool.append(pairs)?);
+        }
+        Ok(())
     }
 }
 
@@ -148,7 +165,43 @@ pub(super) async fn send(
     let sending = send_chunks(network, group, target, vote, snapshot, &mut operation);
     let sent = sending.instrument(span).await;
     operation.finish(&sent);
+    match &sent {
+        Ok(_) => network.stalls.completed((group.group(), target)),
+        Err(error) => network
+            .stalls
+            .failed((group.group(), target), reason(error)),
+    }
     sent
+}
+
+/// Returns the cause of an error, without the names of openraft's types around it.
+fn reason(error: &RPCError<Config>) -> String {
+    let text = error.to_string();
+    let prefixes = ["Unreachable node: ", "NetworkError: "];
+    let cause = prefixes.iter().find_map(|prefix| text.strip_prefix(prefix));
+    cause.unwrap_or(&text).to_owned()
+}
+
+/// Returns the chunks that the receiver has from interrupted transfers. An error only makes the list shorter.
+async fn received_chunks(
+    network: &Network,
+    group: ReplicaAddress,
+    target: NodeId,
+) -> VecDeque<ChunkSummary> {
+    let mut chunks = VecDeque::<ChunkSummary>::new();
+    while network.resumes_snapshots() {
+        let after = chunks.back().map(|chunk| chunk.first.clone());
+        let requests = [(group, Request::ListChunks(after.unwrap_or_default()))];
+        let deadline = network.timing.chunk_deadline;
+        let responses = network
+            .call(target, RaftChannel::Snapshot, &requests, deadline)
+            .await;
+        match responses.ok().and_then(|mut responses| responses.pop()) {
+            Some(Response::Chunks(page)) if !page.is_empty() => chunks.extend(page),
+            _ => break,
+        }
+    }
+    chunks
 }
 
 async fn send_chunks(
@@ -166,12 +219,18 @@ async fn send_chunks(
     let transfer = TRANSFERS.fetch_add(1, Ordering::Relaxed) ^ (network.endpoint.local << 32);
     let _slot = network.outgoing.acquire_slot().await;
     let mut after: Option<bytes::Bytes> = None;
-    let mut sent_bytes = 0;
+    let mut total_bytes = 0;
+    let mut received = received_chunks(network, group, target).await;
     for number in 0.. {
-        let pairs = page(Arc::clone(&view), after.take(), network.timing.chunk_bytes).await?;
+        let mut pairs = page(Arc::clone(&view), after.take(), network.timing.chunk_bytes).await?;
+        let reused = align(&mut pairs, &mut received);
         after = pairs.last().map(|(key, _)| key.clone());
-        let chunk_bytes = bytes_of(&pairs) as u64;
+        total_bytes += bytes_of(&pairs) as u64;
         let is_last = pairs.is_empty();
+        if reused.is_some() {
+            pairs.clear();
+        }
+        let chunk_bytes = bytes_of(&pairs) as u64;
         let chunk = WireChunk {
             transfer,
             number,
@@ -182,9 +241,15 @@ async fn send_chunks(
             is_last,
         };
         let deadline =
-            network.timing.chunk_deadline + install_time(sent_bytes * u64::from(is_last));
-        let receiver_vote = send_chunk(network, group, target, chunk, deadline).await?;
-        sent_bytes += chunk_bytes;
+            network.timing.chunk_deadline + install_time(total_bytes * u64::from(is_last));
+        let request = match reused {
+            Some(reused) => Request::ReusedChunk(chunk, reused),
+            None => Request::Chunk(chunk),
+        };
+        let receiver_vote = send_chunk(network, group, target, request, deadline).await?;
+        if received.is_empty() && chunk_bytes > 0 {
+            network.stalls.progressed((group.group(), target));
+        }
         operation.add_bytes(chunk_bytes);
         if is_last {
             return Ok(receiver_vote);
@@ -212,11 +277,11 @@ async fn send_chunk(
     network: &Network,
     group: ReplicaAddress,
     target: NodeId,
-    chunk: WireChunk,
+    request: Request,
     deadline: Duration,
 ) -> Result<Vote, RPCError<Config>> {
-    let is_last = chunk.is_last;
-    let requests = [(group, Request::Chunk(chunk))];
+    let is_last = matches!(&request, Request::Chunk(chunk) if chunk.is_last);
+    let requests = [(group, request)];
     let call = || network.call(target, RaftChannel::Snapshot, &requests, deadline);
     let mut result = call().await;
     // The last chunk installs the snapshot, after which raft finds out by itself that it has arrived.
@@ -251,16 +316,33 @@ fn bytes_of(pairs: &[Pair]) -> usize {
         .sum()
 }
 
+/// Lists some of the received chunks that start after a key.
+pub(super) fn list(network: &Network, group: ReplicaAddress, after: &[u8]) -> Vec<ChunkSummary> {
+    let mut all = network.incoming.lock();
+    let Some(incoming) = all.get(&group) else {
+        return Vec::new();
+    };
+    // Each interrupted transfer leaves its replaced chunks in the files.
+    if after.is_empty() && incoming.spool.bytes() / 2 > incoming.received.bytes() + SPOOL_FILE_BYTES
+    {
+        let wasteful = all.remove(&group);
+        drop(all);
+        drop(wasteful);
+        return Vec::new();
+    }
+    incoming.received.page(after)
+}
+
 /// Stores a chunk, and installs the snapshot after the last one.
 pub(super) async fn receive(
     network: &Network,
     group: ReplicaAddress,
     raft: &Raft,
-    chunk: WireChunk,
+    (chunk, reused): (WireChunk, Option<ChunkSummary>),
 ) -> Response {
     let (vote, last, is_last) = (chunk.vote, chunk.last, chunk.is_last);
     let membership = chunk.membership.clone();
-    let incoming = match store(network, group, chunk).await {
+    let incoming = match store(network, group, chunk, reused).await {
         Ok(incoming) => incoming,
         Err(response) => return response,
     };
@@ -304,50 +386,63 @@ async fn store(
     network: &Network,
     group: ReplicaAddress,
     chunk: WireChunk,
+    reused: Option<ChunkSummary>,
 ) -> Result<Incoming, Response> {
     let mut incoming = take_out(network, group, &chunk).ok_or(Response::Restart)?;
     // The response to its first delivery was lost.
     if chunk.number < incoming.next {
         return Ok(incoming);
     }
-    incoming.next += 1;
-    incoming.bytes += bytes_of(&chunk.pairs) as u64;
+    let bytes = (reused.as_ref()).map_or(bytes_of(&chunk.pairs) as u64, |reused| reused.bytes);
     let bytes_max = network.timing.snapshot_bytes_max;
-    if incoming.bytes > bytes_max {
+    if incoming.bytes + bytes > bytes_max {
         let reason = format!("the snapshot exceeds the limit of {bytes_max} bytes");
         return Err(Response::Failed(reason));
     }
-    let kept = blocking::run(move || {
-        incoming.spool.append(&chunk.pairs)?;
-        Ok::<Incoming, std::io::Error>(incoming)
+    let stored = blocking::run(move || {
+        let result = incoming.append(&chunk.pairs, reused);
+        (incoming, result)
     });
-    match kept.await {
-        Ok(Ok(incoming)) => Ok(incoming),
-        Ok(Err(error)) => Err(failed(&format!("cannot store the snapshot: {error}"))),
-        Err(error) => Err(failed(&error)),
+    let (mut incoming, result) = stored.await.map_err(|error| failed(&error))?;
+    if let Err(error) = result {
+        put_back(network, group, incoming);
+        return Err(failed(&format!("cannot store the snapshot: {error}")));
     }
+    incoming.next += 1;
+    incoming.bytes += bytes;
+    Ok(incoming)
 }
 
 /// Removes and returns a chunk's transfer, so that no lock is held during the write. Returns `None` if earlier chunks
 /// are missing.
 fn take_out(network: &Network, group: ReplicaAddress, chunk: &WireChunk) -> Option<Incoming> {
     let mut all = network.incoming.lock();
-    let known = all.remove(&group);
-    drop(all);
-    if chunk.number == 0 {
-        return Some(Incoming {
-            transfer: chunk.transfer,
-            next: 0,
-            bytes: 0,
-            spool: Spool::new(
-                Arc::clone(&network.spool_disk),
-                network.timing.spool_free_bytes_min,
-            ),
-        });
+    if chunk.number > 0 {
+        let known = all
+            .get(&group)
+            .filter(|one| one.transfer == chunk.transfer)?;
+        let is_next = (chunk.number..=chunk.number.saturating_add(1)).contains(&known.next);
+        return is_next.then(|| all.remove(&group)).flatten();
     }
-    known.filter(|one| {
-        one.transfer == chunk.transfer
-            && (chunk.number..=chunk.number.saturating_add(1)).contains(&one.next)
+    let earlier = all.remove(&group);
+    drop(all);
+    let (mut spool, received) = match earlier.filter(|_| network.resumes_snapshots()) {
+        Some(earlier) => (earlier.spool, earlier.received),
+        None => {
+            let disk = Arc::clone(&network.spool_disk);
+            (
+                Spool::new(disk, network.timing.spool_free_bytes_min),
+                Received::default(),
+            )
+        }
+    };
+    spool.restart();
+    Some(Incoming {
+        transfer: chunk.transfer,
+        next: 0,
+        bytes: 0,
+        spool,
+        received,
     })
 }
 

@@ -80,6 +80,11 @@ pub enum Request {
     Identify,
     /// Several [`Request::Propose`] at once. Requires semantics version 4.
     ProposeMany(Vec<(ShardId, Vec<Command>)>),
+    /// Report on the requested compaction of the state files.
+    Compaction {
+        /// Whether to start one first.
+        start: bool,
+    },
 }
 
 /// The response to a `Request`.
@@ -124,6 +129,8 @@ pub enum Response {
     Identity(NodeInfo),
     /// The result of each proposal of a [`Request::ProposeMany`].
     ManyOutcomes(Vec<Result<Vec<Outcome>, ProposeError>>),
+    /// The state of the requested compaction.
+    Compaction(cluster::store::Compaction),
 }
 
 /// A handler for requests from other nodes.

@@ -3,8 +3,9 @@
 //! A machine is called by one thread at a time, in log order.
 
 use bytes::Bytes;
-use cluster::EntryStamp;
 use cluster::store::{KeyPrefix, Pair, StateStore, StoreError};
+use cluster::{EntryStamp, ProgramId};
+use transport::{Address, ShardId};
 
 use super::applied::Applied;
 use crate::errors::MachineError;
@@ -49,6 +50,11 @@ pub trait Machine: Send + 'static {
 
     /// Frees cached data that has expired since the last entry.
     fn trim_caches(&mut self) {}
+
+    /// Returns the program and a copy of the run of a shard's running instance, from the cache if possible.
+    fn running(&mut self, _shard: ShardId, _address: &Address) -> Option<(ProgramId, vm::Worker)> {
+        None
+    }
 
     /// Returns the hash of the state.
     fn state_hash(&mut self) -> Result<[u8; 32], MachineError>;

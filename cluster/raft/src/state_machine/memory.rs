@@ -1,7 +1,7 @@
 //! The memory budget of a node's shards: cached workers and unflushed state.
 //!
-//! The worker cache is divided evenly among the open shards. If flushing lags, client requests are rejected first, and
-//! apply blocks if that is not enough. No command's result depends on the budget.
+//! The shards share one worker cache. When it is full, those that use the most give up their instances. If flushing lags,
+//! client requests are rejected first, and apply blocks if that is not enough. No command's result depends on the budget.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -18,7 +18,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 pub struct Memory {
     limits: MemoryLimits,
     stores: Arc<dyn StoreProvider>,
-    shards: AtomicUsize,
+    groups: AtomicUsize,
     worker_bytes: AtomicUsize,
 }
 
@@ -42,15 +42,15 @@ impl Memory {
         Arc::new(Self {
             limits,
             stores,
-            shards: AtomicUsize::new(0),
+            groups: AtomicUsize::new(0),
             worker_bytes: AtomicUsize::new(0),
         })
     }
 
-    /// Registers a shard, which has a share of the budget until the result is dropped.
+    /// Registers a group, which has a share of the budget until the result is dropped.
     #[must_use]
     pub fn share(self: &Arc<Self>) -> Share {
-        self.shards.fetch_add(1, Ordering::Relaxed);
+        self.groups.fetch_add(1, Ordering::Relaxed);
         Share {
             memory: Arc::clone(self),
             worker_bytes: 0,
@@ -83,21 +83,44 @@ impl Memory {
     }
 }
 
-/// One shard's share of the node's worker cache.
+/// One group's share of the node's worker cache.
 pub struct Share {
     memory: Arc<Memory>,
     worker_bytes: usize,
 }
 
 impl Share {
-    /// Returns the current limit of this shard's worker cache.
+    /// Returns the current limit of this group's worker cache: all that the others leave, and at least an equal share.
     #[must_use]
     pub fn worker_bytes_max(&self) -> usize {
-        let shards = self.memory.shards.load(Ordering::Relaxed);
-        self.memory.limits.worker_bytes_max / shards.max(1)
+        let Memory {
+            limits,
+            groups,
+            worker_bytes,
+            ..
+        } = &*self.memory;
+        let others = (worker_bytes.load(Ordering::Relaxed)).saturating_sub(self.worker_bytes);
+        let equal = limits.worker_bytes_max / groups.load(Ordering::Relaxed).max(1);
+        limits.worker_bytes_max.saturating_sub(others).max(equal)
     }
 
-    /// Updates the size of this shard's worker cache.
+    /// Returns the limit for each shard at which the group's shards, with caches of these sizes, fit its own limit.
+    #[must_use]
+    pub fn shard_bytes_max(&self, sizes: impl Iterator<Item = usize>) -> usize {
+        let mut sizes = Vec::from_iter(sizes);
+        sizes.sort_unstable();
+        let mut left = self.worker_bytes_max();
+        for (at, size) in sizes.iter().enumerate() {
+            let equal = left / (sizes.len() - at);
+            if *size > equal || at + 1 == sizes.len() {
+                return equal;
+            }
+            left -= size;
+        }
+        left
+    }
+
+    /// Updates the size of this group's worker cache.
     pub fn set_usage(&mut self, worker_bytes: usize) {
         let total = &self.memory.worker_bytes;
         // Concurrent updates commute, so the total is correct after both steps.
@@ -110,7 +133,7 @@ impl Share {
 impl Drop for Share {
     fn drop(&mut self) {
         self.set_usage(0);
-        self.memory.shards.fetch_sub(1, Ordering::Relaxed);
+        self.memory.groups.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -130,10 +153,14 @@ mod tests {
     }
 
     #[test]
-    fn shards_that_are_open_share_evenly() {
+    fn groups_and_shards_use_what_the_others_leave() {
         let memory = memory(&MemoryStores::new(FlushMode::OnDemand));
         let (mut one, two) = (memory.share(), memory.share());
-        assert_eq!(one.worker_bytes_max(), 500);
+        assert_eq!(one.worker_bytes_max(), 1000);
+        assert_eq!(one.shard_bytes_max([0, 100, 700].into_iter()), 900);
+        assert_eq!(one.shard_bytes_max([600, 100, 700].into_iter()), 450);
+        one.set_usage(900);
+        assert_eq!(two.worker_bytes_max(), 500);
         one.set_usage(300);
         one.set_usage(200);
         assert_eq!(memory.statistics().worker_bytes, 200);

@@ -7,8 +7,9 @@ use std::sync::Arc;
 
 use cluster::engine::Engine;
 use cluster::store::{KeyPrefix, Pair, SharedStore, StateReader, StateStore, StoreError};
-use cluster::{Action, Command, Entry, Outcome, Shard, ShardGroup, ShardIdentity};
+use cluster::{Action, Command, Entry, Outcome, ProgramId, Shard, ShardGroup, ShardIdentity};
 use tokio::sync::mpsc;
+use transport::Address;
 use transport::ShardId;
 
 use super::agreement::AgreementStatus;
@@ -210,6 +211,21 @@ impl ShardMachine {
         }
     }
 
+    /// Evicts instances from the largest caches until the group is within its share of the node's budget.
+    fn enforce_budget(&mut self) {
+        let group = &mut self.group;
+        let usage = |group: &ShardGroup| group.each().map(Shard::cache_bytes).sum();
+        if usage(group) > self.share.worker_bytes_max() {
+            let bytes_max = (self.share).shard_bytes_max(group.each().map(Shard::cache_bytes));
+            let now_ms = self.parts.time.now_ms();
+            for shard in group.each_mut() {
+                shard.set_cache_budget(bytes_max);
+                shard.trim_cache(now_ms);
+            }
+        }
+        self.share.set_usage(usage(group));
+    }
+
     /// Publishes the pending actions to the subscribers and the driver.
     fn publish_actions(&mut self) {
         if self.pending_actions.is_empty() {
@@ -287,7 +303,7 @@ impl Machine for ShardMachine {
         }
         // Turn events are costly, so produce them only for a leader or a subscriber.
         let observed = self.leading || parts.events.is_watched();
-        let worker_bytes_max = self.share.worker_bytes_max() / group.shards().len().max(1);
+        let worker_bytes_max = self.share.worker_bytes_max();
         for shard in group.each_mut() {
             shard.observe(observed);
             shard.set_cache_budget(worker_bytes_max);
@@ -324,9 +340,8 @@ impl Machine for ShardMachine {
             let nanos = cost.nanos.max(turns.entry_nanos);
             parts.latencies.observe_turns(actions, nanos);
         }
-        self.share
-            .set_usage(group.each().map(Shard::cache_bytes).sum());
         parts.time.observe(group.time_ms());
+        self.enforce_budget();
         self.update_agreement(unit, &entry, &applied.outcomes)?;
         self.update_span_backlog(
             (unit, position),
@@ -382,10 +397,18 @@ impl Machine for ShardMachine {
     }
 
     fn trim_caches(&mut self) {
-        let (group, now_ms) = (&mut self.group, self.parts.time.now_ms());
-        group.each_mut().for_each(|shard| shard.trim_cache(now_ms));
-        self.share
-            .set_usage(group.each().map(Shard::cache_bytes).sum());
+        self.enforce_budget();
+    }
+
+    fn running(&mut self, shard: ShardId, address: &Address) -> Option<(ProgramId, vm::Worker)> {
+        let mut shards = self.group.each_mut();
+        let found = shards
+            .find(|one| one.identity().shard == shard)?
+            .running(address);
+        drop(shards);
+        self.enforce_budget();
+        // The caller then reads the store itself, and reports the error.
+        found.ok().flatten()
     }
 
     fn set_leading(&mut self, leading: bool) -> Result<(), MachineError> {

@@ -34,12 +34,21 @@ struct Part {
     used_bytes: u64,
 }
 
-/// A snapshot on disk, as chunks of pairs in arrival order.
+/// The place of a chunk in a spool's files.
+#[derive(Clone, Copy, Default)]
+pub struct Position {
+    part: usize,
+    offset: u64,
+}
+
+/// A snapshot on disk, as chunks of pairs.
 pub struct Spool {
     disk: Arc<dyn Disk>,
     number: u64,
     free_bytes_min: u64,
     parts: Vec<Part>,
+    /// The snapshot's chunks, in order. The files may hold others from earlier snapshots.
+    chunks: Vec<Position>,
 }
 
 impl Spool {
@@ -51,6 +60,7 @@ impl Spool {
             number: SPOOLS.fetch_add(1, Ordering::Relaxed),
             free_bytes_min,
             parts: Vec::new(),
+            chunks: Vec::new(),
         }
     }
 
@@ -58,7 +68,7 @@ impl Spool {
     ///
     /// # Errors
     /// `StorageFull` if the disk has too little free space, or another I/O error.
-    pub fn append(&mut self, pairs: &[Pair]) -> io::Result<()> {
+    pub fn append(&mut self, pairs: &[Pair]) -> io::Result<Position> {
         let chunk = encoding::encode(&pairs);
         let length = u32::try_from(chunk.len()).map_err(|_| io::ErrorKind::InvalidInput)?;
         let mut frame = Vec::with_capacity(HEAD_BYTES + chunk.len());
@@ -72,8 +82,27 @@ impl Spool {
         }
         let part = self.parts.last_mut().ok_or(io::ErrorKind::NotFound)?;
         part.file.write_at(part.used_bytes, &frame)?;
+        let offset = part.used_bytes;
         part.used_bytes += bytes;
-        Ok(())
+        let part = self.parts.len() - 1;
+        self.append_again(Position { part, offset });
+        Ok(Position { part, offset })
+    }
+
+    /// Appends a chunk that the files already hold.
+    pub fn append_again(&mut self, chunk: Position) {
+        self.chunks.push(chunk);
+    }
+
+    /// Starts another snapshot, which can reuse the chunks in the files.
+    pub fn restart(&mut self) {
+        self.chunks.clear();
+    }
+
+    /// Returns the size of all chunks in the files.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        self.parts.iter().map(|part| part.used_bytes).sum()
     }
 
     /// Adds a preallocated file, so a full disk is detected here.
@@ -97,20 +126,19 @@ impl Spool {
     pub fn pairs(&self) -> Pairs<'_> {
         Pairs {
             spool: self,
-            part: 0,
-            offset: 0,
+            next: 0,
             chunk: Vec::new().into_iter(),
             failed: false,
         }
     }
 
-    /// Reads the chunk at `offset` and returns it with the next offset, or `None` at the end of the file.
-    fn read(part: &Part, offset: u64) -> Result<Option<(Bytes, u64)>, StoreError> {
+    fn read(&self, Position { part, offset }: Position) -> Result<Bytes, StoreError> {
         let failed = |error: io::Error| source(&error);
+        let part = self
+            .parts
+            .get(part)
+            .ok_or_else(|| source(&"a file is missing"))?;
         let left = part.used_bytes.saturating_sub(offset);
-        if left == 0 {
-            return Ok(None);
-        }
         let mut head = [0; HEAD_BYTES];
         part.file.read_at(offset, &mut head).map_err(failed)?;
         let [a, b, c, d, e, f, g, h] = head;
@@ -124,7 +152,7 @@ impl Spool {
         if crc32fast::hash(&chunk) != u32::from_le_bytes([e, f, g, h]) {
             return Err(source(&"a chunk was damaged on disk"));
         }
-        Ok(Some((Bytes::from(chunk), begin + length)))
+        Ok(Bytes::from(chunk))
     }
 }
 
@@ -147,8 +175,7 @@ impl Drop for Spool {
 /// The pairs of a spool.
 pub struct Pairs<'a> {
     spool: &'a Spool,
-    part: usize,
-    offset: u64,
+    next: usize,
     chunk: std::vec::IntoIter<Pair>,
     failed: bool,
 }
@@ -156,17 +183,14 @@ pub struct Pairs<'a> {
 impl Pairs<'_> {
     /// Reads the next chunk. Returns false at the end.
     fn next_chunk(&mut self) -> Result<bool, StoreError> {
-        while let Some(part) = self.spool.parts.get(self.part) {
-            let Some((chunk, next)) = Spool::read(part, self.offset)? else {
-                (self.part, self.offset) = (self.part + 1, 0);
-                continue;
-            };
-            let pairs: Vec<Pair> = encoding::decode(&chunk).map_err(|error| source(&error))?;
-            self.offset = next;
-            self.chunk = pairs.into_iter();
-            return Ok(true);
-        }
-        Ok(false)
+        let Some(position) = self.spool.chunks.get(self.next) else {
+            return Ok(false);
+        };
+        let chunk = self.spool.read(*position)?;
+        let pairs: Vec<Pair> = encoding::decode(&chunk).map_err(|error| source(&error))?;
+        self.next += 1;
+        self.chunk = pairs.into_iter();
+        Ok(true)
     }
 }
 
@@ -270,7 +294,7 @@ mod tests {
         let mut spool = spool(&disk);
         spool.append(&chunk(1, 1, 100)).unwrap();
         let full = spool.append(&chunk(2, 1, SPOOL_FILE_BYTES as usize));
-        assert_eq!(full.unwrap_err().kind(), io::ErrorKind::StorageFull);
+        assert!(full.is_err_and(|error| error.kind() == io::ErrorKind::StorageFull));
         assert_eq!(spool.pairs().count(), 1);
     }
 }

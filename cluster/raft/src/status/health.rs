@@ -47,6 +47,8 @@ impl Overview {
                 .flat_map(|list| list()),
         );
         problems.extend(self.turns.problems());
+        let system = self.router.states.borrow().clone();
+        problems.extend(self.network.stalled_transfers(&system));
         problems.sort_by_key(|problem| problem.is_warning);
         if problems.len() > PROBLEMS_MAX {
             let omitted = problems.split_off(PROBLEMS_MAX - 1);

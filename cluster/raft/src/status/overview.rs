@@ -38,6 +38,7 @@ pub(crate) struct Overview {
     pub(crate) log: Log,
     pub(crate) time: Arc<NodeTime>,
     pub(crate) repairs: Arc<Repairs>,
+    pub(crate) network: Arc<crate::replication::Network>,
     pub(crate) turns: TurnStatus,
     pub(crate) other_problems: OnceLock<ProblemSource>,
 }

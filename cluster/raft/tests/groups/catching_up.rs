@@ -7,13 +7,15 @@ use std::time::Duration;
 
 use crate::common::workers::{address, count, deploy, send};
 use crate::common::{
-    Machine, TIMEOUT, agree, config, eventually, read_shard, start_with, steady, write_until_purged,
+    Machine, TIMEOUT, agree, await_leader, config, eventually, machines, read_shard, start_with,
+    steady, write_until_purged,
 };
 use cluster::engine::model::Do;
 use cluster::shard_of;
 use cluster_raft::membership::discovery::Discovery;
 use cluster_raft::{Config, Groups};
 use tokio::time::Instant;
+use transport::ShardId;
 use transport_memory::MemoryNetwork;
 
 const SHARDS: u32 = 5;
@@ -127,4 +129,82 @@ async fn a_node_that_was_away_for_long_gets_few_snapshots_at_a_time() {
         let reader = read_shard(&back, shard_of(&of, SHARDS)).await;
         assert_eq!(count(&*reader, &of), 2);
     }
+}
+
+/// Starts two nodes with one group of 100 workers, and a third that has missed their purged log.
+async fn returning_node(machines: &[Machine]) -> Vec<Groups> {
+    let config = |label| {
+        let mut config = tiny(label);
+        config.founding.groups = Some(1);
+        config
+    };
+    let mut nodes = start_with(machines, config).await;
+    deploy(&nodes[0], SHARDS).await;
+    nodes.pop().unwrap().shutdown().await;
+    add_to_all(&nodes[0], 0).await;
+    write_until_purged(&nodes, 0).await;
+    nodes.push(machines[2].start(config(3)).await.unwrap());
+    nodes
+}
+
+async fn received_bytes(node: &Groups) -> u64 {
+    let status = node.status().await;
+    let received = status.shards[0]
+        .behind
+        .iter()
+        .filter_map(|one| one.snapshot_bytes);
+    received.max().unwrap_or(0)
+}
+
+/// Returns the bytes that a returning node writes to its spool. With `interrupt_at`, the leader changes once the node
+/// has received that much.
+async fn spooled_bytes(interrupt_at: Option<u64>) -> u64 {
+    let machines = machines(&MemoryNetwork::default(), 3);
+    let nodes = returning_node(&machines).await;
+    if let Some(bytes) = interrupt_at {
+        eventually("a part has arrived", || async {
+            received_bytes(&nodes[0]).await >= bytes
+        })
+        .await;
+        let leader = await_leader(&nodes[..2], ShardId(0)).await;
+        let group = nodes[leader].group(ShardId(0)).unwrap();
+        group
+            .transfer(nodes[1 - leader].local(), TIMEOUT)
+            .await
+            .unwrap();
+    }
+    agree(&Vec::from_iter(&nodes)).await;
+    let of = address("Counter", WORKERS - 1);
+    assert_eq!(
+        count(&*read_shard(&nodes[2], shard_of(&of, SHARDS)).await, &of),
+        1
+    );
+    machines[2].spool().counters().written_bytes
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_transfer_resumes_after_an_election() {
+    let whole = spooled_bytes(None).await;
+    let resumed = spooled_bytes(Some(whole * 2 / 3)).await;
+    assert!(
+        whole < resumed && resumed < whole * 5 / 4,
+        "{resumed} instead of {whole}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_leader_reports_why_a_transfer_stalls() {
+    let machines = machines(&MemoryNetwork::default(), 3);
+    machines[2].spool().set_capacity_bytes(1 << 20);
+    let nodes = returning_node(&machines).await;
+    let problems =
+        || String::from_iter(nodes.iter().flat_map(Groups::problems).map(|it| it.message));
+    let reason = "to node-3, and keeps trying: cannot store the snapshot: no storage space";
+    eventually("the reason is reported", || async {
+        problems().contains(reason)
+    })
+    .await;
+    machines[2].spool().set_capacity_bytes(1 << 40);
+    agree(&Vec::from_iter(&nodes)).await;
+    assert_eq!(problems(), "");
 }

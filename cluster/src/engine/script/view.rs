@@ -121,6 +121,23 @@ impl<'a> RunView<'a> {
         self.0.map_or(Ok(()), |(_, worker)| worker.validate())
     }
 
+    /// Encodes an ended run without its input.
+    pub(crate) fn snapshot_without_input(self) -> Option<Bytes> {
+        let (program, worker) = self.0?;
+        Some(worker.without_config().encode(program).into())
+    }
+
+    /// Estimates the memory of a run that is encoded in `run_bytes`, unless it is a command tree. It visits every object.
+    pub(crate) fn memory_bytes(self, run_bytes: usize, weight_of_byte: usize) -> Option<usize> {
+        let (memory, stored) = self.0?.1.heap_memory_bytes()?;
+        Some(memory + run_bytes.saturating_sub(stored) * weight_of_byte)
+    }
+
+    /// Returns a copy that shares the run's data, for queries on another thread.
+    pub(crate) fn worker(self) -> Option<Worker> {
+        self.0.map(|(_, worker)| worker.clone())
+    }
+
     pub(in crate::engine) fn segments(self, cache: &mut vm::SegmentCache) -> Option<Vec<Bytes>> {
         self.0
             .map(|(program, worker)| worker.encode_segments(program, cache))

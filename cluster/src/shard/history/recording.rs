@@ -18,6 +18,7 @@ use crate::record::{
     ReplyRecord, StepDetails, StoredMessage, TurnInput, TurnOutcome,
 };
 use crate::shard::history::frames::remove_frame;
+use crate::shard::runs::stored_input::restore_input;
 use crate::shard::state::cache::Instance;
 use crate::shard::turns::effects::EffectsSummary;
 use crate::shard::turns::events::Event;
@@ -421,6 +422,7 @@ pub(in crate::shard) fn remove_oldest_step(
     record.history_first += 1;
     if let Some(bytes) = store.get(&key)? {
         let (history, _) = step(&key, &bytes)?;
+        restore_input(record, &history);
         if let TurnInput::Migrated { .. } = history.input {
             store.delete(&keys::frame(record.slot, number.saturating_sub(1)));
         }

@@ -105,7 +105,10 @@ impl Workers {
         self.routing.records.leave_mailbox(instance, status)?;
         instance.record.status = status;
         if let Some(mut run) = instance.run.take() {
-            instance.record.snapshot = Some(run.snapshot());
+            let is_released = status == InstanceStatus::Completed
+                && self.routing.records.release_input(&mut instance.record)?;
+            let smaller = is_released.then(|| run.view().snapshot_without_input());
+            instance.record.snapshot = Some(smaller.flatten().unwrap_or_else(|| run.snapshot()));
             self.routing.records.label(&instance.record, &mut *run)?;
             let cause = instance.record.cause.clone();
             self.notify_readers(instance, &*run, &cause, 0)?;

@@ -48,7 +48,10 @@ impl Routing {
         let run = program.resume(&snapshot);
         let run = run.map_err(|reason| corrupt(record, &reason))?;
         if spawn.config.bytes().is_empty() {
-            spawn.config = record.config.clone().with_span(spawn.config.span());
+            spawn.config = self
+                .records
+                .last_input(record)?
+                .with_span(spawn.config.span());
         }
         spawn.outbox = spawn.outbox.take().or_else(|| record.outbox.clone());
         Ok(Some(Carryover {
@@ -182,7 +185,7 @@ impl Workers {
         }
         let replies = std::mem::take(&mut instance.record.retry_replies);
         let mut spawn = spawn_again(&instance.record, program, stamp);
-        spawn.config = spawn.config.with_span(parent);
+        spawn.config = (self.routing.records.last_input(&instance.record)?).with_span(parent);
         self.cache.put(handle, instance);
         let started = self.start_run(spawn, StartedBy::Restart)?;
         self.redeliver(replies)?;

@@ -131,7 +131,7 @@ impl Workers {
         Ok(Ok(()))
     }
 
-    fn put_back(&mut self, existing: Option<(CacheHandle, Box<Instance>)>) {
+    pub(in crate::shard) fn put_back(&mut self, existing: Option<(CacheHandle, Box<Instance>)>) {
         if let Some((handle, instance)) = existing {
             self.cache.put(handle, instance);
         }

@@ -64,7 +64,13 @@ impl Workers {
                 );
                 let stored = || Some(program?.resume(snapshot?).ok()?.view().input());
                 let loaded = instance.run.as_ref().map(|run| run.view().input());
-                earlier = Some(loaded.or_else(stored).unwrap_or_default());
+                earlier = match loaded.or_else(stored).unwrap_or_default() {
+                    // A completed run does not keep a large input.
+                    Data::Undefined if record.status == InstanceStatus::Completed => {
+                        Some((self.routing.records.last_input(record)?.data()).unwrap_or_default())
+                    }
+                    input => Some(input),
+                };
             }
         }
         self.cache.put(handle, instance);

@@ -13,7 +13,7 @@ use crate::engine::{Run, RunView};
 use crate::hash;
 use crate::invariants::{Violation, require};
 use crate::keys;
-use crate::record::InstanceRecord;
+use crate::record::{InstanceRecord, InstanceStatus};
 use crate::shard::state::index::Facets;
 use crate::shard::state::instance_counts::{Counts, Tally};
 use crate::shard::state::slot_map::SlotMap;
@@ -54,6 +54,8 @@ pub(crate) struct Instance {
     facets: Option<Facets>,
     /// Its approximate memory use when it was last read or written, in bytes.
     weight: usize,
+    /// The encoded size of the run and its memory use, when they were last measured.
+    measured: Option<(usize, usize)>,
     /// Whether the instance was used since eviction last visited it.
     used: bool,
 }
@@ -89,10 +91,8 @@ const FIXED_WEIGHT: usize = size_of::<Instance>() + 512;
 /// troupe-compiler -- memory`), long strings less.
 const WEIGHT_OF_RUN_BYTE: usize = 6;
 
-/// Estimates the memory use of an instance from the encoded sizes of its record and run.
-const fn weight(record_bytes: usize, run_bytes: usize) -> usize {
-    FIXED_WEIGHT + record_bytes + run_bytes.saturating_mul(WEIGHT_OF_RUN_BYTE)
-}
+/// The encoded size from which a run is measured, because large ones differ too much from that ratio.
+const MEASURED_BYTES_MIN: usize = 16 << 10;
 
 impl Instance {
     pub(crate) fn new(record: InstanceRecord) -> Box<Instance> {
@@ -109,8 +109,26 @@ impl Instance {
             tally: None,
             facets: None,
             weight: 0,
+            measured: None,
             used: true,
         })
+    }
+
+    /// Estimates the memory use from the sizes that were last read or written.
+    fn weigh(&mut self) -> usize {
+        let (record_bytes, run_bytes) = (self.stored.record_bytes, self.stored.run_bytes);
+        let is_current = |(bytes, _): &(usize, usize)| bytes.abs_diff(run_bytes) <= bytes / 4;
+        // A measurement visits the whole run, so it is repeated only after the size has changed much.
+        self.measured = self.measured.filter(is_current).or_else(|| {
+            let view = Some(self.view()).filter(|_| run_bytes >= MEASURED_BYTES_MIN)?;
+            Some((run_bytes, view.memory_bytes(run_bytes, WEIGHT_OF_RUN_BYTE)?))
+        });
+        let run_weight = match self.measured {
+            _ if self.run.is_none() && self.record.status != InstanceStatus::Running => run_bytes,
+            Some((bytes, memory)) => (memory as u64 * run_bytes as u64 / bytes as u64) as usize,
+            None => run_bytes.saturating_mul(WEIGHT_OF_RUN_BYTE),
+        };
+        FIXED_WEIGHT + record_bytes + run_weight
     }
 
     /// Replaces the snapshot by the run that it encodes. The stored form does not change.
@@ -161,8 +179,8 @@ impl InstanceCache {
         instance.record.is_changed = false;
         instance.tally = Some(Tally::of(&instance.record));
         instance.facets = Some(Facets::of(&instance.record));
-        instance.weight = weight(stored.record_bytes, stored.run_bytes);
         instance.stored = stored;
+        instance.weight = instance.weigh();
         self.bytes += instance.weight;
         Ok(Some((self.reserve(address.clone()), instance)))
     }
@@ -177,7 +195,13 @@ impl InstanceCache {
     pub(crate) fn put(&mut self, handle: CacheHandle, mut instance: Box<Instance>) {
         let changed = std::mem::take(&mut instance.record.is_changed)
             | std::mem::take(&mut instance.run.is_changed);
-        instance.used = true;
+        // An ended run is rarely needed again, so it is evicted first.
+        instance.used = instance.record.status == InstanceStatus::Running;
+        if !changed && instance.measured.is_none() {
+            self.bytes -= instance.weight;
+            instance.weight = instance.weigh();
+            self.bytes += instance.weight;
+        }
         self.out -= 1;
         *self.slots.content(handle.0) = Some(instance);
         if changed && self.changed.last() != Some(&handle.0) {
@@ -234,7 +258,7 @@ impl InstanceCache {
             );
             records.meta.fold(hash, stored.hash);
             self.bytes -= instance.weight;
-            instance.weight = weight(stored.record_bytes, stored.run_bytes);
+            instance.weight = instance.weigh();
             self.bytes += instance.weight;
             if instance.weight >= LARGE_WEIGHT_MIN {
                 self.last_large = Some((at, records.now_ms));

@@ -1,4 +1,4 @@
-//! Indexes a shard's instances by start time, and groups those that have failed, are backing off or are suspended.
+//! Indexes a shard's instances by start time, counts the running ones by program, and groups those that have failed, are backing off or are suspended.
 //!
 //! The entries of an instance are a function of its record and labels, so they do not depend on how commands are
 //! batched. They match the stored records up to the key that the initial build has reached. A turn that changes neither
@@ -14,7 +14,8 @@ use crate::keys::{self, decode};
 use crate::limits::PAGE_BYTES_MAX;
 use crate::message::ProgramId;
 use crate::record::{
-    CountProgress, DisplayStatus, Failure, InstanceRecord, ProblemKey, ProblemKind, ProblemMember,
+    CountProgress, DisplayStatus, Failure, InstanceRecord, InstanceStatus, ProblemKey, ProblemKind,
+    ProblemMember,
 };
 use crate::shard::state::queue::Job;
 use crate::shard::{Records, ShardError, Workers};
@@ -31,6 +32,7 @@ const DELIVERIES_PER_INSTANCE: u64 = 4;
 #[derive(Debug, PartialEq, Eq)]
 pub(in crate::shard) struct Facets {
     status: DisplayStatus,
+    is_running: bool,
     started_ms: u64,
     program: ProgramId,
     error: Option<Box<ErrorFacets>>,
@@ -47,6 +49,7 @@ impl Facets {
     pub(in crate::shard) fn of(record: &InstanceRecord) -> Facets {
         Facets {
             status: record.display_status(),
+            is_running: record.status == InstanceStatus::Running,
             started_ms: record.started_ms,
             program: record.program,
             error: record
@@ -113,6 +116,8 @@ pub(crate) struct Index {
     /// The change in the size of each problem group during this entry. The sizes themselves stay in the store, because
     /// scripts can create any number of groups.
     growth: BTreeMap<ProblemKey, i64>,
+    /// The change in the number of running instances during this entry, by the key of that number.
+    running: BTreeMap<Vec<u8>, i64>,
 }
 
 impl Index {
@@ -120,6 +125,7 @@ impl Index {
         Ok(Index {
             progress: query::index_progress(store)?,
             growth: BTreeMap::new(),
+            running: BTreeMap::new(),
         })
     }
 
@@ -149,6 +155,7 @@ impl Index {
     }
 
     fn add(&mut self, store: &mut dyn StateStore, address: &Address, facets: &Facets) {
+        self.count(address, facets, 1);
         let program = keys::encode_record(&facets.program);
         for key in facets.keys(address) {
             // With `put_new`, a short run leaves no tombstones among the waiting instances.
@@ -156,6 +163,14 @@ impl Index {
         }
         if let Some(problem) = facets.problem() {
             self.join_group(store, address, problem);
+        }
+    }
+
+    fn count(&mut self, address: &Address, facets: &Facets, change: i64) {
+        if facets.is_running {
+            let mut key = index_keys::running(address);
+            key.extend_from_slice(&facets.program.0);
+            *self.running.entry(key).or_default() += change;
         }
     }
 
@@ -173,6 +188,7 @@ impl Index {
     }
 
     fn remove(&mut self, store: &mut dyn StateStore, address: &Address, facets: &Facets) {
+        self.count(address, facets, -1);
         for key in facets.keys(address) {
             store.delete(&key);
         }
@@ -191,8 +207,27 @@ impl Index {
         *self.growth.entry(problem.0.clone()).or_default() -= 1;
     }
 
-    /// Writes the sizes of the problem groups that the entry changed.
-    pub(in crate::shard) fn write(&mut self, store: &mut dyn StateStore) -> Result<(), ShardError> {
+    /// Writes the counts and the sizes of the problem groups that the entry changed.
+    pub(in crate::shard) fn write(
+        &mut self,
+        store: &mut dyn StateStore,
+        semantics: vm::Semantics,
+    ) -> Result<(), ShardError> {
+        let changes = std::mem::take(&mut self.running).into_iter();
+        for (key, change) in
+            changes.filter(|(_, change)| *change != 0 && semantics.counts_programs())
+        {
+            let count = store.get(&key)?.map(|bytes| decode::<u64>(&key, &bytes));
+            // Instances that started under an earlier semantics version were never added.
+            match count
+                .transpose()?
+                .unwrap_or(0)
+                .saturating_add_signed(change)
+            {
+                0 => store.delete(&key),
+                count => store.put(&key, keys::encode_record(&count)),
+            }
+        }
         while let Some((group, growth)) = self.growth.pop_first() {
             let key = index_keys::problem(&group);
             let size = match store.get(&key)? {

@@ -14,9 +14,16 @@ use crate::large::{self, Layout, PIECE_BYTES, Segments};
 use crate::record::InstanceRecord;
 use crate::store::StateStore;
 
-/// The size from which a record is segmented. Below it, the additional rows would cost more than they save. It is part
-/// of semantics version 4.
-const SEGMENTED_BYTES_MIN: usize = 32 << 10;
+/// Returns the size from which a record is segmented. Below it, the additional rows would cost more than they save.
+fn segmented_bytes_min(semantics: Semantics) -> usize {
+    if semantics.stores_inputs_once() {
+        16 << 10
+    } else if semantics.segments_instances() {
+        32 << 10
+    } else {
+        usize::MAX
+    }
+}
 
 /// The stored form of an instance, as it was last read or written.
 #[derive(Default)]
@@ -89,8 +96,7 @@ impl Stored {
         run: Option<&dyn Run>,
         semantics: Semantics,
     ) {
-        let may_segment = semantics.segments_instances();
-        let is_large = |bytes: usize| may_segment && bytes >= SEGMENTED_BYTES_MIN;
+        let is_large = |bytes: usize| bytes >= segmented_bytes_min(semantics);
         // Encode first in the form that the record had, which it usually keeps.
         if !is_large(self.record_bytes) {
             let bytes = self.encode_whole(record, run);
@@ -106,7 +112,10 @@ impl Stored {
             Some(run) => Some(run.segments(&mut cache)),
             None => {
                 cache = SegmentCache::default();
-                record.snapshot.clone().map(|snapshot| vec![snapshot])
+                record.snapshot.clone().map(|snapshot| match &layout {
+                    Layout::Segments(stored) => stored.split_like_rows(snapshot),
+                    Layout::Pieces(_) => vec![snapshot],
+                })
             }
         };
         self.run_bytes = snapshot.iter().flatten().map(Bytes::len).sum();

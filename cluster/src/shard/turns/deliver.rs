@@ -78,7 +78,15 @@ impl Workers {
                 .note_message(&message, MessageFate::Repeated);
             return Ok(());
         }
-        match self.take(&message.to)? {
+        let mut found = self.take(&message.to)?;
+        if let Some((_, instance)) = &found
+            && self.is_outdated_actor(&instance.record)?
+        {
+            self.put_back(found);
+            self.follow_deploy(&message.to)?;
+            found = self.take(&message.to)?;
+        }
+        match found {
             None => self.deliver_first(message),
             Some((handle, instance)) if instance.record.status == InstanceStatus::Running => {
                 self.deliver_running(handle, instance, message)

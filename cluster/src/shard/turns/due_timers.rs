@@ -51,6 +51,7 @@ impl Workers {
         timer: u64,
         cause: &Stamp,
     ) -> Result<(), ShardError> {
+        self.follow_deploy(address)?;
         let Some((handle, mut instance)) = self.take(address)? else {
             return Ok(());
         };

@@ -141,7 +141,12 @@ impl<'a> Subject<'a> {
             ..Settings::new(arguments, nodes)
         };
         let servers = Servers::start(&settings).await?;
-        let job = Job::new(Adds::new("durable add", "c", arguments.workers));
+        let adds = Adds::new("durable add", "c", arguments.workers);
+        let job = Job::new(if arguments.actors {
+            adds.of_actor()
+        } else {
+            adds
+        });
         populate(&servers, &job, arguments.workers).await?;
         let load = Load::closed(CLIENTS_PER_NODE, WARM_UP);
         drive(&job, &servers, &load, &Arc::new(ClientStats::new())).await?;

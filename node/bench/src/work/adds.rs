@@ -11,7 +11,15 @@ pub(crate) struct Adds {
     name: String,
     family: String,
     tally: Tally,
-    is_class: bool,
+    kind: Kind,
+}
+
+/// How the counter is written.
+#[derive(Clone, Copy)]
+enum Kind {
+    Tree,
+    Class,
+    Actor,
 }
 
 impl Adds {
@@ -21,23 +29,31 @@ impl Adds {
             name: name.to_owned(),
             family: family.to_owned(),
             tally: Tally::new(counters),
-            is_class: false,
+            kind: Kind::Tree,
         }
     }
 
     /// Uses the counter that is written as a class.
     pub(crate) fn of_class(self) -> Adds {
         Adds {
-            is_class: true,
+            kind: Kind::Class,
+            ..self
+        }
+    }
+
+    /// Uses the counter that is written as an actor, and waits for its reply, as a call through an SDK does.
+    pub(crate) fn of_actor(self) -> Adds {
+        Adds {
+            kind: Kind::Actor,
             ..self
         }
     }
 
     fn path(&self, counter: u64) -> String {
-        let worker = if self.is_class {
-            "ClassCounter"
-        } else {
-            "Counter"
+        let worker = match self.kind {
+            Kind::Tree => "Counter",
+            Kind::Class => "ClassCounter",
+            Kind::Actor => "ActorCounter",
         };
         format!("/v1/workers/{worker}/instances/{}{counter}", self.family)
     }
@@ -54,23 +70,26 @@ impl Workload for Adds {
     }
 
     fn scripts(&self) -> Vec<Script> {
-        if self.is_class {
-            vec![(
+        vec![match self.kind {
+            Kind::Tree => COUNTER,
+            Kind::Class => (
                 "class_counter.js",
                 include_str!("../workers/class_counter.js"),
-            )]
-        } else {
-            vec![COUNTER]
-        }
+            ),
+            Kind::Actor => (
+                "actor_counter.js",
+                include_str!("../workers/actor_counter.js"),
+            ),
+        }]
     }
 
     fn operation(&self, number: u64) -> Operation {
-        let path = self.path(self.tally.counter_for(number)) + "/messages";
-        let message = if self.is_class {
-            r#"{"type":"add","args":[1]}"#
-        } else {
-            r#"{"type":"ADD","amount":1}"#
+        let (route, message) = match self.kind {
+            Kind::Tree => ("/messages", r#"{"type":"ADD","amount":1}"#),
+            Kind::Class => ("/messages", r#"{"type":"add","args":[1]}"#),
+            Kind::Actor => ("/messages?wait=reply", r#"{"type":"add","args":[1]}"#),
         };
+        let path = self.path(self.tally.counter_for(number)) + route;
         Operation::post(path, Bytes::from_static(message.as_bytes()))
     }
 

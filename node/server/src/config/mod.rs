@@ -107,6 +107,8 @@ pub struct Config {
     pub backup_schedule: String,
     /// The number of scheduled backups to retain.
     pub backup_keep: u32,
+    /// One in this many scheduled backups is a full one, and the others are incremental.
+    pub backup_full_every: u32,
     /// The age public keys for which backups are encrypted. If empty, they are not encrypted.
     pub backup_recipients: Vec<String>,
     /// The log format.
@@ -186,6 +188,7 @@ impl Default for Config {
             backup_to: None,
             backup_schedule: "1h".to_owned(),
             backup_keep: 24,
+            backup_full_every: 1,
             backup_recipients: Vec::new(),
             log_format: LogFormat::Text,
             console_logs: ConsoleLogs::None,
@@ -331,7 +334,12 @@ impl Config {
         if self.backup_keep == 0 {
             bail!("backup_keep = 0: expected at least 1");
         }
+        if self.backup_full_every == 0 {
+            bail!("backup_full_every = 0: expected at least 1");
+        }
         Ok(Some(Policy {
+            full_every: self.backup_full_every as usize,
+            directory: self.data.clone(),
             to: to.parse().context("backup_to")?,
             schedule: self.backup_schedule.parse().context("backup_schedule")?,
             keep: self.backup_keep as usize,

@@ -14,6 +14,7 @@ impl MigrationOptions {
     pub fn parse(request: &MigrateRequest) -> Result<MigrationOptions, GatewayError> {
         let pairs = request.place.iter().map(|pair| pair.parse());
         Ok(MigrationOptions {
+            is_sampled: false,
             accepted: accepted_risks(&request.accept),
             pairs: pairs
                 .collect::<Result<_, _>>()

@@ -1,10 +1,13 @@
 //! Deploys without flags: actors of edition 3 follow at once, and workflows of any edition when they call `upgrade()`.
 //!
 //! Every decision that this needs must be in the source. A check before the deploy refuses it if one is missing.
+//!
+//! The time of a deploy must not depend on the number of actors. If there are many, it checks a sample, and each moves
+//! before its next method, or when a job reaches it.
 
 use std::collections::BTreeSet;
 
-use cluster::Rejection;
+use cluster::{ProgramId, Rejection};
 use transport::{Address, Namespace};
 use vm::Program;
 use vm::migration::{AcceptedRisks, Blocker, Plan};
@@ -12,6 +15,18 @@ use vm::migration::{AcceptedRisks, Blocker, Plan};
 use super::migrate::Migration;
 use super::{Deployed, Deployment, MigrationOptions};
 use crate::gateway::GatewayError;
+
+/// The number of an actor's instances that a deploy checks and moves before it returns. That takes about a second.
+const IMMEDIATE_MAX: u64 = 2_000;
+
+/// The result of moving the actors of a deploy.
+#[derive(Default)]
+pub struct Followed {
+    /// The actors that have moved.
+    pub migrations: Vec<Migration>,
+    /// The actors that move on demand, with their program and their number. A job must move the idle ones.
+    pub postponed: Vec<(Address, ProgramId, u64)>,
+}
 
 fn calls_upgrade(program: &Program) -> bool {
     !compiler::upgrade_calls(program).is_empty()
@@ -102,7 +117,8 @@ fn followers(
 }
 
 impl Deployment {
-    /// Checks that the actors and the upgrading workflows can move to the programs. Returns the preview of the actors.
+    /// Checks that the actors and the upgrading workflows can move to the programs. Returns the preview of the actors,
+    /// which covers all of them only for a dry run.
     ///
     /// # Errors
     /// `E-deploy-undecided`, which lists each missing decision.
@@ -110,15 +126,22 @@ impl Deployment {
         &self,
         namespace: &Namespace,
         programs: &[Deployed],
+        is_dry_run: bool,
     ) -> Result<Vec<Migration>, GatewayError> {
         let (mut problems, mut previews) = (BTreeSet::new(), Vec::new());
         for Deployed { program, .. } in programs {
             let (loops, actors) = followers(namespace, program)?;
             problems.extend(self.check_code(program, &loops, &actors).await?);
-            previews.extend(
-                self.migrate_workers(&actors, program, &MigrationOptions::default(), true)
-                    .await?,
-            );
+            for name in actors {
+                let options = MigrationOptions {
+                    is_sampled: !is_dry_run && self.postponable(&name, program).await?.is_some(),
+                    ..MigrationOptions::default()
+                };
+                previews.extend(
+                    self.migrate_workers(&[name], program, &options, true)
+                        .await?,
+                );
+            }
         }
         for Migration { name, waits, .. } in &mut previews {
             for preview in waits.iter_mut().map(|group| &mut group.preview) {
@@ -148,6 +171,23 @@ impl Deployment {
             cluster::codes::UNDECIDED,
             message,
         )))
+    }
+
+    /// Returns the number of an actor's outdated instances if they may move after the deploy has returned. A conversion
+    /// of fields may not: it can fail for any instance, and the next deploy may no longer contain it.
+    async fn postponable(
+        &self,
+        name: &Address,
+        new: &Program,
+    ) -> Result<Option<u64>, GatewayError> {
+        let (counts, olds) = self.older_programs(name, new).await?;
+        let count = olds.iter().filter_map(|(id, _)| counts.get(id)).sum();
+        let is_alike = |(_, old): &(ProgramId, std::sync::Arc<Program>)| {
+            let both = old.worker(name.name()).zip(new.worker(name.name()));
+            old.edition() == new.edition()
+                && both.is_some_and(|(old, new)| new.exported && new.has_field_options_of(old))
+        };
+        Ok((count > IMMEDIATE_MAX && olds.iter().all(is_alike)).then_some(count))
     }
 
     /// Compares a program with those that its running instances have.
@@ -183,18 +223,30 @@ impl Deployment {
         &self,
         namespace: &Namespace,
         programs: &[Deployed],
-    ) -> Result<Vec<Migration>, GatewayError> {
-        let (options, mut migrations) = (MigrationOptions::default(), Vec::new());
+    ) -> Result<Followed, GatewayError> {
+        let (options, mut followed) = (MigrationOptions::default(), Followed::default());
         for Deployed { program, .. } in programs {
             let (loops, actors) = followers(namespace, program)?;
-            migrations.extend(
-                self.migrate_workers(&actors, program, &options, false)
+            let mut immediate = Vec::new();
+            for name in actors {
+                match self.postponable(&name, program).await? {
+                    Some(count) => {
+                        self.offer_upgrade(&name, program, |_| true).await?;
+                        followed
+                            .postponed
+                            .push((name, ProgramId(program.hash().0), count));
+                    }
+                    None => immediate.push(name),
+                }
+            }
+            followed.migrations.extend(
+                self.migrate_workers(&immediate, program, &options, false)
                     .await?,
             );
             for name in &loops {
                 self.offer_upgrade(name, program, calls_upgrade).await?;
             }
         }
-        Ok(migrations)
+        Ok(followed)
     }
 }

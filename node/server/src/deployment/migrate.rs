@@ -37,6 +37,8 @@ pub struct MigrationOptions {
     pub pairs: Vec<ManualPair>,
     /// Whether to restart instances that cannot be migrated.
     pub restart: bool,
+    /// Whether a dry run of an async worker checks only the first instances of each shard.
+    pub is_sampled: bool,
     /// The counters that the migration advances.
     pub progress: Arc<MigrationProgress>,
 }
@@ -221,7 +223,8 @@ impl Deployment {
         Ok((counts, olds))
     }
 
-    /// Gives each shard the plans with which it moves the runs of a workflow that call `upgrade()`.
+    /// Gives each shard the plans with which it moves the runs of a workflow that call `upgrade()`, or the actors that
+    /// receive a message.
     pub(super) async fn offer_upgrade(
         &self,
         name: &Address,
@@ -446,12 +449,26 @@ impl Deployment {
 
     /// Counts a worker's running instances by program.
     async fn count_instances(&self, name: &Address) -> Result<Counts, GatewayError> {
-        let parts = stream::iter(self.gateway.shards())
-            .map(|shard| self.scan_migration_in(shard, name, None));
+        let parts =
+            stream::iter(self.gateway.shards()).map(|shard| self.count_instances_in(shard, name));
         let parts: Vec<ScanResult> = parts.buffered(SHARDS).try_collect().await?;
         let mut all = ScanResult::default();
         parts.into_iter().for_each(|part| all.add(part));
         Ok(all.programs)
+    }
+
+    async fn count_instances_in(
+        &self,
+        shard: ShardId,
+        name: &Address,
+    ) -> Result<ScanResult, GatewayError> {
+        match self.stored_counts(shard, name).await? {
+            Some(programs) => Ok(ScanResult {
+                programs,
+                ..ScanResult::default()
+            }),
+            None => self.scan_migration_in(shard, name, None).await,
+        }
     }
 
     async fn scan_migration_in(

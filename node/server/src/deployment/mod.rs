@@ -32,6 +32,7 @@ use crate::gateway::{Gateway, GatewayError};
 use crate::telemetry::{operation, traced};
 pub use collection::collect_programs;
 pub use conversions::accepted_risks;
+pub use follow::Followed;
 pub use migrate::{Migration, MigrationOptions};
 pub use projects::is_same_file;
 pub use replaced::{OutdatedInstances, Replaced};
@@ -117,7 +118,7 @@ impl Deployment {
             upgraded?;
             let obsolete = self.review(namespace, scripts, &programs).await?;
             if scripts.requires_decisions {
-                Box::pin(self.check_followers(namespace, &programs)).await?;
+                Box::pin(self.check_followers(namespace, &programs, false)).await?;
             }
             let pruned = self.pruned(namespace, scripts, &programs);
             try_join_all(programs.iter().map(|each| {

@@ -14,9 +14,10 @@ use transport::{Address, Namespace, ShardId};
 use vm::options::WorkerOptions;
 
 use super::{Deployed, Deployment};
-use crate::gateway::queries::Instances;
+use crate::gateway::GatewayError;
+use crate::gateway::queries::{Instances, RunningByProgram};
 
-/// The time limit for counting instances, of which there may be millions.
+/// The time limit for reading the instances that a shard has no counts of, of which there may be millions.
 pub(super) const COUNT_WITHIN: Duration = Duration::from_secs(1);
 
 /// The number of instances read per query. Small, because each includes its state.
@@ -159,7 +160,29 @@ impl Deployment {
         all
     }
 
+    /// Returns a shard's own counts of a worker's running instances, if they are complete.
+    pub(super) async fn stored_counts(
+        &self,
+        shard: ShardId,
+        name: &Address,
+    ) -> Result<Option<BTreeMap<ProgramId, u64>>, GatewayError> {
+        if !self.gateway.supports(vm::Semantics::counts_programs) {
+            return Ok(None);
+        }
+        self.gateway
+            .read(shard, RunningByProgram(name.clone()))
+            .await
+    }
+
     async fn count_in(&self, shard: ShardId, name: &Address, deadline: Instant) -> Counted {
+        if let Ok(Ok(Some(by_program))) =
+            tokio::time::timeout_at(deadline, self.stored_counts(shard, name)).await
+        {
+            return Counted {
+                by_program,
+                is_more: false,
+            };
+        }
         let (mut counted, mut after) = (Counted::default(), None);
         loop {
             let query = Instances {

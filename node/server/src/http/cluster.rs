@@ -2,6 +2,7 @@
 
 pub(super) mod backup;
 pub(super) mod clock;
+pub(super) mod compaction;
 pub(super) mod health;
 pub(super) mod metrics;
 pub(super) mod pause;

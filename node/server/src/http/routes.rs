@@ -295,6 +295,10 @@ fn cluster_routes() -> Vec<Route> {
                 countRequests "Counts the open requests to each service, in all namespaces.";
             post "/v1/cluster/resume" Admin => cluster::pause::resume,
                 resumeCluster "Ends the pause of a restored cluster." [optional_body::<api::ResumeCluster>];
+            post "/v1/cluster/compaction" Admin => cluster::compaction::start,
+                startCompaction "Starts to remove deleted data from the state files of all nodes.";
+            get "/v1/cluster/compaction" Admin => cluster::compaction::status,
+                getCompaction "Returns the progress and the result of the last compaction on each node.";
             post "/v1/cluster/rebalance" Admin => cluster::rebalance,
                 rebalance "Spreads leaders and replicas evenly, by count and load."
                 [optional_body::<RebalanceRequest>];

@@ -88,6 +88,31 @@ impl Jobs {
             .await
     }
 
+    /// Starts the migration of the actors that a deploy has left to move on demand, and returns its id.
+    ///
+    /// # Errors
+    /// If the system group has no leader in time.
+    pub async fn finish_deploy(
+        &self,
+        name: &Address,
+        program: cluster::ProgramId,
+        client: Option<&str>,
+    ) -> Result<String, GatewayError> {
+        let request = super::Request::Migration(Request {
+            worker: name.name().to_owned(),
+            program: program.to_string(),
+            options: MigrateRequest {
+                follow: true,
+                ..MigrateRequest::default()
+            },
+            is_rollback: false,
+        });
+        let job = self
+            .start((name.namespace(), client), &request, None)
+            .await?;
+        Ok(job.definition.id.to_string())
+    }
+
     /// Returns a migration.
     ///
     /// # Errors
@@ -118,7 +143,11 @@ impl Jobs {
     ) -> Result<(), GatewayError> {
         let name = Address::bare(job.definition.namespace.clone(), &request.worker)?;
         let program = self.deployment.version(&name, &request.program).await?;
-        let names = with_children(&name, &program)?;
+        let names = if request.options.follow {
+            vec![name.clone()]
+        } else {
+            with_children(&name, &program)?
+        };
         let mut options = MigrationOptions::parse(&request.options)?;
         options.accepted.back = request.is_rollback;
         let (dry_run, moved_before) = (request.options.dry_run, checkpoints.progress.succeeded);
@@ -145,7 +174,7 @@ impl Jobs {
         progress.done = progress.total;
         // A shard stops migrating once a later deploy has replaced the target.
         let current = self.gateway.serving(&name).await?.map(|id| id.to_string());
-        if !dry_run && current.as_ref() != Some(&request.program) {
+        if !dry_run && !request.options.follow && current.as_ref() != Some(&request.program) {
             return Err(GatewayError::BadRequest(format!(
                 "{name} was deployed again or undeployed during the migration; start a new migration"
             )));

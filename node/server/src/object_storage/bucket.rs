@@ -12,7 +12,8 @@ use object_store::path::Path;
 use object_store::{BackoffConfig, ObjectMeta, ObjectStore, ObjectStoreExt, RetryConfig};
 
 use super::client::Connector;
-use super::location::{BackupName, Location, is_backup_name};
+use super::location::{BackupName, Location, is_backup_name, volume_name};
+use super::multipart::Parts;
 
 /// How long a request of a transfer is retried. With one request's timeout, it stays below the five minutes for which
 /// nodes retain a backup that is not being read.
@@ -57,6 +58,7 @@ pub struct Bucket {
     pub(super) with_checksums: AmazonS3,
     /// The size of the largest backup seen, from which an upload chooses the size of its parts.
     pub(super) largest_bytes: Arc<AtomicU64>,
+    pub(super) parts: Parts,
     location: Location,
 }
 
@@ -71,8 +73,7 @@ impl Bucket {
 
     /// Like [`Bucket::open`], but retries a request of a transfer for no longer than `patience`.
     pub(crate) fn with_patience(location: Location, patience: Duration) -> anyhow::Result<Bucket> {
-        // Every server implements the deletion of one object, but not all implement `DeleteObjects`.
-        let mut builder = AmazonS3Builder::new().with_disable_bulk_delete(true);
+        let mut builder = AmazonS3Builder::new();
         for (name, value) in std::env::vars_os() {
             let name = name.to_string_lossy().to_ascii_lowercase();
             // Secrets that were read from files often end in a newline.
@@ -92,7 +93,17 @@ impl Bucket {
             }
             builder = builder.with_config(key, value);
         }
+        Bucket::build(builder, location, patience)
+    }
+
+    pub(super) fn build(
+        builder: AmazonS3Builder,
+        location: Location,
+        patience: Duration,
+    ) -> anyhow::Result<Bucket> {
+        // Every server implements the deletion of one object, but not all implement `DeleteObjects`.
         let quick = builder
+            .with_disable_bulk_delete(true)
             .with_bucket_name(&location.bucket)
             .with_http_connector(Connector)
             .with_retry(RetryConfig {
@@ -118,6 +129,7 @@ impl Bucket {
             with_checksums: build(patient.clone().with_checksum_algorithm(Checksum::SHA256))?,
             patient: build(patient)?,
             largest_bytes: Arc::default(),
+            parts: Parts::S3,
             location,
         })
     }
@@ -160,6 +172,9 @@ impl Bucket {
             Some((parsed, stored))
         });
         let mut backups = Vec::from_iter(backups);
+        for (_, backup) in &mut backups {
+            backup.bytes = self.total_bytes(&backup.name, backup.bytes).await?;
+        }
         backups.sort_by_key(|(name, _)| name.at_ms);
         Ok(backups)
     }
@@ -176,8 +191,29 @@ impl Bucket {
         while let Some(object) = objects.try_next().await.map_err(failed)? {
             backups.extend(self.describe(&object));
         }
+        for backup in &mut backups {
+            backup.bytes = self.total_bytes(&backup.name, backup.bytes).await?;
+        }
         backups.sort_by_key(|backup| backup.at_ms);
         Ok(backups)
+    }
+
+    /// Returns the size of a backup whose first volume has `bytes`.
+    async fn total_bytes(&self, name: &str, mut bytes: u64) -> anyhow::Result<u64> {
+        let mut volumes = 1;
+        while bytes == volumes as u64 * self.parts.volume_bytes() {
+            volumes += 1;
+            match self
+                .store
+                .head(&self.path(&volume_name(name, volumes)))
+                .await
+            {
+                Ok(object) => bytes += object.size,
+                Err(object_store::Error::NotFound { .. }) => break,
+                Err(error) => return Err(self.explain("read", name, &error)),
+            }
+        }
+        Ok(bytes)
     }
 
     fn describe(&self, object: &ObjectMeta) -> Option<StoredBackup> {
@@ -216,13 +252,17 @@ impl Bucket {
         }
     }
 
-    /// Deletes an object.
+    /// Deletes a listed backup. Its first volume goes first, so that no incomplete backup is ever listed.
     ///
     /// # Errors
     /// `E-backup-storage`.
-    pub async fn delete(&self, name: &str) -> anyhow::Result<()> {
-        let deleted = self.store.delete(&self.path(name)).await;
-        deleted.map_err(|error| self.explain("delete", name, &error))
+    pub async fn delete(&self, backup: &StoredBackup) -> anyhow::Result<()> {
+        for number in 1..=backup.bytes.div_ceil(self.parts.volume_bytes()).max(1) {
+            let name = volume_name(&backup.name, number as usize);
+            let deleted = self.store.delete(&self.path(&name)).await;
+            deleted.map_err(|error| self.explain("delete", &name, &error))?;
+        }
+        Ok(())
     }
 
     pub(super) fn explain(

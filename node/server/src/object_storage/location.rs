@@ -8,6 +8,7 @@ use chrono::{DateTime, NaiveDateTime};
 use object_store::path::Path;
 
 const TIME_FORMAT: &str = "%Y-%m-%dT%H-%M-%S%.3fZ";
+const INCREMENTAL: &str = ".incremental";
 const TIME_LENGTH: usize = "2000-01-01T00-00-00.000Z".len();
 
 /// A bucket and a prefix within it, or one object.
@@ -67,7 +68,15 @@ pub(super) fn is_backup_name(name: &str) -> bool {
     name.ends_with(".backup") || name.ends_with(".age")
 }
 
-/// The generated name of a backup: `CLUSTER-TIME[-ID].backup[.age]`.
+/// Returns the name of an object of a backup. Only a backup that exceeds the size limit of an object has more than one.
+pub(super) fn volume_name(backup: &str, number: usize) -> String {
+    match number {
+        1 => backup.to_owned(),
+        number => format!("{backup}.{number}"),
+    }
+}
+
+/// The generated name of a backup: `CLUSTER-TIME[-ID][.incremental].backup[.age]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupName {
     /// The cluster's name.
@@ -76,6 +85,8 @@ pub struct BackupName {
     pub at_ms: u64,
     /// For a scheduled backup, part of the cluster's id. A cluster expires only the backups that have its own.
     pub owner: Option<String>,
+    /// Whether the backup needs an earlier full one.
+    pub is_incremental: bool,
     /// Whether the backup is encrypted.
     pub is_encrypted: bool,
 }
@@ -86,6 +97,8 @@ impl BackupName {
     pub fn parse(name: &str) -> Option<BackupName> {
         let plain = name.strip_suffix(".age");
         let stem = plain.unwrap_or(name).strip_suffix(".backup")?;
+        let incremental = stem.strip_suffix(INCREMENTAL);
+        let stem = incremental.unwrap_or(stem);
         let (stem, owner) = if stem.ends_with('Z') {
             (stem, None)
         } else {
@@ -98,6 +111,7 @@ impl BackupName {
             cluster: cluster.strip_suffix('-')?.to_owned(),
             at_ms: time.and_utc().timestamp_millis().try_into().ok()?,
             owner,
+            is_incremental: incremental.is_some(),
             is_encrypted: plain.is_some(),
         })
     }
@@ -109,6 +123,9 @@ impl fmt::Display for BackupName {
         write!(out, "{}-{}", self.cluster, time.format(TIME_FORMAT))?;
         if let Some(owner) = &self.owner {
             write!(out, "-{owner}")?;
+        }
+        if self.is_incremental {
+            out.write_str(INCREMENTAL)?;
         }
         out.write_str(if self.is_encrypted {
             ".backup.age"
@@ -127,6 +144,7 @@ mod tests {
         for name in [
             "shop-2026-11-26T02-32-14.643Z.backup",
             "my-shop-2026-11-26T02-32-14.000Z-0a1b2c3d.backup.age",
+            "shop-2026-11-26T02-32-14.000Z-0a1b2c3d.incremental.backup",
         ] {
             assert_eq!(BackupName::parse(name).unwrap().to_string(), name);
         }

@@ -2,6 +2,7 @@
 
 mod bucket;
 mod client;
+mod contents;
 mod encryption;
 mod location;
 mod multipart;
@@ -9,7 +10,11 @@ mod policy;
 mod transfer;
 
 pub use bucket::Bucket;
+pub use contents::{Contents, Tee};
 pub use encryption::{Encrypter, Recipients, decrypted};
 pub use location::{BackupName, Location};
 pub use multipart::PartsTooSmall;
 pub use policy::{Policy, Schedule};
+
+#[cfg(test)]
+mod tests;

@@ -1,7 +1,8 @@
 //! Sends the parts of one upload.
 //!
 //! All parts but the last have one size, because some servers require that. The size of a backup is not known in
-//! advance, so it is estimated from the backups that the bucket has.
+//! advance, so it is estimated from the backups that the bucket has. A backup that exceeds the limit of an object
+//! continues in further ones, its volumes.
 
 use std::sync::atomic::Ordering;
 
@@ -11,13 +12,38 @@ use object_store::path::Path;
 use object_store::{MultipartId, PutPayload};
 
 use super::bucket::Bucket;
+use super::location::volume_name;
 
-/// The number of parts that S3 allows.
-const PARTS_MAX: usize = 10_000;
-/// Enough for 78 GiB.
-const SMALL_PART_BYTES: usize = 8 << 20;
-/// Enough for 664 GiB.
-const LARGE_PART_BYTES: usize = 68 << 20;
+/// The limits of one object.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Parts {
+    pub(super) count_max: usize,
+    pub(super) small_bytes: usize,
+    pub(super) large_bytes: usize,
+}
+
+impl Parts {
+    /// S3 allows 10,000 parts. Small ones are then enough for 78 GiB, and large ones for 664 GiB.
+    pub(super) const S3: Parts = Parts {
+        count_max: 10_000,
+        small_bytes: 8 << 20,
+        large_bytes: 68 << 20,
+    };
+
+    /// Returns the part size that leaves room for twice the largest backup so far.
+    fn part_bytes(self, largest_bytes: u64) -> usize {
+        if largest_bytes > (self.count_max / 2) as u64 * self.small_bytes as u64 {
+            self.large_bytes
+        } else {
+            self.small_bytes
+        }
+    }
+
+    /// Returns the size of an object whose backup may continue in another one.
+    pub(super) fn volume_bytes(self) -> u64 {
+        self.count_max as u64 * self.large_bytes as u64
+    }
+}
 
 /// An upload has run out of parts. The next one through the same [`Bucket`] has larger ones.
 #[derive(Debug, thiserror::Error)]
@@ -26,83 +52,96 @@ const LARGE_PART_BYTES: usize = 68 << 20;
 )]
 pub struct PartsTooSmall;
 
-/// Returns the part size that leaves room for twice the largest backup so far.
-fn part_bytes(largest_bytes: u64) -> usize {
-    if largest_bytes > (PARTS_MAX / 2) as u64 * SMALL_PART_BYTES as u64 {
-        LARGE_PART_BYTES
-    } else {
-        SMALL_PART_BYTES
-    }
-}
-
 /// An upload in progress. It is invisible until [`Upload::complete`].
 pub(super) struct Upload<'a> {
     bucket: &'a Bucket,
     store: &'a AmazonS3,
     name: &'a str,
-    path: Path,
-    id: MultipartId,
-    parts: Vec<PartId>,
+    volume: Volume,
+    /// The earlier volumes, which have no room for more parts.
+    full: Vec<Volume>,
     /// The size of every part but the last.
     pub(super) part_bytes: usize,
 }
 
+/// One object of a backup.
+struct Volume {
+    path: Path,
+    id: MultipartId,
+    parts: Vec<PartId>,
+}
+
+impl Volume {
+    async fn start(store: &AmazonS3, path: Path) -> object_store::Result<Volume> {
+        let (id, parts) = (store.create_multipart(&path).await?, Vec::new());
+        Ok(Volume { path, id, parts })
+    }
+}
+
 impl<'a> Upload<'a> {
     pub(super) async fn start(bucket: &'a Bucket, name: &'a str) -> anyhow::Result<Upload<'a>> {
-        let (store, path) = (&bucket.patient, bucket.path(name));
-        let created = store.create_multipart(&path).await;
+        let volume = Volume::start(&bucket.patient, bucket.path(name)).await;
         Ok(Upload {
-            id: created.map_err(|error| bucket.explain("upload", name, &error))?,
+            volume: volume.map_err(|error| bucket.explain("upload", name, &error))?,
             bucket,
-            store,
+            store: &bucket.patient,
             name,
-            path,
-            parts: Vec::new(),
-            part_bytes: part_bytes(bucket.largest_bytes.load(Ordering::Relaxed)),
+            full: Vec::new(),
+            part_bytes: (bucket.parts).part_bytes(bucket.largest_bytes.load(Ordering::Relaxed)),
         })
     }
 
     pub(super) async fn send(&mut self, part: PutPayload) -> anyhow::Result<()> {
-        if self.parts.len() == PARTS_MAX {
-            anyhow::ensure!(
-                self.part_bytes < LARGE_PART_BYTES,
-                "E-backup-storage: a backup in a bucket cannot exceed 664 GiB; write it to a file instead"
-            );
-            self.bucket.largest_bytes.store(u64::MAX, Ordering::Relaxed);
-            return Err(PartsTooSmall.into());
+        if self.volume.parts.len() == self.bucket.parts.count_max {
+            if self.part_bytes < self.bucket.parts.large_bytes {
+                self.bucket.largest_bytes.store(u64::MAX, Ordering::Relaxed);
+                return Err(PartsTooSmall.into());
+            }
+            let path = self
+                .bucket
+                .path(&volume_name(self.name, self.full.len() + 2));
+            let next = Volume::start(self.store, path).await;
+            let next = next.map_err(|error| self.explain(&error))?;
+            self.full.push(std::mem::replace(&mut self.volume, next));
         }
         let mut sent = self.put(part.clone()).await;
         // This is how a bucket with Object Lock asks for checksums. They must be announced when an upload starts.
         let is_invalid =
             |error: &object_store::Error| error.to_string().contains("400 Bad Request");
-        if self.parts.is_empty() && sent.as_ref().is_err_and(is_invalid) {
+        if self.full.is_empty()
+            && self.volume.parts.is_empty()
+            && sent.as_ref().is_err_and(is_invalid)
+        {
             self.abort().await;
             self.store = &self.bucket.with_checksums;
-            let created = self.store.create_multipart(&self.path).await;
-            self.id = created.map_err(|error| self.explain(&error))?;
+            let created = Volume::start(self.store, self.volume.path.clone()).await;
+            self.volume = created.map_err(|error| self.explain(&error))?;
             sent = self.put(part).await;
         }
         let id = sent.map_err(|error| self.explain(&error))?;
-        self.parts.push(id);
+        self.volume.parts.push(id);
         Ok(())
     }
 
     async fn put(&self, part: PutPayload) -> object_store::Result<PartId> {
-        let index = self.parts.len();
-        self.store.put_part(&self.path, &self.id, index, part).await
+        let Volume { path, id, parts } = &self.volume;
+        self.store.put_part(path, id, parts.len(), part).await
     }
 
+    /// Completes the first volume last, because it makes the backup visible.
     pub(super) async fn complete(&self) -> anyhow::Result<()> {
-        let parts = self.parts.clone();
-        let completed = self.store.complete_multipart(&self.path, &self.id, parts);
-        completed.await.map_err(|error| self.explain(&error))?;
+        for Volume { path, id, parts } in self.full.iter().chain([&self.volume]).rev() {
+            let completed = self.store.complete_multipart(path, id, parts.clone());
+            completed.await.map_err(|error| self.explain(&error))?;
+        }
         Ok(())
     }
 
     pub(super) async fn abort(&self) {
-        let aborted = self.bucket.store.abort_multipart(&self.path, &self.id);
-        if let Err(error) = aborted.await {
-            tracing::debug!(%error, "cannot abort an upload; its parts remain until a lifecycle rule removes them");
+        for Volume { path, id, .. } in self.full.iter().chain([&self.volume]) {
+            if let Err(error) = self.bucket.store.abort_multipart(path, id).await {
+                tracing::debug!(%error, "cannot abort an upload; its parts remain until a lifecycle rule removes them");
+            }
         }
     }
 
@@ -117,7 +156,7 @@ mod tests {
 
     #[test]
     fn the_parts_leave_room_for_a_backup_to_double() {
-        let capacity_gib = |gib: u64| (part_bytes(gib << 30) as u64 * PARTS_MAX as u64) >> 30;
+        let capacity_gib = |gib: u64| (Parts::S3.part_bytes(gib << 30) as u64 * 10_000) >> 30;
         assert_eq!([0, 39, 40, 600].map(capacity_gib), [78, 78, 664, 664]);
     }
 }

@@ -17,6 +17,10 @@ pub struct Policy {
     pub schedule: Schedule,
     /// The number of backups to retain.
     pub keep: usize,
+    /// One in this many backups is a full one, and the others are incremental.
+    pub full_every: usize,
+    /// The directory for temporary files.
+    pub directory: std::path::PathBuf,
     /// The keys for which backups are encrypted.
     pub recipients: Recipients,
 }

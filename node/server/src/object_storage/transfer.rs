@@ -5,17 +5,19 @@
 
 use std::io::{self, Read, Write};
 use std::pin::pin;
-use std::sync::mpsc as blocking;
+use std::sync::{Arc, mpsc as blocking};
 
 use anyhow::Context;
 use bytes::{Buf, Bytes};
-use cluster_raft::backup::{Summary, format};
+use cluster_raft::backup::Summary;
 use futures::{Stream, StreamExt};
 use object_store::{GetOptions, GetRange, ObjectStore};
 use tokio::sync::mpsc;
 
 use super::bucket::Bucket;
+use super::contents::Contents;
 use super::encryption::Recipients;
+use super::location::volume_name;
 use super::multipart::Upload;
 
 impl Bucket {
@@ -27,10 +29,10 @@ impl Bucket {
         &self,
         name: &str,
         source: impl Stream<Item = io::Result<Bytes>>,
-        recipients: Recipients,
+        (contents, recipients): (Arc<Contents>, Recipients),
     ) -> anyhow::Result<Summary> {
         let mut upload = Upload::start(self, name).await?;
-        let sent = Bucket::send_parts(&mut upload, source, recipients).await;
+        let sent = Bucket::send_parts(&mut upload, source, (contents, recipients)).await;
         let done = match sent {
             Ok(summary) => upload.complete().await.map(|()| summary),
             Err(error) => Err(error),
@@ -45,7 +47,7 @@ impl Bucket {
     async fn send_parts(
         upload: &mut Upload<'_>,
         source: impl Stream<Item = io::Result<Bytes>>,
-        recipients: Recipients,
+        (contents, recipients): (Arc<Contents>, Recipients),
     ) -> anyhow::Result<Summary> {
         let part_bytes = upload.part_bytes;
         let (chunks_in, mut chunks) = mpsc::channel(1);
@@ -56,11 +58,8 @@ impl Bucket {
                 part: Vec::new(),
                 part_bytes,
             })?;
-            let copied =
-                std::iter::from_fn(|| chunks.blocking_recv()).map(|chunk: io::Result<Bytes>| {
-                    chunk.and_then(|chunk| to.write_all(&chunk).map(|()| chunk))
-                });
-            let summary = format::Reader::new(ChunkReader::new(copied))?.finish(|_| {})?;
+            let from = ChunkReader::new(std::iter::from_fn(|| chunks.blocking_recv()));
+            let summary = contents.write(from, &mut to)?;
             to.finish()?.send()?;
             Ok(summary)
         });
@@ -92,7 +91,7 @@ impl Bucket {
             .enable_all()
             .build()?;
         let download = async move {
-            if let Err(error) = bucket.receive(&name, &sender).await {
+            if let Err(error) = bucket.receive_volumes(&name, &sender).await {
                 let error = io::Error::other(bucket.explain("download", &name, &error));
                 // The reader may have been dropped.
                 let _ = sender.send(Err(error));
@@ -103,13 +102,29 @@ impl Bucket {
         Ok(ChunkReader::new(chunks.into_iter()))
     }
 
-    /// Passes an object's bytes on until the receiver is dropped. The library's retries have a fixed budget for each
-    /// download, so this starts another for the remainder whenever one has made progress.
-    async fn receive(
+    async fn receive_volumes(
         &self,
         name: &str,
         to: &blocking::SyncSender<io::Result<Bytes>>,
     ) -> object_store::Result<()> {
+        for number in 1.. {
+            match self.receive(&volume_name(name, number), to).await {
+                Ok(bytes) if bytes == self.parts.volume_bytes() => {}
+                // The backup either ends exactly here, or its reader reports that it is truncated.
+                Err(object_store::Error::NotFound { .. }) if number > 1 => break,
+                received => return received.map(drop),
+            }
+        }
+        Ok(())
+    }
+
+    /// Passes an object's bytes on until the receiver is dropped, and returns their number. The library's retries have
+    /// a fixed budget for each download, so this starts another for the remainder whenever one has made progress.
+    async fn receive(
+        &self,
+        name: &str,
+        to: &blocking::SyncSender<io::Result<Bytes>>,
+    ) -> object_store::Result<u64> {
         let (path, mut options, mut offset) = (self.path(name), GetOptions::default(), 0_u64);
         loop {
             let object = self.patient.get_opts(&path, options.clone()).await?;
@@ -121,12 +136,12 @@ impl Bucket {
                     Some(Ok(chunk)) => {
                         offset += chunk.len() as u64;
                         if to.send(Ok(chunk)).is_err() {
-                            return Ok(());
+                            return Ok(0);
                         }
                     }
                     Some(Err(_)) if start < offset && offset < size => break,
                     Some(Err(error)) => return Err(error),
-                    None => return Ok(()),
+                    None => return Ok(offset),
                 }
             }
             options.range = Some(GetRange::Offset(offset));

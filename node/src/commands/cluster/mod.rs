@@ -1,6 +1,7 @@
 //! The subcommands of `troupe cluster`.
 
 pub(super) mod backup;
+mod compact;
 pub(super) mod doctor;
 mod drain;
 mod names;
@@ -22,6 +23,7 @@ use crate::arguments::ClusterCommand;
 pub(super) fn run(command: &ClusterCommand) -> anyhow::Result<()> {
     match command {
         ClusterCommand::Status { client } => status::run(client),
+        ClusterCommand::Compact { client } => compact::run(client),
         ClusterCommand::Requests(arguments) => pause::requests(arguments),
         ClusterCommand::Resume(arguments) => pause::resume(arguments),
         ClusterCommand::Transfer(arguments) => transfer::run(arguments),

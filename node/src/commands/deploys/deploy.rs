@@ -69,6 +69,17 @@ pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<Ex
     });
     output::workers(&["worker", "kind", "file", "program"], rows);
     migration_report::show(&response.migrated);
+    for api::MovingView {
+        name,
+        instances,
+        job,
+    } in &response.moving
+    {
+        output::line(&format!(
+            "{instances} instances of {name} run the new code from their next method on; `troupe jobs {job}` waits \
+             until the idle ones have moved too"
+        ));
+    }
     if wanted {
         // The migration report already lists the instances that keep the old program.
         response.older.clear();
@@ -308,6 +319,7 @@ mod tests {
             services: Vec::new(),
             replaced: vec![replaced],
             older: Vec::new(),
+            moving: Vec::new(),
             obsolete: Vec::new(),
             migrated: Vec::new(),
         }

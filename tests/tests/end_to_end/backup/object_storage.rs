@@ -381,3 +381,44 @@ fn uploads_and_downloads_take_the_same_memory_for_ten_times_the_data() {
         "{peaks:?}"
     );
 }
+
+#[test]
+fn scheduled_incremental_backups_keep_their_base_and_are_restored() {
+    let Some(storage) = Storage::start() else {
+        return;
+    };
+    let mut old = [storage.node("old", "--backup-full-every 100")];
+    start_all(&mut old);
+    deploy(&storage, &old[0], BANK);
+    let (transfers, stop, url) = (Transfers::new(), AtomicBool::new(false), old[0].url());
+    thread::scope(|scope| {
+        let _stopping = StopOnDrop(&stop);
+        scope.spawn(|| transfers.give(0, &url, &stop));
+        await_backup(&old[0]);
+    });
+    assert!(await_settled(&old[0]).got > 0);
+    let before = balances(&old[0]);
+    await_backup(&old[0]);
+    let is_incremental = |name: &String| name.ends_with(".incremental.backup.age");
+    until(
+        "only the base to remain beside the two newest",
+        MOVE_TIMEOUT,
+        || {
+            let kinds = Vec::from_iter(storage.names().iter().map(is_incremental));
+            (kinds == [false, true, true]).then_some(())
+        },
+    );
+    old[0].kill();
+    let mut new = [storage.node("new", "")];
+    let data = new[0].data();
+    let restore = format!(
+        "troupe restore {PREFIX} --identity key.txt --data {}",
+        data.display()
+    );
+    storage
+        .run(&restore)
+        .expect_code(0)
+        .reports(&[".incremental.backup.age"]);
+    start_all(&mut new);
+    assert_eq!(balances(&new[0]), before);
+}

@@ -202,6 +202,13 @@ impl Image {
         self.bytes
     }
 
+    /// Estimates the memory of the instance's own nodes, by visiting all of them. It differs between platforms.
+    pub fn memory_bytes(&self) -> usize {
+        let copies = self.overlay().iter().map(|(_, node)| &**node);
+        let nodes: usize = self.nodes().chain(copies).map(HeapNode::memory_bytes).sum();
+        nodes + self.strings.as_ref().map_or(0, |pool| pool.bytes as usize)
+    }
+
     /// Notes that the last collection happened during work. Another one is then worthwhile once that work has ended,
     /// unless the image is small. Each is paid for by the one before it.
     pub fn mark_busy(&mut self) {

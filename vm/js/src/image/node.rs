@@ -440,6 +440,32 @@ impl HeapNode {
         };
         32 + self.properties.entries.stored_bytes() + self.slots.stored_bytes() + payload
     }
+
+    /// Estimates the memory of the node, and of the strings that are not in the image's pool.
+    pub(super) fn memory_bytes(&self) -> usize {
+        /// The header of an allocation, and the allocator's rounding.
+        const ALLOCATION: usize = 32;
+        let (entries, payload) = match &self.payload {
+            Payload::None | Payload::RegExp(_) => (0, 0),
+            Payload::Entries(entries) => (entries.len(), 2 * size_of::<u32>() * entries.len()),
+            Payload::Bytes(bytes) => (0, bytes.len()),
+            Payload::Data(data) => (0, 6 * data.shape().byte_count as usize),
+        };
+        let mut bytes = 2 * ALLOCATION + size_of::<HeapNode>() + payload;
+        bytes += (entries + self.properties.entries.len()) * size_of::<super::Entry>();
+        bytes += self.slots.len() * size_of::<Slot>();
+        self.visit_slots(true, &mut |slot| {
+            let text = slot.as_text().filter(|text| text.pool_key().is_none());
+            let length = text.map_or(0, |text| text.byte_size());
+            // Short strings are stored in their slot.
+            bytes += if length > size_of::<u64>() {
+                ALLOCATION + length
+            } else {
+                0
+            };
+        });
+        bytes
+    }
 }
 
 /// The image accounts for the sizes of its nodes itself.

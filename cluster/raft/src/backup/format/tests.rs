@@ -85,7 +85,9 @@ fn every_bit_flip_is_detected() {
         let found = check(&flipped);
         match found {
             Err(FormatError::Foreign) => assert!(at < MAGIC.len() * 8),
-            Err(FormatError::Version { .. }) => assert_eq!(at / 8, MAGIC.len()),
+            Err(FormatError::Version { .. } | FormatError::Incremental) => {
+                assert_eq!(at / 8, MAGIC.len())
+            }
             // A corrupt length that points past the end of the file.
             Err(FormatError::Incomplete { .. }) => {}
             Err(FormatError::Damaged { offset, .. }) => assert!(offset <= at as u64 / 8),
@@ -120,9 +122,9 @@ fn other_files_and_versions_are_rejected() {
         }
     }
     let mut newer = file_of(&records());
-    newer[MAGIC.len()] = VERSION + 1;
+    newer[MAGIC.len()] = VERSION + 2;
     assert!(matches!(
         check(&newer),
-        Err(FormatError::Version { found }) if found == VERSION + 1
+        Err(FormatError::Version { found }) if found == VERSION + 2
     ));
 }

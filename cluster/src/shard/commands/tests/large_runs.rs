@@ -3,7 +3,7 @@
 use super::scripts::{body, deploy, send_json, states};
 use super::*;
 use crate::engine::script::{self, ScriptEngine};
-use crate::entries::command::PauseRequest;
+use crate::entries::command::{PauseRequest, Prune, RestartRequest};
 use crate::keys;
 use vm::Semantics;
 
@@ -153,10 +153,10 @@ fn one_large_instance_stays_cached_beyond_the_budget_while_it_is_in_use() {
         send_json(&mut bench, &format!("Big/{key}"), &message);
         bench.shard.cache_bytes()
     };
-    let one = fill("a", 1 << 20);
+    let one = fill("a", 2 << 20);
     assert!(one > BUDGET);
     assert!(fill("small", 10) > one, "both stay");
-    assert!(fill("b", 1 << 20) < one + BUDGET, "only one is exempt");
+    assert!(fill("b", 2 << 20) < one + BUDGET, "only one is exempt");
     let now_ms = bench.shard.time_ms();
     bench.shard.trim_cache(now_ms + 9_000);
     assert!(bench.shard.cache_bytes() > BUDGET);
@@ -246,4 +246,78 @@ export const Big = act(async () => {
     replicas.step(|bench| bench.advance(100));
     let result = replicas.0[0].view("Big/a").unwrap().result;
     assert_eq!(result, Some(body("true")));
+}
+
+#[test]
+fn killing_a_large_instance_does_not_rewrite_its_state() {
+    for fill in [
+        "list(n, text)",
+        "list(n, i => i).join()",
+        "list(n, i => i).join().slice(-17_000)",
+    ] {
+        let mut replicas = Replicas::new(vm::semantics::LATEST, &class(fill, "{}"));
+        assert!(replicas.send("n", ITEMS) > 17_000);
+        let before = replicas
+            .0
+            .each_ref()
+            .map(|it| it.shard.store().unflushed_bytes());
+        replicas.step(|bench| drop(bench.kill("Big/a")));
+        for (bench, before) in replicas.0.iter().zip(before) {
+            let written = bench.shard.store().unflushed_bytes() - before;
+            assert!(written < 8_000, "{written}: {fill}");
+        }
+        replicas.assert_canonical();
+    }
+}
+
+#[test]
+fn a_completed_run_keeps_one_copy_of_its_input_and_can_restart_with_it() {
+    const INPUT_BYTES: usize = 50_000;
+    let script = "export const Big = act(async (self, { config }) => { await sleep(5); return config.length; });";
+    // With room for only one step, history loses the start before the run ends.
+    for (history_steps, prunes_later) in [(100, false), (100, true), (1, false)] {
+        let mut replicas = Replicas::new(vm::semantics::LATEST, script);
+        let limit = |history_steps| {
+            let limits = crate::limits::ShardLimits {
+                history_steps,
+                ..Default::default()
+            };
+            Command::Configure(Box::new(limits))
+        };
+        replicas.step(|bench| drop(bench.one(limit(history_steps))));
+        let stored_bytes = |replicas: &Replicas| {
+            let rows = replicas.0[0].shard.store().scan(&[], None, usize::MAX);
+            rows.unwrap()
+                .iter()
+                .map(|(_, value)| value.len())
+                .sum::<usize>()
+        };
+        let before = stored_bytes(&replicas);
+        let input = format!("{:?}", "x".repeat(INPUT_BYTES));
+        replicas.step(|bench| drop(bench.start_with("Big/a", Some(body(&input)))));
+        replicas.step(|bench| bench.advance(5));
+        let stored = stored_bytes(&replicas) - before;
+        assert!(
+            history_steps == 1 || stored < INPUT_BYTES * 3 / 2,
+            "{stored}"
+        );
+        if prunes_later {
+            let prune = Prune {
+                keep_bytes: 0,
+                floor_steps: 1,
+                from: None,
+            };
+            replicas.step(|bench| drop(bench.one(Command::Prune(prune.clone()))));
+            assert!(replicas.0[0].view("Big/a").unwrap().history_first > 1);
+        }
+        let first = replicas.0[0].view("Big/a").unwrap();
+        replicas.step(|bench| {
+            let (gateway, target) = (bench.gateway(), address("Big/a"));
+            bench.one(Command::Restart(RestartRequest { gateway, target }));
+        });
+        replicas.step(|bench| bench.advance(5));
+        let second = replicas.0[0].view("Big/a").unwrap();
+        assert_ne!(second.run, first.run);
+        assert_eq!(second.result, Some(body(&INPUT_BYTES.to_string())));
+    }
 }

@@ -4,7 +4,8 @@
 //! and any backoff ends, because the new program may fix the failure. A suspended run stays suspended.
 //!
 //! If a class cannot migrate in the middle of a handler, the shard stores the command, and tries again whenever a handler
-//! of that worker finishes on an old program. This also reaches an instance that is never idle.
+//! of that worker finishes on an old program. This also reaches an instance that is never idle. An actor also follows
+//! a stored command before its next input.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -217,6 +218,54 @@ impl Workers {
             self.cache.put(handle, instance);
         }
         Ok(())
+    }
+
+    /// Migrates an actor that is between two methods if a deploy has left that for later. Otherwise, or if that fails,
+    /// `put_after_handler` tries it.
+    pub(in crate::shard) fn follow_deploy(
+        &mut self,
+        address: &transport::Address,
+    ) -> Result<(), ShardError> {
+        let Some((handle, mut instance)) = self.take(address)? else {
+            return Ok(());
+        };
+        let postponed = if self.is_outdated_actor(&instance.record)? {
+            self.postponed_migration(&instance.record)?
+        } else {
+            None
+        };
+        if let Some((to, migration)) = postponed {
+            self.routing.load_run(&mut instance)?;
+            if !instance.view().has_running_handler() {
+                return self
+                    .migrate_one(handle, instance, to, &*migration, None)
+                    .map(drop);
+            }
+        }
+        self.cache.put(handle, instance);
+        Ok(())
+    }
+
+    /// Returns whether an instance is an actor of edition 3 that runs another program than the deployed one.
+    pub(in crate::shard) fn is_outdated_actor(
+        &mut self,
+        record: &InstanceRecord,
+    ) -> Result<bool, ShardError> {
+        let serves = self.routing.programs.active(&record.address);
+        if serves.is_none_or(|serves| serves == record.program)
+            || !self.routing.records.semantics.follows_deploys_on_demand()
+        {
+            return Ok(false);
+        }
+        Ok(self
+            .routing
+            .program(record.program)?
+            .is_some_and(|program| {
+                let is_actor = program
+                    .worker(&record.worker)
+                    .is_some_and(|facts| facts.class && !facts.workflow);
+                is_actor && program.edition().has_workflows()
+            }))
     }
 
     fn postponed_migration(

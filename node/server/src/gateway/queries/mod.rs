@@ -65,7 +65,7 @@ use migration_check::MigrationTarget;
 pub use details::{Deploys, LatestRun, Links, Mailbox, RequestBodies, SendTimes};
 pub use flow::{Missed, WaitsFor};
 pub use migration_check::CheckMigration;
-pub use programs::{ProgramsInUse, RecentPrograms, SharedProgram};
+pub use programs::{ProgramsInUse, RecentPrograms, RunningByProgram, SharedProgram};
 pub use records::{DetailedHistory, ProblemMembers};
 pub use story_calls::{CallNames, StoryCalls};
 

@@ -1,11 +1,12 @@
 //! Queries about the programs that a shard stores and uses. They require semantics version 5.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use aho_corasick::AhoCorasick;
 use cluster::message::ProgramId;
 use cluster::query;
 use serde::{Deserialize, Serialize};
+use transport::Address;
 
 /// Queries the version of the system state with which the shard's group has stored a program.
 #[derive(Debug, Serialize, Deserialize)]
@@ -21,6 +22,15 @@ pub struct RecentPrograms(pub usize);
 
 query!(RecentPrograms -> BTreeSet<ProgramId>, tags(171, 171), long, |this, _, reader| {
     query::recent_programs(reader, this.0)
+});
+
+/// Queries the number of a worker's running instances by program, if the shard has counted all. Requires semantics
+/// version 6.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct RunningByProgram(pub Address);
+
+query!(RunningByProgram -> Option<BTreeMap<ProgramId, u64>>, tags(173, 173), |this, _, reader| {
+    query::running_by_program(reader, &this.0)
 });
 
 /// Searches a page of a shard's records for the ids of programs.

@@ -38,6 +38,7 @@ pub(in crate::http) async fn deploy(
         .deployment()?
         .record_deployer(&namespace, workers, caller.name())
         .await;
+    let mut moving = Vec::new();
     let migrated = match migrate.as_ref().filter(|migrate| !migrate.follow) {
         Some(migrate) => {
             let options = MigrationOptions::parse(migrate)?;
@@ -47,12 +48,29 @@ pub(in crate::http) async fn deploy(
                     .migrate(&namespace, &deployed.programs, &options, false);
             moves.await?
         }
-        None => Box::pin(context.deployment()?.follow(&namespace, &deployed.programs)).await?,
+        None => {
+            let followed =
+                Box::pin(context.deployment()?.follow(&namespace, &deployed.programs)).await?;
+            for (name, program, instances) in followed.postponed {
+                let job = context
+                    .jobs()?
+                    .finish_deploy(&name, program, caller.name())
+                    .await?;
+                let name = name.name().to_owned();
+                moving.push(api::MovingView {
+                    name,
+                    instances,
+                    job,
+                });
+            }
+            followed.migrations
+        }
     };
-    let older = context
+    let mut older = context
         .deployment()?
         .outdated_instances(&namespace, &deployed.replaced)
         .await;
+    older.retain(|older| moving.iter().all(|moving| moving.name != older.name));
     let named = context
         .deployment()?
         .unserved(&namespace, &deployed.programs);
@@ -65,6 +83,7 @@ pub(in crate::http) async fn deploy(
         programs: deployed.programs.iter().map(program).collect(),
         unserved,
         obsolete: deployed.obsolete,
+        moving,
         services,
         replaced: deployed.replaced.into_iter().map(replaced_view).collect(),
         older: older.into_iter().map(older_view).collect(),
@@ -88,7 +107,7 @@ async fn dry_run(
     let options = MigrationOptions::parse(migrate)?;
     let (deployment, mut migrated) = (context.deployment()?, Vec::new());
     if scripts.requires_decisions {
-        migrated = Box::pin(deployment.check_followers(namespace, &programs)).await?;
+        migrated = Box::pin(deployment.check_followers(namespace, &programs, true)).await?;
     }
     if !migrate.follow {
         migrated = deployment
@@ -101,6 +120,7 @@ async fn dry_run(
         services: Vec::new(),
         replaced: Vec::new(),
         older: Vec::new(),
+        moving: Vec::new(),
         obsolete,
         migrated: migrated.into_iter().map(Into::into).collect(),
     }))

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use vm::{Data, Program};
 
 use super::{ConsistencyName, instance_address};
-use crate::gateway::GatewayError;
+use crate::gateway::{Consistency, GatewayError};
 use crate::http::Context;
 use crate::http::request::{Parameters, PathParameters, message};
 
@@ -43,18 +43,24 @@ pub(in crate::http) async fn run(
     }
     let address = instance_address(&context, &path).await?;
     let gateway = context.gateway()?;
-    let consistency = parameters.consistency.into();
-    let Some(shown) = gateway.instance(&address, consistency).await? else {
-        return Err(gateway.unknown_instance(&address).await);
-    };
-    let program = gateway.program(shown.view.program, &address).await?;
+    let consistency: Consistency = parameters.consistency.into();
+    let is_linearisable = consistency == Consistency::Linearisable;
+    let instance = (gateway.shard_of(&address)?, address.clone());
+    let (program, cached, snapshot) =
+        match gateway.groups().large_run(instance, is_linearisable).await {
+            Some((program, run)) => (program, Some(run), None),
+            None => match gateway.instance(&address, consistency).await? {
+                Some(shown) => (shown.view.program, None, shown.view.snapshot),
+                None => return Err(gateway.unknown_instance(&address).await),
+            },
+        };
+    let program = gateway.program(program, &address).await?;
     let limits = gateway.limits().clone();
     let query = path.get("query").to_owned();
     let computed = tokio::task::spawn_blocking(move || {
         let arguments = arguments.as_array().unwrap_or_default();
         let target = (address.name(), query.as_str());
-        let snapshot = shown.view.snapshot.as_ref();
-        let result = match snapshot.and_then(|snapshot| script::run(&program, snapshot).ok()) {
+        let result = match cached.or_else(|| script::run(&program, &snapshot?).ok()) {
             Some(run) => run.query(&program, &query, arguments, &limits),
             None => program.query(target, Data::Undefined, arguments, &limits),
         };

@@ -4,9 +4,9 @@ mod newest;
 mod partial_file;
 pub(in crate::commands) mod restore;
 mod resumable;
+mod source;
 mod stream;
 mod summary;
-mod tee;
 
 use std::io::{self, BufWriter, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
@@ -16,17 +16,20 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use anyhow::{Context, bail};
 use api::ClusterView;
 use bytes::Bytes;
-use cluster_raft::backup::{Summary, format};
-use server::object_storage::{BackupName, Bucket, Location, PartsTooSmall, Recipients};
+use cluster_raft::backup::Summary;
+use server::object_storage::{BackupName, Bucket, Contents, Location, PartsTooSmall, Recipients};
 
 use crate::arguments::BackupArguments;
 use crate::client::Client;
 use partial_file::PartialFile;
+use source::Source;
 use stream::ROUTE;
 use summary::BackupSummary;
-use tee::Tee;
 
 const CHUNK_BYTES: u64 = 256 << 10;
+
+/// What a backup file contains, and for whom it is encrypted.
+type Encoding = (Arc<Contents>, Recipients);
 
 /// The destination or source of a backup.
 enum Target {
@@ -54,47 +57,75 @@ impl Target {
 pub(in crate::commands) fn run(arguments: &BackupArguments) -> anyhow::Result<()> {
     let client = Arc::new(Client::new(&arguments.client));
     let recipients = Recipients::parse(&arguments.recipient)?;
+    let contents = Arc::new(match &arguments.since {
+        Some(base) => since(&client, base, arguments.identity.as_deref())?,
+        None => Contents::Full,
+    });
+    let encoding = &(contents, recipients);
     let (name, summary) = match Target::parse(&arguments.to)? {
         Target::Pipe if io::stdout().is_terminal() => {
             bail!("a backup is binary data; redirect standard output to a file or a pipe")
         }
-        Target::Pipe => (None, copy(&client, io::stdout().lock(), &recipients)?),
+        Target::Pipe => (None, copy(&client, io::stdout().lock(), encoding)?),
         Target::File(mut path) => {
             if path.is_dir() {
-                path.push(generated_name(&client, &recipients)?);
+                path.push(generated_name(&client, encoding)?);
             } else if path.exists() {
                 bail!(
                     "`{}` already exists; choose another path with --to",
                     path.display()
                 );
             }
-            let summary = if recipients.encrypts() {
-                to_encrypted_file(&client, &path, &recipients)?
+            let summary = if encoding.1.encrypts() || arguments.since.is_some() {
+                to_file(&client, &path, encoding)?
             } else {
                 resumable::download(&client, &path, arguments)?
             };
             (Some(path.display().to_string()), summary)
         }
         Target::Bucket(bucket, name) => {
-            let name = name.map_or_else(|| generated_name(&client, &recipients), Ok)?;
+            let name = name.map_or_else(|| generated_name(&client, encoding), Ok)?;
             (
                 Some(bucket.url(&name)),
-                to_bucket(&client, &bucket, &name, &recipients)?,
+                to_bucket(&client, &bucket, &name, encoding)?,
             )
         }
     };
     // Tell the nodes that they can free the backup. If this request fails, they free it after a few minutes anyway.
     let _ = client.delete::<serde_json::Value>(&format!("{ROUTE}?cut={}", summary.head.cut));
+    let base = arguments
+        .since
+        .as_ref()
+        .map(|base| base.display().to_string());
     match name {
-        Some(name) => BackupSummary::of(name, &summary).show(arguments.client.output),
+        Some(name) => BackupSummary::of(name, base, &summary).show(arguments.client.output),
         None => {
-            eprintln!("{}", BackupSummary::of("-".to_owned(), &summary));
+            eprintln!("{}", BackupSummary::of("-".to_owned(), base, &summary));
             Ok(())
         }
     }
 }
 
-fn generated_name(client: &Client, recipients: &Recipients) -> anyhow::Result<String> {
+/// Reads the base of an incremental backup.
+fn since(client: &Client, base: &Path, identity: Option<&Path>) -> anyhow::Result<Contents> {
+    let cluster = client.get::<ClusterView>("/cluster")?;
+    let name = base.file_name().unwrap_or_default().to_string_lossy();
+    let from = Source::at(base)?.read(identity, Some("read"))?;
+    let contents = Contents::since(name.into_owned(), from);
+    let contents =
+        contents.with_context(|| format!("cannot use `{}` as --since", base.display()))?;
+    if let Contents::Incremental(found, _) = &contents
+        && found.head.cluster.to_string() != cluster.id
+    {
+        bail!(
+            "E-backup-base: `{}` is a backup of another cluster; take a full backup of this one first",
+            base.display()
+        );
+    }
+    Ok(contents)
+}
+
+fn generated_name(client: &Client, (contents, recipients): &Encoding) -> anyhow::Result<String> {
     let name = BackupName {
         cluster: client.get::<ClusterView>("/cluster")?.name,
         at_ms: SystemTime::now()
@@ -102,40 +133,32 @@ fn generated_name(client: &Client, recipients: &Recipients) -> anyhow::Result<St
             .as_millis()
             .try_into()?,
         owner: None,
+        is_incremental: matches!(**contents, Contents::Incremental(..)),
         is_encrypted: recipients.encrypts(),
     };
     Ok(name.to_string())
 }
 
 /// Downloads and verifies a backup, and writes it to `to`.
-fn copy(client: &Arc<Client>, to: impl Write, recipients: &Recipients) -> anyhow::Result<Summary> {
+fn copy(
+    client: &Arc<Client>,
+    to: impl Write,
+    (contents, recipients): &Encoding,
+) -> anyhow::Result<Summary> {
     let from = stream::open(client)?;
     let mut to = recipients.encrypt(BufWriter::new(to))?;
-    let mut tee = Tee {
-        from,
-        to: &mut to,
-        failed_write: None,
-    };
-    let verified = format::Reader::new(&mut tee).and_then(|reader| reader.finish(|_| {}));
-    if let Some(error) = tee.failed_write {
-        return Err(error).context("cannot write the backup");
-    }
-    let summary = verified?;
+    let summary = contents.write(from, &mut to)?;
     to.finish()
         .and_then(|mut to| to.flush())
         .context("cannot write the backup")?;
     Ok(summary)
 }
 
-/// A later command cannot resume an encrypted download, because it cannot read what this one has written.
-fn to_encrypted_file(
-    client: &Arc<Client>,
-    path: &Path,
-    recipients: &Recipients,
-) -> anyhow::Result<Summary> {
+/// A later command cannot resume an encrypted or incremental file, because it cannot tell how far this one has read.
+fn to_file(client: &Arc<Client>, path: &Path, encoding: &Encoding) -> anyhow::Result<Summary> {
     let part = PartialFile::open(path)?;
     part.truncate(0)?;
-    let summary = copy(client, &part.file, recipients)
+    let summary = copy(client, &part.file, encoding)
         .inspect_err(|_| drop(std::fs::remove_file(&part.path)))?;
     part.finish(path)?;
     Ok(summary)
@@ -145,7 +168,7 @@ fn to_bucket(
     client: &Arc<Client>,
     bucket: &Bucket,
     name: &str,
-    recipients: &Recipients,
+    encoding: &Encoding,
 ) -> anyhow::Result<Summary> {
     let runtime = crate::commands::runtime()?;
     if runtime.block_on(bucket.size(name))?.is_some() {
@@ -163,7 +186,7 @@ fn to_bucket(
             });
             async { read.await? }
         });
-        runtime.block_on(bucket.upload(name, chunks, recipients.clone()))
+        runtime.block_on(bucket.upload(name, chunks, encoding.clone()))
     };
     match upload() {
         Err(error) if error.is::<PartsTooSmall>() => {

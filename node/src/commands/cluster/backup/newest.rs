@@ -8,7 +8,8 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 use api::StoredBackup;
-use cluster_raft::backup::{Header, Record, format};
+use cluster_raft::backup::incremental::{self, Opened};
+use cluster_raft::backup::{Header, format};
 use server::object_storage::{BackupName, Bucket, decrypted};
 
 use crate::timestamps;
@@ -103,9 +104,8 @@ fn clusters_of(candidates: &[Candidate]) -> BTreeSet<String> {
 }
 
 fn header(bucket: &Bucket, name: &str, identity: Option<&Path>) -> anyhow::Result<Header> {
-    let mut reader = format::Reader::new(decrypted(bucket.download(name)?, identity)?)?;
-    let Some(Record::Header(head)) = reader.read()? else {
-        bail!("E-backup-damaged: the backup has no header");
-    };
-    Ok(head)
+    match incremental::open(decrypted(bucket.download(name)?, identity)?)? {
+        Opened::Full(from) => Ok(format::Reader::new(from)?.header()?),
+        Opened::Incremental(file) => Ok(file.head().clone()),
+    }
 }

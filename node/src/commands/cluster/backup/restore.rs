@@ -1,17 +1,16 @@
 //! `troupe restore`: verifies a backup and creates the data directory of a new single-node cluster from it, offline.
 
-use std::fs::File;
-use std::io::{self, Read};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 use cluster_raft::backup::{Restored, format};
-use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::HumanBytes;
 use serde::Serialize;
-use server::object_storage::{Bucket, decrypted};
+use server::object_storage::Bucket;
 use server::restore;
 use tokio::runtime::Runtime;
 
+use super::source::Source;
 use super::summary::BackupSummary;
 use super::{Target, newest};
 use crate::arguments::{Output, RestoreArguments};
@@ -26,17 +25,6 @@ struct RestoreSummary {
     data: String,
     paused: bool,
     from: BackupSummary,
-}
-
-/// The backup to read.
-enum Source {
-    Stdin,
-    File(PathBuf),
-    Object {
-        bucket: Bucket,
-        name: String,
-        bytes: u64,
-    },
 }
 
 pub(in crate::commands) fn run(arguments: &RestoreArguments) -> anyhow::Result<()> {
@@ -62,34 +50,32 @@ pub(in crate::commands) fn run(arguments: &RestoreArguments) -> anyhow::Result<(
     if !arguments.check {
         restore::check_empty(&arguments.data)?;
     }
+    let files = (arguments.identity.as_deref(), arguments.base.as_deref());
     // A pipe can be read only once. The restore verifies it too, but leaves an unfinished directory if it is damaged.
     if arguments.check || source.can_reopen() {
-        let (from, bar) = source.open(arguments, "checked")?;
-        let summary = format::Reader::new(from)?.finish(|bytes| bar.set_position(bytes))?;
-        bar.finish_and_clear();
+        let (from, base) = source.read_full(files, "checked")?;
+        let summary = format::Reader::new(from)?.finish(|_| {})?;
         if arguments.check {
-            return BackupSummary::of(source.name(), &summary).show(arguments.output);
+            return BackupSummary::of(source.name(), base, &summary).show(arguments.output);
         }
         let shards = summary.head.shard_count;
         if let Some(groups) = arguments.groups.filter(|groups| *groups > shards) {
             bail!("--groups {groups}: expected 1 to {shards}, the number of shards in the backup");
         }
     }
-    let (from, bar) = source.open(arguments, "restored")?;
-    let progress = |bytes| bar.set_position(bytes);
+    let (from, base) = source.read_full(files, "restored")?;
     let restored = runtime.block_on(restore::restore(
         from,
         &arguments.data,
         arguments.cluster.clone(),
         arguments.groups,
         arguments.paused,
-        progress,
+        |_| {},
     ))?;
-    bar.finish_and_clear();
     print_restored(
         arguments,
         &restored,
-        BackupSummary::of(source.name(), &restored.from),
+        BackupSummary::of(source.name(), base, &restored.from),
     )
 }
 
@@ -127,68 +113,14 @@ fn find(
             bytes: newest.bytes,
         });
     };
-    let missing = || format!("E-backup-storage: {} does not exist", bucket.url(&name));
-    let bytes = runtime
-        .block_on(bucket.size(&name))?
-        .with_context(missing)?;
+    let source = Source::object(bucket.clone(), name.clone())?;
     // The credentials of a restore need not allow a listing.
     if let Ok(all) = runtime.block_on(bucket.list_all())
         && let Some(at) = all.iter().position(|backup| backup.name == name)
     {
         newest::warn_of_newer(&bucket, &all[at + 1..]);
     }
-    Ok(Source::Object {
-        bucket,
-        name,
-        bytes,
-    })
-}
-
-impl Source {
-    fn name(&self) -> String {
-        match self {
-            Source::Stdin => "-".to_owned(),
-            Source::File(path) => path.display().to_string(),
-            Source::Object { bucket, name, .. } => bucket.url(name),
-        }
-    }
-
-    fn can_reopen(&self) -> bool {
-        match self {
-            Source::Stdin => false,
-            Source::File(path) => path.is_file(),
-            Source::Object { .. } => true,
-        }
-    }
-
-    /// Returns the decrypted bytes and a progress bar for them.
-    fn open(
-        &self,
-        arguments: &RestoreArguments,
-        label: &'static str,
-    ) -> anyhow::Result<(Box<dyn Read>, ProgressBar)> {
-        let (from, bytes): (Box<dyn Read>, _) = match self {
-            Source::Stdin => (Box::new(io::stdin()), None),
-            Source::File(path) => {
-                let file = File::open(path)
-                    .with_context(|| format!("cannot read the backup `{}`", path.display()))?;
-                let bytes = file.metadata()?.len();
-                (Box::new(file), Some(bytes))
-            }
-            Source::Object {
-                bucket,
-                name,
-                bytes,
-            } => (Box::new(bucket.download(name)?), Some(*bytes)),
-        };
-        let style = ProgressStyle::with_template("{bar:30} {bytes} of {total_bytes} {msg}")
-            .expect("the template is valid");
-        let bar = ProgressBar::with_draw_target(bytes, ProgressDrawTarget::stderr());
-        Ok((
-            decrypted(from, arguments.identity.as_deref())?,
-            bar.with_style(style).with_message(label),
-        ))
-    }
+    Ok(source)
 }
 
 fn print_restored(

@@ -10,10 +10,10 @@ use api::Problem;
 use cluster_raft::backup::format::Reader;
 use cluster_raft::backup::{FormatError, Record, Summary};
 use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
+use server::object_storage::Tee;
 
 use super::partial_file::PartialFile;
 use super::stream::Resumptions;
-use super::tee::Tee;
 use crate::arguments::BackupArguments;
 use crate::client::Client;
 use crate::output;

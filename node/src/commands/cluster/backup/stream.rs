@@ -4,12 +4,11 @@ use std::io::{self, Cursor, Read};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::bail;
 use api::Problem;
-use cluster_raft::backup::Record;
 use cluster_raft::backup::format::Reader;
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use server::object_storage::Tee;
 
-use super::tee::Tee;
 use crate::client::Client;
 
 pub(super) const ROUTE: &str = "/cluster/backup";
@@ -48,9 +47,7 @@ pub(super) fn open(client: &Arc<Client>) -> anyhow::Result<impl Read + Send + us
         to: &mut start,
         failed_write: None,
     };
-    let Some(Record::Header(head)) = Reader::new(tee)?.read()? else {
-        bail!("E-backup-damaged: the node sent a backup without a header");
-    };
+    let head = Reader::new(tee)?.header()?;
     let rest = Remainder {
         client: Arc::clone(client),
         cut: head.cut,
@@ -58,7 +55,12 @@ pub(super) fn open(client: &Arc<Client>) -> anyhow::Result<impl Read + Send + us
         from: Box::new(from),
         resumptions: Resumptions::default(),
     };
-    Ok(Cursor::new(start).chain(rest))
+    let style =
+        ProgressStyle::with_template("{spinner} {bytes} read").expect("the template is valid");
+    let progress = ProgressBar::no_length()
+        .with_style(style)
+        .with_finish(ProgressFinish::AndClear);
+    Ok(progress.wrap_read(Cursor::new(start).chain(rest)))
 }
 
 /// The bytes of a backup after its header.

@@ -11,6 +11,9 @@ use crate::{output, timestamps};
 #[derive(Debug, Serialize)]
 pub(super) struct BackupSummary {
     file: String,
+    /// The full backup that an incremental one needs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    base: Option<String>,
     cluster: String,
     cluster_id: String,
     pub(super) cut: u64,
@@ -23,10 +26,11 @@ pub(super) struct BackupSummary {
 }
 
 impl BackupSummary {
-    pub(super) fn of(file: String, summary: &Summary) -> BackupSummary {
+    pub(super) fn of(file: String, base: Option<String>, summary: &Summary) -> BackupSummary {
         let head = &summary.head;
         BackupSummary {
             file,
+            base,
             cluster: head.name.clone(),
             cluster_id: head.cluster.to_string(),
             cut: head.cut,
@@ -51,6 +55,9 @@ impl BackupSummary {
 impl fmt::Display for BackupSummary {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(out, "{}: complete", self.file)?;
+        if let Some(base) = &self.base {
+            writeln!(out, "  needs     {base}")?;
+        }
         writeln!(out, "  cluster   {} ({})", self.cluster, self.cluster_id)?;
         writeln!(
             out,

@@ -90,6 +90,7 @@ pub(in crate::commands) fn settings(arguments: &NodeArguments) -> anyhow::Result
         console,
         backup_schedule,
         backup_keep,
+        backup_full_every,
         backup_recipients,
         http_allow,
         http_hosts
