@@ -201,6 +201,8 @@ class Drill:
             return received > self.documents * DOCUMENT_BYTES or self.has_replicas([*self.nodes, new])
 
         until("half of the snapshot", is_halfway, 900)
+        # A node that is receiving its replica must serve clients too.
+        run(self.troupe, "call", "Account/spare", "add", "1", "--url", new.url)
         view = self.request("GET", "/cluster")
         name = next(node["name"] for node in view["nodes"] if node["id"] == view["shards"][0]["leader"])
         leader = next(node for node in self.nodes if node.name == name)
@@ -325,7 +327,7 @@ def file_system(testbed: Testbed, size: int) -> Iterator[Path]:
     with image.open("wb") as file:
         file.truncate(size)
     run("mkfs.ext4", "-q", "-m", "0", "-T", "largefile", image)
-    run("mount", "-o", "loop", image, disk)
+    run("mount", "-o", "loop,discard", image, disk)
     try:
         yield disk
     except Failure:

@@ -106,7 +106,8 @@ pub const PIECES_IDLE_MS: u64 = 10_000;
 /// The minimum transfer rate (1 MB/s), used to compute timeouts.
 pub const SLOWEST_BYTES_PER_MS: u64 = 1_000;
 
-/// Returns the time allowed for installing a snapshot of `bytes` bytes, at 16 MB/s. A group may have all shards.
+/// Returns the time allowed for installing a snapshot of `bytes` bytes, at 16 MB/s, on a node that may be too old to
+/// report its progress.
 #[must_use]
 pub const fn install_time(bytes: u64) -> std::time::Duration {
     std::time::Duration::from_micros(bytes / 16)

@@ -222,6 +222,13 @@ impl Groups {
         local.is_some_and(|local| local.has_state_of(shard) && !local.group.is_being_repaired())
     }
 
+    /// Returns whether this node has a replica of `shard` that can serve clients without delay. One that is catching up
+    /// cannot, so its node must ask the leader.
+    #[must_use]
+    pub fn serves(&self, shard: ShardId) -> bool {
+        self.holds(shard) && !self.router().is_catching_up(shard)
+    }
+
     /// Returns the raft group of this node's replica of `shard`.
     #[must_use]
     pub fn group(&self, shard: ShardId) -> Option<crate::group::Group> {
@@ -249,11 +256,11 @@ impl Groups {
         Some(local.subscribe())
     }
 
-    /// Subscribes to one topic of a local shard replica's events.
+    /// Subscribes to one topic of a local shard replica's events, unless that is catching up.
     #[must_use]
     pub fn listen(&self, shard: ShardId, topic: Topic) -> Option<TopicSubscription> {
         let local = self.router().local(shard)?;
-        Some(local.listen(topic))
+        (!self.router().is_catching_up(shard)).then(|| local.listen(topic))
     }
 
     /// Sets the handler for `call` requests from other nodes. Only the first handler is used.
@@ -319,7 +326,7 @@ impl Groups {
         /// A query must not depend on the thread that applies entries, which a long turn can occupy.
         const WAIT_MAX: Duration = Duration::from_millis(200);
         Box::pin(async move {
-            let local = self.router().local(shard)?;
+            let local = self.router().local(shard).filter(|_| self.serves(shard))?;
             if !cluster::query::is_large(&*local.reader(shard), &address).ok()? {
                 return None;
             }

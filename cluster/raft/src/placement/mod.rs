@@ -227,11 +227,16 @@ struct MoveProgress {
     since: Instant,
     /// The most bytes of a snapshot that the target has reported.
     received: u64,
+    /// The fewest entries by which the target has been behind the leader.
+    lag: u64,
 }
 
 impl MoveProgress {
-    /// Returns whether the target, which has `received` so much of a snapshot, has made no progress for too long.
-    fn is_stalled(&mut self, received: Option<u64>, deadline: Duration) -> bool {
+    /// Returns whether the target has made no progress for too long, with its snapshot or with the log.
+    fn is_stalled(&mut self, received: Option<u64>, lag: Option<u64>, deadline: Duration) -> bool {
+        if let Some(lag) = lag.filter(|now| *now < self.lag) {
+            (self.since, self.lag) = (Instant::now(), lag);
+        }
         if let Some(received) = received.filter(|now| *now > self.received) {
             (self.since, self.received) = (Instant::now(), received);
         }
@@ -267,12 +272,17 @@ fn abandoned_moves(
         };
         let is_silent = to.is_some_and(|node| !is_there(node));
         let received = to.and_then(|node| overview.receiving(node.0, *shard));
+        let lag = to.and_then(|node| {
+            let ahead = overview.applied(overview.router.leader_of(*shard)?, *shard)?;
+            Some(ahead.saturating_sub(overview.applied(node.0, *shard)?))
+        });
         let progress = move_starts.entry(*shard).or_insert(MoveProgress {
             step,
             since: now,
             received: 0,
+            lag: u64::MAX,
         });
-        if is_silent || progress.is_stalled(received, deadline) {
+        if is_silent || progress.is_stalled(received, lag, deadline) {
             tracing::warn!(move_ = %step, "shard move abandoned");
             commands.push(SystemCommand::EndMove { step, done: false });
         }
@@ -361,22 +371,42 @@ fn next_moves(overview: &Overview, state: &SystemState, view: &View) -> Vec<Syst
 mod tests {
     use super::*;
 
-    #[tokio::test(start_paused = true)]
-    async fn a_move_lasts_as_long_as_its_snapshot_arrives_and_installs() {
-        let (shard, node, minute) = (ShardId(0), NodeId(1), Duration::from_secs(60));
-        let mut progress = MoveProgress {
+    const MINUTE: Duration = Duration::from_secs(60);
+
+    fn new_move() -> MoveProgress {
+        let (shard, node) = (ShardId(0), NodeId(1));
+        MoveProgress {
             step: Move::AddReplica { shard, node },
             since: Instant::now(),
             received: 0,
-        };
-        for gigabytes in 1..=10 {
-            tokio::time::advance(minute).await;
-            assert!(!progress.is_stalled(Some(gigabytes << 30), minute));
+            lag: u64::MAX,
         }
-        tokio::time::advance(10 * minute).await;
-        assert!(!progress.is_stalled(None, minute));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_move_lasts_as_long_as_its_snapshot_arrives_and_installs() {
+        let mut progress = new_move();
+        for gigabytes in 1..=10 {
+            tokio::time::advance(MINUTE).await;
+            assert!(!progress.is_stalled(Some(gigabytes << 30), None, MINUTE));
+        }
+        for installed_chunks in 1..=100 {
+            tokio::time::advance(MINUTE).await;
+            assert!(!progress.is_stalled(Some((10 << 30) + installed_chunks), None, MINUTE));
+        }
         // A transfer that starts again is no progress.
-        tokio::time::advance(10 * minute).await;
-        assert!(progress.is_stalled(Some(1 << 30), minute));
+        tokio::time::advance(20 * MINUTE).await;
+        assert!(progress.is_stalled(Some(1 << 30), None, MINUTE));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_move_lasts_as_long_as_its_target_gains_on_the_leader() {
+        let mut progress = new_move();
+        for lag in (10..100).rev() {
+            tokio::time::advance(MINUTE).await;
+            assert!(!progress.is_stalled(None, Some(lag), MINUTE));
+        }
+        tokio::time::advance(2 * MINUTE).await;
+        assert!(progress.is_stalled(None, Some(11), MINUTE));
     }
 }

@@ -293,6 +293,8 @@ pub enum Request {
     ListChunks(Bytes),
     /// A chunk without pairs, which stands for one that the receiver has listed. Requires semantics version 6.
     ReusedChunk(WireChunk, ChunkSummary),
+    /// Asks for the response to this transfer's last chunk. Requires semantics version 6.
+    InstallResult(u64),
 }
 
 impl Request {
@@ -332,6 +334,8 @@ pub enum Response {
     AppendedAwaited,
     /// A page of the received chunks; empty at the end.
     Chunks(Vec<ChunkSummary>),
+    /// The snapshot is still being installed.
+    Installing,
 }
 
 impl Response {

@@ -21,6 +21,7 @@ mod stalls;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -106,6 +107,10 @@ pub struct Network {
     liveness: Liveness,
     leader_probes: LeaderProbes,
     incoming: Mutex<BTreeMap<ReplicaAddress, Incoming>>,
+    /// The progress of each snapshot that is being received or installed; see `Spool::progress`.
+    received_bytes: Mutex<BTreeMap<ReplicaAddress, Arc<AtomicU64>>>,
+    /// The last complete transfer of each group, and the response to its last chunk.
+    installs: Mutex<BTreeMap<ReplicaAddress, (u64, Response)>>,
     pieces: Pieces,
     /// The files that store commands too large for the log.
     pub(crate) payloads: Arc<Payloads>,
@@ -138,6 +143,8 @@ impl Network {
             groups: RwLock::default(),
             batchers: Mutex::default(),
             incoming: Mutex::default(),
+            received_bytes: Mutex::default(),
+            installs: Mutex::default(),
             pieces: Pieces::default(),
             payloads,
             repairs,
@@ -175,6 +182,8 @@ impl Network {
             return;
         }
         groups.remove(&group);
+        self.received_bytes.lock().remove(&group);
+        self.installs.lock().remove(&group);
         let mut incoming = self.incoming.lock();
         let unfinished = incoming.remove(&group);
         drop(incoming);
@@ -183,8 +192,8 @@ impl Network {
 
     /// Returns the bytes received so far of an incoming snapshot of `group`.
     pub(crate) fn receiving(&self, group: ReplicaAddress) -> Option<u64> {
-        let incoming = self.incoming.lock();
-        incoming.get(&group).map(Incoming::bytes)
+        let all = self.received_bytes.lock();
+        Some(all.get(&group)?.load(Ordering::Relaxed))
     }
 
     /// Describes the outgoing snapshots that do not bring their replica up to date.

@@ -170,6 +170,9 @@ async fn handle(
         Request::ListChunks(after) => {
             Response::Chunks(super::snapshots::list(&network, group, &after))
         }
+        Request::InstallResult(transfer) => {
+            super::snapshots::install_result(&network, group, transfer)
+        }
         Request::ReusedChunk(chunk, reused) => {
             super::snapshots::receive(&network, group, &member.raft, (chunk, Some(reused))).await
         }

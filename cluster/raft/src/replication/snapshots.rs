@@ -45,10 +45,6 @@ pub(super) struct Incoming {
 }
 
 impl Incoming {
-    pub(super) fn bytes(&self) -> u64 {
-        self.bytes
-    }
-
     /// Appends the next chunk to the spool. Blocks.
     fn append(&mut self, pairs: &[Pair], reused: Option<ChunkSummary>) -> std::io::Result<()> {
         if let Some(reused) = reused {
@@ -240,8 +236,10 @@ async fn send_chunks(
             pairs,
             is_last,
         };
+        // Older nodes cannot be asked for the result, so their response must arrive in time.
+        let must_wait = is_last && !network.resumes_snapshots();
         let deadline =
-            network.timing.chunk_deadline + install_time(total_bytes * u64::from(is_last));
+            network.timing.chunk_deadline + install_time(total_bytes * u64::from(must_wait));
         let request = match reused {
             Some(reused) => Request::ReusedChunk(chunk, reused),
             None => Request::Chunk(chunk),
@@ -280,18 +278,29 @@ async fn send_chunk(
     request: Request,
     deadline: Duration,
 ) -> Result<Vote, RPCError<Config>> {
-    let is_last = matches!(&request, Request::Chunk(chunk) if chunk.is_last);
-    let requests = [(group, request)];
-    let call = || network.call(target, RaftChannel::Snapshot, &requests, deadline);
-    let mut result = call().await;
-    // The last chunk installs the snapshot, after which raft finds out by itself that it has arrived.
-    for _ in 0..if is_last { 0 } else { CHUNK_RETRIES } {
-        if matches!(result, Ok(_) | Err(CallError::Closed)) {
-            break;
+    let last_of = match &request {
+        Request::Chunk(chunk) if chunk.is_last => Some(chunk.transfer),
+        _ => None,
+    };
+    let mut requests = [(group, request)];
+    let mut failures = 0;
+    let result = loop {
+        let result = (network.call(target, RaftChannel::Snapshot, &requests, deadline)).await;
+        match result.as_deref() {
+            Ok([Response::Installing]) => failures = 0,
+            Ok(_) | Err(CallError::Closed) => break result,
+            Err(_) if failures == CHUNK_RETRIES => break result,
+            Err(_) => failures += 1,
+        }
+        // An installation takes as long as the receiver's disk needs. Giving up would start the transfer again.
+        if let Some(transfer) = last_of {
+            if !network.resumes_snapshots() {
+                break result;
+            }
+            requests = [(group, Request::InstallResult(transfer))];
         }
         tokio::time::sleep(CHUNK_RETRY_DELAY).await;
-        result = call().await;
-    }
+    };
     let failed = |error| {
         call_error(
             error,
@@ -340,12 +349,15 @@ pub(super) async fn receive(
     raft: &Raft,
     (chunk, reused): (WireChunk, Option<ChunkSummary>),
 ) -> Response {
-    let (vote, last, is_last) = (chunk.vote, chunk.last, chunk.is_last);
+    let (transfer, vote, last, is_last) = (chunk.transfer, chunk.vote, chunk.last, chunk.is_last);
     let membership = chunk.membership.clone();
     let incoming = match store(network, group, chunk, reused).await {
         Ok(incoming) => incoming,
         Err(response) => return response,
     };
+    let progress = Arc::clone(&incoming.spool.progress);
+    progress.store(incoming.bytes, Ordering::Relaxed);
+    network.received_bytes.lock().insert(group, progress);
     if !is_last {
         put_back(network, group, incoming);
         return Response::Chunk(vote);
@@ -369,11 +381,24 @@ pub(super) async fn receive(
         },
         snapshot: SnapshotData::Received(incoming.spool, operation.span()),
     };
+    let record = |response| network.installs.lock().insert(group, (transfer, response));
+    record(Response::Installing);
     let installed = raft.install_full_snapshot(vote, snapshot).await;
+    network.received_bytes.lock().remove(&group);
     operation.finish(&installed);
-    match installed {
+    let response = match installed {
         Ok(response) => Response::Chunk(response.vote.into()),
         Err(error) => failed(&error),
+    };
+    record(response.clone());
+    response
+}
+
+/// Repeats the response to a transfer's last chunk.
+pub(super) fn install_result(network: &Network, group: ReplicaAddress, transfer: u64) -> Response {
+    match network.installs.lock().get(&group) {
+        Some((known, response)) if *known == transfer => response.clone(),
+        _ => Response::Restart,
     }
 }
 

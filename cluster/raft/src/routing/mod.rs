@@ -95,6 +95,21 @@ impl Router {
         self.open.groups()
     }
 
+    /// Returns whether the local replica of `shard` lacks entries that a reachable leader had applied at its last report.
+    pub(crate) fn is_catching_up(&self, shard: ShardId) -> bool {
+        /// A report can overtake this many entries on their way to a healthy follower.
+        const ENTRIES_IN_FLIGHT: u64 = 32;
+        let Some(local) = self.local(shard).filter(|local| !local.group.leads()) else {
+            return false;
+        };
+        let leader = self
+            .leader_of(shard)
+            .filter(|node| self.is_reachable(*node));
+        let reported = leader.and_then(|node| self.board.extent(node, shard));
+        let applied = local.group.applied();
+        reported.is_some_and(|(leaders, _)| leaders > applied + ENTRIES_IN_FLIGHT.min(applied))
+    }
+
     /// Returns the shard's commands per second, as measured by its leader.
     pub(crate) fn load_of(&self, shard: ShardId) -> u64 {
         match self.local(shard).filter(|local| local.group.leads()) {

@@ -49,6 +49,9 @@ pub struct Spool {
     parts: Vec<Part>,
     /// The snapshot's chunks, in order. The files may hold others from earlier snapshots.
     chunks: Vec<Position>,
+    /// The bytes received, plus one for each chunk that has been read back. It grows during the installation too, so a
+    /// slow installation is not taken for a stalled one.
+    pub progress: Arc<AtomicU64>,
 }
 
 impl Spool {
@@ -61,6 +64,7 @@ impl Spool {
             free_bytes_min,
             parts: Vec::new(),
             chunks: Vec::new(),
+            progress: Arc::default(),
         }
     }
 
@@ -189,6 +193,7 @@ impl Pairs<'_> {
         let chunk = self.spool.read(*position)?;
         let pairs: Vec<Pair> = encoding::decode(&chunk).map_err(|error| source(&error))?;
         self.next += 1;
+        self.spool.progress.fetch_add(1, Ordering::Relaxed);
         self.chunk = pairs.into_iter();
         Ok(true)
     }

@@ -189,7 +189,7 @@ impl Overview {
     }
 
     /// Returns the number of entries of `shard` that `node` has applied, if known.
-    pub(super) fn applied(&self, node: NodeId, shard: ShardId) -> Option<u64> {
+    pub(crate) fn applied(&self, node: NodeId, shard: ShardId) -> Option<u64> {
         let router = &self.router;
         if node == router.endpoint.local {
             router.local(shard).map(|local| local.group.applied())

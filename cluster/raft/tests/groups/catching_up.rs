@@ -193,6 +193,23 @@ async fn a_transfer_resumes_after_an_election() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_slow_installation_does_not_repeat_the_transfer() {
+    let whole = spooled_bytes(None).await;
+    let machines = machines(&MemoryNetwork::default(), 3);
+    let nodes = returning_node(&machines).await;
+    eventually("a part has arrived", || async {
+        received_bytes(&nodes[0]).await > 0
+    })
+    .await;
+    let pause = machines[2].apply_pause.write().await;
+    tokio::time::sleep(4 * tiny(1).timing.network.chunk_deadline).await;
+    drop(pause);
+    agree(&Vec::from_iter(&nodes)).await;
+    let written = machines[2].spool().counters().written_bytes;
+    assert!(written < whole * 5 / 4, "{written} instead of {whole}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_leader_reports_why_a_transfer_stalls() {
     let machines = machines(&MemoryNetwork::default(), 3);
     machines[2].spool().set_capacity_bytes(1 << 20);
@@ -207,4 +224,18 @@ async fn the_leader_reports_why_a_transfer_stalls() {
     machines[2].spool().set_capacity_bytes(1 << 40);
     agree(&Vec::from_iter(&nodes)).await;
     assert_eq!(problems(), "");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_serves_no_clients_until_it_has_caught_up() {
+    let machines = machines(&MemoryNetwork::default(), 3);
+    let nodes = returning_node(&machines).await;
+    eventually("a part has arrived", || async {
+        received_bytes(&nodes[0]).await > 0
+    })
+    .await;
+    let serving = || Vec::from_iter(nodes.iter().map(|node| node.serves(ShardId(1))));
+    assert_eq!(serving(), [true, true, false]);
+    agree(&Vec::from_iter(&nodes)).await;
+    assert_eq!(serving(), [true; 3]);
 }

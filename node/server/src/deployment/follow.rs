@@ -225,27 +225,31 @@ impl Deployment {
         programs: &[Deployed],
     ) -> Result<Followed, GatewayError> {
         let (options, mut followed) = (MigrationOptions::default(), Followed::default());
+        let mut immediate = Vec::new();
+        // The offers come first, so that every next method runs the new code even if the rest is interrupted.
         for Deployed { program, .. } in programs {
             let (loops, actors) = followers(namespace, program)?;
-            let mut immediate = Vec::new();
-            for name in actors {
-                match self.postponable(&name, program).await? {
-                    Some(count) => {
-                        self.offer_upgrade(&name, program, |_| true).await?;
-                        followed
-                            .postponed
-                            .push((name, ProgramId(program.hash().0), count));
-                    }
-                    None => immediate.push(name),
-                }
-            }
-            followed.migrations.extend(
-                self.migrate_workers(&immediate, program, &options, false)
-                    .await?,
-            );
             for name in &loops {
                 self.offer_upgrade(name, program, calls_upgrade).await?;
             }
+            for name in actors {
+                match self.postponable(&name, program).await? {
+                    Some(count) => {
+                        followed
+                            .postponed
+                            .push((name.clone(), ProgramId(program.hash().0), count));
+                    }
+                    None => immediate.push((name.clone(), program)),
+                }
+                self.offer_upgrade(&name, program, |old| old.edition().has_workflows())
+                    .await?;
+            }
+        }
+        for (name, program) in immediate {
+            followed.migrations.extend(
+                self.migrate_workers(&[name], program, &options, false)
+                    .await?,
+            );
         }
         Ok(followed)
     }

@@ -1,4 +1,4 @@
-//! Routes read queries to a local replica if there is one, otherwise to the shard's leader.
+//! Routes read queries to a local replica if there is one that has caught up, otherwise to the shard's leader.
 //!
 //! For a linearisable read, a replica first obtains the read index from the leader and catches up to it.
 
@@ -61,7 +61,7 @@ impl Gateway {
         let deadline = tokio::time::Instant::now() + HANDOVER_DEADLINE;
         let mut backoff = super::route::Backoff::default();
         loop {
-            let tried = if self.groups.holds(shard) {
+            let tried = if self.groups.serves(shard) {
                 self.query_local(shard, query, consistency).await?
             } else {
                 self.query_leader(shard, query, consistency).await?

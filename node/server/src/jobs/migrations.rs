@@ -158,7 +158,7 @@ impl Jobs {
         let mut migrating = Box::pin(unless_cancelled(&self.gateway, job, Box::pin(migrating)));
         let migrated = loop {
             if let Ok(result) = tokio::time::timeout(REPORT_EVERY, &mut migrating).await {
-                break result.transpose()?;
+                break result.transpose();
             }
             checkpoints.progress.done = options.progress.shards.load(Ordering::Relaxed);
             checkpoints.progress.succeeded =
@@ -167,14 +167,19 @@ impl Jobs {
         };
         let progress = &mut checkpoints.progress;
         progress.succeeded = moved_before + options.progress.moved.load(Ordering::Relaxed);
-        let Some(migrated) = migrated else {
+        // A shard stops migrating once a later deploy has replaced the target.
+        let current = self.gateway.serving(&name).await?.map(|id| id.to_string());
+        let is_replaced = !dry_run && current.as_ref() != Some(&request.program);
+        if is_replaced && request.options.follow {
+            // That deploy moves the remaining actors.
+            return Ok(());
+        }
+        let Some(migrated) = migrated? else {
             return Ok(());
         };
         progress.migrated = migrated.into_iter().map(Into::into).collect();
         progress.done = progress.total;
-        // A shard stops migrating once a later deploy has replaced the target.
-        let current = self.gateway.serving(&name).await?.map(|id| id.to_string());
-        if !dry_run && !request.options.follow && current.as_ref() != Some(&request.program) {
+        if is_replaced {
             return Err(GatewayError::BadRequest(format!(
                 "{name} was deployed again or undeployed during the migration; start a new migration"
             )));

@@ -162,7 +162,13 @@ fn moves(view: &ClusterView, shard: &ShardView) -> String {
         format!(", receiving a snapshot: {} KiB so far", bytes >> 10)
     });
     let reason = shard.reason.as_deref().unwrap_or("just scheduled");
-    format!("{moving}{percent}{received} ({reason})")
+    // The percentage counts log entries, so it stands still during a snapshot.
+    let progress = if received.is_empty() {
+        percent
+    } else {
+        received
+    };
+    format!("{moving}{progress} ({reason})")
 }
 
 fn describe_lag(view: &ClusterView, one: &LaggingReplicaView) -> String {

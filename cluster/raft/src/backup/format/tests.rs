@@ -86,7 +86,7 @@ fn every_bit_flip_is_detected() {
         match found {
             Err(FormatError::Foreign) => assert!(at < MAGIC.len() * 8),
             Err(FormatError::Version { .. } | FormatError::Incremental) => {
-                assert_eq!(at / 8, MAGIC.len())
+                assert_eq!(at / 8, MAGIC.len());
             }
             // A corrupt length that points past the end of the file.
             Err(FormatError::Incomplete { .. }) => {}

@@ -54,6 +54,7 @@ pub struct Machine {
     engine: Arc<dyn Engine>,
     clock: Arc<dyn Clock>,
     rule: Rule,
+    pub apply_pause: Arc<tokio::sync::RwLock<()>>,
 }
 
 impl Machine {
@@ -77,6 +78,7 @@ impl Machine {
             engine: Arc::new(ModelEngine),
             clock: virtual_time::clock(),
             rule: Arc::new(|_, _| Fate::Passes),
+            apply_pause: Arc::default(),
         }
     }
 
@@ -104,7 +106,7 @@ impl Machine {
                 damaged: Arc::clone(&self.damaged),
             }),
             engine: Arc::clone(&self.engine),
-            apply: virtual_time::apply_threads(),
+            apply: virtual_time::apply_threads(&self.apply_pause),
             http: Arc::clone(&self.http),
             bus_permissions: Arc::new(AllowAll),
             spans: Arc::clone(&self.spans),

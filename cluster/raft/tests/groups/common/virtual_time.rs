@@ -12,6 +12,7 @@ use cluster_raft::ports::disk::Disk;
 use cluster_raft::ports::{Clock, SystemClock};
 use cluster_raft::state_machine::apply_threads::{ApplyThreads, Job, ThreadPool};
 use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::sync::RwLock;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::Instant;
 
@@ -41,10 +42,14 @@ pub fn clock() -> Arc<dyn Clock> {
     CLOCK.with(|clock| clock.get_or_init(start).clone())
 }
 
-/// Returns an executor for the apply jobs and the log writer of one node.
-pub fn apply_threads() -> Arc<dyn ApplyThreads> {
+/// Returns an executor for the apply jobs and the log writer of one node. In virtual time, jobs wait while `pause` is
+/// locked for writing.
+pub fn apply_threads(pause: &Arc<RwLock<()>>) -> Arc<dyn ApplyThreads> {
     if is_virtual() {
-        Arc::new(ApplyTasks::default())
+        Arc::new(ApplyTasks {
+            pause: Arc::clone(pause),
+            ..ApplyTasks::default()
+        })
     } else {
         ThreadPool::start(2).unwrap()
     }
@@ -75,6 +80,7 @@ impl Clock for VirtualClock {
 #[derive(Default)]
 struct ApplyTasks {
     lanes: Mutex<BTreeMap<u32, UnboundedSender<Job>>>,
+    pause: Arc<RwLock<()>>,
 }
 
 impl ApplyThreads for ApplyTasks {
@@ -82,8 +88,10 @@ impl ApplyThreads for ApplyTasks {
         let mut lanes = self.lanes.lock().unwrap();
         let queue = lanes.entry(lane).or_insert_with(|| {
             let (sender, mut jobs) = unbounded_channel::<Job>();
+            let pause = Arc::clone(&self.pause);
             tokio::spawn(async move {
                 while let Some(job) = jobs.recv().await {
+                    drop(tokio::task::unconstrained(pause.read()).await);
                     // Like an apply thread, the lane outlives a job that panics.
                     let _ = catch_unwind(AssertUnwindSafe(job));
                 }

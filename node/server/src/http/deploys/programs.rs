@@ -8,6 +8,7 @@ use axum::Json;
 use axum::extract::State;
 use cluster::message::ProgramId;
 use compiler::modules::normalize;
+use tracing::Instrument;
 use transport::{Address, Namespace};
 
 use crate::deployment::{Deployed, MigrationOptions, OutdatedInstances, Replaced, Scripts};
@@ -23,8 +24,27 @@ pub(in crate::http) async fn deploy(
     caller: Caller,
     ScriptsBody(body): ScriptsBody,
 ) -> Result<Json<DeployResponse>, GatewayError> {
-    let mut request: DeployRequest = body.json()?;
-    let namespace = Namespace::new(path.namespace())?;
+    let (namespace, request) = (Namespace::new(path.namespace())?, body.json()?);
+    to_completion(run_deploy(context, namespace, caller, request)).await
+}
+
+/// Runs `work` to its end even if the client disconnects, which would leave some instances on the old program.
+async fn to_completion<T: Send + 'static>(
+    work: impl Future<Output = Result<T, GatewayError>> + Send + 'static,
+) -> Result<T, GatewayError> {
+    let task = tokio::spawn(Box::pin(work).in_current_span());
+    task.await.map_err(|error| GatewayError::Unavailable {
+        detail: format!("the deploy was interrupted; run it again: {error}"),
+        unknown: true,
+    })?
+}
+
+async fn run_deploy(
+    context: Context,
+    namespace: Namespace,
+    caller: Caller,
+    mut request: DeployRequest,
+) -> Result<Json<DeployResponse>, GatewayError> {
     let migrate = request.migrate.take();
     let mut scripts = scripts(request)?;
     scripts.requires_decisions = !migrate.as_ref().is_some_and(|migrate| migrate.restart);
@@ -141,10 +161,14 @@ pub(in crate::http) async fn rollback(
     let gateway = context.gateway()?;
     let name = gateway.address(path.namespace(), path.get("name"), None)?;
     let options = MigrationOptions::parse(&request)?;
-    let done = context
-        .deployment()?
-        .rollback(&name, &options, request.dry_run, caller.name());
-    let (program, migrations) = done.await?;
+    let (own, worker) = (context.clone(), name.clone());
+    let (program, migrations) = to_completion(async move {
+        let done = own
+            .deployment()?
+            .rollback(&worker, &options, request.dry_run, caller.name());
+        done.await
+    })
+    .await?;
     let missing = || GatewayError::NotFound(format!("the program has no worker {name}"));
     let worker = program.worker(name.name()).ok_or_else(missing)?;
     Ok(Json(RollbackResponse {

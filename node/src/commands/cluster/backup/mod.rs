@@ -61,6 +61,11 @@ pub(in crate::commands) fn run(arguments: &BackupArguments) -> anyhow::Result<()
         Some(base) => since(&client, base, arguments.identity.as_deref())?,
         None => Contents::Full,
     });
+    if arguments.since.is_some() && arguments.identity.is_some() && !recipients.encrypts() {
+        eprintln!(
+            "warning: this backup is not encrypted, even if its base is; pass --recipient to encrypt it"
+        );
+    }
     let encoding = &(contents, recipients);
     let (name, summary) = match Target::parse(&arguments.to)? {
         Target::Pipe if io::stdout().is_terminal() => {
@@ -109,9 +114,11 @@ pub(in crate::commands) fn run(arguments: &BackupArguments) -> anyhow::Result<()
 /// Reads the base of an incremental backup.
 fn since(client: &Client, base: &Path, identity: Option<&Path>) -> anyhow::Result<Contents> {
     let cluster = client.get::<ClusterView>("/cluster")?;
-    let name = base.file_name().unwrap_or_default().to_string_lossy();
-    let from = Source::at(base)?.read(identity, Some("read"))?;
-    let contents = Contents::since(name.into_owned(), from);
+    let source = Source::at(base)?;
+    let name = base.file_name().filter(|_| source.can_reopen());
+    let name = name.map_or("(piped)".into(), |name| name.to_string_lossy());
+    let from = source.read(identity, Some("read"));
+    let contents = from.and_then(|from| Contents::since(name.into_owned(), from));
     let contents =
         contents.with_context(|| format!("cannot use `{}` as --since", base.display()))?;
     if let Contents::Incremental(found, _) = &contents

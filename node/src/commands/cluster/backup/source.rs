@@ -125,9 +125,13 @@ impl Source {
         if matches!(&base, Source::File(path) if !path.exists()) {
             bail!("{}; `{}` does not exist", missing(), base.name());
         }
-        Ok((
-            Box::new(file.combine(base.read(identity, None)?)?),
-            Some(base.name()),
-        ))
+        let from = base.read(identity, None);
+        let from = from.with_context(|| {
+            format!(
+                "cannot read `{}`, the base of this incremental backup",
+                base.name()
+            )
+        })?;
+        Ok((Box::new(file.combine(from)?), Some(base.name())))
     }
 }
