@@ -102,6 +102,8 @@ pub(crate) const CLAIMS: [u8; 2] = [ISOLATION, 9];
 pub(crate) const UNRECORDED_SEMANTICS: [u8; 2] = [SEMANTICS, 0];
 /// Exists while turns record the spans of their programs.
 pub(crate) const TRACING: [u8; 2] = [SEMANTICS, 1];
+/// The loaded releases of the time zone rules, each followed by the time at which it took effect.
+pub(crate) const TIME_ZONES: [u8; 2] = [SEMANTICS, 2];
 
 /// The end of a group's range, stored with its first shard once the group has split.
 pub(crate) const GROUP_END: [u8; 1] = [b'0'];
@@ -118,6 +120,8 @@ pub(crate) const SYSTEM_ZONE: u8 = b'4';
 pub(crate) const SYSTEM_LAYOUT: u8 = b'0';
 pub(crate) const SYSTEM_FOUNDING: u8 = b'$';
 pub(crate) const SYSTEM_PAUSE: u8 = b'%';
+pub(crate) const SYSTEM_TIME_ZONES: u8 = b'(';
+pub(crate) const SYSTEM_SECRETS: u8 = b')';
 
 /// Encodes a record with a version byte.
 pub(crate) fn encode_record<T: Serialize + ?Sized>(record: &T) -> Bytes {

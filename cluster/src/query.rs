@@ -50,7 +50,9 @@ pub use messages::{
 };
 pub use migration::MigrationCheck;
 pub use output::{OutputItem, OutputPage, output};
-pub use past_settings::{deploys, limits_since, served_at, served_before};
+pub use past_settings::{
+    deploys, limits_since, served_at, served_before, time_zones, time_zones_since,
+};
 pub(crate) use pending_work::earliest_timer_ms;
 pub use pending_work::{PendingWork, pending_work, state_version};
 pub use programs::{

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use transport::{Address, RunId};
 use vm::Semantics;
 use vm::limits::Limits;
+use vm::time_zones::Release;
 
 use crate::engine::legacy;
 use crate::engine::{Context, Effect, End, Engine, Program, Run, Target, TurnResult};
@@ -44,6 +45,8 @@ pub struct Replay<'a> {
     limits: Limits,
     /// The limits with the times at which they took effect, oldest first.
     limits_since: Vec<(u64, Limits)>,
+    /// The loaded time zone rules with the times at which they took effect, newest first.
+    time_zones_since: Vec<(u64, Release)>,
     programs: BTreeMap<ProgramId, Arc<dyn Program>>,
     run: Option<(RunId, Box<dyn Run>)>,
     restarts: bool,
@@ -80,6 +83,7 @@ impl<'a> Replay<'a> {
             address,
             limits,
             limits_since: Vec::new(),
+            time_zones_since: Vec::new(),
             programs: BTreeMap::new(),
             run: None,
             restarts: false,
@@ -96,6 +100,11 @@ impl<'a> Replay<'a> {
     /// Sets the recorded limits, so that each step uses those of its time.
     pub fn set_past_limits(&mut self, since: Vec<(u64, Limits)>) {
         self.limits_since = since;
+    }
+
+    /// Sets the recorded time zone rules, so that each step uses those of its time.
+    pub fn set_past_time_zones(&mut self, since: Vec<(u64, Release)>) {
+        self.time_zones_since = since;
     }
 
     /// Registers a program. The bytes may be those of a different program, which then replaces it.
@@ -204,12 +213,13 @@ impl<'a> Replay<'a> {
         let since = self.limits_since.iter().rev();
         let held = since.skip_while(|(at_ms, _)| *at_ms > record.time_ms);
         let limits = held.map(|(_, limits)| limits).next();
-        let (ran, same) = replay_turn(
-            run,
-            record,
-            limits.unwrap_or(&self.limits),
-            self.semantics_min,
-        );
+        let mut zones = self.time_zones_since.iter();
+        let zones = zones.find(|(at_ms, _)| *at_ms <= record.time_ms);
+        let limits = Limits {
+            time_zones: zones.map(|(_, release)| release.clone()),
+            ..limits.unwrap_or(&self.limits).clone()
+        };
+        let (ran, same) = replay_turn(run, record, &limits, self.semantics_min);
         self.turns += 1;
         note_timers(&mut self.timers, &record.input, &ran.effects);
         note_subscriptions(&mut self.subscriptions, &record.input, &ran.effects);

@@ -287,9 +287,11 @@ fn every_shard() -> parking_lot::MutexGuard<'static, Option<Mutant>> {
 
 impl Records {
     fn open(meta: Meta, store: Box<dyn StateStore>) -> Result<Records, ShardError> {
+        let mut limits = query::limits(&*store)?;
+        limits.turn.time_zones = query::time_zones(&*store)?;
         Ok(Records {
             identity: meta.identity,
-            limits: query::limits(&*store)?,
+            limits,
             semantics: query::semantics(&*store)?,
             oldest_message_ms: 0,
             expiry: requests::NextExpiry::default(),
@@ -570,6 +572,9 @@ impl Shard {
         }
         if records.is_tracing {
             hasher.update(&keys::TRACING);
+        }
+        if let Some(release) = &records.limits.turn.time_zones {
+            hasher.update(release.version().as_bytes());
         }
         routing.lanes.hash(&mut hasher);
         routing.controls.hash(&mut hasher);

@@ -11,6 +11,7 @@ mod pause;
 mod programs;
 mod replicas;
 mod restored;
+mod secrets;
 mod shards;
 mod state;
 
@@ -24,6 +25,7 @@ pub use command::{
 pub use job::{Job, JobRedaction, JobStatus, JobUpdate, NewJob};
 pub use pause::Pause;
 pub use restored::Restored;
+pub use secrets::Secrets;
 pub use state::{
     ActiveName, Member, MemberState, ProgramInfo, SemanticsRange, ShardAssignment, SystemError,
     SystemSettings, SystemState, WorkerOrigin,
@@ -142,6 +144,11 @@ impl System {
             Command::EndPause { grace_ms } => {
                 let timers_from_ms = current.time_ms.saturating_add(*grace_ms);
                 pause::end(&mut current.pause, store, timers_from_ms);
+                Ok(())
+            }
+            Command::SetTimeZones(release) => state::set_time_zones(current, store, release),
+            Command::RecordSecrets(new) => {
+                secrets::record(&mut current.secrets, store, new);
                 Ok(())
             }
             Command::StartJob(job) => jobs::start(current, store, job),

@@ -261,8 +261,8 @@ impl Files for ScriptRoot {
         self.environment.as_deref()
     }
 
-    fn variables(&self) -> BTreeMap<String, String> {
-        self.variables.public()
+    fn variables(&self, declared: &compiler::modules::Declarations) -> BTreeMap<String, String> {
+        self.variables.public(declared)
     }
 }
 

@@ -1,12 +1,18 @@
 //! Reads the variables of `--env` and `--env-file`, and separates the secrets from those that a program may contain.
 
-use std::collections::BTreeMap;
+mod env_file;
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::Context;
 use clap::Args;
+use compiler::modules::{Declarations, Required};
+use server::outgoing::DevelopmentSecrets;
+use vm::placeholder;
 
-/// A variable is a secret if a part of its name ends with one of these.
+/// In editions 1 and 2, a variable is a secret if a part of its name ends with one of these.
 const SECRET_ENDINGS: [&str; 10] = [
     "KEY",
     "TOKEN",
@@ -28,7 +34,7 @@ pub struct ProjectArguments {
     /// Environment in troupe.project.json whose variables the scripts read as `process.env`
     #[arg(long, env = "TROUPE_ENVIRONMENT", value_name = "NAME")]
     pub environment: Option<String>,
-    /// Set a variable of `process.env`. One with a name such as API_KEY refers to the secret of that name instead
+    /// Set a variable of `process.env`. The value of a secret is not uploaded
     #[arg(long = "env", value_name = "NAME=VALUE")]
     pub variables: Vec<String>,
     /// Read such variables from a file. `troupe dev` reads .env by default
@@ -36,57 +42,195 @@ pub struct ProjectArguments {
     pub env_file: Option<PathBuf>,
 }
 
+/// What becomes of a variable from the command line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Kind {
+    Plain,
+    Secret,
+    ReadableSecret,
+    Ignored,
+}
+
 /// The variables from the command line.
 #[derive(Default)]
 pub(crate) struct Variables {
     /// All values, as they were given.
-    pub(crate) values: BTreeMap<String, String>,
+    values: BTreeMap<String, String>,
+    /// The names that `--env` has given.
+    flags: BTreeSet<String>,
+    /// The decisions for the programs compiled so far, each with whether it is a guess.
+    decisions: RefCell<BTreeMap<String, (Kind, bool)>>,
 }
 
 impl Variables {
     pub(crate) fn read(arguments: &ProjectArguments) -> anyhow::Result<Variables> {
-        let mut values = BTreeMap::new();
+        let mut variables = Variables::default();
         if let Some(path) = &arguments.env_file {
-            let context = || format!("cannot read `{}`", path.display());
-            let text = std::fs::read_to_string(path).with_context(context)?;
-            values = parse(&text).with_context(context)?;
+            let bytes =
+                std::fs::read(path).with_context(|| format!("cannot read `{}`", path.display()))?;
+            let text =
+                vm::data::decode_text(&bytes).unwrap_or_else(|_| String::from_utf8_lossy(&bytes));
+            variables.values = env_file::parse(&text);
         }
         for assignment in &arguments.variables {
             let (name, value) = (assignment.split_once('=').filter(|(name, _)| is_name(name)))
                 .context("`--env` expects NAME=VALUE, with a name of letters, digits and `_`")?;
-            values.insert(name.to_owned(), value.to_owned());
+            variables.values.insert(name.to_owned(), value.to_owned());
+            variables.flags.insert(name.to_owned());
         }
-        Ok(Variables { values })
+        Ok(variables)
+    }
+
+    /// Returns the kind of a variable, and whether that is a guess.
+    fn classify(&self, name: &str, value: &str, declared: &Declarations) -> (Kind, bool) {
+        let default = declared.values.get(name);
+        match declared.required.get(name) {
+            Some(Required::Plain) => (Kind::Plain, false),
+            Some(Required::ReadableSecret) => (Kind::ReadableSecret, false),
+            None if default.is_some_and(|it| placeholder::find(it).is_some()) => {
+                (Kind::Secret, false)
+            }
+            None if !declared.edition.has_workflows() && is_secret(name, value) => {
+                (Kind::Secret, true)
+            }
+            None if !declared.edition.has_workflows() => (Kind::Plain, default.is_none()),
+            // A flag is as explicit as a declaration, unless it would upload a credential.
+            None if default.is_some() || self.flags.contains(name) && !is_secret(name, value) => {
+                (Kind::Plain, false)
+            }
+            None => (Kind::Ignored, false),
+        }
     }
 
     /// Returns the values for a program, with a placeholder for each secret.
-    pub(crate) fn public(&self) -> BTreeMap<String, String> {
+    pub(crate) fn public(&self, declared: &Declarations) -> BTreeMap<String, String> {
         let public = |(name, value): (&String, &String)| {
-            if is_secret(name, value) {
-                (
-                    name.clone(),
-                    vm::placeholder::new(name, public_prefix(name, value)),
-                )
-            } else {
-                (name.clone(), value.clone())
-            }
+            let decision = self.classify(name, value, declared);
+            self.decisions
+                .borrow_mut()
+                .entry(name.clone())
+                .or_insert(decision);
+            let value = match decision.0 {
+                Kind::Plain | Kind::ReadableSecret => value.clone(),
+                Kind::Secret => {
+                    placeholder::new(&secret_name(name, declared), public_prefix(name, value))
+                }
+                Kind::Ignored => return None,
+            };
+            Some((name.clone(), value))
         };
-        self.values.iter().map(public).collect()
+        self.values.iter().filter_map(public).collect()
     }
 
-    /// Returns the values of the secrets, by their names. `declared` has the variables of the manifest.
-    pub(crate) fn secrets(&self, declared: &BTreeMap<String, String>) -> BTreeMap<String, String> {
-        let secret = |(name, value): (&String, &String)| {
-            let secret = declared
-                .get(name)
-                .and_then(|text| vm::placeholder::find(text));
-            let secret = secret
-                .map(|(_, secret)| secret)
-                .or(is_secret(name, value).then_some(name))?;
-            Some((secret.to_owned(), value.clone()))
+    /// Returns the secrets for `troupe dev`. The edition does not matter, because a program has no placeholder for a
+    /// variable that it ignores.
+    pub(crate) fn secrets(&self, declared: &Declarations) -> DevelopmentSecrets {
+        let declared = Declarations {
+            edition: vm::Edition::First,
+            ..declared.clone()
         };
-        self.values.iter().filter_map(secret).collect()
+        let mut secrets = DevelopmentSecrets::default();
+        for (name, value) in &self.values {
+            if self.classify(name, value, &declared).0 == Kind::Secret {
+                let secret = secret_name(name, &declared);
+                if let Some(prefix) = name.strip_suffix("SECRET_ACCESS_KEY") {
+                    let id = format!("{prefix}ACCESS_KEY_ID");
+                    let id = self.values.get(&id).or(declared.values.get(&id));
+                    secrets.aws.insert(secret.clone(), id.cloned());
+                }
+                secrets.values.insert(secret, value.clone());
+            }
+        }
+        secrets
     }
+
+    /// Describes what has become of each variable, with warnings about doubtful ones.
+    fn notes(&self) -> Vec<String> {
+        let decisions = self.decisions.borrow();
+        let labels = [
+            (Kind::Plain, "variables, stored with the program"),
+            (Kind::Secret, "secrets, not uploaded"),
+            (
+                Kind::ReadableSecret,
+                "readable secrets, stored with the program and hidden",
+            ),
+            (
+                Kind::Ignored,
+                "warning: ignored, because `variables` in troupe.project.json does not declare them",
+            ),
+        ];
+        let lists = labels.into_iter().filter_map(|(kind, label)| {
+            let names = decisions.iter().filter(|(_, it)| it.0 == kind);
+            let names = Vec::from_iter(names.map(|(name, _)| name.as_str()));
+            (!names.is_empty()).then(|| format!("{label}: {}", names.join(", ")))
+        });
+        let warnings = decisions.iter().filter_map(|(name, decision)| match (*decision, &self.values[name]) {
+            ((Kind::Secret, true), value) if looks_like_setting(value) => Some(format!(
+                "warning: {name} is taken for a secret, so scripts cannot read its value; if it is none, declare \
+                 `\"{name}\": null` under `variables` in troupe.project.json"
+            )),
+            ((Kind::Plain, true), value) if looks_like_credential(name, value) => Some(format!(
+                "warning: {name} is stored with the program, but looks like a credential; if it is one, declare \
+                 `\"{name}\": {{ \"secret\": \"{name}\" }}` under `variables` in troupe.project.json"
+            )),
+            ((Kind::Secret, _), value) if value.is_empty() => Some(format!("warning: the secret {name} is empty, so its uses fail")),
+            _ => None,
+        });
+        lists.chain(warnings).collect()
+    }
+
+    /// Prints what has become of each variable, or only the warnings.
+    pub(crate) fn report(&self, only_warnings: bool) {
+        let notes = self.notes().into_iter();
+        for note in notes.filter(|note| !only_warnings || note.starts_with("warning")) {
+            eprintln!("{note}");
+        }
+    }
+}
+
+/// Returns the name of the secret for which a variable stands.
+fn secret_name(variable: &str, declared: &Declarations) -> String {
+    match declared
+        .values
+        .get(variable)
+        .and_then(|it| placeholder::find(it))
+    {
+        Some((_, name)) => name.to_owned(),
+        None => variable.replace(|one: char| !one.is_ascii_alphanumeric() && one != '-', "_"),
+    }
+}
+
+fn looks_like_setting(value: &str) -> bool {
+    value.len() < 8
+        || value.parse::<f64>().is_ok()
+        || value.starts_with(['/', '.'])
+        || value.starts_with("http") && !value.contains('@')
+}
+
+fn looks_like_credential(name: &str, value: &str) -> bool {
+    let (name, lower) = (name.to_ascii_uppercase(), value.to_ascii_lowercase());
+    let is_random = |word: &str| {
+        let kinds = [u8::is_ascii_digit, u8::is_ascii_alphabetic];
+        word.len() >= 20 && kinds.iter().all(|kind| word.as_bytes().iter().any(kind))
+    };
+    !value.is_empty()
+        && name
+            .split('_')
+            .any(|part| matches!(part, "PWD" | "PW" | "PRIVATE" | "SALT" | "PEPPER"))
+        || [
+            "password",
+            "private_key",
+            "private key",
+            "secret",
+            "key=",
+            "pwd=",
+            "token=",
+        ]
+        .iter()
+        .any(|it| lower.contains(it))
+        || value
+            .split(|one: char| !one.is_ascii_alphanumeric())
+            .any(is_random)
 }
 
 fn is_name(name: &str) -> bool {
@@ -119,7 +263,8 @@ fn is_secret(name: &str, value: &str) -> bool {
     let has_password = authority
         .and_then(|it| it.rsplit_once('@'))
         .is_some_and(|(user, _)| user.contains(':'));
-    !value.is_empty() && (has_password || !is_description && name.split('_').any(is_secret_part))
+    !value.is_empty()
+        && (has_password || !is_description && name.split(['_', '.', '-']).any(is_secret_part))
 }
 
 fn public_prefix<'v>(name: &str, value: &'v str) -> &'v str {
@@ -137,89 +282,82 @@ fn public_prefix<'v>(name: &str, value: &'v str) -> &'v str {
     &value[..word + 1 + mode.map_or(0, str::len)]
 }
 
-/// Parses the format of `node --env-file`. Unlike the common crates, it never expands `$`, which passwords contain.
-fn parse(text: &str) -> anyhow::Result<BTreeMap<String, String>> {
-    let mut values = BTreeMap::new();
-    let mut lines = text.trim_start_matches('\u{feff}').lines().zip(1..);
-    while let Some((line, number)) = lines.next() {
-        let line = line.trim_start();
-        if line.is_empty() || line.starts_with('#') {
-            continue;
-        }
-        let (name, value) = line
-            .strip_prefix("export ")
-            .unwrap_or(line)
-            .split_once('=')
-            .unwrap_or_default();
-        // The message must not quote the line, which may be a secret.
-        ensure!(
-            is_name(name.trim()),
-            "line {number} is not of the form NAME=VALUE"
-        );
-        let value = value.trim_start();
-        let value = match value.chars().next().filter(|first| "\"'`".contains(*first)) {
-            None => value
-                .split('#')
-                .next()
-                .unwrap_or_default()
-                .trim_end()
-                .to_owned(),
-            Some(quote) => {
-                let mut quoted = value[1..].to_owned();
-                while !quoted.contains(quote) {
-                    let Some((next, _)) = lines.next() else {
-                        bail!("the quotation mark in line {number} is not closed");
-                    };
-                    quoted.extend(["\n", next]);
-                }
-                let inside = quoted.split(quote).next().unwrap_or_default();
-                if quote == '"' {
-                    inside.replace("\\n", "\n")
-                } else {
-                    inside.to_owned()
-                }
-            }
-        };
-        values.insert(name.trim().to_owned(), value);
-    }
-    Ok(values)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_file_is_read_as_node_reads_it() {
-        let text =
-            "\u{feff}# note\r\nexport A = one two # note\r\nB='p$a#s'\nC=\"x\\ny\nz\" # note\nD=\n";
-        let values: Vec<String> = parse(text).unwrap().into_values().collect();
-        assert_eq!(values, ["one two", "p$a#s", "x\ny\nz", ""]);
-        assert_eq!(
-            parse("A=1\nsk-123").unwrap_err().to_string(),
-            "line 2 is not of the form NAME=VALUE"
-        );
-        assert!(parse("A=\"open").is_err());
+    fn of_file(text: &str) -> Variables {
+        Variables {
+            values: env_file::parse(text),
+            ..Variables::default()
+        }
     }
 
     #[test]
-    fn no_secret_reaches_the_program() {
-        let text = "STRIPE_KEY=sk_test_hidden0123456789abcd\nDB_PASSWORD=my-hidden-password-of-some-length\nAPIKEY=hidden\n\
-                    DB_URL=postgres://app:hidden@db/shop\nMODEL=small\nAUTH_URL=https://example.com\nMAX_TOKENS=5";
-        let variables = Variables {
-            values: parse(text).unwrap(),
-        };
-        let public = variables.public();
+    fn no_guessed_secret_reaches_the_program() {
+        let variables = of_file(
+            "STRIPE_KEY=sk_test_hidden0123456789abcd\nDB_PASSWORD=my-hidden-password-of-some-length\nAPIKEY=hidden\n\
+             DB_URL=postgres://app:hidden@db/shop\nMODEL=small\nAUTH_URL=https://example.com\nMAX_TOKENS=5\napi.key=hidden",
+        );
+        let mut declared = Declarations::default();
+        let public = variables.public(&declared);
         assert!(!format!("{public:?}").contains("hidden"));
         assert!(
             public["STRIPE_KEY"].starts_with("sk_test_troupe")
                 && public["DB_PASSWORD"].starts_with("troupe")
         );
-        let declared = BTreeMap::from([("MODEL".to_owned(), vm::placeholder::new("model", ""))]);
-        let names: Vec<String> = variables.secrets(&declared).into_keys().collect();
+        declared
+            .values
+            .insert("MODEL".to_owned(), placeholder::new("model", ""));
+        let names = Vec::from_iter(variables.secrets(&declared).values.into_keys());
         assert_eq!(
             names,
-            ["APIKEY", "DB_PASSWORD", "DB_URL", "STRIPE_KEY", "model"]
+            [
+                "APIKEY",
+                "DB_PASSWORD",
+                "DB_URL",
+                "STRIPE_KEY",
+                "api_key",
+                "model"
+            ]
         );
+    }
+
+    #[test]
+    fn doubtful_guesses_get_a_warning() {
+        let variables =
+            of_file("AUTH_ENABLED=true\nDB_PWD=hunter2\nMODEL=small\nAPI_KEY=0123456789abcdef");
+        variables.public(&Declarations::default());
+        let notes = variables.notes();
+        assert_eq!(
+            notes[..2],
+            [
+                "variables, stored with the program: DB_PWD, MODEL",
+                "secrets, not uploaded: API_KEY, AUTH_ENABLED"
+            ]
+        );
+        assert!(
+            notes.len() == 4
+                && notes[2].starts_with("warning: AUTH_ENABLED")
+                && notes[3].starts_with("warning: DB_PWD")
+        );
+    }
+
+    #[test]
+    fn in_edition_3_only_declarations_count() {
+        let variables =
+            of_file("AUTH_ENABLED=true\nTOKEN_TTL=60\nDB_PWD=hidden\nMODEL=hidden\nSIGNING=hidden");
+        let declared = Declarations {
+            edition: vm::Edition::Third,
+            values: [
+                ("TOKEN_TTL".into(), "1".into()),
+                ("SIGNING".into(), placeholder::new("signing", "")),
+            ]
+            .into(),
+            required: [("AUTH_ENABLED".into(), Required::Plain)].into(),
+        };
+        let public = Vec::from_iter(variables.public(&declared).into_values());
+        assert_eq!(public, ["true", &placeholder::new("signing", ""), "60"]);
+        assert!(variables.notes()[2].ends_with("does not declare them: DB_PWD, MODEL"));
     }
 }

@@ -67,7 +67,8 @@ class Drill:
         self.peak_mib, self.erased, self.has_failed = 0, 0, False
 
     def start_node(self, name: str) -> Server:
-        return self.testbed.start_node(f"{self.disk.name}/{name}", [self.troupe], expect=1 if name == "node-1" else 3, **self.settings)
+        settings: dict[str, Any] = {"expect": 1 if name == "node-1" else 3, **self.settings}
+        return self.testbed.start_node(f"{self.disk.name}/{name}", [self.troupe], **settings)
 
     def command(self, *arguments: str | Path) -> str:
         env = environment({"TROUPE_URL": self.nodes[0].url})
@@ -303,9 +304,10 @@ class Drill:
         with ThreadPoolExecutor(4) as pool:
             writers = [pool.submit(self.write_steadily, first, 4) for first in range(4)]
             try:
-                phases = [self.start_workflows, self.add_nodes, self.save_documents, self.run_commands]
-                phases += [self.replace_node, self.restart_nodes]
-                for work in [*phases, partial(self.back_up, "first.backup"), self.fill_disk]:
+                phases: list[Callable[[], str]] = [self.start_workflows, self.add_nodes, self.save_documents]
+                phases += [self.run_commands, self.replace_node, self.restart_nodes]
+                phases += [partial(self.back_up, "first.backup"), self.fill_disk]
+                for work in phases:
                     self.phase(work)
             except BaseException:
                 self.has_failed = True

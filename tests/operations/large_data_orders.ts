@@ -33,7 +33,7 @@ export const Chat = workflow(({ url, prompt }: { url: string; prompt: string }):
   step("answer", async () => {
     const response = await fetch(url, { method: "POST", body: JSON.stringify({ messages: [{ content: prompt }] }) });
     let text = "";
-    for await (const part of response.body!.pipeThrough(new TextDecoderStream())) text += part;
+    for await (const part of response.body!) text += new TextDecoder().decode(part);
     return text.split("data:").length - 1;
   }),
 );

@@ -46,6 +46,7 @@ pub use js::semantics::Semantics;
 pub use js::source::diagnostic::{Diagnostic, Fix, Severity};
 pub use js::source::{Source, Sources};
 pub use js::text::closest;
+pub use js::time_zones;
 pub use program::{Program, ProgramError, ProgramHash, WorkerDefinition};
 pub use protocol::reserved;
 pub use protocol::{CallContext, Cause, FailedMessage, HandlerFailure, KeyOrigin, Renewal};

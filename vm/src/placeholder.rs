@@ -2,6 +2,9 @@
 //!
 //! A placeholder is `PREFIXtroupe_secret_N_M_NAME`, where `N` and `M` are the lengths of the prefix and the name. Its
 //! own characters survive headers, URLs, forms and JSON unchanged. Programs store placeholders, so the form is fixed.
+//!
+//! A cluster ends the prefix with a tag that outsiders cannot guess. A script that mistakes a placeholder for the value,
+//! and compares it with a caller's token, then rejects every caller.
 
 use std::ops::Range;
 
@@ -21,6 +24,52 @@ pub fn new(name: &str, prefix: &str) -> String {
     format!("{prefix}{MARKER}{}_{}_{name}", prefix.len(), name.len())
 }
 
+/// The length of a tag: hexadecimal digits and an underscore.
+const TAG_BYTES: usize = 33;
+
+/// Returns a prefix without its tag, if it has one.
+fn strip_tag(prefix: &str) -> Option<&str> {
+    let (rest, tag) = prefix.split_at_checked(prefix.len().checked_sub(TAG_BYTES)?)?;
+    let is_tag = tag
+        .strip_suffix('_')?
+        .bytes()
+        .all(|byte| byte.is_ascii_hexdigit());
+    is_tag.then_some(rest)
+}
+
+/// Rewrites the prefix of each placeholder in a text.
+fn map_prefixes(mut text: &str, prefix_of: impl Fn(&str, &str) -> String) -> String {
+    let mut mapped = String::new();
+    while let Some((range, name)) = find(text) {
+        let prefix = text[range.clone()].split(MARKER).next().unwrap_or_default();
+        mapped.extend([&text[..range.start], &new(name, &prefix_of(prefix, name))]);
+        text = &text[range.end..];
+    }
+    mapped + text
+}
+
+/// Gives each placeholder in a text the tag of the cluster that has this salt.
+#[must_use]
+pub fn with_tags(text: &str, salt: &[u8; 16]) -> String {
+    map_prefixes(text, |prefix, name| {
+        let tag = blake3::derive_key("troupe placeholder tag", &[salt, name.as_bytes()].concat());
+        let tag = blake3::Hash::from(tag).to_hex();
+        format!(
+            "{}{}_",
+            strip_tag(prefix).unwrap_or(prefix),
+            &tag[..TAG_BYTES - 1]
+        )
+    })
+}
+
+/// Returns a text as a program that was compiled outside any cluster would have it.
+#[must_use]
+pub fn without_tags(text: &str) -> String {
+    map_prefixes(text, |prefix, _| {
+        strip_tag(prefix).unwrap_or(prefix).to_owned()
+    })
+}
+
 /// Returns the range of the first placeholder in a text, and the name of its secret.
 #[must_use]
 pub fn find(text: &str) -> Option<(Range<usize>, &str)> {
@@ -37,6 +86,18 @@ pub fn find(text: &str) -> Option<(Range<usize>, &str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_tag_depends_on_the_cluster_and_keeps_the_public_prefix() {
+        let plain = format!("Bearer {}.", new("stripe", "sk_test_"));
+        let [first, second] = [1, 2].map(|salt| with_tags(&plain, &[salt; 16]));
+        assert!(first != second && first != plain && first.starts_with("Bearer sk_test_"));
+        assert_eq!(find(&first), Some((7..first.len() - 1, "stripe")));
+        assert_eq!(
+            (with_tags(&first, &[2; 16]), without_tags(&first)),
+            (second, plain)
+        );
+    }
 
     #[test]
     fn a_placeholder_is_found_with_its_prefix_in_any_surroundings() {

@@ -3,7 +3,9 @@
 //! The shard handles retries, backoff and ordering.
 
 use cluster::dispatch::{Dispatch, RequestEvent};
+use cluster::message::Body;
 use transport::MessageId;
+use vm::Data;
 
 /// Simulates the services that workers send requests to.
 pub trait ExternalServices {
@@ -24,6 +26,17 @@ pub struct NoServices;
 
 impl ExternalServices for NoServices {
     fn request(&mut self, request: &Dispatch) -> Option<RequestEvent> {
-        request.call.is_none().then_some(RequestEvent::Answer(None))
+        let accepted = request.call.is_none().then_some(RequestEvent::Answer(None));
+        accepted.or_else(|| answer_comparison(request))
     }
+}
+
+/// Answers the request of `matchesSecret`. Outside a cluster a secret has no value, so only its placeholder matches.
+pub(crate) fn answer_comparison(request: &Dispatch) -> Option<RequestEvent> {
+    let body = (request.service.name() == "Http").then(|| crate::event::data(&request.body))?;
+    let url = body.property("url")?.as_text()?.to_string_lossy();
+    let (_, candidate) = url.strip_prefix("secret:")?.split_once("/EQUALS/")?;
+    let matches = Data::text(candidate.is_empty().to_string().as_str());
+    let reply = Data::object_from([("status", Data::Number(200.0)), ("body", matches)]).ok()?;
+    Some(RequestEvent::Answer(Some(Body::from_data(reply))))
 }

@@ -138,6 +138,8 @@ pub enum Command {
     Decide(ResumeRequest, Body),
     /// Replace the limit of a service, or of a host that is given as `Http/HOST`. Requires semantics version 6.
     LimitService(Address, crate::record::ServiceLimit),
+    /// Use these time zone rules from now on, if they are newer than the active ones. Requires semantics version 6.
+    SetTimeZones(vm::time_zones::Release),
 }
 
 /// A request to resume a run.

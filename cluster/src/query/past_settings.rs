@@ -4,6 +4,7 @@
 
 use transport::clock::MILLIS_MAX;
 use transport::{Address, HybridTime};
+use vm::time_zones::Release;
 
 use crate::keys::{self, QueryError, decode};
 use crate::limits::PAGE_ROWS_MAX;
@@ -18,6 +19,25 @@ pub fn limits_since(reader: &dyn StateRead) -> Result<Vec<(u64, vm::limits::Limi
     oldest_first
         .map(|(key, bytes)| Ok((crate::keys::number_of(key)?, decode(key, bytes)?)))
         .collect()
+}
+
+/// Returns up to `count` of the latest loaded time zone rules, newest first, each with the time at which they took effect.
+pub fn time_zones_since(
+    reader: &dyn StateRead,
+    count: usize,
+) -> Result<Vec<(u64, Release)>, QueryError> {
+    let until = [keys::TIME_ZONES[0], keys::TIME_ZONES[1] + 1];
+    let page = reader.scan_back(&keys::TIME_ZONES, Some(&until), count.min(PAGE_ROWS_MAX))?;
+    page.iter()
+        .map(|(key, bytes)| Ok((keys::number_of(key)?, decode(key, bytes)?)))
+        .collect()
+}
+
+/// Returns the time zone rules that the shard has loaded last.
+pub fn time_zones(reader: &dyn StateRead) -> Result<Option<Release>, QueryError> {
+    Ok(time_zones_since(reader, 1)?
+        .pop()
+        .map(|(_, release)| release))
 }
 
 /// Returns the program that served a name before the current one, if known. Deploys that were rolled back are skipped,

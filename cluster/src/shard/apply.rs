@@ -153,6 +153,7 @@ impl Shard {
             Command::Quota(change) => commands::quota::apply(&mut self.workers, change),
             Command::LimitService(to, limit) => commands::service_limit::apply(self, to, *limit),
             Command::SetTracing(is_on) => Ok(self.workers.routing.records.set_tracing(*is_on)),
+            Command::SetTimeZones(rules) => commands::time_zones::apply(&mut self.workers, rules),
             Command::SpansExported(_) => Ok(Outcome::Done),
             Command::Select(_) | Command::Split(_) | Command::Parallel(_) => Ok(for_group()),
             Command::InstallShared(_) | Command::RemovePrograms(_) => Ok(for_group()),
@@ -226,7 +227,9 @@ impl Records {
     }
 
     pub(crate) fn configure(&mut self, limits: &crate::limits::ShardLimits) {
+        let time_zones = self.limits.turn.time_zones.take();
         self.limits = limits.clone();
+        self.limits.turn.time_zones = time_zones;
         self.store.put(&[keys::LIMITS], keys::encode_record(limits));
         self.note_limits();
     }

@@ -193,6 +193,10 @@ pub enum SystemCommand {
     },
     /// Correct a group's entry in a shard map that has missed changes. Requires semantics version 5.
     AdoptVoters(Adoption),
+    /// Replace the time zone rules. Rejected if the active ones are newer. Requires semantics version 6.
+    SetTimeZones(vm::time_zones::Release),
+    /// Record the readable secrets of a deploy, and the first salt. Requires semantics version 6.
+    RecordSecrets(super::secrets::Secrets),
 }
 
 /// The real membership of a group.

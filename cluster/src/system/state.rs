@@ -9,9 +9,11 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use transport::{ClusterId, Incarnation, MessageId, Namespace, NodeId, ShardId};
 use vm::Semantics;
+use vm::time_zones::{Release, TimeZones};
 
 use super::job::Job;
 use super::pause::Pause;
+use super::secrets::Secrets;
 use crate::entries::outcome::{Rejection, StateHash};
 use crate::keys;
 use crate::message::ProgramId;
@@ -226,6 +228,10 @@ pub struct SystemState {
     pub origins: BTreeMap<(Namespace, String), WorkerOrigin>,
     /// The pause in which the cluster was restored, if any.
     pub pause: Option<Pause>,
+    /// The time zone rules that were loaded last.
+    pub time_zones: Option<Release>,
+    /// What deploys have recorded about secrets.
+    pub secrets: Option<Secrets>,
 }
 
 /// The scalar fields of [`SystemState`], which are stored together in one record.
@@ -267,6 +273,12 @@ impl SystemState {
         } else {
             member.semantics
         }
+    }
+
+    /// Returns the time zone rules in effect.
+    #[must_use]
+    pub fn active_time_zones(&self) -> TimeZones {
+        TimeZones::active(self.time_zones.as_ref(), self.semantics)
     }
 
     /// Returns whether any member holds the upgrade.
@@ -361,6 +373,12 @@ impl SystemState {
         if let Some(pause) = &self.pause {
             hasher.update(&keys::encode_record(pause));
         }
+        if let Some(release) = &self.time_zones {
+            hasher.update(release.version().as_bytes());
+        }
+        if let Some(secrets) = &self.secrets {
+            hasher.update(&keys::encode_record(secrets));
+        }
         StateHash(*hasher.finalize().as_bytes())
     }
 }
@@ -378,6 +396,24 @@ pub(super) fn require_cluster(state: &SystemState) -> Result<(), Rejection> {
 pub(super) fn set_founding_groups(state: &mut SystemState, store: &mut dyn StateStore, count: u32) {
     state.founding_groups = Some(count);
     store.put(&[keys::SYSTEM_LAYOUT], keys::encode_record(&count));
+}
+
+pub(super) fn set_time_zones(
+    state: &mut SystemState,
+    store: &mut dyn StateStore,
+    release: &Release,
+) -> Result<(), Rejection> {
+    let active = state.active_time_zones();
+    if active.is_older_than(release) {
+        store.put(&[keys::SYSTEM_TIME_ZONES], keys::encode_record(release));
+        state.time_zones = Some(release.clone());
+    } else if active.version() != release.version() {
+        let (active, given) = (active.version(), release.version());
+        let message =
+            format!("the cluster uses the time zone rules {active}, which are newer than {given}");
+        return Err(Rejection::new("E-bad-request", message));
+    }
+    Ok(())
 }
 
 pub(super) fn save_meta(
@@ -402,14 +438,8 @@ pub(super) fn load(store: &dyn StateRead) -> Result<SystemState, SystemError> {
         time_ms: meta.time_ms,
         semantics: meta.semantics,
         members: load_family(store, keys::SYSTEM_MEMBER)?,
-        founding_groups: store
-            .get(&[keys::SYSTEM_LAYOUT])?
-            .map(|bytes| decode(&[keys::SYSTEM_LAYOUT], &bytes))
-            .transpose()?,
-        founding_semantics: store
-            .get(&[keys::SYSTEM_FOUNDING])?
-            .map(|bytes| decode(&[keys::SYSTEM_FOUNDING], &bytes))
-            .transpose()?,
+        founding_groups: load_one(store, keys::SYSTEM_LAYOUT)?,
+        founding_semantics: load_one(store, keys::SYSTEM_FOUNDING)?,
         groups: load_family(store, keys::SYSTEM_SHARD)?,
         programs: load_family(store, keys::SYSTEM_PROGRAM)?,
         names: load_family(store, keys::SYSTEM_NAME)?,
@@ -417,12 +447,18 @@ pub(super) fn load(store: &dyn StateRead) -> Result<SystemState, SystemError> {
         jobs: load_family(store, keys::SYSTEM_JOB)?,
         deployers: load_family(store, keys::SYSTEM_DEPLOYER)?,
         origins: load_family(store, keys::SYSTEM_ORIGIN)?,
-        pause: store
-            .get(&[keys::SYSTEM_PAUSE])?
-            .map(|bytes| decode(&[keys::SYSTEM_PAUSE], &bytes))
-            .transpose()?,
+        pause: load_one(store, keys::SYSTEM_PAUSE)?,
+        time_zones: load_one(store, keys::SYSTEM_TIME_ZONES)?,
+        secrets: load_one(store, keys::SYSTEM_SECRETS)?,
         zones: Zones(load_family(store, keys::SYSTEM_ZONE)?),
     })
+}
+
+fn load_one<T: DeserializeOwned>(store: &dyn StateRead, key: u8) -> Result<Option<T>, SystemError> {
+    store
+        .get(&[key])?
+        .map(|bytes| decode(&[key], &bytes))
+        .transpose()
 }
 
 /// Reads all records whose keys start with the byte `family`. Each value is an `(id, record)` pair.

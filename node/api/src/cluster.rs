@@ -4,6 +4,7 @@ pub(crate) mod clock;
 pub(crate) mod compaction;
 pub(crate) mod groups;
 pub(crate) mod pause;
+pub(crate) mod time_zones;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -34,6 +34,7 @@ pub use cluster::clock::{AdvanceClock, ClockView};
 pub use cluster::compaction::{CompactionView, NodeCompaction};
 pub use cluster::groups::{GroupView, ShardRange, SplitRequest, SplitView};
 pub use cluster::pause::{RequestCount, RequestCountPage, ResumeCluster, ResumedCluster};
+pub use cluster::time_zones::{TimeZonesRequest, TimeZonesView};
 pub use cluster::{
     BackupStatus, ClusterView, LaggingReplicaView, NodeProblem, NodeView, PlacementView,
     RebalanceRequest, RebalanceView, RecoverRequest, RecoveryView, ReleasedBackup, ReplicaView,

@@ -61,7 +61,7 @@ pub struct Node {
     server: Server,
     /// The background tasks: the bus gateway, subscriptions, quota balancing, jobs, the collection of programs, the
     /// member record and backups.
-    tasks: [JoinHandle<()>; 7],
+    tasks: [JoinHandle<()>; 8],
     sink: Option<Arc<OtlpSink>>,
     console: Option<Arc<ConsoleExport>>,
     leaving: watch::Sender<bool>,
@@ -120,12 +120,14 @@ impl Node {
         serve_queries(&gateway);
         let bus_gateway = serve_bus(&gateway).await?;
         let subscriptions = serve_subscriptions(&gateway, &egress, statuses);
+        let hiding = crate::readable_secrets::follow(groups.system());
         let components = Components::new(&gateway);
         // Cannot fail, because nothing else sets this `OnceLock`.
         let _ = served.set(components.clone());
         Ok(Node {
             tasks: [
                 bus_gateway,
+                hiding,
                 subscriptions,
                 balance_quotas(&components.administration),
                 run_jobs(&components.jobs),

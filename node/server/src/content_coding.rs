@@ -1,12 +1,10 @@
-//! Decompresses HTTP bodies that have a `Content-Encoding`, with a limit on the size of the result.
+//! Decompresses request bodies that have a `Content-Encoding`, with a limit on the size of the result.
 
 use std::io::Read;
 
 use bytes::Bytes;
 use flate2::read::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 
-/// The supported codings, as the value of `Accept-Encoding`.
-pub(crate) const SUPPORTED: &str = "gzip, deflate";
 /// More layers than these have no use, and each costs time.
 const LAYERS_MAX: usize = 2;
 

@@ -22,6 +22,8 @@ pub mod object_storage;
 pub mod outgoing;
 mod program_cache;
 pub mod proxy;
+pub mod readable_secrets;
+mod redaction;
 pub mod restore;
 pub mod schedules;
 pub mod secrets;

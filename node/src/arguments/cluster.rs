@@ -27,6 +27,14 @@ pub enum ClusterCommand {
         #[command(flatten)]
         client: ClientArguments,
     },
+    /// Show the version of the time zone rules, or load newer ones
+    TimeZones {
+        /// Load the compiled rules in this directory, such as /usr/share/zoneinfo
+        #[arg(long, value_name = "DIR")]
+        load: Option<std::path::PathBuf>,
+        #[command(flatten)]
+        client: ClientArguments,
+    },
     /// Move all shard leaders and replicas off a node, so that it can be stopped or removed
     Drain(DrainArguments),
     /// Allow a drained node to lead shards and store replicas again

@@ -402,7 +402,9 @@ impl Loader<'_> {
             Source::new(name, source.text.clone())
         };
         if let Some(project) = compiled.project {
-            self.bundle.variables.get_or_insert(project.variables);
+            self.bundle
+                .variables
+                .get_or_insert(with_given(&project, &directory));
         }
         self.bundle.scripts.push(TestScript {
             path: name_of(path),
@@ -448,14 +450,22 @@ impl Loader<'_> {
 
 /// Returns the variables of a file's project. An invalid manifest is reported when one of its scripts is compiled.
 fn variables_of(path: &Path, project: &ProjectArguments) -> Option<Variables> {
-    let given = crate::variables::Variables::read(project).ok()?.public();
+    let given = crate::variables::Variables::read(project).ok()?;
     let Some(manifest) = manifest_of(path) else {
+        let given = given.public(&compiler::modules::Declarations::default());
         return (!given.is_empty()).then_some(given);
     };
     let (root, names) = ScriptRoot::select(&[manifest], project).ok()?;
-    let mut variables = Project::of(&names[0], &root).ok()??.variables;
+    Some(with_given(&Project::of(&names[0], &root).ok()??, &root))
+}
+
+fn with_given(project: &Project, root: &ScriptRoot) -> Variables {
+    let given = root
+        .variables
+        .public(&project.declarations(project.edition));
+    let mut variables = project.variables.clone();
     compiler::modules::add_variables(&mut variables, given);
-    Some(variables)
+    variables
 }
 
 /// Returns the path of a file from the root of the file system, by which the linker finds its packages.

@@ -49,10 +49,11 @@ pub(super) const COMMANDS: [&str; 41] = [
 ];
 
 /// The names that only edition 3 has. They are not global, so each import is a placeholder of its own.
-pub(super) const IMPORTED: [&str; 9] = [
+pub(super) const IMPORTED: [&str; 10] = [
     "actor",
     "emit",
     "instanceKey",
+    "matchesSecret",
     "resultOf",
     "schedule",
     "service",

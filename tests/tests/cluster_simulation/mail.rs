@@ -181,6 +181,7 @@ impl HttpClient for Client {
             self.mail.receive(self.machine, (mailer, round), letter);
             tokio::time::sleep(Duration::from_millis(RESPONSE_MS)).await;
             Ok(HttpResponse {
+                status_text: None,
                 status: 200,
                 url: request.url,
                 headers: Vec::new(),

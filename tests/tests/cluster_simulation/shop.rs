@@ -137,6 +137,7 @@ impl HttpClient for Bank {
             // The bank's latency, in virtual time. It lets a fault occur between the effect and its response.
             tokio::time::sleep(Duration::from_millis(RESPONSE_MS)).await;
             Ok(HttpResponse {
+                status_text: None,
                 status: 200,
                 url: request.url,
                 headers: Vec::new(),

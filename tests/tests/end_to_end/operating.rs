@@ -20,6 +20,7 @@ mod schedules;
 mod splits;
 mod status_notes;
 mod storage;
+mod time_zones;
 mod zones;
 
 use std::sync::atomic::{AtomicUsize, Ordering};

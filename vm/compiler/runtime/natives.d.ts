@@ -33,8 +33,8 @@ interface Natives {
   decodeText(encoding: string, data: BufferSource, isStream: boolean): [text: string, isValid: boolean, isPartial: boolean];
 
   timeZoneNames(): string[];
-  /** Offsets are in seconds. Returns `undefined` unless `zone` is exactly one of `timeZoneNames`. */
-  timeZoneOffset(zone: string, time: number): [total: number, daylight: number, abbreviation: string] | undefined;
+  /** Offsets are in seconds. Returns `undefined` unless `zone` is the exact name of a zone. */
+  timeZoneOffset(zone: string, time: number): [total: number, daylight: number, abbreviation: string, hasChanged?: true] | undefined;
   /** The locale can have the extensions `co`, `kn` and `kf`. */
   collate(left: string, right: string, locale: string, sensitivity: string, ignoresPunctuation: boolean): number;
   /** Returns the position after each segment. */

@@ -1,13 +1,15 @@
-//! AES with keys of 16, 24 or 32 bytes, in the modes CBC, CTR, GCM and KW.
+//! AES with keys of 16, 24 or 32 bytes, in the modes CBC, CTR, GCM and KW of RustCrypto.
 //!
-//! The modes are written here because WebCrypto chooses the sizes of counters, nonces and tags at run time, while the
-//! libraries fix them in types. They keep no state and add no padding, so a caller can process a message in pieces.
+//! The functions keep no state and add no padding, so a caller can process a message in pieces. GCM is composed of CTR
+//! and GHASH, because `aes-gcm` takes only whole messages, and fixes the size of the nonce in a type.
 
-use aes::cipher::{BlockDecrypt, BlockEncrypt, KeyInit};
+use aes::cipher::{
+    BlockDecryptMut, BlockEncryptMut, KeyInit, KeyIvInit, StreamCipher, StreamCipherSeek,
+};
 use aes::{Aes128, Aes192, Aes256, Block};
+use aes_kw::Kek;
 use ghash::GHash;
 use ghash::universal_hash::UniversalHash;
-use subtle::ConstantTimeEq;
 
 use crate::error::Error;
 use crate::meter::Meter;
@@ -15,8 +17,6 @@ use crate::meter::Meter;
 const BLOCK_BYTES: usize = 16;
 const SETUP_INSTRUCTIONS: u64 = 500;
 const BYTE_INSTRUCTIONS: u64 = 2;
-/// The initial value of RFC 3394.
-const WRAP_CHECK: [u8; 8] = [0xa6; 8];
 
 /// Whether to encrypt or to decrypt.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -26,30 +26,41 @@ pub enum Direction {
     Decrypt,
 }
 
-trait Cipher {
-    fn apply(&self, direction: Direction, block: u128) -> u128;
-}
-
-impl<T: BlockEncrypt<BlockSize = aes::cipher::consts::U16> + BlockDecrypt> Cipher for T {
-    fn apply(&self, direction: Direction, block: u128) -> u128 {
-        let mut block = Block::from(block.to_be_bytes());
-        match direction {
-            Direction::Encrypt => self.encrypt_block(&mut block),
-            Direction::Decrypt => self.decrypt_block(&mut block),
+/// Evaluates `$body` with `$cipher` as the variant of AES that has keys of this size.
+macro_rules! with_cipher {
+    ($key:expr, $cipher:ident => $body:expr) => {
+        match $key.len() {
+            16 => {
+                type $cipher = Aes128;
+                $body
+            }
+            24 => {
+                type $cipher = Aes192;
+                $body
+            }
+            _ => {
+                type $cipher = Aes256;
+                $body
+            }
         }
-        u128::from_be_bytes(block.into())
-    }
+    };
 }
 
-/// Pays for processing `bytes`, and expands the key.
-fn start(meter: &mut dyn Meter, key: &[u8], bytes: usize) -> Result<Box<dyn Cipher>, Error> {
+/// Pays for processing `bytes`, and checks the size of the key.
+fn start(meter: &mut dyn Meter, key: &[u8], bytes: usize) -> Result<(), Error> {
     meter.spend(SETUP_INSTRUCTIONS + bytes as u64 * BYTE_INSTRUCTIONS)?;
-    match key.len() {
-        16 => Ok(Box::new(Aes128::new(key.into()))),
-        24 => Ok(Box::new(Aes192::new(key.into()))),
-        32 => Ok(Box::new(Aes256::new(key.into()))),
-        _ => Err(Error::InvalidKey),
-    }
+    matches!(key.len(), 16 | 24 | 32)
+        .then_some(())
+        .ok_or(Error::InvalidKey)
+}
+
+/// Applies the key stream that begins `skipped` bytes into the block of `counter`.
+fn apply_stream(key: &[u8], counter: u128, skipped: usize, data: &mut [u8]) {
+    with_cipher!(key, Aes => {
+        let mut stream = ctr::Ctr128BE::<Aes>::new(key.into(), &counter.to_be_bytes().into());
+        stream.seek(skipped);
+        stream.apply_keystream(data);
+    });
 }
 
 fn block_of(bytes: &[u8], name: &'static str) -> Result<u128, Error> {
@@ -65,19 +76,23 @@ pub fn cbc(
     iv: &[u8],
     data: &[u8],
 ) -> Result<Vec<u8>, Error> {
-    let cipher = start(meter, key, data.len())?;
-    let mut previous = block_of(iv, "initialization vector")?;
-    let mut output = Vec::with_capacity(data.len());
-    for chunk in data.chunks(BLOCK_BYTES) {
-        let block = block_of(chunk, "length of the data")?;
-        if direction == Direction::Encrypt {
-            previous = cipher.apply(direction, block ^ previous);
-            output.extend(previous.to_be_bytes());
-        } else {
-            output.extend((cipher.apply(direction, block) ^ previous).to_be_bytes());
-            previous = block;
-        }
+    start(meter, key, data.len())?;
+    let iv = block_of(iv, "initialization vector")?.to_be_bytes().into();
+    if !data.len().is_multiple_of(BLOCK_BYTES) {
+        return Err(Error::InvalidArgument("length of the data"));
     }
+    let mut output = data.to_vec();
+    let blocks = output.chunks_mut(BLOCK_BYTES).map(Block::from_mut_slice);
+    with_cipher!(key, Aes => match direction {
+        Direction::Encrypt => {
+            let mut mode = cbc::Encryptor::<Aes>::new(key.into(), &iv);
+            blocks.for_each(|block| mode.encrypt_block_mut(block));
+        }
+        Direction::Decrypt => {
+            let mut mode = cbc::Decryptor::<Aes>::new(key.into(), &iv);
+            blocks.for_each(|block| mode.decrypt_block_mut(block));
+        }
+    });
     Ok(output)
 }
 
@@ -91,32 +106,33 @@ pub fn ctr(
     offset: u64,
     data: &[u8],
 ) -> Result<Vec<u8>, Error> {
-    let cipher = start(meter, key, data.len())?;
+    start(meter, key, data.len())?;
     let counter = block_of(counter, "counter")?;
     if !(1..=128).contains(&bits) {
         return Err(Error::InvalidArgument("length of the counter"));
     }
     let mask = u128::MAX >> (128 - bits);
-    let mut output = data.to_vec();
-    let (mut index, mut skipped) = (u128::from(offset) / 16, (offset % 16) as usize);
-    let mut rest = output.as_mut_slice();
-    while !rest.is_empty() {
-        if index > mask {
-            return Err(Error::InvalidArgument("length of the counter"));
-        }
-        let block = counter & !mask | counter.wrapping_add(index) & mask;
-        let stream = cipher.apply(Direction::Encrypt, block).to_be_bytes();
-        let (chunk, later) = rest.split_at_mut(rest.len().min(BLOCK_BYTES - skipped));
-        for (byte, key) in chunk.iter_mut().zip(&stream[skipped..]) {
-            *byte ^= key;
-        }
-        (rest, index, skipped) = (later, index + 1, 0);
+    let last = (u128::from(offset) + data.len() as u128).saturating_sub(1) / 16;
+    if !data.is_empty() && last > mask {
+        return Err(Error::InvalidArgument("length of the counter"));
     }
+    // The library's counter has all 128 bits, so the message is divided where a shorter one returns to zero.
+    let (first, skipped) = (
+        counter.wrapping_add(u128::from(offset) / 16) & mask,
+        offset % 16,
+    );
+    let unwrapped = (mask - first).saturating_add(1).saturating_mul(16) - u128::from(skipped);
+    let mut output = data.to_vec();
+    let (before, after) = output.split_at_mut(unwrapped.min(data.len() as u128) as usize);
+    apply_stream(key, counter & !mask | first, skipped as usize, before);
+    apply_stream(key, counter & !mask, 0, after);
     Ok(output)
 }
 
-fn ghash(cipher: &dyn Cipher, first: &[u8], second: &[u8]) -> u128 {
-    let mut hash = GHash::new(&cipher.apply(Direction::Encrypt, 0).to_be_bytes().into());
+fn ghash(key: &[u8], first: &[u8], second: &[u8]) -> u128 {
+    let mut hash_key = [0; BLOCK_BYTES];
+    apply_stream(key, 0, 0, &mut hash_key);
+    let mut hash = GHash::new(&hash_key.into());
     let lengths = ((first.len() as u128 * 8) << 64) | (second.len() as u128 * 8);
     for part in [first, second, &lengths.to_be_bytes()] {
         hash.update_padded(part);
@@ -125,11 +141,11 @@ fn ghash(cipher: &dyn Cipher, first: &[u8], second: &[u8]) -> u128 {
 }
 
 /// Returns the counter block that encrypts the tag. The message uses the following ones.
-fn gcm_counter(cipher: &dyn Cipher, iv: &[u8]) -> Result<u128, Error> {
+fn gcm_counter(key: &[u8], iv: &[u8]) -> Result<u128, Error> {
     match iv.len() {
         0 => Err(Error::InvalidArgument("initialization vector")),
         12 => block_of(&[iv, &[0, 0, 0, 1]].concat(), "initialization vector"),
-        _ => Ok(ghash(cipher, &[], iv)),
+        _ => Ok(ghash(key, &[], iv)),
     }
 }
 
@@ -141,7 +157,8 @@ pub fn gcm_apply(
     offset: u64,
     data: &[u8],
 ) -> Result<Vec<u8>, Error> {
-    let counter = gcm_counter(&*start(meter, key, iv.len())?, iv)?.to_be_bytes();
+    start(meter, key, iv.len())?;
+    let counter = gcm_counter(key, iv)?.to_be_bytes();
     ctr(meter, key, &counter, 32, offset.saturating_add(16), data)
 }
 
@@ -153,15 +170,14 @@ pub fn gcm_tag(
     additional_data: &[u8],
     ciphertext: &[u8],
 ) -> Result<Vec<u8>, Error> {
-    let cipher = start(
+    start(
         meter,
         key,
         iv.len() + additional_data.len() + ciphertext.len(),
     )?;
-    let mask = cipher.apply(Direction::Encrypt, gcm_counter(&*cipher, iv)?);
-    Ok((ghash(&*cipher, additional_data, ciphertext) ^ mask)
-        .to_be_bytes()
-        .to_vec())
+    let mut tag = ghash(key, additional_data, ciphertext).to_be_bytes();
+    apply_stream(key, gcm_counter(key, iv)?, 0, &mut tag);
+    Ok(tag.to_vec())
 }
 
 /// Wraps or unwraps a key of at least 16 bytes, in multiples of 8 (RFC 3394).
@@ -172,38 +188,18 @@ pub fn key_wrap(
     data: &[u8],
 ) -> Result<Vec<u8>, Error> {
     // Each of the six rounds encrypts a block for every eight bytes.
-    let cipher = start(meter, key, 12 * data.len())?;
-    let is_wrapping = direction == Direction::Encrypt;
-    let mut bytes = if is_wrapping {
-        [&WRAP_CHECK, data].concat()
-    } else {
-        data.to_vec()
+    start(meter, key, 12 * data.len())?;
+    let (bytes_min, output_bytes) = match direction {
+        Direction::Encrypt => (16, data.len() + 8),
+        Direction::Decrypt => (24, data.len().saturating_sub(8)),
     };
-    let (words @ [_, _, _, ..], []) = bytes.as_chunks_mut::<8>() else {
+    if data.len() < bytes_min || !data.len().is_multiple_of(8) {
         return Err(Error::InvalidArgument("length of the data"));
-    };
-    let count = words.len() - 1;
-    for turn in 0..6 * count {
-        let step = if is_wrapping {
-            turn
-        } else {
-            6 * count - 1 - turn
-        };
-        let (at, tweak) = (1 + step % count, (step as u128 + 1) << 64);
-        let block = block_of([words[0], words[at]].as_flattened(), "data")?;
-        let block = if is_wrapping {
-            cipher.apply(direction, block) ^ tweak
-        } else {
-            cipher.apply(direction, block ^ tweak)
-        };
-        words[0] = ((block >> 64) as u64).to_be_bytes();
-        words[at] = (block as u64).to_be_bytes();
     }
-    if is_wrapping {
-        return Ok(bytes);
-    }
-    let is_intact = bool::from(bytes[..8].ct_eq(&WRAP_CHECK));
-    is_intact
-        .then(|| bytes.split_off(8))
-        .ok_or(Error::Decryption)
+    let mut output = vec![0; output_bytes];
+    let result = with_cipher!(key, Aes => match direction {
+        Direction::Encrypt => Kek::<Aes>::new(key.into()).wrap(data, &mut output),
+        Direction::Decrypt => Kek::<Aes>::new(key.into()).unwrap(data, &mut output),
+    });
+    result.map(|()| output).map_err(|_| Error::Decryption)
 }

@@ -43,6 +43,7 @@ codes! {
     BAD_EDITION = "E0127" "invalid edition directive";
     BAD_MANIFEST = "E0128" "invalid project manifest";
     VARIABLE_MISSING = "E0129" "environment variable is not defined";
+    SECRET_USED = "E0130" "code needs the value of a secret";
 
     HOST_MISUSE = "E0201" "command, ref or handle used as a value";
     CAPTURE_ASSIGNED = "E0202" "assignment to a captured variable at run time";
@@ -160,6 +161,7 @@ codes! {
     MODULE_STATE = "W0049" "module state that a deploy resets";
     EARLY_START = "W0050" "message starts a run without its config";
     ENDLESS_HISTORY = "W0051" "endless loop outgrows its history";
+    SECRET_MAY_BE_USED = "W0052" "placeholder used as the value of a secret";
 }
 
 /// The code of the error with which a cancelled run ends.

@@ -28,3 +28,4 @@ pub mod segments;
 pub mod semantics;
 pub mod source;
 pub mod text;
+pub mod time_zones;

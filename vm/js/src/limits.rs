@@ -11,22 +11,20 @@ use crate::semantics::Semantics;
 macro_rules! limits {
     (
         $(#[$struct_doc:meta])*
-        $struct:ident, $kind:ident, prefix $prefix:literal $(, also $other:ident: $other_type:ty)?;
+        $struct:ident, $kind:ident, prefix $prefix:literal, also $(#[$other_doc:meta])* $other:ident: $other_type:ty;
         $( $(#[$doc:meta])* $field:ident: $type:ty, $variant:ident, $default:expr, $unit:literal; )*
     ) => {
         $(#[$struct_doc])*
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
         pub struct $struct {
             $( $(#[$doc])* pub $field: $type, )*
-            $(
-                /// The limits for running the script's top level.
-                pub $other: $other_type,
-            )?
+            $(#[$other_doc])*
+            pub $other: $other_type,
         }
 
         impl Default for $struct {
             fn default() -> $struct {
-                $struct { $( $field: $default, )* $( $other: <$other_type>::default(), )? }
+                $struct { $( $field: $default, )* $other: <$other_type>::default() }
             }
         }
 
@@ -164,7 +162,10 @@ impl Limits {
 
 limits! {
     /// Limits on turns, values, messages and instances. All replicas of a shard use the same values.
-    Limits, Limit, prefix "limits";
+    Limits, Limit, prefix "limits", also
+    /// The time zone rules that the shard has loaded. Like the limits, they apply to all its turns, but they are stored apart.
+    #[serde(skip)]
+    time_zones: Option<crate::time_zones::Release>;
     /// Instructions per turn, counting both commands and functions. Keeps a turn well under a second.
     turn_instructions: u64, TurnInstructions, 10_000_000, "instructions in one turn";
     /// Bytes allocated per turn. Nothing is freed before the turn ends, so this bounds its memory.
@@ -197,7 +198,9 @@ limits! {
 
 limits! {
     /// Limits on compiling a program and running its build stage.
-    BuildLimits, BuildLimit, prefix "build", also run: Limits;
+    BuildLimits, BuildLimit, prefix "build", also
+    /// The limits for running the script's top level.
+    run: Limits;
     /// Source size of one module.
     source_bytes: u32, SourceBytes, 1 << 20, "bytes of source in one module";
     /// Files in a program: the entry module and its imports.

@@ -306,5 +306,11 @@ predicates! {
         counts_programs,
         /// An actor that a deploy has not moved yet moves before its next message or timer.
         follows_deploys_on_demand,
+        /// Time zones follow release 2026f of the IANA database instead of 2025b, and the log can load a later one.
+        replicates_time_zones,
+        /// The system group stores the salt of placeholders, and the values of readable secrets.
+        records_secrets,
+        /// The clients of the AWS SDK read their region, endpoint and credentials from `process.env`.
+        configures_aws_clients,
     }
 }

@@ -19,6 +19,8 @@ pub const MAGIC: &[u8; 8] = b"TROUPEBK";
 pub const VERSION_OF_SHARDS: u8 = 1;
 /// The format version in which a section has the shards up to the next section's, and keys and commands name their shard.
 pub const VERSION: u8 = 2;
+/// The format version of an incremental backup.
+pub const INCREMENTAL_VERSION: u8 = 3;
 
 /// The size of a frame's length and checksum.
 const FRAME_HEAD_BYTES: usize = 8;
@@ -101,7 +103,7 @@ pub enum FormatError {
     #[error(
         "E-backup-version: the backup has format version {found}, but this build reads versions 1 to {}; \
          restore it with the Troupe version that wrote it",
-        super::incremental::VERSION
+        INCREMENTAL_VERSION
     )]
     Version {
         /// The file's version.
@@ -198,7 +200,7 @@ impl<R: Read> Reader<R> {
             );
         }
         let version = magic[MAGIC.len()];
-        if version == super::incremental::VERSION {
+        if version == INCREMENTAL_VERSION {
             return Err(FormatError::Incremental);
         }
         if !matches!(version, VERSION_OF_SHARDS | VERSION) {

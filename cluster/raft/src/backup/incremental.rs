@@ -14,9 +14,6 @@ use serde::{Deserialize, Serialize};
 use super::blocks::{Block, Cutter, Signature};
 use super::format::{self, FormatError, Header, MAGIC, Reader, Record, Summary, damaged};
 
-/// The format version of an incremental backup.
-pub const VERSION: u8 = 3;
-
 /// The target size of a frame.
 const FRAME_BYTES: usize = 256 << 10;
 
@@ -68,7 +65,7 @@ pub fn write(
         step_bytes: 0,
         written: 0,
     };
-    writer.put(&format::preamble(VERSION))?;
+    writer.put(&format::preamble(format::INCREMENTAL_VERSION))?;
     let version = from.version();
     writer.put(&format::frame(&Start {
         head,
@@ -173,7 +170,7 @@ pub fn open<R: Read>(mut from: R) -> Result<Opened<R>, FormatError> {
         .take(MAGIC.len() as u64 + 1)
         .read_to_end(&mut preamble);
     let mut offset = read.map_err(FormatError::Io)? as u64;
-    if preamble != format::preamble(VERSION) {
+    if preamble != format::preamble(format::INCREMENTAL_VERSION) {
         return Ok(Opened::Full(Read::chain(io::Cursor::new(preamble), from)));
     }
     let start = format::read_value(&mut from, &mut offset)?;

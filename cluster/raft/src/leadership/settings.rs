@@ -1,4 +1,4 @@
-//! Proposes the cluster's script semantics version and this node's limits and tracing to a shard's log.
+//! Proposes the cluster's semantics version and time zone rules, and this node's limits and tracing to a shard's log.
 
 use std::sync::Arc;
 
@@ -42,6 +42,11 @@ fn pending_commands(parts: &DriverParts, state: &SystemState) -> Result<Vec<Comm
         && (lacks_indexes || state.semantics > query::semantics(&*parts.reader)?)
     {
         commands.push(Command::SetSemantics(state.semantics));
+    }
+    if let Some(release) = &state.time_zones
+        && query::time_zones(&*parts.reader)?.is_none_or(|own| own.version() < release.version())
+    {
+        commands.push(Command::SetTimeZones(release.clone()));
     }
     let is_fair = state.cluster.is_some() && state.semantics.schedules_fairly();
     if is_fair && query::share(&*parts.reader)? != Some(SHARE_INSTRUCTIONS) {

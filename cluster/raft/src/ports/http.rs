@@ -54,6 +54,8 @@ pub struct SecretHeader {
 pub struct HttpResponse {
     /// The status.
     pub status: u16,
+    /// The reason phrase, if the request is standard and the phrase is not the usual one.
+    pub status_text: Option<String>,
     /// The final URL, after redirects.
     pub url: String,
     /// The headers, with lower-case names. Repeated headers are joined with commas.
@@ -62,7 +64,7 @@ pub struct HttpResponse {
     pub body: Bytes,
 }
 
-/// How a response that may take minutes is read.
+/// How a request is sent, and how a response that may take minutes is read.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ReadOptions {
     /// The longest wait for the next byte.
@@ -71,6 +73,8 @@ pub struct ReadOptions {
     pub may_stream: bool,
     /// Whether a connection that breaks before the response fails the request even if its method is idempotent.
     pub is_at_most_once: bool,
+    /// Whether headers and redirects follow the Fetch standard, and HTTP/2 is offered, as for `fetch` in edition 3.
+    pub is_standard: bool,
 }
 
 /// The parts of a body. The deadline of the request does not apply to them.
@@ -123,8 +127,8 @@ pub enum HttpError {
     },
     /// The namespace has no secret with that name.
     #[error(
-        "the namespace `{namespace}` has no secret `{secret}`; add a file with that name to the node's secrets \
-         directory, and a host to `secrets` in [namespace.{namespace}]; `troupe dev` reads it from `.env`"
+        "the namespace `{namespace}` has no secret `{secret}`, or it is empty; add a file with that name to the node's \
+         secrets directory, and a host to `secrets` in [namespace.{namespace}]; `troupe dev` reads it from `.env`"
     )]
     SecretUnknown {
         /// The namespace.

@@ -134,6 +134,7 @@ impl Protocol for ShardProtocol {
             | Command::SetSemantics(_)
             | Command::Share(_)
             | Command::SetTracing(_)
+            | Command::SetTimeZones(_)
             | Command::SpansExported(_)
             | Command::Select(_) => true,
             _ => false,

@@ -129,6 +129,7 @@ impl HttpClient for RecordingClient {
         let url = request.url.clone();
         self.0.lock().unwrap().push(request);
         Box::pin(std::future::ready(Ok(HttpResponse {
+            status_text: None,
             status: 201,
             url,
             headers: Vec::new(),

@@ -283,7 +283,7 @@ impl ReplayedInstance {
     fn state_hash(&self) -> String {
         let mut hasher = blake3::Hasher::new();
         for state in self.worker.open_states() {
-            hasher.update(state.to_json().as_bytes());
+            hasher.update(vm::placeholder::without_tags(&state.to_json()).as_bytes());
             hasher.update(b"\n");
         }
         hasher.finalize().to_hex()[..8].to_owned()

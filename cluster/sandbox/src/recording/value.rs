@@ -7,6 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use vm::data::tagged::{TAG_PROPERTY, Tag};
+use vm::placeholder::{MARKER, without_tags};
 use vm::{Data, Limits};
 
 /// The only property of an encoded value. A value that has it too is always encoded.
@@ -23,6 +24,32 @@ impl Default for RecordedValue {
     }
 }
 
+/// Removes the tags of placeholders, so that a recording from a cluster matches the same scripts in a test.
+fn without_secret_tags(mut value: Value, json: &str) -> Value {
+    fn strip(value: &mut Value) {
+        match value {
+            Value::String(text) => {
+                let basic = text
+                    .strip_prefix("Basic ")
+                    .and_then(|it| String::from_utf8(STANDARD.decode(it).ok()?).ok());
+                *text = match basic.filter(|it| it.contains(MARKER)) {
+                    Some(credentials) => {
+                        format!("Basic {}", STANDARD.encode(without_tags(&credentials)))
+                    }
+                    None => without_tags(text),
+                };
+            }
+            Value::Array(items) => items.iter_mut().for_each(strip),
+            Value::Object(properties) => properties.values_mut().for_each(strip),
+            _ => {}
+        }
+    }
+    if json.contains(MARKER) || json.contains("Basic ") {
+        strip(&mut value);
+    }
+    value
+}
+
 impl RecordedValue {
     /// Converts a value to its recorded form.
     #[must_use]
@@ -34,7 +61,7 @@ impl RecordedValue {
             (Ok(same), Ok(value))
                 if read_tags(&same).as_ref() == Some(data) && same.property(ENCODED).is_none() =>
             {
-                RecordedValue(value)
+                RecordedValue(without_secret_tags(value, &text))
             }
             _ => RecordedValue(serde_json::json!({ ENCODED: STANDARD.encode(data.encode()) })),
         }

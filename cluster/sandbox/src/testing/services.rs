@@ -62,6 +62,9 @@ impl ExternalServices for Services {
         if let Some(answer) = self.effect_of(request) {
             return Some(RequestEvent::Answer(Some(Body::from_data(answer.clone()))));
         }
+        if let Some(answer) = crate::services::answer_comparison(request) {
+            return Some(answer);
+        }
         let open = PendingCall {
             call,
             request: request.clone(),

@@ -11,7 +11,11 @@ pub(crate) fn apply(workers: &mut Workers, version: Semantics) -> Result<Outcome
         workers.routing.records.uses_dispatchers(),
         workers.routing.records.counts_instances(),
     );
+    let zones = workers.routing.records.time_zones();
     workers.routing.records.set_semantics(version);
+    if workers.routing.records.time_zones() != zones {
+        workers.move_schedules(&zones)?;
+    }
     if workers.routing.records.uses_dispatchers() && !dispatched {
         workers.adopt_services()?;
     }

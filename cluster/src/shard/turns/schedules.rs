@@ -7,6 +7,7 @@ mod missed;
 
 use transport::Address;
 use vm::schedule::{Missed, Overlap, Schedule, tick_name};
+use vm::time_zones::TimeZones;
 
 use crate::message::ProgramId;
 use crate::query::schedule_is_paused;
@@ -45,6 +46,25 @@ impl Workers {
             self.routing.records.meta.slots,
             schedule.next_after(self.routing.records.now_ms),
         );
+        Ok(())
+    }
+
+    /// Moves the timers that the time zone rules `old` have set to the times of the active rules.
+    pub(crate) fn move_schedules(&mut self, old: &TimeZones) -> Result<(), ShardError> {
+        let names = self.routing.programs.active_names();
+        let names = names
+            .filter_map(|(namespace, name)| Address::bare(namespace.clone(), name.as_str()).ok());
+        for name in Vec::from_iter(names) {
+            if let Some(tick) = self.routing.programs.tick(&name)
+                && let Some((_, schedule)) = self.routing.schedule_of(&name)?
+                && let Some(next_ms) =
+                    schedule.follow_rules(old, tick.next_ms, self.routing.records.now_ms)
+                && next_ms != tick.next_ms
+            {
+                self.unschedule(Some(tick));
+                self.next_tick(&name, tick.slot, Some(next_ms));
+            }
+        }
         Ok(())
     }
 
@@ -156,7 +176,14 @@ impl Routing {
         let serving = self.serving(name)?;
         Ok(serving.and_then(|(id, program, _)| {
             let schedule = program.schedule(name.name())?;
-            Some((id, schedule.clone()))
+            let zones = self.records.time_zones();
+            Some((
+                id,
+                Schedule {
+                    zones,
+                    ..schedule.clone()
+                },
+            ))
         }))
     }
 }

@@ -160,11 +160,14 @@ impl Access {
         self.path.parent().unwrap_or(&self.path)
     }
 
-    /// Returns the value of a secret, read from the file of that name in the secrets directory.
+    /// Returns the value of a secret, read from the file of that name in the secrets directory. An empty file, as
+    /// a failed export leaves it, counts as missing: anyone could sign with that key.
     #[must_use]
     pub fn secret(&self, name: &str) -> Option<String> {
         let text = text_file::read(&self.path.with_file_name(name));
-        text.ok().map(|text| text.trim().to_owned())
+        text.ok()
+            .map(|text| text.trim().to_owned())
+            .filter(|text| !text.is_empty())
     }
 
     fn replace(&self, text: &Result<String, String>) {

@@ -24,7 +24,14 @@ pub(super) struct Table {
     fields: Vec<String>,
     path: bool,
     hmac: bool,
-    aws: bool,
+    aws: Option<Aws>,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Aws {
+    Enabled(bool),
+    KeyId(String),
 }
 
 /// How workers may use a secret, apart from authentication headers.
@@ -42,6 +49,8 @@ pub struct SecretRule {
     pub hmac: bool,
     /// Whether it is the secret access key with which the node signs AWS requests to the hosts.
     pub aws: bool,
+    /// The access key id that belongs to it, if the rule names one.
+    pub aws_key_id: Option<String>,
 }
 
 impl Written {
@@ -63,7 +72,11 @@ impl Written {
             fields: table.fields,
             path: table.path,
             hmac: table.hmac,
-            aws: table.aws,
+            aws: !matches!(table.aws, None | Some(Aws::Enabled(false))),
+            aws_key_id: match table.aws {
+                Some(Aws::KeyId(id)) => Some(id),
+                _ => None,
+            },
         })
     }
 }

@@ -62,16 +62,25 @@ impl Administration {
     /// # Errors
     /// If it is running or holds a replica (`E-member-in-use`), or the system group has no leader in time.
     pub async fn remove_member(&self, node: NodeId) -> Result<(), GatewayError> {
-        let status = self.gateway.groups().status().await;
-        let known = status.nodes.iter().find(|known| known.member.id == node);
-        if let Some(known) = known.filter(|known| !known.is_silent) {
-            return Err(GatewayError::Refused(Rejection::new(
-                codes::MEMBER_IN_USE,
-                format!(
-                    "node {} ({node}) is still running; drain and stop it before removing it",
-                    known.member.name
-                ),
-            )));
+        /// A member looks alive for some seconds after it has stopped, and after this node has started.
+        const SILENT_WITHIN: std::time::Duration = std::time::Duration::from_secs(4);
+        let started = tokio::time::Instant::now();
+        loop {
+            let mut nodes = self.gateway.groups().status().await.nodes.into_iter();
+            let Some(running) = nodes.find(|it| it.member.id == node && !it.is_silent) else {
+                break;
+            };
+            if started.elapsed() > SILENT_WITHIN {
+                let name = running.member.name;
+                let message = format!(
+                    "node {name} ({node}) is still running; drain and stop it before removing it"
+                );
+                return Err(GatewayError::Refused(Rejection::new(
+                    codes::MEMBER_IN_USE,
+                    message,
+                )));
+            }
+            tokio::time::sleep(SILENT_WITHIN / 16).await;
         }
         self.change(SystemCommand::Remove { node }).await
     }

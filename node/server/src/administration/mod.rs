@@ -10,6 +10,7 @@ mod pause;
 mod recovery;
 mod schedules;
 mod splits;
+mod time_zones;
 
 use std::sync::Arc;
 

@@ -174,14 +174,17 @@ impl Administration {
         let program = self.gateway.program(id, name).await?;
         let worker = program.worker(name.name());
         let schedule = worker.and_then(|worker| worker.options.schedule.clone());
+        let zones = self.gateway.system().active_time_zones();
+        let schedule = schedule.map(|schedule| Schedule { zones, ..schedule });
         schedule.ok_or_else(|| GatewayError::NotFound(format!("{name} has no `schedule`")))
     }
 
     async fn scheduled(
         &self,
         name: Address,
-        schedule: Schedule,
+        mut schedule: Schedule,
     ) -> Result<ScheduleStatus, GatewayError> {
+        schedule.zones = self.gateway.system().active_time_zones();
         let home = self.gateway.shard_of(&name)?;
         let is_paused = self.gateway.read(home, IsPaused(name.clone())).await?;
         let now_ms = self.gateway.groups().wall_ms();

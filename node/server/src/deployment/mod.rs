@@ -11,6 +11,7 @@ mod migrate;
 mod projects;
 mod replaced;
 mod rollback;
+mod secrets;
 mod versions;
 
 use std::collections::BTreeSet;
@@ -150,7 +151,9 @@ impl Deployment {
             program_bytes: self.gateway.limits().program_bytes,
             ..BuildLimits::default()
         };
-        let programs = compile(&self.for_active_semantics(scripts), limits).await?;
+        let mut scripts = self.for_active_semantics(scripts);
+        scripts.files.salt = Some(self.record_secrets(&scripts).await?);
+        let programs = compile(&scripts, limits).await?;
         names(&programs).map(|_| programs)
     }
 
@@ -258,7 +261,7 @@ impl Deployment {
         }
     }
 
-    async fn propose_everywhere(&self, command: &Command) -> Result<(), GatewayError> {
+    pub(crate) async fn propose_everywhere(&self, command: &Command) -> Result<(), GatewayError> {
         let shards = self.gateway.shards().into_iter();
         try_join_all(shards.map(|shard| self.propose(shard, command)))
             .await

@@ -8,6 +8,7 @@ pub(super) mod metrics;
 pub(super) mod pause;
 pub(super) mod quotas;
 pub(super) mod recovery;
+pub(super) mod time_zones;
 
 use api::{
     ClusterView, GroupView, LaggingReplicaView, NodeProblem, NodeView, PlacementView,

@@ -4,6 +4,7 @@ mod authorization;
 mod cluster;
 mod console;
 mod deploys;
+mod hiding;
 mod history;
 mod instances;
 mod non_finite;

@@ -280,7 +280,12 @@ fn job_routes() -> Vec<Route> {
     }
 }
 
-fn cluster_routes() -> Vec<Route> {
+/// Returns the routes that belong to no namespace.
+fn cluster_routes() -> impl Iterator<Item = Route> {
+    administration_routes().into_iter().chain(node_routes())
+}
+
+fn administration_routes() -> Vec<Route> {
     routes! {
         "Cluster" {
             get "/v1/cluster" Status => cluster::show,
@@ -299,6 +304,10 @@ fn cluster_routes() -> Vec<Route> {
                 startCompaction "Starts to remove deleted data from the state files of all nodes.";
             get "/v1/cluster/compaction" Admin => cluster::compaction::status,
                 getCompaction "Returns the progress and the result of the last compaction on each node.";
+            get "/v1/cluster/time-zones" Status => cluster::time_zones::show,
+                getTimeZones "Returns the version of the time zone rules.";
+            post "/v1/cluster/time-zones" Admin => cluster::time_zones::load,
+                loadTimeZones "Replaces the time zone rules with a later release." [body::<api::TimeZonesRequest>];
             post "/v1/cluster/rebalance" Admin => cluster::rebalance,
                 rebalance "Spreads leaders and replicas evenly, by count and load."
                 [optional_body::<RebalanceRequest>];
@@ -321,6 +330,11 @@ fn cluster_routes() -> Vec<Route> {
             post "/v1/cluster/nodes/{node}/undrain" Admin => cluster::undrain,
                 undrainNode "Allows a drained node to hold replicas again.";
         }
+    }
+}
+
+fn node_routes() -> Vec<Route> {
+    routes! {
         "Node" {
             get "/healthz" Nothing => health::live,
                 getHealth "Succeeds while the process is running.";
@@ -369,7 +383,8 @@ pub(super) fn router(context: Context) -> Router {
         ))
         .fallback(problems::not_found)
         .method_not_allowed_fallback(problems::method_not_allowed)
-        .with_state(context);
+        .with_state(context)
+        .layer(axum::middleware::map_response(super::hiding::hide));
     match access {
         Some(access) => routes.layer(Extension(access)),
         None => routes,

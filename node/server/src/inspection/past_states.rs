@@ -12,7 +12,7 @@ use cluster::replay::{Replay, ReplayError, ReplayResult};
 use transport::{Address, ShardId};
 
 use super::Inspection;
-use crate::gateway::queries::{Frame, History, LimitsSince, Program};
+use crate::gateway::queries::{Frame, History, LimitsSince, Program, TimeZonesSince};
 use crate::gateway::replaying::{ENGINE, program_of};
 use crate::gateway::{Consistency, GatewayError};
 
@@ -197,6 +197,9 @@ impl Inspection {
         let _permit = self.replay_permits.acquire().await;
         let since = self.gateway.read(shard, LimitsSince);
         replay.set_past_limits(since.await?);
+        if self.gateway.system().time_zones.is_some() {
+            replay.set_past_time_zones(self.gateway.read(shard, TimeZonesSince).await?);
+        }
         let mut known = BTreeSet::new();
         loop {
             let steps = self.page_of_history(shard, address, next).await?;

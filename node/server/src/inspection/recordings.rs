@@ -515,6 +515,16 @@ async fn compute(gathered: &Gathered, hide: Vec<String>) -> Result<Recording, Ga
             let programs = |step: &Step, _: &str| runs.get(&(step.run, step.step)).cloned();
             recording::redact(&mut recording, &hide, &programs)?;
         }
+        // A recording is meant for a repository, and an encoded program cannot be redacted.
+        let has_secret =
+            |source: &vm::Source| crate::readable_secrets::redact(&source.text) != source.text;
+        if gathered
+            .programs
+            .values()
+            .any(|program| program.sources().iter().any(has_secret))
+        {
+            recording.scripts.clear();
+        }
         Ok::<_, RecordingError>(recording)
     });
     let computed = computed.await.map_err(|error| GatewayError::Unavailable {

@@ -13,7 +13,7 @@ use object_store::{BackoffConfig, ObjectMeta, ObjectStore, ObjectStoreExt, Retry
 
 use super::client::Connector;
 use super::location::{BackupName, Location, is_backup_name, volume_name};
-use super::multipart::Parts;
+use super::parts::Parts;
 
 /// How long a request of a transfer is retried. With one request's timeout, it stays below the five minutes for which
 /// nodes retain a backup that is not being read.

@@ -6,6 +6,7 @@ mod contents;
 mod encryption;
 mod location;
 mod multipart;
+mod parts;
 mod policy;
 mod transfer;
 

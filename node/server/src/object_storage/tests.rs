@@ -14,7 +14,7 @@ use object_store::aws::AmazonS3Builder;
 use parking_lot::Mutex;
 use transport::{ClusterId, Incarnation};
 
-use super::multipart::Parts;
+use super::parts::Parts;
 use super::*;
 
 const NAME: &str = "shop-2026-11-26T02-32-14.643Z.backup";

@@ -1,19 +1,20 @@
 //! Reads the body of a response, as a whole or as a stream.
 
-use std::io::Write;
+use std::borrow::Cow;
 
 use bytes::{Bytes, BytesMut};
 use cluster_raft::ports::http::{BodyStream, HttpError, HttpResponse, ReadOptions};
-use flate2::write::{MultiGzDecoder, ZlibDecoder};
-use futures::StreamExt;
+use futures::{StreamExt, TryStreamExt};
 use http_body_util::BodyExt;
 use hyper::Response;
-use hyper::body::Incoming;
+use hyper::body::{Body, Incoming};
+use hyper::ext::ReasonPhrase;
 use tokio::sync::OwnedSemaphorePermit;
 use url::Url;
 
-use super::redaction::Redactor;
-use super::{budget, encoding, pool};
+use super::pools::Pool;
+use super::{budget, decoding, pool};
+use crate::redaction::Redactor;
 
 /// The media types whose parts a client processes as they arrive.
 const INCREMENTAL_TYPES: [&str; 7] = [
@@ -25,9 +26,8 @@ const INCREMENTAL_TYPES: [&str; 7] = [
     "application/json-seq",
     "application/vnd.amazon.eventstream",
 ];
-/// The input that is passed on at a time. Compressed input can grow a thousandfold.
+/// The bytes that are passed on at a time.
 const PART_BYTES: usize = 64 << 10;
-const COMPRESSED_PART_BYTES: usize = 1 << 10;
 
 /// Waits for something from the server, within the idle timeout if there is one.
 pub(super) async fn within<T>(
@@ -48,15 +48,31 @@ pub(super) type Received = (HttpResponse, Option<Reader>, Option<OwnedSemaphoreP
 /// Reads a response whose whole body has at most `max` bytes. The caller redacts all but the stream.
 pub(super) async fn read<F: Future<Output = Option<OwnedSemaphorePermit>>>(
     url: &Url,
-    response: Response<Incoming>,
+    (response, pool): (Response<Incoming>, Pool),
     (max, options): (usize, ReadOptions),
     reserve: impl Fn(usize) -> F,
 ) -> Result<Received, HttpError> {
-    let (parts, body) = response.into_parts();
+    let (mut parts, body) = response.into_parts();
+    let named = parts.headers.get_all("content-encoding").iter();
+    let mut codings =
+        decoding::codings(&Vec::from_iter(named.filter_map(|it| it.to_str().ok())).join(","));
+    // A range of a compressed file is only useful together with the others.
+    if body.is_end_stream() || parts.status == 206 && !options.is_standard {
+        codings.clear();
+    }
+    if !codings.is_empty() {
+        parts.headers.remove("content-encoding");
+        parts.headers.remove("content-length");
+    }
+    let reason = parts
+        .extensions
+        .get::<ReasonPhrase>()
+        .filter(|_| options.is_standard);
     let mut head = HttpResponse {
         status: parts.status.as_u16(),
+        status_text: reason.map(|reason| header_text(reason.as_bytes(), false)),
         url: url.to_string(),
-        headers: joined(&parts.headers),
+        headers: joined(&parts.headers, options.is_standard),
         body: Bytes::new(),
     };
     let header = |name: &str| {
@@ -72,75 +88,92 @@ pub(super) async fn read<F: Future<Output = Option<OwnedSemaphorePermit>>>(
         .unwrap_or_default()
         .trim();
     let may_stream = options.may_stream && parts.status.is_success();
-    let is_incremental = may_stream
-        && INCREMENTAL_TYPES
-            .iter()
-            .any(|it| it.eq_ignore_ascii_case(media_type));
+    let body = body
+        .into_data_stream()
+        .map_err(std::io::Error::other)
+        .boxed();
     let mut reader = Reader {
         host: url.host_str().unwrap_or_default().to_owned(),
-        body: Some(body),
+        body: Some(decoding::decode(body, &codings)),
         pending: Bytes::new(),
-        decoder: Decoder::Identity,
+        _pool: pool,
     };
-    if !is_incremental {
-        reader.fill(max.min(budget::FREE_BYTES), options).await?;
-        let mut reservation = None;
-        if reader.body.is_some() {
-            let length = header("content-length")
-                .parse()
-                .ok()
-                .filter(|_| header("content-encoding").is_empty());
-            reservation = reserve(length.unwrap_or(max).min(max)).await;
-            reader.fill(max, options).await?;
-        }
-        let whole = HttpResponse {
-            body: reader.pending.clone(),
-            ..head.clone()
-        };
-        let whole = match reader.body {
-            None => encoding::decode(whole, max),
-            Some(_) => Err(HttpError::TooLarge { max }),
-        };
-        if whole.is_ok() || !may_stream {
-            return Ok((whole?, None, reservation));
-        }
+    if may_stream
+        && INCREMENTAL_TYPES
+            .iter()
+            .any(|it| it.eq_ignore_ascii_case(media_type))
+    {
+        return Ok((head, Some(reader), None));
     }
-    reader.decoder = match header("content-encoding").to_ascii_lowercase().as_str() {
-        "gzip" | "x-gzip" => Decoder::Gzip(Box::new(MultiGzDecoder::new(Vec::new()))),
-        "deflate" => Decoder::Zlib(Box::new(ZlibDecoder::new(Vec::new()))),
-        _ => return Ok((head, Some(reader), None)),
-    };
-    head.headers
-        .retain(|(name, _)| name != "content-encoding" && name != "content-length");
-    Ok((head, Some(reader), None))
+    reader.fill(max.min(budget::FREE_BYTES), options).await?;
+    let mut reservation = None;
+    if reader.body.is_some() {
+        reservation = reserve(header("content-length").parse().unwrap_or(max).min(max)).await;
+        reader.fill(max, options).await?;
+    }
+    match reader.body {
+        None => head.body = reader.pending,
+        Some(_) if may_stream => return Ok((head, Some(reader), None)),
+        Some(_) => return Err(HttpError::TooLarge { max }),
+    }
+    Ok((head, None, reservation))
 }
 
-fn joined(headers: &hyper::HeaderMap) -> Vec<(String, String)> {
-    let mut joined: Vec<(String, String)> = Vec::new();
-    for (name, value) in headers {
-        let value = String::from_utf8_lossy(value.as_bytes()).into_owned();
-        match joined.iter_mut().find(|(known, _)| known == name.as_str()) {
-            Some((_, before)) => *before = format!("{before}, {value}"),
-            None => joined.push((name.as_str().to_owned(), value)),
-        }
-    }
-    joined
+/// The Fetch standard has one character for each byte. Otherwise that applies only to what is not UTF-8.
+fn header_text(bytes: &[u8], is_latin1: bool) -> String {
+    let utf8 = std::str::from_utf8(bytes).ok().filter(|_| !is_latin1);
+    utf8.map_or_else(
+        || bytes.iter().copied().map(char::from).collect(),
+        str::to_owned,
+    )
 }
 
-enum Decoder {
-    Identity,
-    Gzip(Box<MultiGzDecoder<Vec<u8>>>),
-    Zlib(Box<ZlibDecoder<Vec<u8>>>),
+fn joined(headers: &hyper::HeaderMap, is_latin1: bool) -> Vec<(String, String)> {
+    let join = |name: &hyper::header::HeaderName| {
+        let values = headers
+            .get_all(name)
+            .iter()
+            .map(|it| header_text(it.as_bytes(), is_latin1));
+        (name.as_str().to_owned(), Vec::from_iter(values).join(", "))
+    };
+    headers.keys().map(join).collect()
+}
+
+/// Removes the secrets that a response echoes, so that they never enter state, history or logs.
+pub(super) fn redact(redactor: &Redactor, mut response: HttpResponse) -> HttpResponse {
+    let values = response.headers.iter_mut().map(|(_, value)| value);
+    for text in values
+        .chain([&mut response.url])
+        .chain(&mut response.status_text)
+    {
+        if let Cow::Owned(redacted) = redactor.text(text) {
+            *text = redacted;
+        }
+    }
+    response.body = redactor.bytes(response.body);
+    response
+}
+
+/// Redacts the errors that can quote a URL.
+pub(super) fn redact_error(redactor: &Redactor, mut error: HttpError) -> HttpError {
+    if let HttpError::Request(text)
+    | HttpError::Redirect(text)
+    | HttpError::Unreachable(text)
+    | HttpError::Connection(text) = &mut error
+    {
+        *text = redactor.text(text).into_owned();
+    }
+    error
 }
 
 /// The rest of a body.
 pub(super) struct Reader {
     host: String,
     /// `None` once it has ended.
-    body: Option<Incoming>,
-    /// The bytes that have been received but not decoded.
+    body: Option<decoding::Parts>,
+    /// The bytes that have been read but not passed on.
     pending: Bytes,
-    decoder: Decoder,
+    _pool: Pool,
 }
 
 impl Reader {
@@ -157,15 +190,24 @@ impl Reader {
     }
 
     async fn frame(&mut self) -> Result<Option<Bytes>, HttpError> {
-        while let Some(body) = &mut self.body {
-            match body.frame().await {
-                Some(Ok(frame)) if frame.is_data() => return Ok(frame.into_data().ok()),
-                Some(Ok(_)) => {}
-                Some(Err(error)) => return Err(pool::broken(&self.host, &error)),
-                None => self.body = None,
-            }
+        let Some(body) = &mut self.body else {
+            return Ok(None);
+        };
+        let frame = body
+            .try_next()
+            .await
+            .map_err(|error| match error.get_ref() {
+                Some(cause) if cause.is::<hyper::Error>() => pool::broken(&self.host, cause),
+                // As with a broken connection, the server has processed the request, but its answer is unknown.
+                _ => HttpError::Connection(format!(
+                    "cannot decompress the response of {}: {error}",
+                    self.host
+                )),
+            })?;
+        if frame.is_none() {
+            self.body = None;
         }
-        Ok(None)
+        Ok(frame)
     }
 
     async fn part(&mut self) -> Result<Option<Bytes>, HttpError> {
@@ -175,27 +217,9 @@ impl Reader {
                 None => return Ok(None),
             }
         }
-        let is_plain = matches!(self.decoder, Decoder::Identity);
-        let size = if is_plain {
-            PART_BYTES
-        } else {
-            COMPRESSED_PART_BYTES
-        };
-        let part = self.pending.split_to(size.min(self.pending.len()));
-        let decoded = match &mut self.decoder {
-            Decoder::Identity => return Ok(Some(part)),
-            Decoder::Gzip(it) => (it.write_all(&part).and_then(|()| it.flush()))
-                .map(|()| std::mem::take(it.get_mut())),
-            Decoder::Zlib(it) => (it.write_all(&part).and_then(|()| it.flush()))
-                .map(|()| std::mem::take(it.get_mut())),
-        };
-        let invalid = |error| {
-            HttpError::Connection(format!(
-                "cannot decompress the response of {}: {error}",
-                self.host
-            ))
-        };
-        decoded.map(|bytes| Some(bytes.into())).map_err(invalid)
+        Ok(Some(
+            self.pending.split_to(PART_BYTES.min(self.pending.len())),
+        ))
     }
 
     pub(super) fn into_stream(self, redactor: Redactor) -> BodyStream {
@@ -204,7 +228,7 @@ impl Reader {
             Some(match reader.part().await {
                 Ok(Some(part)) => (Ok(redactor.part(part)), Some((reader, redactor))),
                 Ok(None) => (Ok(redactor.rest()), None),
-                Err(error) => (Err(redactor.error(error)), None),
+                Err(error) => (Err(redact_error(&redactor, error)), None),
             })
         };
         futures::stream::unfold(Some((self, redactor)), next).boxed()

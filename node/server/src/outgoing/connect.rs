@@ -13,10 +13,12 @@ use std::time::Duration;
 use cluster_raft::ports::http::HttpError;
 use futures::future::BoxFuture;
 use hyper::Uri;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::connect::dns::Name;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::proxy::matcher::Intercept;
 use hyper_util::rt::TokioIo;
-use tokio::net::{TcpStream, lookup_host};
+use tokio::net::lookup_host;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::crypto::ring;
@@ -32,6 +34,10 @@ use crate::telemetry::{child_of, operation, traced};
 
 /// The time limit for opening a connection. The pool finishes opening one even if its request no longer needs it.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+/// TCP keepalive keeps the entry of a silent stream in a NAT gateway, and finds a dead server within a minute.
+const KEEPALIVE_IDLE: Duration = Duration::from_secs(30);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
+const KEEPALIVE_PROBES: u32 = 3;
 /// How long to wait for the addresses of a host behind a proxy. Such networks often have no public DNS.
 const PROXIED_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -42,7 +48,7 @@ tokio::task_local! {
 
 /// The TLS client configuration. Root certificates are loaded on first use.
 #[derive(Clone)]
-pub(super) struct Tls(Arc<OnceLock<Result<TlsConnector, String>>>);
+pub(super) struct Tls(Arc<OnceLock<Result<[TlsConnector; 2], String>>>);
 
 impl Tls {
     pub(super) fn with_system_roots() -> Tls {
@@ -55,7 +61,7 @@ impl Tls {
         Tls(Arc::new(OnceLock::from(connector(roots))))
     }
 
-    fn connector(&self) -> Result<&TlsConnector, HttpError> {
+    fn connector(&self, offers_http2: bool) -> Result<&TlsConnector, HttpError> {
         let made = self.0.get_or_init(|| {
             let found = rustls_native_certs::load_native_certs();
             let mut roots = RootCertStore::empty();
@@ -66,23 +72,28 @@ impl Tls {
             connector(roots)
         });
         made.as_ref()
+            .map(|both| &both[usize::from(offers_http2)])
             .map_err(|reason| HttpError::Unreachable(reason.clone()))
     }
 }
 
-fn connector(roots: RootCertStore) -> Result<TlsConnector, String> {
+/// Returns a connector for HTTP/1.1, and one that also offers HTTP/2.
+fn connector(roots: RootCertStore) -> Result<[TlsConnector; 2], String> {
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
     let builder = builder
         .with_safe_default_protocol_versions()
         .map_err(|error| error.to_string())?;
     let config = builder.with_root_certificates(roots).with_no_client_auth();
-    Ok(TlsConnector::from(Arc::new(config)))
+    let mut offering = config.clone();
+    offering.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    Ok([config, offering].map(|config| TlsConnector::from(Arc::new(config))))
 }
 
 /// Opens the connections of one pool.
 #[derive(Clone)]
 pub(super) struct Connector {
     pub(super) addresses: AddressScope,
+    pub(super) offers_http2: bool,
     pub(super) tls: Tls,
     pub(super) proxies: Proxies,
 }
@@ -113,8 +124,10 @@ impl Connector {
     ) -> Result<Connection, HttpError> {
         let Some(proxy) = self.proxies.select(target) else {
             let stream = connect(target, self.addresses, parent).await?;
-            let stream = self.secure(target, stream, parent).await?;
-            return Ok(Connection::new(stream, false));
+            let secured = self
+                .secure(target, (stream, self.offers_http2), parent)
+                .await;
+            return secured.map(Connection::direct);
         };
         self.check_proxied(target).await?;
         let through = self.open_proxied(target, &proxy, parent).await;
@@ -151,7 +164,7 @@ impl Connector {
     ) -> Result<Connection, HttpError> {
         // The operator chose the proxy, so it may have any address.
         let stream = connect(proxy.uri(), AddressScope::Any, parent).await?;
-        let stream = self.secure(proxy.uri(), stream, parent).await?;
+        let (stream, _) = self.secure(proxy.uri(), (stream, false), parent).await?;
         if !is_https(target) {
             return Ok(Connection::new(stream, true));
         }
@@ -161,29 +174,33 @@ impl Connector {
         }
         let tunnelled = tunnel.call(target.clone()).await;
         let stream = tunnelled.map_err(|error| failed(target, &error))?;
-        let stream = self.secure(target, stream.into_inner(), parent).await?;
-        Ok(Connection::new(stream, false))
+        let secured = self
+            .secure(target, (stream.into_inner(), self.offers_http2), parent)
+            .await;
+        secured.map(Connection::direct)
     }
 
-    /// Performs the TLS handshake if `server` has the scheme `https`.
+    /// Performs the TLS handshake if `server` has the scheme `https`. Also returns whether it has agreed on HTTP/2.
     async fn secure(
         &self,
         server: &Uri,
-        stream: Stream,
+        (stream, offers_http2): (Stream, bool),
         parent: Option<&TraceContext>,
-    ) -> Result<Stream, HttpError> {
+    ) -> Result<(Stream, bool), HttpError> {
         if !is_https(server) {
-            return Ok(stream);
+            return Ok((stream, false));
         }
         let (host, _) = host_and_port(server);
         let handshake = async {
             let name = ServerName::try_from(bare(host).to_owned());
             let name = name.map_err(|error| failed(server, &error))?;
-            let secured = Box::pin(self.tls.connector()?.connect(name, stream)).await;
+            let secured = Box::pin(self.tls.connector(offers_http2)?.connect(name, stream)).await;
             secured.map_err(|error| failed(server, &error))
         };
         let span = operation!("tls", server.address = host);
-        Ok(Box::new(traced(child_of(parent, span), handshake).await?))
+        let stream = traced(child_of(parent, span), handshake).await?;
+        let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+        Ok((Box::new(stream), is_http2))
     }
 }
 
@@ -205,6 +222,24 @@ impl Service<Uri> for Opened {
     }
 }
 
+/// Passes checked addresses to [`HttpConnector`], which tries IPv6 and IPv4 side by side (RFC 8305).
+#[derive(Clone)]
+struct Resolved(Vec<SocketAddr>);
+
+impl Service<Name> for Resolved {
+    type Response = std::vec::IntoIter<SocketAddr>;
+    type Error = std::convert::Infallible;
+    type Future = Ready<Result<Self::Response, Self::Error>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, _: Name) -> Self::Future {
+        ready(Ok(self.0.clone().into_iter()))
+    }
+}
+
 async fn connect(
     server: &Uri,
     addresses: AddressScope,
@@ -222,9 +257,14 @@ async fn connect(
                 host: host.to_owned(),
             });
         }
-        let stream = TcpStream::connect(allowed.as_slice()).await;
-        let stream = stream.and_then(|stream| stream.set_nodelay(true).map(|()| stream));
-        stream.map_err(|error| failed(server, &error))
+        let mut tcp = HttpConnector::new_with_resolver(Resolved(allowed));
+        tcp.enforce_http(false);
+        tcp.set_nodelay(true);
+        tcp.set_keepalive(Some(KEEPALIVE_IDLE));
+        tcp.set_keepalive_interval(Some(KEEPALIVE_INTERVAL));
+        tcp.set_keepalive_retries(Some(KEEPALIVE_PROBES));
+        let stream = tcp.call(server.clone()).await.map(TokioIo::into_inner);
+        stream.map_err(|error| failed(server, error.source().unwrap_or(&error)))
     };
     let span = operation!(
         "connect",

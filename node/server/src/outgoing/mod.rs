@@ -3,13 +3,14 @@
 //! It connects only to allowed hosts, including after redirects. One deadline covers the whole exchange, and the
 //! response size is bounded. Scripts can see its error messages.
 
+mod aws;
 mod body;
 mod budget;
 mod connect;
-mod encoding;
+mod decoding;
 mod policy;
 mod pool;
-mod redaction;
+mod pools;
 mod redirect;
 mod refusals;
 mod secrets;
@@ -29,11 +30,12 @@ use url::Url;
 
 use crate::access::AddressScope;
 use crate::proxy::Proxies;
+use crate::redaction::Redactor;
 use budget::{Deadline, ResponseBudget};
 use connect::{Connector, Tls};
-pub use policy::EgressPolicy;
+pub use policy::{DevelopmentSecrets, EgressPolicy};
 pub(crate) use pool::PooledClient;
-use redaction::Redactor;
+use pools::Pools;
 use secrets::Substitution;
 
 const USER_AGENT: &str = concat!("troupe/", env!("CARGO_PKG_VERSION"));
@@ -42,9 +44,9 @@ const USER_AGENT: &str = concat!("troupe/", env!("CARGO_PKG_VERSION"));
 pub struct OutgoingClient {
     egress: Arc<EgressPolicy>,
     /// One pool for each [`AddressScope`], so that no request uses a connection that it could not have opened.
-    public: PooledClient<Full<Bytes>>,
-    private: PooledClient<Full<Bytes>>,
-    any: PooledClient<Full<Bytes>>,
+    public: Pools,
+    private: Pools,
+    any: Pools,
     public_url: String,
     budget: ResponseBudget,
 }
@@ -65,8 +67,9 @@ impl OutgoingClient {
         proxies: &Proxies,
     ) -> OutgoingClient {
         let pool = |addresses| {
-            PooledClient::new(Connector {
+            Pools::new(Connector {
                 addresses,
+                offers_http2: false,
                 tls: tls.clone(),
                 proxies: proxies.clone(),
             })
@@ -97,24 +100,25 @@ impl OutgoingClient {
     ) -> Result<body::Received, HttpError> {
         let egress = &*self.egress;
         if request.url.starts_with(signing::SCHEME) {
-            return Ok((signing::answer_hmac(egress, request)?, None, None));
+            return Ok((signing::answer(egress, request)?, None, None));
         }
         let mut url = redirect::parse(&request.url)?;
-        let mut hop = redirect::Hop::first(request)?;
+        let mut hop = redirect::Hop::first(request, options.is_standard)?;
         Substitution {
             egress,
             request,
             redactor,
         }
         .apply(&mut url, &mut hop)?;
-        signing::sign_for_aws(egress, request, &url, &mut hop)?;
+        aws::sign(egress, request, &url, &mut hop)?;
         let mut redirects = 0;
         loop {
-            let pool = match self.egress.check(&request.namespace, &url)? {
+            let pools = match self.egress.check(&request.namespace, &url)? {
                 AddressScope::Public => &self.public,
                 AddressScope::Private => &self.private,
                 AddressScope::Any => &self.any,
             };
+            let pool = pools.select(options.is_standard && url.scheme() == "https");
             let message = message(&url, &hop)?;
             let response = if options.is_at_most_once {
                 body::within(options, pool.send(message)).await?
@@ -129,7 +133,7 @@ impl OutgoingClient {
                 let reserve = |bytes| self.budget.reserve(bytes, deadline);
                 return body::read(
                     &url,
-                    response,
+                    (response, pool),
                     (request.response_bytes_max, options),
                     reserve,
                 )
@@ -169,12 +173,12 @@ impl HttpClient for OutgoingClient {
                 done = self.exchange(&request, options, (&mut redactor, &deadline)) => done,
                 () = deadline.expired() => Err(HttpError::Deadline(request.deadline)),
             };
-            let done = done.map_err(|error| redactor.error(error));
+            let done = done.map_err(|error| body::redact_error(&redactor, error));
             if let Some(error) = done.as_ref().err().filter(|it| it.is_refusal()) {
                 self.egress.refused.note(error);
             }
             let (response, rest, reservation) = done?;
-            let mut response = redactor.response(response);
+            let mut response = body::redact(&redactor, response);
             response.body = budget::attach(response.body, reservation);
             Ok((response, rest.map(|rest| rest.into_stream(redactor))))
         })
@@ -189,12 +193,17 @@ fn message(url: &Url, hop: &redirect::Hop) -> Result<Request<Full<Bytes>>, HttpE
     if !has("user-agent") {
         builder = builder.header("user-agent", USER_AGENT);
     }
+    if hop.is_standard && !has("accept") {
+        builder = builder.header("accept", "*/*");
+    }
     if !has("accept-encoding") {
         // Ranges, and the length in a response to HEAD, would refer to the compressed bytes.
         let codings = if has("range") || hop.method == Method::HEAD {
             "identity"
+        } else if hop.is_standard && url.scheme() == "https" {
+            "br, gzip, deflate"
         } else {
-            encoding::ACCEPTED
+            "gzip, deflate"
         };
         builder = builder.header("accept-encoding", codings);
     }

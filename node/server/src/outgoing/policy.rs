@@ -15,13 +15,22 @@ use vm::options::Subscription;
 use crate::access::hosts::host_and_port;
 use crate::access::{Access, AddressScope, AllowList, NamespacePolicy, SecretRule};
 
+/// The secrets of `troupe dev`.
+#[derive(Default)]
+pub struct DevelopmentSecrets {
+    /// The values by name.
+    pub values: BTreeMap<String, String>,
+    /// The names of the secret access keys for AWS, each with its access key id if that is known.
+    pub aws: BTreeMap<String, Option<String>>,
+}
+
 /// The node's rules for outgoing traffic.
 pub struct EgressPolicy {
     /// The hosts from the `http_allow` setting. They apply if `access.toml` has no `[namespace.NAME]` table.
     hosts: AllowList,
     access: Option<Arc<Access>>,
     /// The secrets that `troupe dev` has read from `.env`. They have no rules.
-    development: RwLock<BTreeMap<String, String>>,
+    development: RwLock<DevelopmentSecrets>,
     /// The requests that these rules have recently refused.
     pub refused: super::refusals::RefusedRequests,
 }
@@ -59,7 +68,7 @@ impl EgressPolicy {
     }
 
     /// Replaces the secrets of `troupe dev`. A secret that `access.toml` names takes precedence.
-    pub fn set_development_secrets(&self, secrets: BTreeMap<String, String>) {
+    pub fn set_development_secrets(&self, secrets: DevelopmentSecrets) {
         *self.development.write() = secrets;
     }
 
@@ -70,7 +79,7 @@ impl EgressPolicy {
             .flatten();
         let text = match (&rule, &self.access) {
             (Some(_), Some(access)) => access.secret(name),
-            _ => self.development.read().get(name).cloned(),
+            _ => self.development.read().values.get(name).cloned(),
         };
         let unknown = || HttpError::SecretUnknown {
             namespace: namespace.to_string(),
@@ -78,25 +87,34 @@ impl EgressPolicy {
         };
         Ok(Secret {
             name: name.to_owned(),
-            text: text.ok_or_else(unknown)?,
+            text: text.filter(|text| !text.is_empty()).ok_or_else(unknown)?,
             rule,
         })
     }
 
-    /// Returns the name of the secret with which AWS requests to a URL are signed.
-    pub(super) fn aws_secret(&self, namespace: &Namespace, url: &Url) -> Option<String> {
-        let signs = |rule: &SecretRule| rule.aws && rule.hosts.allows(url).is_some();
+    /// Returns the names of the secrets that may sign AWS requests to a URL, each with its access key id if that is known.
+    pub(super) fn aws_secrets(
+        &self,
+        namespace: &Namespace,
+        url: &Url,
+    ) -> BTreeMap<String, Option<String>> {
         let configured = self.with_policy(namespace, |policy| {
-            let found = policy.secrets.iter().find(|(_, rule)| signs(rule));
-            found.map(|(name, _)| name.clone())
+            let rules = policy
+                .secrets
+                .iter()
+                .filter(|(_, rule)| rule.aws && rule.hosts.allows(url).is_some());
+            BTreeMap::from_iter(rules.map(|(name, rule)| (name.clone(), rule.aws_key_id.clone())))
         });
-        let name = "AWS_SECRET_ACCESS_KEY";
-        (configured.flatten()).or_else(|| {
-            self.development
-                .read()
-                .contains_key(name)
-                .then(|| name.to_owned())
-        })
+        let Some(mut secrets) = configured.filter(|secrets| !secrets.is_empty()) else {
+            return self.development.read().aws.clone();
+        };
+        for (name, id) in secrets.iter_mut().filter(|(_, id)| id.is_none()) {
+            let paired = name
+                .strip_suffix("SECRET_ACCESS_KEY")
+                .map(|prefix| format!("{prefix}ACCESS_KEY_ID"));
+            *id = paired.and_then(|name| Some(self.secret(namespace, &name).ok()?.text));
+        }
+        secrets
     }
 
     /// Returns whether a namespace's workers may use a subscription.

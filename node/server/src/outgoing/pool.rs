@@ -1,4 +1,4 @@
-//! An HTTP/1.1 client that reuses its connections and honours the proxy variables.
+//! An HTTP client that reuses its connections and honours the proxy variables.
 //!
 //! All connections of a pool have passed the same address check. Errors distinguish a request that was never sent
 //! from one whose outcome is unknown.
@@ -26,6 +26,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
 /// Responses arrive in bursts, and the next requests follow a commit later. A smaller pool would close connections in
 /// between, and open them again.
 const IDLE_PER_HOST_MAX: usize = 256;
+/// The bytes of an HTTP/2 response that may arrive before they are read.
+const STREAM_WINDOW_BYTES: u32 = 512 << 10;
 
 /// A client for requests with bodies of type `B`.
 pub(crate) struct PooledClient<B> {
@@ -45,6 +47,7 @@ where
     pub(crate) fn unrestricted() -> Self {
         Self::new(Connector {
             addresses: AddressScope::Any,
+            offers_http2: false,
             tls: Tls::with_system_roots(),
             proxies: Proxies::from_environment(),
         })
@@ -53,6 +56,10 @@ where
     pub(super) fn new(connector: Connector) -> Self {
         let mut builder = Client::builder(TokioExecutor::new());
         builder
+            .timer(TokioTimer::new())
+            .http2_initial_stream_window_size(STREAM_WINDOW_BYTES)
+            // A response that waits for memory must not hold up the others on its connection.
+            .http2_initial_connection_window_size(1 << 30)
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE_TIMEOUT)
             .pool_max_idle_per_host(IDLE_PER_HOST_MAX);

@@ -10,18 +10,27 @@ use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, Response, StatusCode};
 use url::Url;
 
-/// The headers that may be sent to another origin.
-const PUBLIC: [&str; 9] = [
+/// The headers that may be sent to another origin, unless the request is standard.
+const PUBLIC: [&str; 16] = [
     "accept",
     "accept-encoding",
     "accept-language",
+    "cache-control",
     "content-language",
     "content-type",
     "idempotency-key",
+    "if-match",
+    "if-modified-since",
+    "if-none-match",
+    "if-range",
+    "if-unmodified-since",
+    "range",
     "traceparent",
     "tracestate",
     "user-agent",
 ];
+/// The headers that a standard request does not send to another origin.
+const CREDENTIALS: [&str; 3] = ["authorization", "cookie", "proxy-authorization"];
 
 /// One request in a chain of redirects.
 #[derive(Clone, Debug)]
@@ -31,17 +40,19 @@ pub(super) struct Hop {
     pub(super) body: Bytes,
     /// The name of a secret whose value is in the body.
     pub(super) secret_in_body: Option<String>,
+    pub(super) is_standard: bool,
 }
 
 impl Hop {
     /// Returns the original request.
-    pub(super) fn first(request: &HttpRequest) -> Result<Hop, HttpError> {
-        let (method, headers) = typed(request)?;
+    pub(super) fn first(request: &HttpRequest, is_standard: bool) -> Result<Hop, HttpError> {
+        let (method, headers) = typed(request, is_standard)?;
         Ok(Hop {
             method,
             headers,
             body: request.body.clone(),
             secret_in_body: None,
+            is_standard,
         })
     }
 
@@ -73,8 +84,17 @@ impl Hop {
                     why: "a redirect would send the body that contains it to another origin",
                 });
             }
-            self.headers
-                .retain(|(name, value)| PUBLIC.contains(&name.as_str()) && !value.is_sensitive());
+            self.headers.retain(|(name, value)| {
+                let text = String::from_utf8_lossy(value.as_bytes());
+                let is_allowed = if self.is_standard {
+                    !CREDENTIALS.contains(&name.as_str())
+                } else {
+                    PUBLIC.contains(&name.as_str())
+                };
+                is_allowed
+                    && !value.is_sensitive()
+                    && crate::readable_secrets::redact(&text) == text
+            });
         }
         Ok(self)
     }
@@ -122,7 +142,10 @@ pub(super) fn header_name(name: &str) -> Result<HeaderName, HttpError> {
 }
 
 /// Validates and converts the method and headers.
-fn typed(request: &HttpRequest) -> Result<(Method, Vec<(HeaderName, HeaderValue)>), HttpError> {
+fn typed(
+    request: &HttpRequest,
+    is_latin1: bool,
+) -> Result<(Method, Vec<(HeaderName, HeaderValue)>), HttpError> {
     let method = Method::from_bytes(request.method.as_bytes());
     let method = method
         .ok()
@@ -131,7 +154,11 @@ fn typed(request: &HttpRequest) -> Result<(Method, Vec<(HeaderName, HeaderValue)
     let mut headers = Vec::with_capacity(request.headers.len());
     for (name, value) in &request.headers {
         let named = header_name(name)?;
-        let value = HeaderValue::from_str(value)
+        let latin1: Option<Vec<u8>> = value
+            .chars()
+            .map(|one| u8::try_from(one).ok().filter(|_| is_latin1))
+            .collect();
+        let value = HeaderValue::from_bytes(latin1.as_deref().unwrap_or(value.as_bytes()))
             .map_err(|_| HttpError::Request(format!("invalid value for the header `{name}`")))?;
         headers.push((named, value));
     }

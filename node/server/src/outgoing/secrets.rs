@@ -3,17 +3,19 @@
 //! Only authentication headers and the places that a secret's rule names are replaced. A placeholder in other text is
 //! sent as it is, because a customer or a model may have supplied that text.
 
+use std::collections::BTreeMap;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use cluster_raft::ports::http::{HttpError, HttpRequest};
 use hyper::header::{HeaderName, HeaderValue};
-use serde_json::{Map, Value};
+use serde_json::value::RawValue;
 use url::{Url, form_urlencoded};
 use vm::placeholder::{self, MARKER};
 
 use super::policy::{EgressPolicy, Secret};
-use super::redaction::Redactor;
 use super::redirect::{self, Hop};
+use crate::redaction::Redactor;
 
 /// A header or a field carries credentials if its name ends with one of these.
 const CREDENTIAL_ENDINGS: [&str; 6] = [
@@ -66,11 +68,7 @@ impl Substitution<'_> {
     fn secret(&mut self, url: &Url, name: &str) -> Result<Secret, HttpError> {
         let secret = self.egress.secret(&self.request.namespace, name)?;
         secret.check_host(url)?;
-        self.redactor.add(&secret.text);
-        let encoded: String = form_urlencoded::byte_serialize(secret.text.as_bytes()).collect();
-        if encoded != secret.text {
-            self.redactor.add(&encoded);
-        }
+        self.redactor.add(&secret.text, None);
         Ok(secret)
     }
 
@@ -111,7 +109,7 @@ impl Substitution<'_> {
         };
         if basic.is_some() {
             let encoded = BASE64.encode(replaced);
-            self.redactor.add(&encoded);
+            self.redactor.add(&encoded, None);
             replaced = format!("Basic {encoded}");
         }
         let invalid = || {
@@ -123,13 +121,8 @@ impl Substitution<'_> {
         Ok(())
     }
 
-    /// Replaces the value of a field if it is exactly a placeholder. Returns the secret's name if it has.
-    fn field(
-        &mut self,
-        url: &Url,
-        name: &str,
-        value: &mut String,
-    ) -> Result<Option<String>, HttpError> {
+    /// Returns the secret that replaces the value of a field, if that is exactly a placeholder.
+    fn field(&mut self, url: &Url, name: &str, value: &str) -> Result<Option<Secret>, HttpError> {
         let Some((_, secret)) =
             placeholder::find(value).filter(|(range, _)| range.len() == value.len())
         else {
@@ -151,19 +144,38 @@ impl Substitution<'_> {
             &format!("in the field `{name}`"),
             &format!("fields = [\"{name}\"]"),
         )?;
-        *value = secret.text;
-        Ok(Some(secret.name))
+        Ok(Some(secret))
     }
 
-    /// Replaces the fields of a form or a query. Returns it with the name of a secret in it, or `None` if it has none.
-    fn form(&mut self, url: &Url, form: &[u8]) -> Result<Option<(String, String)>, HttpError> {
-        let mut pairs: Vec<(String, String)> = form_urlencoded::parse(form).into_owned().collect();
-        let mut used = None;
-        for (name, value) in &mut pairs {
-            used = self.field(url, name, value)?.or(used);
+    /// Returns the replacements in a form or a query.
+    fn form(&mut self, url: &Url, form: &[u8]) -> Result<Vec<Edit>, HttpError> {
+        let mut edits = Vec::new();
+        for pair in form.split(|byte| *byte == b'&') {
+            if let Some((name, value)) = form_urlencoded::parse(pair).next()
+                && let Some(secret) = self.field(url, &name, &value)?
+                && let Some(old) = pair.splitn(2, |byte| *byte == b'=').nth(1)
+            {
+                let new = form_urlencoded::byte_serialize(secret.text.as_bytes()).collect();
+                edits.push(Edit::of(form, old, new, secret));
+            }
         }
-        let mut encoder = form_urlencoded::Serializer::new(String::new());
-        Ok(used.map(|used| (encoder.extend_pairs(pairs).finish(), used)))
+        Ok(edits)
+    }
+
+    /// Returns the replacements among the top-level properties of a JSON object.
+    fn json(&mut self, url: &Url, body: &[u8]) -> Result<Vec<Edit>, HttpError> {
+        let mut edits = Vec::new();
+        for (name, old) in
+            serde_json::from_slice::<BTreeMap<String, &RawValue>>(body).unwrap_or_default()
+        {
+            if let Ok(value) = serde_json::from_str::<String>(old.get())
+                && let Some(secret) = self.field(url, &name, &value)?
+            {
+                let new = serde_json::Value::from(secret.text.as_str()).to_string();
+                edits.push(Edit::of(body, old.get().as_bytes(), new, secret));
+            }
+        }
+        Ok(edits)
     }
 
     fn url(&mut self, url: &mut Url) -> Result<(), HttpError> {
@@ -173,8 +185,15 @@ impl Substitution<'_> {
         if let Some(path) = self.replace(url, url.path(), check)? {
             url.set_path(&path);
         }
-        if let Some((query, _)) = self.form(url, url.query().unwrap_or_default().as_bytes())? {
-            url.set_query(Some(&query));
+        let query = url.query().unwrap_or_default().as_bytes().to_vec();
+        let edits = self.form(url, &query)?;
+        for Edit { secret, .. } in &edits {
+            // The link to a next page repeats the query, and works again with a placeholder.
+            self.redactor
+                .add(&secret.text, Some(placeholder::new(&secret.name, "")));
+        }
+        if !edits.is_empty() {
+            url.set_query(Some(&String::from_utf8_lossy(&Edit::apply(edits, query))));
         }
         Ok(())
     }
@@ -186,23 +205,40 @@ impl Substitution<'_> {
                     .as_bytes()
                     .starts_with(b"application/x-www-form-urlencoded")
         };
-        let replaced = if hop.headers.iter().any(is_form) {
+        let edits = if hop.headers.iter().any(is_form) {
             self.form(url, &hop.body)?
-        } else if let Ok(mut object) = serde_json::from_slice::<Map<String, Value>>(&hop.body) {
-            let mut used = None;
-            for (name, value) in &mut object {
-                if let Value::String(value) = value {
-                    used = self.field(url, name, value)?.or(used);
-                }
-            }
-            used.map(|used| (Value::Object(object).to_string(), used))
         } else {
-            None
+            self.json(url, &hop.body)?
         };
-        if let Some((body, secret)) = replaced {
-            (hop.body, hop.secret_in_body) = (body.into(), Some(secret));
+        if let Some(first) = edits.first() {
+            hop.secret_in_body = Some(first.secret.name.clone());
+            hop.body = Edit::apply(edits, hop.body.to_vec()).into();
         }
         Ok(())
+    }
+}
+
+/// The replacement of one value. All other bytes stay, because numbers may not survive parsing.
+struct Edit {
+    range: std::ops::Range<usize>,
+    new: String,
+    secret: Secret,
+}
+
+impl Edit {
+    /// `old` must be a part of `whole`.
+    fn of(whole: &[u8], old: &[u8], new: String, secret: Secret) -> Edit {
+        let start = old.as_ptr().addr() - whole.as_ptr().addr();
+        let range = start..start + old.len();
+        Edit { range, new, secret }
+    }
+
+    fn apply(mut edits: Vec<Edit>, mut bytes: Vec<u8>) -> Vec<u8> {
+        edits.sort_by_key(|edit| edit.range.start);
+        for edit in edits.into_iter().rev() {
+            bytes.splice(edit.range, edit.new.into_bytes());
+        }
+        bytes
     }
 }
 

@@ -42,6 +42,7 @@ pub(super) struct Connection {
     stream: TokioIo<Stream>,
     /// Whether the peer is a proxy that forwards requests, and therefore needs their absolute URLs.
     is_forwarded: bool,
+    is_http2: bool,
     usage: Usage,
 }
 
@@ -50,7 +51,16 @@ impl Connection {
         Connection {
             stream: TokioIo::new(stream),
             is_forwarded,
+            is_http2: false,
             usage: Usage::default(),
+        }
+    }
+
+    /// Wraps a connection to the server itself, with which the handshake may have agreed on HTTP/2.
+    pub(super) fn direct((stream, is_http2): (Stream, bool)) -> Connection {
+        Connection {
+            is_http2,
+            ..Connection::new(stream, false)
         }
     }
 }
@@ -58,7 +68,12 @@ impl Connection {
 impl connect::Connection for Connection {
     fn connected(&self) -> Connected {
         let connected = Connected::new().proxy(self.is_forwarded);
-        connected.extra(self.usage.clone())
+        let connected = connected.extra(self.usage.clone());
+        if self.is_http2 {
+            connected.negotiated_h2()
+        } else {
+            connected
+        }
     }
 }
 

@@ -4,6 +4,7 @@ mod backlog;
 mod cluster;
 mod machine;
 mod secrets;
+mod time_zones;
 
 use std::process::ExitCode;
 
@@ -66,7 +67,7 @@ impl Check {
 /// Runs and prints the checks. The exit code is 1 if any verdict is bad.
 pub(in crate::commands) fn run(arguments: &DoctorArguments) -> anyhow::Result<ExitCode> {
     let checks = match &arguments.url {
-        Some(url) => [cluster::at(url), backlog::at(url)].concat(),
+        Some(url) => [cluster::at(url), of_data(url)].concat(),
         None => {
             let config = super::node::settings(&arguments.node)?;
             let mut checks = machine::all(&config);
@@ -76,8 +77,8 @@ pub(in crate::commands) fn run(arguments: &DoctorArguments) -> anyhow::Result<Ex
             let node = &arguments.node;
             let has_address = node.http.is_some() || node.config.is_some();
             checks.extend(match url_from_environment()? {
-                Some(url) if !has_address => [cluster::at(&url), backlog::at(&url)].concat(),
-                _ => [cluster::all(&config), backlog::at(&cluster::url(&config))].concat(),
+                Some(url) if !has_address => [cluster::at(&url), of_data(&url)].concat(),
+                _ => [cluster::all(&config), of_data(&cluster::url(&config))].concat(),
             });
             checks
         }
@@ -92,6 +93,11 @@ pub(in crate::commands) fn run(arguments: &DoctorArguments) -> anyhow::Result<Ex
     } else {
         ExitCode::SUCCESS
     })
+}
+
+/// Checks what the cluster at `url` holds.
+fn of_data(url: &str) -> Vec<Check> {
+    [backlog::at(url), time_zones::at(url)].concat()
 }
 
 /// Parses `TROUPE_URL`, if it is set.

@@ -15,6 +15,7 @@ pub(super) mod secrets;
 mod semantics;
 mod split;
 mod status;
+mod time_zones;
 mod transfer;
 pub(super) mod whoami;
 
@@ -24,6 +25,7 @@ pub(super) fn run(command: &ClusterCommand) -> anyhow::Result<()> {
     match command {
         ClusterCommand::Status { client } => status::run(client),
         ClusterCommand::Compact { client } => compact::run(client),
+        ClusterCommand::TimeZones { load, client } => time_zones::run(load.as_deref(), client),
         ClusterCommand::Requests(arguments) => pause::requests(arguments),
         ClusterCommand::Resume(arguments) => pause::resume(arguments),
         ClusterCommand::Transfer(arguments) => transfer::run(arguments),

@@ -69,17 +69,7 @@ pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<Ex
     });
     output::workers(&["worker", "kind", "file", "program"], rows);
     migration_report::show(&response.migrated);
-    for api::MovingView {
-        name,
-        instances,
-        job,
-    } in &response.moving
-    {
-        output::line(&format!(
-            "{instances} instances of {name} run the new code from their next method on; `troupe jobs {job}` waits \
-             until the idle ones have moved too"
-        ));
-    }
+    response.moving.iter().for_each(print_moving);
     if wanted {
         // The migration report already lists the instances that keep the old program.
         response.older.clear();
@@ -97,6 +87,14 @@ pub(in crate::commands) fn run(arguments: &DeployArguments) -> anyhow::Result<Ex
     Ok(code)
 }
 
+fn print_moving(moving: &api::MovingView) {
+    output::line(&format!(
+        "{} instances of {} run the new code from their next method on; `troupe jobs {}` waits until the idle ones \
+         have moved too",
+        moving.instances, moving.name, moving.job
+    ));
+}
+
 /// Removes a service from `response.unserved` if the node could not determine whether the service is connected.
 fn omit_unknown_services(response: &mut DeployResponse) {
     let unknown = response.services.iter();
@@ -112,7 +110,9 @@ pub(in crate::commands) fn read(
     project: &ProjectArguments,
 ) -> anyhow::Result<DeployRequest> {
     let (directory, entries) = ScriptRoot::select(files, project)?;
-    match directory.gather(&directory.programs(&entries)) {
+    let gathered = directory.gather(&directory.programs(&entries));
+    directory.variables.report(false);
+    match gathered {
         Ok(scripts) => Ok(request(scripts)),
         Err(rejected) => {
             super::check::print(&rejected);

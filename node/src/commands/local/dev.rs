@@ -4,7 +4,6 @@
 
 mod bus;
 
-use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -130,10 +129,13 @@ async fn deploy(
     let project = entries
         .first()
         .and_then(|entry| Project::of(entry, &directory).ok()?);
-    let declared = project.map(|project| project.variables).unwrap_or_default();
+    let declared = project
+        .map(|it| it.declarations(it.edition))
+        .unwrap_or_default();
     node.egress
         .set_development_secrets(directory.variables.secrets(&declared));
     let gathered = directory.gather(&directory.programs(&entries));
+    directory.variables.report(false);
     // This is not a whole project, so that scripts which the user has deployed by hand stay.
     let gathered = gathered.map(|scripts| Scripts {
         prunes: files.is_empty(),
@@ -180,12 +182,14 @@ fn with_env_file(arguments: &DevArguments, watched: &mut ScriptWatcher) -> Proje
 }
 
 /// Returns the variables of the current directory's manifest, if it has a valid one.
-fn declared_here() -> BTreeMap<String, String> {
+fn declared_here() -> compiler::modules::Declarations {
     let project = manifest_of(".").and_then(|manifest| {
         let (directory, names) = ScriptRoot::of(&[manifest]).ok()?;
         Project::of(names.first()?, &directory).ok()?
     });
-    project.map(|project| project.variables).unwrap_or_default()
+    project
+        .map(|it| it.declarations(it.edition))
+        .unwrap_or_default()
 }
 
 async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool) {
@@ -228,7 +232,7 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool) {
         }
         Err(GatewayError::Script(diagnostics)) => {
             for diagnostic in diagnostics {
-                eprintln!("{diagnostic}\n");
+                eprintln!("{}\n", server::readable_secrets::redact(&diagnostic));
             }
             output::line("not deployed; the previous version keeps running");
         }

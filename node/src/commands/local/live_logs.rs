@@ -13,6 +13,7 @@ use cluster_raft::state_machine::events::ShardEvent;
 use server::gateway::queries::History;
 use server::gateway::{Consistency, Gateway};
 use server::http::views;
+use server::readable_secrets::redact;
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::task::JoinSet;
@@ -87,7 +88,7 @@ async fn report(gateway: &Gateway, turn: &TurnEvent) {
     };
     let name = &turn.instance;
     for line in event.notes.iter().flat_map(|note| note.lines()) {
-        output::line(&format!("{name}: {line}"));
+        output::line(&format!("{name}: {}", redact(line)));
     }
     if matches!(turn.outcome, TurnOutcome::Suspended(_)) {
         output::line(&format!(
@@ -96,7 +97,7 @@ async fn report(gateway: &Gateway, turn: &TurnEvent) {
     }
     if matches!(turn.outcome, TurnOutcome::Trapped(_)) && event.input == "message" {
         let message = event.message.as_ref().map_or("null", JsonText::as_str);
-        let message = output::shortened(message, 100);
+        let message = output::shortened(&redact(message), 100);
         output::line(&format!(
             "{name}: turn rolled back; the message is now a dead letter: {message}"
         ));

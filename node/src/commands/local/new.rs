@@ -75,7 +75,11 @@ pub(in crate::commands) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
         Some(_) => "workers/*.ts".to_owned(),
         None => format!("counter.{extension}"),
     };
-    files.push((compiler::modules::MANIFEST, manifest(&name, &entry)));
+    let is_agent = matches!(application, Some(app::Template::Agent));
+    files.push((
+        compiler::modules::MANIFEST,
+        manifest(&name, &entry, is_agent),
+    ));
     for (file, text) in files {
         let path = directory.join(file);
         let written = std::fs::create_dir_all(path.parent().unwrap_or(directory))
@@ -111,10 +115,18 @@ pub(in crate::commands) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn manifest(name: &str, entry: &str) -> String {
+const AGENT_VARIABLES: &str = r#",
+  "variables": {
+    "OPENAI_API_KEY": { "secret": "openai" },
+    "OPENAI_BASE_URL": "https://api.openai.com/v1",
+    "MODEL": "gpt-4o-mini"
+  }"#;
+
+fn manifest(name: &str, entry: &str, is_agent: bool) -> String {
+    let variables = if is_agent { AGENT_VARIABLES } else { "" };
     let (name, edition) = (serde_json::json!(name), vm::Edition::LATEST.number());
     format!(
-        "{{\n  \"name\": {name},\n  \"edition\": {edition},\n  \"entries\": [\"{entry}\"]\n}}\n"
+        "{{\n  \"name\": {name},\n  \"edition\": {edition},\n  \"entries\": [\"{entry}\"]{variables}\n}}\n"
     )
 }
 

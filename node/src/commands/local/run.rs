@@ -28,7 +28,9 @@ const USAGE: u8 = 2;
 pub(in crate::commands) fn run(arguments: &RunArguments) -> anyhow::Result<ExitCode> {
     let (directory, entries) =
         ScriptRoot::select(std::slice::from_ref(&arguments.file), &arguments.project)?;
-    let compiled = match compiler::compile_files(&entries[0], &directory, &BuildLimits::default()) {
+    let compiled = compiler::compile_files(&entries[0], &directory, &BuildLimits::default());
+    directory.variables.report(true);
+    let compiled = match compiled {
         Ok(compiled) => compiled,
         Err(rejected) => {
             crate::commands::deploys::check::print(&rejected);

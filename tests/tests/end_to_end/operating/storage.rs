@@ -164,12 +164,9 @@ fn a_completed_workflow_still_compares_its_large_input() {
     troupe(&["replay", "Intake/1", "--url", &cluster.nodes[0].url()]).expect_code(0);
 }
 
-#[test]
-fn a_deploy_leaves_many_actors_to_move_before_their_next_method() {
-    const ACTORS: u64 = 2_100;
-    let script = |more: &str, options: &str| {
-        format!(
-            r#"import {{ actor, remote }} from "troupe";
+fn cells(more: &str, options: &str) -> String {
+    format!(
+        r#"import {{ actor, remote }} from "troupe";
             export const Cell = actor(class {{
               seen = [];
               note() {{ this.seen.push("first{more}"); return this.seen; }}
@@ -177,8 +174,12 @@ fn a_deploy_leaves_many_actors_to_move_before_their_next_method() {
             export const Maker = actor(class {{
               async make(first) {{ await Promise.all(Array.from({{ length: 300 }}, (_, at) => remote(Cell, first + at).note())); }}
             }});"#
-        )
-    };
+    )
+}
+
+#[test]
+fn a_deploy_leaves_many_actors_to_move_before_their_next_method() {
+    const ACTORS: u64 = 2_100;
     let cluster = Cluster::single(&Options::default());
     let (http, url) = (cluster.nodes[0].http(), cluster.nodes[0].url());
     let call = |instance: &str, method: &str, argument: u64| {
@@ -200,23 +201,18 @@ fn a_deploy_leaves_many_actors_to_move_before_their_next_method() {
                 .map(|it| it["running"].as_u64().unwrap()),
         )
     };
-    cluster.deploy(&[("cells.js", &script("", ""))]);
+    cluster.deploy(&[("cells.js", &cells("", ""))]);
     (0..ACTORS)
         .step_by(300)
         .for_each(|first| drop(call("Maker/1", "make", first)));
 
-    let moving = cluster.deploy(&[("cells.js", &script(", then second", ""))])["moving"].take();
+    let moving = cluster.deploy(&[("cells.js", &cells(", then second", ""))])["moving"].take();
     assert_eq!(
         (&moving[0]["name"], &moving[0]["instances"]),
         (&json!("Cell"), &json!(ACTORS))
     );
-    troupe(&[
-        "jobs",
-        moving[0]["job"].as_str().unwrap(),
-        "--cancel",
-        "--url",
-        &url,
-    ]);
+    let job = moving[0]["job"].as_str().unwrap();
+    troupe(&["jobs", job, "--cancel", "--url", &url]);
     let before = running();
     assert!(
         before[1] > ACTORS / 2 && before[0] + before[1] == ACTORS,
@@ -230,19 +226,14 @@ fn a_deploy_leaves_many_actors_to_move_before_their_next_method() {
     }
 
     // A conversion reaches every instance before the deploy returns.
-    let converted = cluster.deploy(&[("cells.js", &script("", "version: 2, migrate: old => old"))]);
+    let converted = cluster.deploy(&[("cells.js", &cells("", "version: 2, migrate: old => old"))]);
     assert!(converted.get("moving").is_none());
     assert_eq!(running(), [ACTORS, 0, 0]);
     let last = cluster.deploy(&[(
         "cells.js",
-        &script(", last", "version: 2, migrate: old => old"),
+        &cells(", last", "version: 2, migrate: old => old"),
     )]);
-    troupe(&[
-        "jobs",
-        last["moving"][0]["job"].as_str().unwrap(),
-        "--url",
-        &url,
-    ])
-    .expect_code(0);
+    let job = last["moving"][0]["job"].as_str().unwrap();
+    troupe(&["jobs", job, "--url", &url]).expect_code(0);
     assert_eq!(running(), [ACTORS, 0, 0, 0]);
 }

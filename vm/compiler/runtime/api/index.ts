@@ -6,6 +6,7 @@ export { call, cancel, emit, remote, resultOf, send, service, spawn, start } fro
 export { FinalError } from "./errors.ts";
 export { saga } from "./sagas.ts";
 export { schedule } from "./schedules.ts";
+export { matchesSecret } from "./secrets.ts";
 export { forEach, step } from "./steps.ts";
 export { upgrade } from "./upgrade.ts";
 export { actor, workflow } from "./workers.ts";

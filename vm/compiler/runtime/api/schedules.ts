@@ -11,6 +11,8 @@ const STATE = { as: "schedules" };
 /** The number of due times that one turn sends after an outage. */
 const BATCH = 100;
 const INTERVAL_MIN = 1000;
+/** How long before a distant time it is computed again, in case the rules of its time zone have changed. */
+const REVIEW_BEFORE = 26 * 3_600_000;
 const TIMES = ["cron", "every", "at", "after"];
 
 const { send } = runtime.api;
@@ -44,8 +46,10 @@ function find(name: string): Schedule | undefined {
 }
 
 function arm(name: string, own: Schedule): void {
+  let delay = (own.next?.getTime() ?? 0) - Date.now();
+  if (own.timeZone && delay > 2 * REVIEW_BEFORE) delay -= REVIEW_BEFORE;
   // Outside all scopes, no cancellation of a handler clears the timer.
-  own.timer = own.next ? runtime.runIn(undefined as never, () => setTimer(fire, own.next!.getTime() - Date.now(), name)) : undefined;
+  own.timer = own.next ? runtime.runIn(undefined as never, () => setTimer(fire, delay, name)) : undefined;
 }
 
 /** Returns the state, in which a restarted actor finds the schedules of its previous run. */
@@ -66,6 +70,7 @@ function timeAfter({ cron, timeZone, every }: Pick<Schedule, "cron" | "timeZone"
 function fire(name: string): void {
   const own = find(name);
   if (!own) return;
+  if (own.timeZone && own.next && own.next.getTime() > Date.now()) own.next = timeAfter(own, Date.now());
   for (let count = 0; own.next && own.next.getTime() <= Date.now() && count < BATCH; count++) {
     const message = { type: own.method, args: [own.next, ...own.args], schedule: [name, own.id] satisfies Tick };
     // The key gives the handler's steps the same keys after a restore.

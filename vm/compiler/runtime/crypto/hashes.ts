@@ -1,6 +1,6 @@
 // Digests and HMAC.
 
-import { refuseSecret } from "./secrets.ts";
+import { checkData } from "./secrets.ts";
 
 /** The hashes of WebCrypto. They keep the released built-ins, and with them their price. */
 export const WEB_HASHES = ["SHA-1", "SHA-256", "SHA-384", "SHA-512"];
@@ -9,7 +9,7 @@ const otherDigest = native("digest");
 const otherHmac = native("hmac");
 
 export function digest(hash: string, data: BufferSource): ArrayBuffer {
-  refuseSecret(data, "in a digest");
+  checkData(data, "in a digest");
   return WEB_HASHES.includes(hash) ? runtime.digest(hash, data) : otherDigest(hash, data);
 }
 

@@ -1,15 +1,17 @@
 // Recognises the placeholders of secrets. A result computed from one would be wrong without any sign of it.
 
+import { edition } from "troupe:settings";
 import { toBase64Url } from "./bytes.ts";
 
 const PLACEHOLDER = /troupe_secret_(\d+)_(\d+)_([\w-]+)/;
 /** Longer data is not examined for being a placeholder, so that hashing stays cheap. */
 const PLACEHOLDER_BYTES_MAX = 1024;
+const SEARCHED_BYTES_MAX = 65_536;
 
 export function secretError(name: string, use: string): Error {
   const message =
     `the secret \`${name}\` cannot be used ${use}, because a worker has only its placeholder; ` +
-    "import it as a raw HMAC key with `crypto.subtle.importKey`, or move that code into a service";
+    'declare its variable as `{ "readableSecret": true }` in troupe.project.json, or import it as a raw HMAC key with `crypto.subtle.importKey`';
   return Object.assign(new Error(message), { code: "E-secret-value" });
 }
 
@@ -24,6 +26,19 @@ export function secretNameOf(data: BufferSource): string | undefined {
 export function refuseSecret(data: BufferSource, use: string): void {
   const name = secretNameOf(data);
   if (name !== undefined) throw secretError(name, use);
+}
+
+/** Throws if data that is to be hashed is a placeholder or, from edition 3 on, contains one of the program's own. */
+export function checkData(data: BufferSource, use: string): void {
+  refuseSecret(data, use);
+  if (edition < 3 || data.byteLength > SEARCHED_BYTES_MAX) return;
+  const text = runtime.decodeLatin1(data);
+  // The node signs a request to AWS again, with the real session token.
+  if (!text.includes("troupe_secret_") || text.includes("x-amz-security-token:")) return;
+  for (const value of Object.values((runtime.process as { env?: object } | undefined)?.env ?? {}) as string[]) {
+    const name = PLACEHOLDER.exec(value)?.[3];
+    if (name !== undefined && text.includes(value)) throw secretError(name, use);
+  }
 }
 
 /** Throws if a key contains a placeholder, or was decoded from one as if it were base64. */

@@ -8,6 +8,7 @@ use vm::codes;
 use vm::source::diagnostic::Diagnostic;
 
 use super::linker::Linker;
+use super::linking::Linking;
 
 /// The prefixes that vendors give their live keys, so that scanners can find them.
 const KEY_PREFIXES: [&str; 9] = [
@@ -35,7 +36,7 @@ pub(super) fn check(semantic: &Semantic<'_>, linker: &mut Linker) {
         AstKind::StaticMemberExpression(read) if is_environment(&read.object, semantic) => {
             let name = read.property.name.as_str();
             let is_defined = name == "NODE_ENV" || linker.linking.environment.contains(name);
-            (!is_defined).then(|| missing(read, node.id(), semantic))?
+            (!is_defined).then(|| missing(read, node.id(), semantic))?.map(|report| report.with_hint(hint(name, &linker.linking)))
         }
         _ => None,
     });
@@ -51,7 +52,7 @@ fn looks_like_key(text: &str) -> bool {
         && text.bytes().any(|byte| byte.is_ascii_digit())
 }
 
-fn is_environment(expression: &Expression<'_>, semantic: &Semantic<'_>) -> bool {
+pub(super) fn is_environment(expression: &Expression<'_>, semantic: &Semantic<'_>) -> bool {
     matches!(expression, Expression::StaticMemberExpression(member)
         if member.property.name == "env"
             && matches!(&member.object, Expression::Identifier(name)
@@ -93,7 +94,18 @@ fn missing(
     } else {
         Diagnostic::lint(codes::VARIABLE_UNSET, read.span.into(), message)
     };
-    Some(report.with_hint(format!(
-        "add it to `variables` in `troupe.project.json`, or pass `--env {name}=…` or `--env-file .env`"
-    )))
+    Some(report)
+}
+
+fn hint(name: &str, linking: &Linking) -> String {
+    if linking.declares_variables {
+        format!(
+            "declare it under `variables` in `troupe.project.json`: with its value, as `null` to take the value from \
+             `.env`, or as `{{ \"secret\": \"{name}\" }}`"
+        )
+    } else {
+        format!(
+            "add it to `variables` in `troupe.project.json`, or pass `--env {name}=…` or `--env-file .env`"
+        )
+    }
 }

@@ -15,6 +15,10 @@ pub(super) struct Linking {
     pub(super) has_process: bool,
     /// The names of the variables in `process.env`.
     pub(super) environment: BTreeSet<String>,
+    /// Those that hold the placeholder of a secret.
+    pub(super) secrets: BTreeSet<String>,
+    /// Whether only the manifest says which variables are secrets, as in edition 3.
+    pub(super) declares_variables: bool,
     /// The files in which `Function` throws.
     pub(super) without_code_generation: BTreeSet<usize>,
     /// These are as in `Graph`.

@@ -27,6 +27,7 @@ mod package_globals;
 mod parse;
 mod patterns;
 mod scopes;
+mod secret_uses;
 mod standard;
 mod statements;
 mod switches;

@@ -45,7 +45,14 @@ pub(super) fn compile(
             .linking
             .runtime_files
             .clone_from(&graph.runtime_files);
-        linked.linking.environment = graph.variables.keys().cloned().collect();
+        let required = graph.project.iter().flat_map(|it| it.required.keys());
+        linked.linking.environment = graph.variables.keys().chain(required).cloned().collect();
+        let secrets = graph
+            .variables
+            .iter()
+            .filter(|(_, value)| vm::placeholder::find(value).is_some());
+        linked.linking.secrets = secrets.map(|(name, _)| name.clone()).collect();
+        linked.linking.declares_variables = graph.edition.has_workflows();
         let files = 0..graph.sources.len();
         linked.linking.without_code_generation =
             files.filter(|file| !graph.generates_code(*file)).collect();
@@ -142,6 +149,7 @@ fn compile_file(
     }
     if source.is_own() && linked.linking.has_platform {
         super::environment::check(&built.semantic, &mut linked);
+        super::secret_uses::check(&built.semantic, &mut linked);
     }
     linked.facts.scan(&crate::portability::File {
         semantic: &built.semantic,

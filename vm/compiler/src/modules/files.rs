@@ -39,15 +39,40 @@ pub trait Files {
         None
     }
 
-    /// Returns the variables that add to or replace those of the manifest.
-    fn variables(&self) -> Variables {
+    /// Returns the variables that add to or replace those of the manifest, for a program with these declarations.
+    fn variables(&self, _: &Declarations) -> Variables {
         Variables::new()
+    }
+
+    /// Returns the salt of the cluster's placeholders, if the program is for a cluster.
+    fn salt(&self) -> Option<[u8; 16]> {
+        None
     }
 
     /// Returns the semantics version under which the program must be able to run.
     fn semantics(&self) -> Semantics {
         vm::semantics::LATEST
     }
+}
+
+/// A variable whose value each deploy must give.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Required {
+    /// An ordinary variable.
+    Plain,
+    /// A secret that scripts can read, and that nodes hide.
+    ReadableSecret,
+}
+
+/// What decides whether a program may contain a variable from the command line.
+#[derive(Clone, Debug, Default)]
+pub struct Declarations {
+    /// The program's edition.
+    pub edition: Edition,
+    /// The manifest's values and placeholders.
+    pub values: Variables,
+    /// The variables that the manifest declares without a value.
+    pub required: BTreeMap<String, Required>,
 }
 
 /// An error reading an imported file.
@@ -94,6 +119,8 @@ pub struct FileSet {
     pub variables: Variables,
     /// The active semantics version of the cluster, if that is not the latest.
     pub semantics: Option<Semantics>,
+    /// The salt of the cluster's placeholders.
+    pub salt: Option<[u8; 16]>,
 }
 
 impl Files for FileSet {
@@ -117,8 +144,12 @@ impl Files for FileSet {
         self.environment.as_deref()
     }
 
-    fn variables(&self) -> Variables {
+    fn variables(&self, _: &Declarations) -> Variables {
         self.variables.clone()
+    }
+
+    fn salt(&self) -> Option<[u8; 16]> {
+        self.salt
     }
 
     fn semantics(&self) -> Semantics {

@@ -19,6 +19,7 @@ use super::sizes::PackageSizes;
 use super::tsconfig::ClassSettings;
 use super::{Rejected, built_ins, errors, path};
 
+mod aws;
 mod builds;
 mod optional;
 use crate::syntax::{EditionDirective, ModuleRequest, RequestKind, Requests, requests};
@@ -118,6 +119,7 @@ pub(super) struct Loader<'f> {
     reported: BTreeSet<usize>,
     /// The first import that selects edition 3.
     workflow_import: Option<Span>,
+    configures_aws: bool,
     /// The edition directives, each with the index of its file.
     directives: Vec<(usize, EditionDirective)>,
     /// The uses of `import(…)` in functions, which are followed last.
@@ -150,7 +152,7 @@ impl Graph {
             loader.resolver.node_builds.clone_from(&project.node_builds);
             loader.graph.project = Some(project);
         }
-        add_variables(&mut loader.graph.variables, files.variables());
+        loader.configures_aws = files.semantics().configures_aws_clients();
         loader.graph.has_platform = files.semantics().has_platform();
         loader.graph.records_spans = files.semantics().records_spans();
         loader.graph.compiles_templates = files.semantics().compiles_templates();
@@ -162,11 +164,29 @@ impl Graph {
         loader.add(location, text, true);
         loader.follow_all();
         loader.select_edition();
+        let given = files.variables(&loader.graph.declarations());
+        add_variables(&mut loader.graph.variables, given);
+        if let Some(salt) = files.salt() {
+            let values = loader.graph.variables.values_mut();
+            values.for_each(|value| *value = vm::placeholder::with_tags(value, &salt));
+        }
         loader.graph.needs_standard |= loader.graph.edition.imports_api();
         if loader.graph.has_platform {
             loader.compare_builds();
         }
         Ok((loader.graph, loader.diagnostics))
+    }
+
+    pub(crate) fn declarations(&self) -> super::files::Declarations {
+        let declared = self
+            .project
+            .as_ref()
+            .map(|it| it.declarations(self.edition));
+        let edition = self.edition;
+        super::files::Declarations {
+            edition,
+            ..declared.unwrap_or_default()
+        }
     }
 
     /// Returns whether `Function` works in a file. It throws in the packages that the manifest lists.
@@ -202,12 +222,16 @@ impl<'f> Loader<'f> {
             reported: BTreeSet::new(),
             directives: Vec::new(),
             workflow_import: None,
+            configures_aws: false,
             deferred: VecDeque::new(),
         }
     }
 
     fn add(&mut self, location: Location, text: String, is_entry: bool) -> usize {
-        let source = Source::new(self.resolver.name(&location), text);
+        let mut source = Source::new(self.resolver.name(&location), text);
+        if self.configures_aws {
+            aws::configure(&mut source);
+        }
         let (usage, origin) = match location.package {
             Some(_) => (&mut self.packages, FileOrigin::Package),
             None => (&mut self.own, FileOrigin::Script),

@@ -26,7 +26,7 @@ use vm::source::diagnostic::Diagnostic;
 pub(crate) use built_ins::{
     is_missing as is_missing_built_in, is_supported as is_supported_built_in,
 };
-pub use files::{FileError, FileSet, Files, Variables};
+pub use files::{Declarations, FileError, FileSet, Files, Required, Variables};
 pub use graph::FileFormat;
 pub(crate) use graph::{FileKind, Graph, NodeBuild, with_relative_names};
 pub use linker::{LinkedFile, Linker};
@@ -77,7 +77,6 @@ pub fn gather(
         files,
         set: std::cell::RefCell::new(FileSet {
             environment: files.environment().map(str::to_owned),
-            variables: files.variables(),
             ..FileSet::default()
         }),
     };
@@ -90,6 +89,9 @@ pub fn gather(
             }));
         }
         let mut set = recorder.set.borrow_mut();
+        for (name, value) in files.variables(&graph.declarations()) {
+            set.variables.entry(name).or_insert(value);
+        }
         set.edition = set
             .edition
             .max(graph.names_edition.then_some(graph.edition));

@@ -11,7 +11,7 @@ use vm::source::diagnostic::Diagnostic;
 use vm::source::{Source, Span};
 use vm::{Edition, codes};
 
-use super::files::{FileError, Files, Variables};
+use super::files::{Declarations, FileError, Files, Required, Variables};
 use super::{Rejected, path};
 
 /// The file name of the manifest.
@@ -23,28 +23,41 @@ const MANIFEST_BYTES_MAX: usize = 256 << 10;
 /// The maximum length of the name of a project or an environment, which the cluster stores for each worker.
 const NAME_BYTES_MAX: usize = 255;
 
-/// The value of a variable, or the secret that it stands for.
+/// The value of a variable, the secret that it stands for, or a declaration without a value.
 #[derive(Deserialize)]
 #[serde(
     untagged,
     deny_unknown_fields,
-    expecting = "expected a string, or a secret such as { \"secret\": \"stripe\" }"
+    expecting = "expected a string, null, { \"readableSecret\": true }, or a secret such as { \"secret\": \"stripe\" }"
 )]
 enum Variable {
-    Plain(String),
+    Plain(Option<String>),
     Secret {
         secret: String,
         #[serde(default)]
         prefix: String,
     },
+    Readable {
+        #[serde(rename = "readableSecret")]
+        is_secret: bool,
+    },
 }
 
 impl Variable {
-    fn into_text(self) -> Result<String, (&'static str, String)> {
+    fn required(&self) -> Option<Required> {
+        match self {
+            Variable::Readable { is_secret: true } => Some(Required::ReadableSecret),
+            Variable::Plain(None) | Variable::Readable { .. } => Some(Required::Plain),
+            Variable::Plain(Some(_)) | Variable::Secret { .. } => None,
+        }
+    }
+
+    fn into_text(self) -> Result<Option<String>, (&'static str, String)> {
         match self {
             Variable::Plain(text) => Ok(text),
+            Variable::Readable { .. } => Ok(None),
             Variable::Secret { secret, prefix } if vm::placeholder::is_valid_name(&secret) => {
-                Ok(vm::placeholder::new(&secret, &prefix))
+                Ok(Some(vm::placeholder::new(&secret, &prefix)))
             }
             Variable::Secret { secret, .. } => Err((
                 "secret",
@@ -95,6 +108,8 @@ pub struct Project {
     pub entries: Vec<String>,
     /// The variables of the selected environment.
     pub variables: Variables,
+    /// The variables that it declares without a value.
+    pub required: BTreeMap<String, Required>,
     /// The names of all environments.
     pub environments: Vec<String>,
     /// The locales that `Intl` supports, besides those that the scripts name.
@@ -135,6 +150,16 @@ impl Project {
             "the environment `{environment}` is selected, but this file has no `{MANIFEST}`"
         );
         Err(rejected(file, "", 0, message))
+    }
+
+    /// Returns what it declares for a program of an edition.
+    #[must_use]
+    pub fn declarations(&self, edition: Edition) -> Declarations {
+        Declarations {
+            edition,
+            values: self.variables.clone(),
+            required: self.required.clone(),
+        }
     }
 
     /// Converts a path from the root to a path from the project's directory.
@@ -242,8 +267,13 @@ impl Manifest {
             name: self.name,
             edition,
             entries: self.entries,
+            required: (self.variables.iter())
+                .filter_map(|(name, variable)| Some((name.clone(), variable.required()?)))
+                .collect(),
             variables: (self.variables.into_iter())
-                .map(|(name, variable)| Ok((name, variable.into_text()?)))
+                .filter_map(|(name, variable)| {
+                    Some(variable.into_text().transpose()?.map(|text| (name, text)))
+                })
                 .collect::<Result<_, _>>()?,
             locales: self.locales,
             node_builds: self.node_builds,

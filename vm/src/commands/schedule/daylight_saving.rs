@@ -4,15 +4,15 @@
 //! Schedules that run every hour do not use these rules, and fire in every elapsed hour.
 
 use chrono::{DateTime, Duration, LocalResult, NaiveDateTime, TimeZone, Utc};
-use chrono_tz::Tz;
 use croner::Cron;
+use js::time_zones::Zone;
 
 /// An upper bound on the time that a clock change can skip. A zone that crosses the date line skips a whole day.
 const AROUND_GAP: Duration = Duration::hours(48);
 
 /// Returns the first scheduled time after `after`.
-pub(super) fn next(cron: &Cron, zone: Tz, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
-    let mut local = after.with_timezone(&zone).naive_local();
+pub(super) fn next(cron: &Cron, zone: &Zone, after: DateTime<Utc>) -> Option<DateTime<Utc>> {
+    let mut local = after.with_timezone(zone).naive_local();
     loop {
         local = cron.find_next_occurrence(&local, false).ok()?;
         let time = first_instant(zone, local)?;
@@ -24,8 +24,8 @@ pub(super) fn next(cron: &Cron, zone: Tz, after: DateTime<Utc>) -> Option<DateTi
 }
 
 /// Returns the last scheduled time at or before `until`.
-pub(super) fn last(cron: &Cron, zone: Tz, until: DateTime<Utc>) -> Option<DateTime<Utc>> {
-    let mut local = until.with_timezone(&zone).naive_local();
+pub(super) fn last(cron: &Cron, zone: &Zone, until: DateTime<Utc>) -> Option<DateTime<Utc>> {
+    let mut local = until.with_timezone(zone).naive_local();
     let before = cron.find_previous_occurrence(&local, true).ok();
     let mut last = before.and_then(|local| first_instant(zone, local));
     // If the clock was set back, later wall-clock times may already have occurred.
@@ -39,7 +39,7 @@ pub(super) fn last(cron: &Cron, zone: Tz, until: DateTime<Utc>) -> Option<DateTi
 }
 
 /// Returns the first instant at which a zone's clock reaches or passes a wall-clock time.
-fn first_instant(zone: Tz, local: NaiveDateTime) -> Option<DateTime<Utc>> {
+fn first_instant(zone: &Zone, local: NaiveDateTime) -> Option<DateTime<Utc>> {
     match zone.from_local_datetime(&local) {
         LocalResult::Single(time) | LocalResult::Ambiguous(time, _) => {
             Some(time.with_timezone(&Utc))
@@ -49,10 +49,10 @@ fn first_instant(zone: Tz, local: NaiveDateTime) -> Option<DateTime<Utc>> {
 }
 
 /// Returns the first second after the forward clock change that skips the wall-clock time `skipped`.
-fn end_of_gap(zone: Tz, skipped: NaiveDateTime) -> Option<DateTime<Utc>> {
+fn end_of_gap(zone: &Zone, skipped: NaiveDateTime) -> Option<DateTime<Utc>> {
     let is_past = |second: i64| {
         let time = Utc.timestamp_opt(second, 0).single()?;
-        Some(time.with_timezone(&zone).naive_local() >= skipped)
+        Some(time.with_timezone(zone).naive_local() >= skipped)
     };
     let mut before = (skipped - AROUND_GAP).and_utc().timestamp();
     let mut past = (skipped + AROUND_GAP).and_utc().timestamp();

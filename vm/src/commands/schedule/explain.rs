@@ -2,7 +2,7 @@
 //!
 //! It reports the root cause: a space after a comma is reported as such, and not as an extra field.
 
-use chrono_tz::Tz;
+use js::time_zones::TimeZones;
 
 use super::parse;
 use js::text::closest;
@@ -174,7 +174,7 @@ pub(super) fn too_long_step(fields: &[&str]) -> Option<String> {
 fn zone(fields: &[&str]) -> Option<String> {
     let named = fields.iter().find_map(|text| {
         let (before, name) = text.split_once('=').unwrap_or(("", *text));
-        let is_zone = name.parse::<Tz>().is_ok() || !before.is_empty();
+        let is_zone = TimeZones::Bundled.zone(name).is_some() || !before.is_empty();
         is_zone.then_some((*text, name))
     });
     let (text, name) = named?;

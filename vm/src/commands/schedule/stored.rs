@@ -52,6 +52,7 @@ impl From<Stored> for Schedule {
         };
         Schedule {
             text: stored.text,
+            zones: js::time_zones::TimeZones::default(),
             missed,
             overlap,
         }

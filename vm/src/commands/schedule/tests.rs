@@ -201,3 +201,28 @@ fn day_of_month_or_day_of_week_matches() {
         assert!(!either(one_kind), "{one_kind}");
     }
 }
+
+#[test]
+fn a_change_of_the_rules_neither_skips_nor_repeats_a_run() {
+    let ms = |time: &str| {
+        format!("2027-01-15T{time}:00Z")
+            .parse::<DateTime<Utc>>()
+            .unwrap()
+            .timestamp_millis() as u64
+    };
+    // Vancouver moves from UTC-8 to UTC-7.
+    for (cron, now, due, moved) in [
+        ("0 9 * * *", "10:00", "17:00", "16:00"),
+        ("0 9 * * *", "16:30", "17:00", "16:00"),
+        ("0 9,10 * * *", "10:00", "17:00", "16:00"),
+        ("0 * * * *", "16:30", "17:00", "17:00"),
+    ] {
+        let schedule =
+            Schedule::parse(&format!("TZ=America/Vancouver {cron}"), Missed::Skip).unwrap();
+        assert_eq!(
+            schedule.follow_rules(&TimeZones::Legacy, ms(due), ms(now)),
+            Some(ms(moved)),
+            "{cron} at {now}"
+        );
+    }
+}

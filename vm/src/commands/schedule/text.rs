@@ -2,8 +2,8 @@
 //!
 //! The meaning of a stored schedule never changes. Schedules in new scripts are validated more strictly.
 
-use chrono_tz::Tz;
 use croner::{Cron, JobType};
+use js::time_zones::{TimeZones, Zone};
 
 use super::{explain, parse, zones};
 
@@ -39,20 +39,20 @@ pub enum ScheduleError {
 
 pub(super) struct Times {
     pub(super) cron: Cron,
-    pub(super) zone: Tz,
+    pub(super) zone: Zone,
     /// Whether a time that a daylight saving change repeats or skips still fires exactly once.
     pub(super) uses_wall_clock: bool,
 }
 
 /// Parses a stored schedule.
-pub(super) fn read(text: &str) -> Result<Times, ScheduleError> {
+pub(super) fn read(text: &str, zones: &TimeZones) -> Result<Times, ScheduleError> {
     let clock = text.strip_prefix(CLOCK);
     let (zone, pattern) = match clock.or_else(|| text.strip_prefix(ZONE)) {
-        None => (Tz::UTC, text),
+        None => (Zone::UTC, text),
         Some(rest) => {
             let rest = rest.trim_start();
             let (zone, pattern) = rest.split_once(' ').unwrap_or((rest, ""));
-            (zone.parse().map_err(|_| unknown_zone(rest))?, pattern)
+            (zones.zone(zone).ok_or_else(|| unknown_zone(rest))?, pattern)
         }
     };
     let pattern = pattern.trim();
@@ -70,12 +70,12 @@ pub(super) fn read(text: &str) -> Result<Times, ScheduleError> {
 }
 
 /// Validates the schedule of a script, and returns its stored form.
-pub(super) fn to_stored(text: &str) -> Result<String, ScheduleError> {
+pub(super) fn to_stored(text: &str, zones: &TimeZones) -> Result<String, ScheduleError> {
     if text.starts_with(CLOCK) {
         let fields: Vec<&str> = text.split_whitespace().collect();
         return Err(invalid(text, explain::of(&fields)));
     }
-    let times = read(text)?;
+    let times = read(text, zones)?;
     let pattern = times.cron.pattern.as_str();
     let fields: Vec<&str> = pattern.split_whitespace().collect();
     if let Some(reason) = explain::too_long_step(&fields) {

@@ -4,9 +4,9 @@
 //! name is suggested only if all similar zones have the same offsets.
 
 use chrono::{NaiveDate, NaiveDateTime, Offset, TimeZone};
-use chrono_tz::{TZ_VARIANTS, Tz};
 
 use js::text::distance;
+use js::time_zones::{TimeZones, names};
 
 /// The maximum edit distance between a misspelt name and a suggested zone.
 const DISTANCE_MAX: usize = 2;
@@ -16,32 +16,34 @@ const MONTHS: u32 = 240;
 
 pub(super) fn guess(name: &str) -> Option<&'static str> {
     let written = name.replace(' ', "_");
-    let same = |zone: &&Tz| zone.name().eq_ignore_ascii_case(&written);
-    if let Some(zone) = TZ_VARIANTS.iter().find(same) {
-        return Some(zone.name());
+    if let Some(zone) = names().find(|zone| zone.eq_ignore_ascii_case(&written)) {
+        return Some(zone);
     }
     let is_region = written.contains('/') && !written.contains(|one: char| one.is_ascii_digit());
     if !is_region {
         return None;
     }
-    let near = TZ_VARIANTS
-        .iter()
-        .map(|zone| (distance(&written, zone.name()), *zone))
-        .filter(|(wrong, _)| *wrong <= DISTANCE_MAX);
-    let near: Vec<(usize, Tz)> = near.collect();
-    let (_, best) = near
-        .iter()
-        .min_by_key(|(wrong, zone)| (*wrong, zone.name()))?;
-    let agree = near.iter().all(|(_, zone)| have_same_clocks(*best, *zone));
-    agree.then(|| best.name())
+    let near = names().map(|zone| (distance(&written, zone), zone));
+    let near = Vec::from_iter(near.filter(|(wrong, _)| *wrong <= DISTANCE_MAX));
+    let (_, best) = *near.iter().min()?;
+    let agree = near.iter().all(|(_, zone)| have_same_clocks(best, zone));
+    agree.then_some(best)
 }
 
-fn have_same_clocks(left: Tz, right: Tz) -> bool {
+/// Uses the legacy rules, because a suggestion becomes part of stored errors.
+fn have_same_clocks(left: &str, right: &str) -> bool {
     let mut months = (0..MONTHS).filter_map(|month| {
         NaiveDate::from_ymd_opt(2020 + (month / 12) as i32, month % 12 + 1, 15)?
             .and_hms_opt(12, 0, 0)
     });
-    let offset = |zone: Tz, time: NaiveDateTime| zone.offset_from_utc_datetime(&time).fix();
+    let offset = |name: &str, time: NaiveDateTime| {
+        Some(
+            TimeZones::Legacy
+                .zone(name)?
+                .offset_from_utc_datetime(&time)
+                .fix(),
+        )
+    };
     months.all(|time| offset(left, time) == offset(right, time))
 }
 

@@ -210,7 +210,11 @@ impl<'p> Scheduler<'_, 'p> {
     fn next_time(&mut self, expression: &str, after: Value<'p>) -> Completion<'p> {
         const SEARCH_INSTRUCTIONS: u64 = 2_000;
         self.machine.spend(SEARCH_INSTRUCTIONS)?;
-        let schedule = Schedule::parse(expression, Missed::All).map_err(|error| {
+        let zones = crate::time_zones::TimeZones::active(
+            self.machine.limits.time_zones.as_ref(),
+            self.machine.semantics,
+        );
+        let schedule = Schedule::parse_in(expression, Missed::All, zones).map_err(|error| {
             self.machine
                 .coded_error(codes::BAD_OPTION, error.to_string())
         })?;

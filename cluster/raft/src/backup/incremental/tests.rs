@@ -1,3 +1,5 @@
+//! Tests that an incremental backup and its base give the full backup, and nothing else.
+
 use std::collections::BTreeMap;
 
 use transport::{ClusterId, Incarnation};

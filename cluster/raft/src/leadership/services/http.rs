@@ -27,7 +27,7 @@ use crate::ports::http::{HttpError, HttpRequest, HttpResponse, charset};
 use outcome::AcceptedStatuses;
 pub use stream::OpenStreams;
 
-const FIELDS: [&str; 13] = [
+const FIELDS: [&str; 14] = [
     "method",
     "url",
     "headers",
@@ -41,6 +41,7 @@ const FIELDS: [&str; 13] = [
     "redirect",
     "stream",
     "idleTimeout",
+    "standard",
 ];
 
 /// Headers that scripts may not set, because the HTTP client or tracing sets them.
@@ -321,6 +322,12 @@ fn response_fields(response: &HttpResponse, format: BodyFormat) -> Vec<(&'static
         ("url", Data::text(response.url.as_str())),
         ("headers", headers),
     ];
+    fields.extend(
+        response
+            .status_text
+            .as_deref()
+            .map(|text| ("statusText", Data::text(text))),
+    );
     match format {
         BodyFormat::Parsed => fields.extend(body_of(response)),
         BodyFormat::Raw => fields.push(match std::str::from_utf8(&response.body) {

@@ -271,9 +271,10 @@ fn killing_a_large_instance_does_not_rewrite_its_state() {
 }
 
 #[test]
-fn a_completed_run_keeps_one_copy_of_its_input_and_can_restart_with_it() {
+fn a_completed_run_keeps_one_copy_of_its_input_and_compares_a_repeated_start_with_it() {
     const INPUT_BYTES: usize = 50_000;
-    let script = "export const Big = act(async (self, { config }) => { await sleep(5); return config.length; });";
+    let script = "import { sleep, workflow } from 'troupe';
+        export const Big = workflow(async input => { await sleep(5); return input.length; });";
     // With room for only one step, history loses the start before the run ends.
     for (history_steps, prunes_later) in [(100, false), (100, true), (1, false)] {
         let mut replicas = Replicas::new(vm::semantics::LATEST, script);
@@ -310,14 +311,15 @@ fn a_completed_run_keeps_one_copy_of_its_input_and_can_restart_with_it() {
             replicas.step(|bench| drop(bench.one(Command::Prune(prune.clone()))));
             assert!(replicas.0[0].view("Big/a").unwrap().history_first > 1);
         }
-        let first = replicas.0[0].view("Big/a").unwrap();
-        replicas.step(|bench| {
-            let (gateway, target) = (bench.gateway(), address("Big/a"));
-            bench.one(Command::Restart(RestartRequest { gateway, target }));
-        });
-        replicas.step(|bench| bench.advance(5));
-        let second = replicas.0[0].view("Big/a").unwrap();
-        assert_ne!(second.run, first.run);
-        assert_eq!(second.result, Some(body(&INPUT_BYTES.to_string())));
+        let result = replicas.0[0].view("Big/a").unwrap().result;
+        assert_eq!(result, Some(body(&INPUT_BYTES.to_string())));
+        for (input, is_refused) in [(&input, false), (&input.replacen('x', "y", 1), true)] {
+            let outcome = replicas.0[0].start_with("Big/a", Some(body(input)));
+            assert_eq!(
+                matches!(outcome, Outcome::Rejected(_)),
+                is_refused,
+                "{outcome:?}"
+            );
+        }
     }
 }

@@ -48,6 +48,24 @@ fn each_time_of_a_schedule_starts_one_run_whose_key_is_the_time() {
 }
 
 #[test]
+fn an_upgrade_moves_a_schedule_to_the_newer_time_zone_rules() {
+    // 2027-01-15T00:00:00Z, when Vancouver is no longer at UTC-8.
+    const DAY_MS: u64 = 1_799_971_200_000;
+    let mut program = hourly(Missed::Skip);
+    program.workers[0].schedule =
+        Schedule::parse("TZ=America/Vancouver 0 9 * * *", Missed::Skip).ok();
+    let mut bench = Bench::empty();
+    (bench.now_ms, bench.shard.workers.routing.records.semantics) = (DAY_MS, vm::Semantics::new(5));
+    bench.deploy(&program);
+    assert_eq!(bench.timer(), Some(DAY_MS + 17 * HOUR_MS));
+    bench.one(Command::SetSemantics(vm::semantics::LATEST));
+    bench.advance(16 * HOUR_MS);
+    bench.advance(HOUR_MS);
+    assert_eq!(runs(&bench), ["2027-01-15T16:00:00Z"]);
+    assert_eq!(bench.timer(), Some(DAY_MS + 40 * HOUR_MS));
+}
+
+#[test]
 fn a_time_is_skipped_while_an_earlier_run_is_active() {
     let mut program = hourly(Missed::Skip);
     let schedule = program.workers[0].schedule.as_mut().unwrap();

@@ -163,7 +163,10 @@ impl Gateway {
             .iter()
             .map(|(old, plan)| (old, Checker::new((old, &new), plan)))
             .collect();
-        let limits = &query::limits(reader)?.turn;
+        let limits = &vm::Limits {
+            time_zones: query::time_zones(reader)?,
+            ..query::limits(reader)?.turn
+        };
         let check = MigrationCheck {
             reader,
             programs: &programs,

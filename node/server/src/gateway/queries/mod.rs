@@ -381,6 +381,15 @@ query!(LimitsSince -> Vec<(u64, vm::Limits)>, tags(20, 19), |_, _, reader| {
     query::limits_since(reader)
 });
 
+/// Queries the time zone rules that the shard has loaded, each with the time at which they took effect. Requires semantics
+/// version 6.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct TimeZonesSince;
+
+query!(TimeZonesSince -> Vec<(u64, vm::time_zones::Release)>, tags(201, 201), |_, _, reader| {
+    query::time_zones_since(reader, usize::MAX)
+});
+
 /// Queries the program that was deployed for a worker at a point in time, if that is still known.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ServedAt {

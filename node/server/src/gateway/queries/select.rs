@@ -180,6 +180,7 @@ impl Gateway {
     ) -> Result<Option<PastRun>, QueryError> {
         let mut replay = Replay::new(&ENGINE, view.address.clone(), self.limits.clone());
         replay.set_past_limits(query::limits_since(reader)?);
+        replay.set_past_time_zones(query::time_zones_since(reader, usize::MAX)?);
         let (mut program, mut status) = (None, InstanceStatus::Running);
         let mut next = view.history_first;
         let load = |replay: &mut Replay<'static>, id| -> Result<(), QueryError> {

@@ -145,7 +145,7 @@ pub(in crate::gateway) fn decode_query(call: &[u8]) -> Result<IncomingQuery, Str
         Missed WaitsFor
         Reply PreviewMigration CheckMigration InstancesByStatus Counts LastUntil StepTime
         Backlogs QuotaUsage StoredBytes Gates
-        LimitsSince ServedAt ServedBefore IsPaused Labelled LabelsOf NextTimer DefersMailbox CallbackToken
+        LimitsSince TimeZonesSince ServedAt ServedBefore IsPaused Labelled LabelsOf NextTimer DefersMailbox CallbackToken
         ScheduledRun Requests InterimCondition
         Mailbox Links RequestBodies SendTimes Deploys LatestRun
         Find ListRows Problems Minutes CountLetters BacklogOf OpenRequests DetailedHistory ProblemMembers

@@ -72,15 +72,11 @@ async fn run_deploy(
             let followed =
                 Box::pin(context.deployment()?.follow(&namespace, &deployed.programs)).await?;
             for (name, program, instances) in followed.postponed {
-                let job = context
-                    .jobs()?
-                    .finish_deploy(&name, program, caller.name())
-                    .await?;
-                let name = name.name().to_owned();
+                let job = context.jobs()?.finish_deploy(&name, program, caller.name());
                 moving.push(api::MovingView {
-                    name,
+                    name: name.name().to_owned(),
                     instances,
-                    job,
+                    job: job.await?,
                 });
             }
             followed.migrations

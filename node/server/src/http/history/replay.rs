@@ -52,7 +52,8 @@ pub(in crate::http) async fn show_with(
     Parameters(parameters): Parameters<PastParameters>,
     ScriptsBody(body): ScriptsBody,
 ) -> Result<Json<PastPage>, GatewayError> {
-    let scripts = programs::scripts(body.json()?)?;
+    let mut scripts = programs::scripts(body.json()?)?;
+    scripts.files.salt = Some(context.deployment()?.salt());
     let program = crate::deployment::program_with(&scripts, path.get("name")).await?;
     page(&context, &path, &parameters, Some(program)).await
 }

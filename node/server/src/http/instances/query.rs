@@ -55,7 +55,8 @@ pub(in crate::http) async fn run(
             },
         };
     let program = gateway.program(program, &address).await?;
-    let limits = gateway.limits().clone();
+    let mut limits = gateway.limits().clone();
+    limits.time_zones.clone_from(&gateway.system().time_zones);
     let query = path.get("query").to_owned();
     let computed = tokio::task::spawn_blocking(move || {
         let arguments = arguments.as_array().unwrap_or_default();

@@ -164,3 +164,53 @@ async fn the_node_signs_only_if_the_rule_says_so() {
     );
     assert!(!received.contains("20200101") && !received.contains("Signature=old"));
 }
+
+#[tokio::test]
+async fn substitution_changes_no_other_byte() {
+    let vendor = Vendor::with_rule(r#", fields = ["pin"]"#).await;
+    let json = r#"{ "id": 12345678901234567890123, "pin" : "$", "price": 1.10, "a": "\u00e9\/" }"#;
+    for (path, header, body) in [
+        ("/?b=%7e+%20&flag&pin=$&a", JSON, json),
+        ("/", FORM, "b=%ff%20&flag&pin=$&&a=*"),
+    ] {
+        let received = vendor.send(path, header, body).await.unwrap();
+        let fill = |text: &str| text.replace('$', "s3cret-text");
+        assert!(
+            received.starts_with(&fill(path)) && received.ends_with(&fill(body)),
+            "{received}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_link_that_repeats_the_query_can_be_followed() {
+    let vendor = Vendor::with_rule(r#", fields = ["pin"]"#).await;
+    let placeholder = vm::placeholder::with_tags(&vm::placeholder::new("bank", ""), &[1; 16]);
+    let first = request(format!(
+        "http://{}/?pin={placeholder}&page=2",
+        vendor.address
+    ));
+    let echoed = vendor.client.send(first).await.unwrap();
+    assert!(!text(&echoed).contains(&placeholder));
+    let link = text(&echoed).split(' ').next().unwrap();
+    let received = vendor.send(link, JSON, "").await.unwrap();
+    assert!(
+        received.starts_with("/?pin=s3cret-text&page=2"),
+        "{received}"
+    );
+}
+
+#[tokio::test]
+async fn only_a_request_with_the_access_key_id_of_a_secret_is_signed_again() {
+    let vendor = Vendor::with_rule(r#", aws = "OURS""#).await;
+    for (id, is_kept) in [("OURS", false), ("THEIRS", true)] {
+        let signed = format!(
+            "AWS4-HMAC-SHA256 Credential={id}/20200101/eu-west-1/s3/aws4_request, Signature=old"
+        );
+        let received = vendor
+            .send("/", ("authorization", &signed), "")
+            .await
+            .unwrap();
+        assert_eq!(received.contains("Signature=old"), is_kept);
+    }
+}

@@ -8,6 +8,7 @@ use super::*;
 
 const STREAMING: ReadOptions = ReadOptions {
     is_at_most_once: false,
+    is_standard: false,
     idle: None,
     may_stream: true,
 };

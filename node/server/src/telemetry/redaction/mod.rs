@@ -28,6 +28,13 @@ const LEVELS_MAX: usize = 5;
 
 /// Replaces what looks like a credential with `REDACTED`, as OpenTelemetry's conventions do.
 pub(super) fn redact(text: &str) -> Cow<'_, str> {
+    match crate::readable_secrets::redact(text) {
+        Cow::Borrowed(text) => redact_by_form(text),
+        Cow::Owned(text) => redact_by_form(&text).into_owned().into(),
+    }
+}
+
+fn redact_by_form(text: &str) -> Cow<'_, str> {
     // Most texts are short names, which no pattern matches.
     let has_scheme = || text.contains("earer ") || text.contains("asic ");
     if text.len() < 16 && !text.contains([':', '=', '/', '>', ',', '%', '-']) && !has_scheme() {

@@ -47,8 +47,11 @@ impl Files for Overlay<'_> {
         self.directory.environment()
     }
 
-    fn variables(&self) -> compiler::modules::Variables {
-        self.directory.variables()
+    fn variables(
+        &self,
+        declared: &compiler::modules::Declarations,
+    ) -> compiler::modules::Variables {
+        self.directory.variables(declared)
     }
 }
 

@@ -26,6 +26,7 @@ pub(in crate::commands) fn run(arguments: &CheckArguments) -> anyhow::Result<Exi
     } else {
         compile_all(&directory, &entries)
     };
+    directory.variables.report(true);
     let waits = match &arguments.against {
         Some(old) => Some(against::waits(old, &arguments.project, &programs)?),
         None => None,

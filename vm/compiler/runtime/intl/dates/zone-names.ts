@@ -4,7 +4,7 @@ import tables from "../../libraries/intl-zones.cjs";
 import { section, type ZoneData } from "../data.ts";
 import { localDigits } from "../negotiation.ts";
 import { lookUp } from "../tables.ts";
-import { hasDaylightSaving, offsetAt, type Zone } from "./zones.ts";
+import { hasDaylightSaving, hasNewRules, offsetAt, type Zone } from "./zones.ts";
 
 const ZONES = section("zones");
 const [STANDARD, DAYLIGHT, GENERIC] = [0, 1, 2];
@@ -24,6 +24,7 @@ function offsetName(data: ZoneData, offset: number, isLong: boolean, numbering: 
 
 /** Returns the group of zones that share a name at this time, and its daylight offset if CLDR states one. */
 function metazoneAt(zone: Zone, time: number): [name: string, daylightOffset?: string] | undefined {
+  if (hasNewRules(zone, time)) return undefined;
   const minutes = time / 60_000;
   for (const period of lookUp(tables.metazones, zone.name)?.split(";") ?? []) {
     const [name, from, to, daylightOffset] = period.split(",");

@@ -22,6 +22,8 @@ export function findZone(text: string): Zone {
   // Only ASCII letters match regardless of case, but the Kelvin sign also has the lower case "k".
   const name = text.includes("\u212a") ? undefined : ZONE_NAMES.get(text.toLowerCase());
   if (name) return name === "UTC" ? UTC : { name, rules: name };
+  // Loaded rules can have a new zone.
+  if (text.includes("/") && timeZoneOffset(text, 0)) return { name: text, rules: text };
   const match = /^([+-])([01]\d|2[0-3])(?::?([0-5]\d))?$/.exec(text);
   if (!match) throw new RangeError(`Invalid time zone specified: ${text}`);
   const [, sign, hours, minutes = "00"] = match;
@@ -36,4 +38,9 @@ export function offsetAt({ rules }: Zone, time: number): number {
 
 export function hasDaylightSaving({ rules }: Zone, time: number): boolean {
   return typeof rules === "string" && timeZoneOffset(rules, time)![1] > 0;
+}
+
+/** Returns whether the zone's rules for that time are newer than the locale data, whose names would then mislead. */
+export function hasNewRules({ rules }: Zone, time: number): boolean {
+  return typeof rules === "string" && timeZoneOffset(rules, time)![3] === true;
 }

@@ -133,6 +133,7 @@ export function send(request: RequestState, content: Content | undefined, given:
   else if (content) message.base64 = runtime.encodeBase64(content);
   if (redirect !== "follow") message.redirect = "manual";
   message.raw = true;
+  if (edition >= 3) message.standard = true;
   // `unless` sees only errors, so a status must arrive as one.
   if (options.retry?.unless) message.ok = true;
   if (options.timeout === undefined && (edition >= 2 || signal)) message.idleTimeout = IDLE_TIMEOUT_MS;

@@ -37,6 +37,8 @@ const DURATION_MAX: Duration = Duration::from_secs(3_600);
 const IDLE_DEFAULT: Duration = Duration::from_secs(600);
 /// The size of a whole `raw` body, and the size above which a body is streamed, at which it still fits as Base64.
 const RAW_BYTES_MAX: usize = 8 << 20;
+/// The limit of the Fetch standard.
+const STANDARD_REDIRECTS_MAX: u32 = 20;
 const WHOLE_BYTES_MAX: usize = 6_000_000;
 
 type Call<'a> = (&'a Dispatch, &'a Exchange);
@@ -156,7 +158,12 @@ pub(super) fn configure(
     } else if fields.get("raw") == Some(&Data::Boolean(true)) {
         request.response_bytes_max = RAW_BYTES_MAX;
     }
+    let is_standard = fields.get("standard") == Some(&Data::Boolean(true));
+    if is_standard {
+        request.redirects_max = request.redirects_max.and(Some(STANDARD_REDIRECTS_MAX));
+    }
     Ok(ReadOptions {
+        is_standard,
         idle,
         may_stream,
         is_at_most_once: call.is_at_most_once(),

@@ -47,6 +47,7 @@ fn header<'h>(request: &'h HttpRequest, name: &str) -> Option<&'h str> {
 
 fn decoded_body(media_type: &str, body: &[u8]) -> (&'static str, String) {
     let response = HttpResponse {
+        status_text: None,
         status: 200,
         url: "http://a/".to_owned(),
         headers: vec![("content-type".to_owned(), media_type.to_owned())],
@@ -173,6 +174,7 @@ fn a_body_is_a_value_a_text_or_base64() {
 fn a_raw_body_keeps_its_bytes() {
     let raw = |media_type: &str, body: &[u8]| {
         let response = HttpResponse {
+            status_text: None,
             status: 200,
             url: "http://a/".to_owned(),
             headers: vec![("content-type".to_owned(), media_type.to_owned())],

@@ -2,8 +2,6 @@
 //!
 //! Their results are part of the semantics, so `Cargo.toml` pins the versions of these libraries.
 
-use chrono::{DateTime, Offset, TimeZone};
-use chrono_tz::{OffsetComponents, OffsetName, TZ_VARIANTS, Tz};
 use icu_collator::options::{AlternateHandling, CaseLevel, CollatorOptions, Strength};
 use icu_collator::{Collator, CollatorPreferences};
 use icu_locale_core::Locale;
@@ -15,12 +13,13 @@ use crate::data::value::Value;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
 use crate::machine::{Machine, is_truthy};
+use crate::time_zones::{self, TimeZones};
 
 pub(super) static FAMILY: Family = Family {
     natives: natives! {
         "#native.timeZoneNames" / 0 => |machine, _, _| {
-            machine.spend(TZ_VARIANTS.len() as u64)?;
-            let names = TZ_VARIANTS.iter().map(|zone| machine.new_text(zone.name()));
+            machine.spend(time_zones::names().len() as u64)?;
+            let names = time_zones::names().map(|name| machine.new_text(name));
             let names = names.collect::<Result<_, _>>()?;
             machine.new_array(names)
         };
@@ -33,10 +32,8 @@ pub(super) static FAMILY: Family = Family {
 
 /// The instructions for finding a time zone or a collation table.
 const LOOKUP_INSTRUCTIONS: u64 = 100;
-/// The tables of transitions end in 2099. Later years use the rules of an equal year before that.
-const TABLE_END_SECONDS: i64 = 4_070_908_800;
-/// The calendar repeats after 28 years, except across most centuries.
-const CYCLE_SECONDS: i64 = (28 * 365 + 7) * 86_400;
+/// The start of 2025, until which the names of zones in the locale data match every release of the rules.
+const NAMED_UNTIL_SECONDS: i64 = 1_735_689_600;
 
 fn time_zone_offset<'p>(
     machine: &mut Machine<'p>,
@@ -44,20 +41,30 @@ fn time_zone_offset<'p>(
     arguments: &[Value<'p>],
 ) -> Completion<'p> {
     machine.spend(LOOKUP_INSTRUCTIONS)?;
-    let Ok(zone) = utf8_of(machine, argument(arguments, 0))?.parse::<Tz>() else {
+    let name = utf8_of(machine, argument(arguments, 0))?;
+    let zones = TimeZones::active(machine.limits.time_zones.as_ref(), machine.semantics);
+    let Some(zone) = zones.zone(&name) else {
         return Ok(Value::Undefined);
     };
-    let mut seconds = (machine.to_number(argument(arguments, 1))? / 1000.0).floor() as i64;
-    if seconds > TABLE_END_SECONDS {
-        seconds = TABLE_END_SECONDS - CYCLE_SECONDS + (seconds - TABLE_END_SECONDS) % CYCLE_SECONDS;
-    }
-    let time = DateTime::from_timestamp(seconds, 0).unwrap_or(DateTime::<chrono::Utc>::MIN_UTC);
-    let offset = zone.offset_from_utc_datetime(&time.naive_utc());
-    let parts = vec![
-        Value::number(offset.fix().local_minus_utc().into()),
-        Value::number(offset.dst_offset().num_seconds() as f64),
-        machine.new_text(offset.abbreviation().unwrap_or_default())?,
+    let seconds = (machine.to_number(argument(arguments, 1))? / 1000.0).floor() as i64;
+    let offset = zone.offset_at(seconds);
+    let mut parts = vec![
+        Value::number(offset.seconds.into()),
+        Value::number(offset.daylight_seconds as f64),
+        machine.new_text(offset.abbreviation.as_str())?,
     ];
+    let named = TimeZones::Legacy
+        .zone(&name)
+        .filter(|_| seconds >= NAMED_UNTIL_SECONDS);
+    if named
+        .map(|zone| zone.offset_at(seconds))
+        .is_some_and(|named| {
+            named.seconds != offset.seconds
+                || named.daylight_seconds > offset.daylight_seconds.max(0)
+        })
+    {
+        parts.push(true.into());
+    }
     machine.new_array(parts)
 }
 

@@ -1,0 +1,35 @@
+//! What the cluster must know about secrets. The values of secrets that stay on the nodes are never stored.
+
+use serde::{Deserialize, Serialize};
+
+use crate::keys;
+use crate::store::StateStore;
+
+/// The number of readable values that stay hidden. Every response is searched for them.
+const READABLE_MAX: usize = 1_000;
+
+/// The record of a cluster's secrets.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Secrets {
+    /// The random part of placeholders. It never changes, so that a deploy of the same scripts gives the same program.
+    pub salt: [u8; 16],
+    /// The values of readable secrets, oldest first. Replaced ones remain, because history contains them.
+    pub readable: Vec<String>,
+}
+
+impl std::fmt::Debug for Secrets {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.debug_struct("Secrets").finish_non_exhaustive()
+    }
+}
+
+/// Adds readable values, and takes the salt if there is none yet.
+pub(super) fn record(known: &mut Option<Secrets>, store: &mut dyn StateStore, new: &Secrets) {
+    let known = known.get_or_insert_with(|| new.clone());
+    known.readable.retain(|value| !new.readable.contains(value));
+    known.readable.extend(new.readable.iter().cloned());
+    known
+        .readable
+        .drain(..known.readable.len().saturating_sub(READABLE_MAX));
+    store.put(&[keys::SYSTEM_SECRETS], keys::encode_record(known));
+}

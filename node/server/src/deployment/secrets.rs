@@ -1,0 +1,92 @@
+//! Prepares the secrets of a deploy: the salt of its placeholders, and the readable values that nodes must hide.
+
+use std::time::Duration;
+
+use cluster::system::{Secrets, SystemCommand};
+use compiler::modules::{MANIFEST, Project, Required};
+use vm::Semantics;
+
+use super::{Deployment, Scripts};
+use crate::gateway::GatewayError;
+
+const READABLE_BYTES_MAX: usize = 16 << 10;
+/// How long this node's copy of the system state may lag.
+const CATCH_UP: Duration = Duration::from_secs(10);
+
+impl Deployment {
+    /// Returns the salt of placeholders. The cluster's id stands in during an upgrade, when none can be stored.
+    pub(crate) fn salt(&self) -> [u8; 16] {
+        let system = self.gateway.system();
+        let stored = system.secrets.as_ref().map(|secrets| secrets.salt);
+        stored.or(system.cluster.map(|id| id.0)).unwrap_or_default()
+    }
+
+    /// Records what the system group lacks for these scripts, and returns the salt.
+    pub(super) async fn record_secrets(&self, scripts: &Scripts) -> Result<[u8; 16], GatewayError> {
+        let (readable, has_placeholders) = survey(scripts)?;
+        let system = self.gateway.system();
+        let is_known = |known: &Secrets| readable.iter().all(|it| known.readable.contains(it));
+        let is_needed = has_placeholders || !readable.is_empty();
+        if !is_needed || system.secrets.as_ref().is_some_and(is_known) {
+            return Ok(self.salt());
+        }
+        if !self.gateway.supports(Semantics::records_secrets) {
+            let salt = readable.is_empty().then(|| self.salt());
+            return salt.ok_or_else(|| self.gateway.needs_upgrade("a readable secret"));
+        }
+        let unavailable = |detail: String| GatewayError::Unavailable {
+            detail,
+            unknown: false,
+        };
+        let mut salt = [0; 16];
+        getrandom::fill(&mut salt)
+            .map_err(|error| unavailable(format!("cannot generate a salt: {error}")))?;
+        crate::readable_secrets::hide(&readable);
+        let version = self
+            .record(SystemCommand::RecordSecrets(Secrets { salt, readable }))
+            .await?;
+        let mut states = self.gateway.groups().system();
+        let applied =
+            tokio::time::timeout(CATCH_UP, states.wait_for(|state| state.version >= version)).await;
+        applied
+            .map(drop)
+            .map_err(|_| unavailable("this node is behind the system group".to_owned()))?;
+        Ok(self.salt())
+    }
+}
+
+/// Returns the values of the readable secrets, and whether there are others. Fails if a required value is missing.
+fn survey(scripts: &Scripts) -> Result<(Vec<String>, bool), GatewayError> {
+    let given = &scripts.files.variables;
+    // The compiler reports an invalid manifest.
+    let projects = scripts
+        .entries
+        .iter()
+        .filter_map(|entry| Project::of(entry, &scripts.files).ok()?);
+    let (projects, mut readable) = (Vec::from_iter(projects), Vec::new());
+    for (name, kind) in projects.iter().flat_map(|project| &project.required) {
+        let Some(value) = given.get(name) else {
+            return Err(GatewayError::BadRequest(format!(
+                "{MANIFEST} declares `{name}` without a value; pass `--env-file .env` or `--env {name}=…`"
+            )));
+        };
+        if *kind == Required::ReadableSecret && !readable.contains(value) {
+            if value.len() > READABLE_BYTES_MAX || crate::readable_secrets::parts(value).is_empty()
+            {
+                return Err(GatewayError::BadRequest(format!(
+                    "the readable secret `{name}` cannot be hidden; it must have 8 bytes to 16 KiB, and not be a number or \
+                     a JSON document without a key"
+                )));
+            }
+            readable.push(value.clone());
+        }
+    }
+    let mut values = projects
+        .iter()
+        .flat_map(|it| it.variables.values())
+        .chain(given.values());
+    Ok((
+        readable,
+        values.any(|value| vm::placeholder::find(value).is_some()),
+    ))
+}

@@ -1,0 +1,126 @@
+//! Hides the values of readable secrets in everything that this process shows: responses, logs and traces.
+//!
+//! The list belongs to the process, because its log does. It only grows.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use cluster::SystemState;
+use parking_lot::RwLock;
+use serde_json::Value;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+
+use crate::redaction::Redactor;
+
+/// A shorter text would also occur by chance, and be hidden there.
+const PART_BYTES_MIN: usize = 8;
+/// The same for a line of a PEM file and a field of a JSON document, whose short ones are public.
+const LINE_BYTES_MIN: usize = 40;
+
+static HIDDEN: RwLock<(BTreeSet<String>, Option<Redactor>)> = RwLock::new((BTreeSet::new(), None));
+
+/// Hides these values from now on.
+pub(crate) fn hide(values: &[String]) {
+    if values.iter().all(|value| HIDDEN.read().0.contains(value)) {
+        return;
+    }
+    let (known, redactor) = &mut *HIDDEN.write();
+    for value in values.iter().filter(|value| known.insert((*value).clone())) {
+        parts(value)
+            .iter()
+            .for_each(|part| redactor.get_or_insert_default().add(part, None));
+    }
+}
+
+/// Returns the strings in a JSON document that are long, or whose names mark them as private.
+fn private_strings(value: &Value, name: &str) -> Vec<String> {
+    let name = name.to_ascii_lowercase();
+    let is_private = ["key", "secret", "token", "password"]
+        .iter()
+        .any(|end| name.ends_with(end));
+    match value {
+        Value::Object(fields) => fields
+            .iter()
+            .flat_map(|(name, it)| private_strings(it, name))
+            .collect(),
+        Value::Array(items) => items
+            .iter()
+            .flat_map(|it| private_strings(it, &name))
+            .collect(),
+        Value::String(text)
+            if is_private || text.len() >= LINE_BYTES_MIN && !text.contains([':', '@']) =>
+        {
+            parts(text)
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Returns the texts that hide a value: itself, and the parts of it that libraries extract.
+pub(crate) fn parts(value: &str) -> Vec<String> {
+    let mut parts = vec![value.to_owned()];
+    if let Ok(document) = serde_json::from_str(value) {
+        // Replacing a whole document or a number would make a JSON response invalid.
+        parts = private_strings(&document, "");
+    } else if value.contains("-----BEGIN") {
+        let lines = value.replace("\\n", "\n");
+        parts.extend(
+            lines
+                .lines()
+                .filter(|line| line.len() >= LINE_BYTES_MIN)
+                .map(str::to_owned),
+        );
+    } else if let Ok(url) = url::Url::parse(value) {
+        let password = percent_encoding::percent_decode_str(url.password().unwrap_or_default());
+        parts.push(password.decode_utf8_lossy().into_owned());
+    } else if let Some((_, key)) = value
+        .split_once('_')
+        .filter(|(prefix, key)| prefix.len() <= 6 && key.len() >= 20)
+    {
+        // A key without its vendor's prefix, such as `whsec_`.
+        parts.push(key.to_owned());
+    }
+    parts.retain(|part| part.len() >= PART_BYTES_MIN);
+    parts
+}
+
+/// Returns a redactor for the values, unless there are none.
+pub(crate) fn redactor() -> Option<Redactor> {
+    HIDDEN.read().1.clone()
+}
+
+/// Replaces the values in a text.
+#[must_use]
+pub fn redact(text: &str) -> Cow<'_, str> {
+    redactor().map_or(Cow::Borrowed(text), |redactor| redactor.text(text))
+}
+
+/// Hides the values that the cluster has recorded, and those of later deploys.
+pub(crate) fn follow(mut states: watch::Receiver<Arc<SystemState>>) -> JoinHandle<()> {
+    let update = |state: &SystemState| state.secrets.iter().for_each(|it| hide(&it.readable));
+    update(&states.borrow_and_update());
+    tokio::spawn(async move {
+        while states.changed().await.is_ok() {
+            update(&states.borrow_and_update());
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_private_parts_of_a_value_are_hidden_too() {
+        assert_eq!(
+            super::parts("postgres://app:pass%2Fword@db/shop")[1..],
+            ["pass/word"]
+        );
+        let line = "A".repeat(64);
+        let account = format!(
+            r#"{{"client_email":"shop@example.com","private_key":"-----BEGIN KEY-----\n{line}\n"}}"#
+        );
+        let parts = super::parts(&account);
+        assert!(parts.len() == 2 && parts[1] == line, "{parts:?}");
+    }
+}

@@ -1,0 +1,68 @@
+//! Parses the format of `node --env-file`. Unlike the common crates, it never expands `$`, which passwords contain, and
+//! it skips the lines that are meant for other tools.
+
+use std::collections::BTreeMap;
+
+pub(super) fn parse(text: &str) -> BTreeMap<String, String> {
+    let (text, mut values) = (text.replace('\r', ""), BTreeMap::new());
+    let mut rest = text.trim_start_matches('\u{feff}');
+    while !rest.is_empty() {
+        let (line, mut next) = rest.split_once('\n').unwrap_or((rest, ""));
+        if let Some((name, value)) = line
+            .split_once('=')
+            .filter(|_| !line.trim_start().starts_with('#'))
+        {
+            let from_value = &rest[line.len() - value.trim_start().len()..];
+            let value = match quoted(from_value) {
+                Some((inside, after)) => {
+                    next = after.split_once('\n').unwrap_or_default().1;
+                    inside
+                }
+                None if from_value.starts_with(['"', '\'', '`']) => value.trim().to_owned(),
+                None => value
+                    .split('#')
+                    .next()
+                    .unwrap_or_default()
+                    .trim()
+                    .to_owned(),
+            };
+            let name = name.trim();
+            values.insert(
+                name.strip_prefix("export ")
+                    .unwrap_or(name)
+                    .trim()
+                    .to_owned(),
+                value,
+            );
+        }
+        rest = next;
+    }
+    values.remove("");
+    values
+}
+
+/// Returns the contents of the quotation marks with which a text starts, and what follows them.
+fn quoted(text: &str) -> Option<(String, &str)> {
+    let quote = text
+        .chars()
+        .next()
+        .filter(|first| "\"'`".contains(*first))?;
+    let (inside, after) = text[1..].split_once(quote)?;
+    let inside = if quote == '"' {
+        inside.replace("\\n", "\n")
+    } else {
+        inside.to_owned()
+    };
+    Some((inside, after))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_file_is_read_as_node_reads_it() {
+        let text = "\u{feff}# note\r\nexport A = one two # note\r\nB='p$a#s'\nC=\"x\\ny\nz\" # note\nD=\n[section]\n\
+                    E.F-G=a=b\n=nameless\n  # H=1\nI=\"open";
+        let values = Vec::from_iter(super::parse(text).into_values());
+        assert_eq!(values, ["one two", "p$a#s", "x\ny\nz", "", "a=b", "\"open"]);
+    }
+}
