@@ -404,13 +404,18 @@ pub(super) fn set_time_zones(
     release: &Release,
 ) -> Result<(), Rejection> {
     let active = state.active_time_zones();
-    if active.is_older_than(release) {
+    if active.accepts(release) {
         store.put(&[keys::SYSTEM_TIME_ZONES], keys::encode_record(release));
         state.time_zones = Some(release.clone());
-    } else if active.version() != release.version() {
+    } else if state.time_zones.as_ref() != Some(release) {
         let (active, given) = (active.version(), release.version());
-        let message =
-            format!("the cluster uses the time zone rules {active}, which are newer than {given}");
+        let message = if active == given {
+            format!(
+                "the cluster has other time zone rules under the name {given}; give these a later one in tzdata.zi"
+            )
+        } else {
+            format!("the cluster uses the time zone rules {active}, which are newer than {given}")
+        };
         return Err(Rejection::new("E-bad-request", message));
     }
     Ok(())

@@ -28,9 +28,15 @@ pub(crate) fn hide(values: &[String]) {
     }
     let (known, redactor) = &mut *HIDDEN.write();
     for value in values.iter().filter(|value| known.insert((*value).clone())) {
-        parts(value)
-            .iter()
-            .for_each(|part| redactor.get_or_insert_default().add(part, None));
+        let redactor = redactor.get_or_insert_default();
+        for part in parts(value) {
+            // URLs and PEM files start with public text, and their private parts are in the list too.
+            if part.contains("://") || part.contains("-----") {
+                redactor.add(&part, None);
+            } else {
+                redactor.add_with_start(&part);
+            }
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Replaces known secrets in text, also where JSON, a URL or HTML has escaped their characters.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
@@ -8,6 +9,9 @@ use bytes::Bytes;
 const REDACTED: &str = "[secret]";
 /// The forms of `=`, after which a value belongs to a link's query.
 const EQUALS: [&[u8]; 2] = [b"=", b"\\u003d"];
+
+/// A shorter start of a secret reveals little, and is often a public prefix.
+const START_BYTES_MIN: usize = 16;
 
 static ASCII_FORMS: LazyLock<Vec<Vec<String>>> =
     LazyLock::new(|| (0..128).map(|byte| forms(char::from(byte))).collect());
@@ -65,11 +69,14 @@ fn forms(one: char) -> Vec<String> {
     forms
 }
 
-#[derive(Clone)]
 struct Secret {
     value: String,
     /// What replaces it in a link.
     in_links: Option<String>,
+    /// The number of letters and digits with which it starts.
+    plain: usize,
+    /// Whether its start is replaced too, where a message has been shortened.
+    hides_start: bool,
 }
 
 enum Match {
@@ -82,22 +89,33 @@ enum Match {
 impl Secret {
     /// Matches the start of a text.
     fn at_start_of(&self, text: &[u8]) -> Match {
-        let plain = self
-            .value
-            .bytes()
-            .take_while(u8::is_ascii_alphanumeric)
+        let plain = self.value.as_bytes()[..self.plain].iter();
+        let shared = plain
+            .zip(text)
+            .take_while(|(own, other)| own == other)
             .count();
-        let shared = plain.min(text.len());
-        if text[..shared] != self.value.as_bytes()[..shared] {
-            return Match::None;
+        let shortened = |end: usize| {
+            let is_end = text
+                .get(end)
+                .is_none_or(|next| !next.is_ascii_alphanumeric() && !b"+/=-_%".contains(next));
+            if self.hides_start && end >= START_BYTES_MIN && is_end {
+                Match::Whole(end)
+            } else {
+                Match::None
+            }
+        };
+        if shared < self.plain {
+            return if shared == text.len() && !self.hides_start {
+                Match::Start
+            } else {
+                shortened(shared)
+            };
         }
         // One form can be the start of another, as `%` is of `%25`, so several ends are followed.
-        let (mut ends, mut is_cut) = (vec![shared], shared < plain);
-        ends.retain(|_| !is_cut);
-        for one in self.value[plain..].chars() {
-            if ends.is_empty() {
-                break;
-            }
+        let (mut ends, mut is_cut, mut reached) = (vec![shared], false, shared);
+        for one in self.value[shared..].chars() {
+            let Some(last) = ends.last() else { break };
+            reached = *last;
             let forms = ASCII_FORMS
                 .get(one as usize)
                 .map_or_else(|| Cow::Owned(forms(one)), Cow::Borrowed);
@@ -116,8 +134,8 @@ impl Secret {
         }
         match ends.last() {
             Some(end) => Match::Whole(*end),
-            None if is_cut => Match::Start,
-            None => Match::None,
+            None if is_cut && !self.hides_start => Match::Start,
+            None => shortened(reached),
         }
     }
 }
@@ -125,9 +143,9 @@ impl Secret {
 /// A set of secrets. A clone shares them.
 #[derive(Clone, Default)]
 pub(crate) struct Redactor {
-    /// Longest first, because one can contain another.
-    secrets: Arc<Vec<Secret>>,
-    /// The bytes with which some form of a secret starts.
+    /// By the first bytes of their forms. The longest is first, because one can contain another.
+    secrets: Arc<BTreeMap<u8, Vec<Arc<Secret>>>>,
+    /// The keys of `secrets`, as bits.
     starts: [u128; 2],
     /// The end of the body so far, if it may be the start of a secret.
     held: Vec<u8>,
@@ -138,20 +156,36 @@ pub(crate) struct Redactor {
 impl Redactor {
     /// Adds a secret. As the value of a query parameter it becomes `in_links`, if that is given.
     pub(crate) fn add(&mut self, value: &str, in_links: Option<String>) {
-        for form in value.chars().take(1).flat_map(forms) {
-            let first = form.as_bytes()[0];
+        self.insert(value, in_links, false);
+    }
+
+    /// Adds a secret of which a shortened text may have only the start. It is not found across the parts of a body.
+    pub(crate) fn add_with_start(&mut self, value: &str) {
+        self.insert(value, None, true);
+    }
+
+    fn insert(&mut self, value: &str, in_links: Option<String>, hides_start: bool) {
+        let secret = Arc::new(Secret {
+            value: value.to_owned(),
+            in_links,
+            plain: value.bytes().take_while(u8::is_ascii_alphanumeric).count(),
+            hides_start,
+        });
+        for first in value
+            .chars()
+            .take(1)
+            .flat_map(forms)
+            .map(|form| form.as_bytes()[0])
+        {
             self.starts[usize::from(first / 128)] |= 1 << (first % 128);
+            let secrets = Arc::make_mut(&mut self.secrets).entry(first).or_default();
+            match secrets.iter_mut().find(|known| known.value == value) {
+                Some(known) if secret.in_links.is_some() => *known = Arc::clone(&secret),
+                Some(_) => {}
+                None => secrets.push(Arc::clone(&secret)),
+            }
+            secrets.sort_by_key(|secret| std::cmp::Reverse(secret.value.len()));
         }
-        let secrets = Arc::make_mut(&mut self.secrets);
-        match secrets.iter_mut().find(|known| known.value == value) {
-            Some(known) => known.in_links = in_links.or(known.in_links.take()),
-            None if value.is_empty() => {}
-            None => secrets.push(Secret {
-                value: value.to_owned(),
-                in_links,
-            }),
-        }
-        secrets.sort_by_key(|secret| std::cmp::Reverse(secret.value.len()));
     }
 
     /// Returns the redacted start of a text if it has a secret, and the range of the text that follows unchanged. Unless
@@ -162,7 +196,7 @@ impl Redactor {
         while let Some(skipped) = text[at..].iter().position(is_start) {
             at += skipped;
             let mut next = at + 1;
-            for secret in self.secrets.iter() {
+            for secret in self.secrets.get(&text[at]).into_iter().flatten() {
                 match secret.at_start_of(&text[at..]) {
                     Match::Whole(length) => {
                         let before = [&self.previous, &text[at.saturating_sub(6)..at]].concat();
@@ -242,6 +276,19 @@ mod tests {
             all.extend(redactor.rest());
             assert_eq!(String::from_utf8(all).unwrap(), expected, "{size}");
         }
+    }
+
+    #[test]
+    fn the_start_of_a_secret_is_hidden_only_where_the_text_was_shortened() {
+        let mut redactor = Redactor::default();
+        ["0123456789abcdefghijklmn", "key_0123456789abcdefXYZ"]
+            .iter()
+            .for_each(|it| redactor.add_with_start(it));
+        let text = "'0123456789abcdefg…' key_0123456789abcd at 0123456789abcdefOTHER 01234 0123456789abcdefghij";
+        assert_eq!(
+            redactor.text(text),
+            "'[secret]…' [secret] at 0123456789abcdefOTHER 01234 [secret]"
+        );
     }
 
     #[test]

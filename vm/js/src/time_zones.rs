@@ -44,10 +44,12 @@ impl TimeZones {
         }
     }
 
-    /// Returns whether a release is later than these rules. After `2026z` comes `2026za`.
+    /// Returns whether a release may replace these rules: a later one, or another build of a built-in one. After `2026z`
+    /// comes `2026za`.
     #[must_use]
-    pub fn is_older_than(&self, release: &Release) -> bool {
-        self.version() < release.version()
+    pub fn accepts(&self, release: &Release) -> bool {
+        let is_built_in = !matches!(self, TimeZones::Loaded(_));
+        self.version() < release.version() || is_built_in && self.version() == release.version()
     }
 
     /// Returns the zone of exactly this name.

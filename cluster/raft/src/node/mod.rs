@@ -348,10 +348,19 @@ impl Groups {
     ) -> BoxFuture<'_, Result<Compaction, ProposeError>> {
         Box::pin(async move {
             if node == self.local() {
-                return Ok(requests::compaction(&*self.inner.parts.stores, start));
+                return Ok(
+                    requests::compaction(self.router(), &*self.inner.parts.stores, start).await,
+                );
             }
             let (endpoint, request) = (&self.router().endpoint, Request::Compaction { start });
-            match rpc::call(endpoint, node, &request, Duration::from_secs(5)).await? {
+            match rpc::call(
+                endpoint,
+                node,
+                &request,
+                Duration::from_secs(5) + requests::CATCH_UP * u32::from(start),
+            )
+            .await?
+            {
                 Response::Compaction(state) => Ok(state),
                 _ => Err(ProposeError::Unavailable {
                     reason: "unexpected response".to_owned(),

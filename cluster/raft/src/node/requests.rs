@@ -17,6 +17,9 @@ use crate::routing::Router;
 use crate::rpc::{CallHandler, Request, Response, RpcHandler};
 use crate::types::NodeInfo;
 
+/// How long a requested compaction waits for the node's replicas to apply what is committed.
+pub(super) const CATCH_UP: Duration = Duration::from_secs(10);
+
 /// The dependencies of the request handler.
 pub(crate) struct RequestHandler {
     pub(crate) router: Arc<Router>,
@@ -29,11 +32,33 @@ pub(crate) struct RequestHandler {
 }
 
 /// Returns the state of the requested compaction, after starting one if `start` is set.
-pub(super) fn compaction(stores: &dyn StoreProvider, start: bool) -> Compaction {
-    if start {
-        stores.start_compaction();
+pub(super) async fn compaction(
+    router: &Router,
+    stores: &dyn StoreProvider,
+    start: bool,
+) -> Compaction {
+    if !start {
+        return stores.compaction();
     }
-    stores.compaction()
+    // A replica that has not applied an erasure yet would keep the data.
+    let groups = Vec::from_iter(router.states.borrow().groups.keys().copied());
+    let caught_up = groups.into_iter().map(|shard| async move {
+        while router.local(shard).is_some() && router.read(shard, true).await.is_err() {
+            tokio::time::sleep(CATCH_UP / 50).await;
+        }
+    });
+    let is_behind = tokio::time::timeout(CATCH_UP, join_all(caught_up))
+        .await
+        .is_err();
+    stores.start_compaction();
+    let mut state = stores.compaction();
+    if is_behind {
+        (state.is_running, state.problem) = (
+            false,
+            Some("a replica has not caught up with its leader".to_owned()),
+        );
+    }
+    state
 }
 
 impl RpcHandler for RequestHandler {
@@ -63,9 +88,9 @@ impl RequestHandler {
                 Ok(Response::ReadIndex(units))
             }
             Request::Join { member, cluster } => self.join(member, cluster).await,
-            Request::Compaction { start } => {
-                Ok(Response::Compaction(compaction(&*self.stores, start)))
-            }
+            Request::Compaction { start } => Ok(Response::Compaction(
+                compaction(&self.router, &*self.stores, start).await,
+            )),
             Request::Identify => Ok(Response::Identity(self.info.clone())),
             Request::Promise(proposal) => Ok(discovery::promise(&self.identity_store, &proposal)),
             Request::Call(call) => match self.handler.get() {

@@ -62,6 +62,7 @@ impl Stalls {
             .iter()
             .filter(|(_, it)| it.active_at.elapsed() < FORGET_AFTER);
         let problems = recent.filter_map(|((group, node), transfers)| {
+            state.members.get(&transport::NodeId(*node))?;
             let (group, node) = (group_name(*group), info_of(state, *node).name);
             let text = match (&transfers.error, transfers.completed) {
                 (Some(error), _) => format!("it cannot send a snapshot of {group} to {node}, and keeps trying: {error}"),

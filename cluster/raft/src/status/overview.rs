@@ -176,7 +176,20 @@ impl Overview {
                 snapshot_bytes,
             })
         };
-        assignment.replicas.iter().filter_map(of).collect()
+        let added = match &assignment.step {
+            Some(cluster::placement::Move::AddReplica { node, .. })
+                if !assignment.replicas.contains(node) =>
+            {
+                Some(node)
+            }
+            _ => None,
+        };
+        assignment
+            .replicas
+            .iter()
+            .chain(added)
+            .filter_map(of)
+            .collect()
     }
 
     /// Returns the bytes that `node` has received of a snapshot of `shard`, if it is receiving one.

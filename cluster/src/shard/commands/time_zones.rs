@@ -11,7 +11,7 @@ use crate::shard::{Records, ShardError, Workers};
 pub(crate) fn apply(workers: &mut Workers, release: &Release) -> Result<Outcome, ShardError> {
     let records = &mut workers.routing.records;
     let old = records.time_zones();
-    if old.is_older_than(release) {
+    if old.accepts(release) {
         let key = [&keys::TIME_ZONES[..], &records.now_ms.to_be_bytes()].concat();
         records.store.put(&key, keys::encode_record(release));
         records.limits.turn.time_zones = Some(release.clone());

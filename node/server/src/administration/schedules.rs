@@ -9,9 +9,10 @@ use futures::future::join_all;
 use transport::{Address, Namespace, ShardId};
 use vm::Semantics;
 use vm::schedule::{Overlap, Schedule, tick_name};
+use vm::time_zones::TimeZones;
 
 use super::Administration;
-use crate::gateway::queries::{Instance, IsPaused, Missed, ScheduledRun};
+use crate::gateway::queries::{Instance, IsPaused, Missed, ScheduledRun, TimeZonesSince};
 use crate::gateway::{Consistency, DecodedInstance, Delivery, GatewayError};
 
 /// The maximum number of runs per backfill request.
@@ -179,6 +180,29 @@ impl Administration {
         schedule.ok_or_else(|| GatewayError::NotFound(format!("{name} has no `schedule`")))
     }
 
+    /// Returns the last scheduled time, by the time zone rules that were in effect then.
+    async fn last_time(
+        &self,
+        home: ShardId,
+        schedule: &Schedule,
+        mut until_ms: u64,
+    ) -> Result<Option<u64>, GatewayError> {
+        if !matches!(schedule.zones, TimeZones::Loaded(_)) || !schedule.cron().starts_with("TZ=") {
+            return Ok(schedule.last_until(until_ms));
+        }
+        let by = |zones| Schedule {
+            zones,
+            ..schedule.clone()
+        };
+        for (since_ms, release) in self.gateway.read(home, TimeZonesSince).await? {
+            match by(TimeZones::Loaded(release)).last_until(until_ms) {
+                Some(last_ms) if last_ms >= since_ms => return Ok(Some(last_ms)),
+                _ => until_ms = since_ms,
+            }
+        }
+        Ok(by(TimeZones::Bundled).last_until(until_ms))
+    }
+
     async fn scheduled(
         &self,
         name: Address,
@@ -188,7 +212,7 @@ impl Administration {
         let home = self.gateway.shard_of(&name)?;
         let is_paused = self.gateway.read(home, IsPaused(name.clone())).await?;
         let now_ms = self.gateway.groups().wall_ms();
-        let last = match schedule.last_until(now_ms) {
+        let last = match self.last_time(home, &schedule, now_ms).await? {
             Some(last_ms) => {
                 let run = name.with_key(tick_name(last_ms))?;
                 let shard = self.gateway.shard_of(&run)?;

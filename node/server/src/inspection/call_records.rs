@@ -215,21 +215,34 @@ pub(crate) fn answered_call(step: &HistoryRecord) -> Option<StepCallView> {
         TurnInput::Progress { call, .. } => (call, None, None),
         _ => return None,
     };
+    let is_http = from.is_some_and(|from| BuiltIn::of(from.name()) == Some(BuiltIn::Http));
+    let response = reply.as_ref().filter(|_| is_http);
     let error = reply
         .as_ref()
         .and_then(|reply| error_view(reply, step.time_ms));
+    let error = error.or_else(|| missing_response(response?, step.time_ms));
     let outcome = if error.is_some() {
         "failed"
     } else {
         "succeeded"
     };
-    let is_http = from.is_some_and(|from| BuiltIn::of(from.name()) == Some(BuiltIn::Http));
-    let response = reply.as_ref().filter(|_| is_http);
     Some(StepCallView {
         id: call_id(call),
         started_ms: None,
         error: error.or_else(|| error_status(response?, step.time_ms)),
         outcome: reply.map(|_| outcome.to_owned()),
+    })
+}
+
+/// Returns the error of a request without a response, which `Http` delivers as a reply to a call that accepts any status.
+fn missing_response(reply: &Data, at_ms: u64) -> Option<CallErrorView> {
+    let text = |name| Some(reply.property(name)?.as_text()?.to_string_lossy());
+    text("type").filter(|kind| kind == "error")?;
+    Some(CallErrorView {
+        at_ms,
+        code: text("code")?,
+        status: None,
+        message: text("message")?,
     })
 }
 

@@ -121,7 +121,6 @@ impl<'a> Upload<'a> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use crate::object_storage::parts::Parts;
 
     #[test]

@@ -6,7 +6,7 @@ use async_compression::tokio::bufread::{BrotliDecoder, DeflateDecoder, GzipDecod
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
-use tokio::io::{AsyncBufReadExt, AsyncRead};
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt};
 use tokio_util::io::{ReaderStream, StreamReader};
 
 /// More layers than these have no use, and each costs memory.
@@ -57,11 +57,7 @@ async fn start(body: Parts, coding: Coding) -> io::Result<Parts> {
         return Ok(stream::empty().boxed());
     };
     match coding {
-        Coding::Gzip => {
-            let mut decoder = GzipDecoder::new(input);
-            decoder.multiple_members(true);
-            parts(decoder)
-        }
+        Coding::Gzip => Ok(stream::try_unfold(GzipDecoder::new(input), next_of_gzip).boxed()),
         Coding::Deflate if first & 0x0f == 8 => parts(ZlibDecoder::new(input)),
         // Some senders omit the zlib wrapper that the standard requires.
         Coding::Deflate => parts(DeflateDecoder::new(input)),
@@ -70,4 +66,24 @@ async fn start(body: Parts, coding: Coding) -> io::Result<Parts> {
             "its compression is not supported; accept only gzip, deflate and br",
         )),
     }
+}
+
+type Gzip = GzipDecoder<StreamReader<Parts, Bytes>>;
+
+/// Reads on through the members of a body. Like other clients, it ignores zeros after the last one.
+async fn next_of_gzip(mut decoder: Gzip) -> io::Result<Option<(Bytes, Gzip)>> {
+    let mut part = Vec::with_capacity(PART_BYTES);
+    while decoder.read_buf(&mut part).await? == 0 {
+        let mut input = decoder.into_inner();
+        if input
+            .fill_buf()
+            .await?
+            .first()
+            .is_none_or(|next| *next == 0)
+        {
+            return Ok(None);
+        }
+        decoder = GzipDecoder::new(input);
+    }
+    Ok(Some((part.into(), decoder)))
 }

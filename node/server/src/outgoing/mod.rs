@@ -145,6 +145,11 @@ impl OutgoingClient {
                     "the server redirects more than {max} times, last to {next}"
                 )));
             }
+            if next.origin() != url.origin() && redactor.text(next.as_str()) != next.as_str() {
+                return Err(HttpError::Redirect(format!(
+                    "a redirect would send a secret to another origin, {next}"
+                )));
+            }
             hop = hop.redirected(&url, &next, response.status())?;
             url = next;
         }

@@ -49,7 +49,17 @@ pub(super) fn answer(
     };
     let data = URL_SAFE_NO_PAD.decode(data).map_err(|_| invalid())?;
     let secret = egress.secret(&request.namespace, name)?;
-    secret.check_use(|rule| rule.hmac, "as the key of an HMAC", "hmac = true")?;
+    // The AWS SDK derives the name of a cache entry from the access key id. No request can be signed with such data.
+    let text = String::from_utf8_lossy(&data);
+    let is_key_id = text.len() <= 256
+        && text
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte));
+    secret.check_use(
+        |rule| rule.hmac || rule.aws && is_key_id,
+        "as the key of an HMAC",
+        "hmac = true",
+    )?;
     let tag = hmac::sign(&hmac::Key::new(algorithm, secret.text.as_bytes()), &data);
     Ok(respond(
         tag.as_ref()

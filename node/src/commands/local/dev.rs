@@ -5,7 +5,9 @@
 mod bus;
 
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use api::MigratedView;
@@ -291,13 +293,23 @@ async fn migrate(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> V
 struct ScriptWatcher {
     watcher: RecommendedWatcher,
     directories: BTreeSet<PathBuf>,
+    /// The names of the watched files, such as `.env`. Any script counts too, because a missing import may appear.
+    names: Arc<Mutex<BTreeSet<OsString>>>,
 }
 
 impl ScriptWatcher {
     fn new(changed: mpsc::UnboundedSender<()>) -> anyhow::Result<ScriptWatcher> {
+        let names = Arc::<Mutex<BTreeSet<OsString>>>::default();
+        let known = Arc::clone(&names);
+        let is_watched = move |path: &PathBuf| {
+            is_script(path)
+                || known
+                    .lock()
+                    .is_ok_and(|names| path.file_name().is_some_and(|name| names.contains(name)))
+        };
         let watcher = notify::recommended_watcher(move |event: notify::Result<notify::Event>| {
             let Ok(event) = event else { return };
-            if !event.kind.is_access() && event.paths.iter().any(|path| is_script(path)) {
+            if !event.kind.is_access() && event.paths.iter().any(&is_watched) {
                 // Sending fails only if the node is stopping.
                 let _ = changed.send(());
             }
@@ -305,11 +317,19 @@ impl ScriptWatcher {
         Ok(ScriptWatcher {
             watcher,
             directories: BTreeSet::new(),
+            names,
         })
     }
 
     /// Adds the parent directories of `files` to the watch list.
     fn watch(&mut self, files: &[PathBuf]) {
+        if let Ok(mut names) = self.names.lock() {
+            names.extend(
+                files
+                    .iter()
+                    .filter_map(|file| Some(file.file_name()?.to_owned())),
+            );
+        }
         for folder in files.iter().map(|file| directory(file)) {
             if self.directories.contains(folder) {
                 continue;

@@ -53,6 +53,7 @@ export function probes(otherOrigin) {
     "two members of gzip": coded("gzip", Buffer.concat([gzipSync("a"), gzipSync("b")])),
     "two codings": coded("gzip, BR", brotliCompressSync(gzipSync(TEXT))),
     "two codings in two headers": coded("gzip", deflateSync(gzipSync(TEXT)), "content-encoding: deflate"),
+    "gzip with padding": coded("gzip", Buffer.concat([gzipSync(TEXT), Buffer.alloc(8)])),
     "x-gzip": coded("x-gzip", gzipSync(TEXT)),
     "a word that is no coding": coded("utf-8", "plain"),
     "gzip with a wrong checksum": mustFail(coded("gzip", flipped(gzipSync(TEXT), 6))),
@@ -78,6 +79,7 @@ export function probes(otherOrigin) {
     "repeated request headers": { init: { headers: [["x-a", "1"], ["x-a", "2"]] } },
     "own values of default headers": { init: { headers: { accept: "text/csv", "accept-encoding": "br" } } },
     "a text body": { init: { method: "POST", body: "12 €" } },
+    "a binary body": { init: { method: "PUT" }, upload: [0, 255] },
     "no body": { init: { method: "POST" } },
     DELETE: { init: { method: "DELETE" } },
   };

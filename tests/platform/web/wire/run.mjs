@@ -58,8 +58,8 @@ const files = {
 try {
   await withDevNode({ binary: process.argv[2], files, hosts, variables: { SSL_CERT_FILE: join(directory, "cert") } }, async ({ run }) => {
     let differences = 0;
-    for (const [number, [name, { init, headers, expected }]] of cases.entries()) {
-      const input = { url: `http://${hosts[0]}/probe/${number}`, init, headers };
+    for (const [number, [name, { init, upload, headers, expected }]] of cases.entries()) {
+      const input = { url: `http://${hosts[0]}/probe/${number}`, init, upload, headers };
       const [ours, theirs] = await Promise.all([run("Probe", `${number}`, input), expected ?? probe(input)]);
       if (isDeepStrictEqual(ours, theirs)) continue;
       differences++;

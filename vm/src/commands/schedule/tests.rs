@@ -154,6 +154,7 @@ fn programs_that_were_compiled_before_keep_their_times() {
         text: "TZ=Europe/Berlin 30 2,14 * * *".to_owned(),
         missed: Missed::Skip,
         overlap: Overlap::Allow,
+        zones: TimeZones::Legacy,
     };
     let from = AUTUMN
         .0
@@ -172,6 +173,7 @@ fn programs_that_were_compiled_before_keep_their_times() {
         text: "*/90 * * * *".to_owned(),
         missed: before.missed,
         overlap: before.overlap,
+        zones: TimeZones::Legacy,
     };
     stored.check().unwrap();
     let now = Schedule::parse(&before.text, Missed::Skip).unwrap();

@@ -236,7 +236,11 @@ fn request(
             "a {method} request cannot have a body; specify a `method` such as \"POST\""
         )));
     }
-    if let Some(media_type) = media_type.filter(|_| !named(&headers, "content-type")) {
+    // `fetch` names the type of every body that has one.
+    let is_standard = fields.get("standard") == Some(&Data::Boolean(true));
+    if let Some(media_type) =
+        media_type.filter(|_| !is_standard && !named(&headers, "content-type"))
+    {
         headers.push(("content-type".to_owned(), media_type.to_owned()));
     }
     if !named(&headers, "idempotency-key") {

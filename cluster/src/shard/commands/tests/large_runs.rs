@@ -3,7 +3,7 @@
 use super::scripts::{body, deploy, send_json, states};
 use super::*;
 use crate::engine::script::{self, ScriptEngine};
-use crate::entries::command::{PauseRequest, Prune, RestartRequest};
+use crate::entries::command::{PauseRequest, Prune};
 use crate::keys;
 use vm::Semantics;
 

@@ -214,3 +214,16 @@ async fn only_a_request_with_the_access_key_id_of_a_secret_is_signed_again() {
         assert_eq!(received.contains("Signature=old"), is_kept);
     }
 }
+
+#[tokio::test]
+async fn a_rule_for_aws_allows_an_hmac_only_of_an_access_key_id() {
+    let vendor = Vendor::with_rule(r#", aws = "OURS""#).await;
+    for (data, is_allowed) in [("OURS", true), ("GET\n/file", false)] {
+        let data = base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(data);
+        let sent = vendor
+            .client
+            .send(request(format!("secret:bank/SHA-256/{data}")))
+            .await;
+        assert_eq!(sent.is_ok(), is_allowed);
+    }
+}
