@@ -122,9 +122,7 @@ impl System {
                 from,
             } => shards::recover(current, store, (*shard, *incarnation), *from),
             Command::RaiseSemantics { to } => members::raise_semantics(current, *to),
-            Command::SetPlacements(placements) => {
-                shards::set_placements(current, store, placements)
-            }
+            Command::SetPlacements(all) => shards::set_placements(current, store, all),
             Command::RecordReplica {
                 shard,
                 node,

@@ -137,9 +137,7 @@ impl Shard {
             Command::Call(request) => commands::call::apply(self, request),
             Command::Cut(number) => commands::cut::apply(self, *number),
             Command::Pause(request) => commands::pause::apply(self, request),
-            Command::SetSemantics(version) => {
-                commands::set_semantics::apply(&mut self.workers, *version)
-            }
+            Command::SetSemantics(to) => commands::set_semantics::apply(&mut self.workers, *to),
             Command::Schedule(request) => commands::schedule::apply(self, request),
             Command::Restart(request) => commands::restart::apply(self, request),
             Command::Resume(request) => commands::resume::apply(self, request, None),

@@ -16,8 +16,8 @@ use crate::redaction::Redactor;
 
 /// A shorter text would also occur by chance, and be hidden there.
 const PART_BYTES_MIN: usize = 8;
-/// The same for a line of a PEM file and a field of a JSON document, whose short ones are public.
-const LINE_BYTES_MIN: usize = 40;
+/// The length from which a field of a JSON document counts as private, whatever its name.
+const FIELD_BYTES_MIN: usize = 40;
 
 static HIDDEN: RwLock<(BTreeSet<String>, Option<Redactor>)> = RwLock::new((BTreeSet::new(), None));
 
@@ -40,12 +40,15 @@ pub(crate) fn hide(values: &[String]) {
     }
 }
 
+fn is_private(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    ["key", "secret", "token", "password", "sig"]
+        .iter()
+        .any(|end| name.ends_with(end))
+}
+
 /// Returns the strings in a JSON document that are long, or whose names mark them as private.
 fn private_strings(value: &Value, name: &str) -> Vec<String> {
-    let name = name.to_ascii_lowercase();
-    let is_private = ["key", "secret", "token", "password"]
-        .iter()
-        .any(|end| name.ends_with(end));
     match value {
         Value::Object(fields) => fields
             .iter()
@@ -53,10 +56,10 @@ fn private_strings(value: &Value, name: &str) -> Vec<String> {
             .collect(),
         Value::Array(items) => items
             .iter()
-            .flat_map(|it| private_strings(it, &name))
+            .flat_map(|it| private_strings(it, name))
             .collect(),
         Value::String(text)
-            if is_private || text.len() >= LINE_BYTES_MIN && !text.contains([':', '@']) =>
+            if is_private(name) || text.len() >= FIELD_BYTES_MIN && !text.contains([':', '@']) =>
         {
             parts(text)
         }
@@ -75,12 +78,14 @@ pub(crate) fn parts(value: &str) -> Vec<String> {
         parts.extend(
             lines
                 .lines()
-                .filter(|line| line.len() >= LINE_BYTES_MIN)
+                .filter(|line| line.len() >= 2 * PART_BYTES_MIN && !line.starts_with("-----"))
                 .map(str::to_owned),
         );
     } else if let Ok(url) = url::Url::parse(value) {
         let password = percent_encoding::percent_decode_str(url.password().unwrap_or_default());
         parts.push(password.decode_utf8_lossy().into_owned());
+        let private = url.query_pairs().filter(|(name, _)| is_private(name));
+        parts.extend(private.map(|(_, value)| value.into_owned()));
     } else if let Some((_, key)) = value
         .split_once('_')
         .filter(|(prefix, key)| prefix.len() <= 6 && key.len() >= 20)
@@ -121,6 +126,10 @@ mod tests {
         assert_eq!(
             super::parts("postgres://app:pass%2Fword@db/shop")[1..],
             ["pass/word"]
+        );
+        assert_eq!(
+            super::parts("postgres://db/shop?user=operator&password=hunter22")[1..],
+            ["hunter22"]
         );
         let line = "A".repeat(64);
         let account = format!(

@@ -27,15 +27,18 @@ fn forms(one: char) -> Vec<String> {
     let letter = [('\n', 'n'), ('\r', 'r'), ('\t', 't')]
         .into_iter()
         .find(|it| it.0 == one);
-    // JSON within JSON doubles the backslashes.
-    for slashes in [1, 2, 3, 4].map(|count| "\\".repeat(count)) {
+    // JSON within JSON doubles the backslashes, and adds one to a quotation mark. This covers five levels.
+    for count in [1, 2, 3, 4, 7, 8, 15, 16, 31] {
+        let slashes = "\\".repeat(count);
         forms.push(format!("{slashes}{}", letter.map_or(one, |it| it.1)));
-        forms.push(
-            units
-                .iter()
-                .map(|unit| format!("{slashes}u{unit:04x}"))
-                .collect(),
-        );
+        if count.is_power_of_two() {
+            forms.push(
+                units
+                    .iter()
+                    .map(|unit| format!("{slashes}u{unit:04x}"))
+                    .collect(),
+            );
+        }
     }
     for percent in ["%", "%25"] {
         forms.push(
@@ -289,6 +292,20 @@ mod tests {
             redactor.text(text),
             "'[secret]…' [secret] at 0123456789abcdefOTHER 01234 [secret]"
         );
+    }
+
+    #[test]
+    fn a_secret_is_found_in_nested_json() {
+        let (mut redactor, mut text) = (Redactor::default(), "a\"b\\c\nd".to_owned());
+        redactor.add(&text, None);
+        for _ in 0..5 {
+            text = serde_json::to_string(&text).unwrap();
+            assert_eq!(
+                redactor.text(&text).trim_matches(['"', '\\']),
+                "[secret]",
+                "{text}"
+            );
+        }
     }
 
     #[test]

@@ -1,6 +1,12 @@
 // Projects that test `process.env` and its diagnostics.
 
 const reading = expression => ({ "main.ts": `export const work = () => ${expression};` });
+const declaring = TOKEN => ({
+  "troupe.project.json": JSON.stringify({ edition: 3, variables: { TOKEN } }),
+  "entry.ts": `import { workflow } from "troupe"; import { work } from "./main.js";
+    export const Sample = workflow(async () => JSON.stringify(work()));`,
+});
+const SECRET = { secret: "token" };
 
 export const environment = {
   "variables from the project, a file and flags": {
@@ -41,5 +47,41 @@ export const environment = {
     files: reading(`["sk-${"a1".repeat(12)}", "sk-short"]`),
     command: "check",
     diagnostics: [/\[W0034\].*API key/],
+  },
+  "a secret is compared": {
+    files: { ...declaring(SECRET), ...reading("Math.random().toString() === process.env.TOKEN") },
+    command: "check",
+    fails: true,
+    diagnostics: [/error\[E0130\].*`TOKEN`.*compared/, /matchesSecret/],
+  },
+  "a secret is compared in edition 2": {
+    files: {
+      "troupe.project.json": JSON.stringify({ edition: 2, variables: { TOKEN: SECRET } }),
+      ...reading("Math.random().toString() === process.env.TOKEN"),
+    },
+    command: "check",
+    diagnostics: [/\[W0052\].*`TOKEN`.*compared/],
+  },
+  "a secret is parsed after it has passed through a variable": {
+    files: {
+      ...declaring(SECRET),
+      "main.ts": "const { TOKEN } = process.env; export const work = () => JSON.parse(TOKEN!.trim());",
+    },
+    command: "check",
+    fails: true,
+    diagnostics: [/error\[E0130\].*`TOKEN`.*parsed/, /readableSecret/],
+  },
+  "a secret is sent, and tested for presence": {
+    files: {
+      ...declaring(SECRET),
+      ...reading("process.env.TOKEN === undefined ? {} : { authorization: `Bearer ${process.env.TOKEN}` }"),
+    },
+    command: "check",
+    diagnostics: [/^(?![^]*(E0130|W0052))/],
+  },
+  "a readable secret is parsed": {
+    files: { ...declaring({ readableSecret: true }), ...reading("new URL(process.env.TOKEN!).hostname") },
+    args: ["--env", "TOKEN=postgres://app:password@db/shop"],
+    expected: "db",
   },
 };

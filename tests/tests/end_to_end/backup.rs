@@ -350,7 +350,7 @@ fn damaged_backups_and_non_empty_directories_are_rejected() {
     flipped[end] ^= 8;
     rejected(&flipped, "E-backup-damaged");
     let mut newer = whole.clone();
-    newer[8] = 3;
+    newer[8] = 4;
     rejected(&newer, "E-backup-version");
     rejected(b"not at all", "E-backup-foreign");
 

@@ -178,7 +178,9 @@ impl World {
         let commands = if self.healed {
             self.operator.settle(state.store())
         } else if self.random.percent(3) {
-            vec![Command::Checkpoint, Command::SetTracing(self.is_traced)]
+            let mut commands = vec![Command::Checkpoint, Command::SetTracing(self.is_traced)];
+            commands.extend((shard == 0 && node == 0).then(super::scripts::newer_time_zones));
+            commands
         } else {
             (self.operator).act(self.random.next(), ShardId(shard), state.store())
         };

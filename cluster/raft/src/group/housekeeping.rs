@@ -17,6 +17,7 @@ pub(super) async fn run(
     host: Arc<Host>,
     timing: Timing,
     mut retention: Share,
+    mark_receivers: impl Fn(&mut super::Metrics),
 ) -> Result<(), Fatal<Config>> {
     let mut roles = raft.server_metrics();
     let mut snapshots = raft.watch_snapshot_progress();
@@ -33,7 +34,8 @@ pub(super) async fn run(
             raft.runtime_config().tick(is_ticking);
         }
         let snapshot = snapshots.get();
-        let metrics = raft.metrics().borrow_watched().clone();
+        let mut metrics = raft.metrics().borrow_watched().clone();
+        mark_receivers(&mut metrics);
         if let Some(index) = retention.purge_through(&metrics, snapshot.next_index()) {
             raft.trigger().purge_log(index).await?;
         }

@@ -141,7 +141,10 @@ impl Group {
             lease_guard,
         };
         let share = Share::new(Arc::clone(retention), id);
-        let chores = housekeeping::run(raft.clone(), Arc::clone(&host), timing.clone(), share);
+        let sender = Arc::clone(network);
+        let mark = move |metrics: &mut Metrics| sender.mark_receivers(id, metrics);
+        let chores =
+            housekeeping::run(raft.clone(), Arc::clone(&host), timing.clone(), share, mark);
         let housekeeper = tokio::spawn(async move {
             // Both end when the replica stops, and `failure` reports the cause.
             let _ = tokio::join!(biased; elections.run(), chores);
@@ -211,6 +214,15 @@ impl Group {
     #[must_use]
     pub fn metrics(&self) -> Metrics {
         self.inner.raft.metrics().borrow_watched().clone()
+    }
+
+    /// Returns the last index of the snapshot that no responding member still needs from the log, if any.
+    pub(crate) fn last_replicated(&self) -> Option<u64> {
+        let mut metrics = self.metrics();
+        self.inner
+            .network
+            .mark_receivers(self.inner.id, &mut metrics);
+        retention::last_replicated(&metrics)
     }
 
     /// Returns whether this node is the leader.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cluster::store::GroupId;
 
-use crate::group::{Group, retention};
+use crate::group::Group;
 use crate::log::{self, Log};
 use crate::payloads::PayloadStore;
 use crate::ports::blocking;
@@ -51,7 +51,7 @@ async fn purge_if_large(log: &Log, group: &Group, named_bytes_max: u64) {
     }
     let metrics = group.metrics();
     let last = if log.has_ample_space() {
-        retention::last_replicated(&metrics)
+        group.last_replicated()
     } else {
         metrics.snapshot.map(|snapshot| snapshot.index)
     };

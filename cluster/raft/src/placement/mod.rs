@@ -244,7 +244,7 @@ impl MoveProgress {
     }
 }
 
-/// Returns commands that end the moves that have stalled or whose target is silent.
+/// Returns commands that end the moves that have stalled or whose target is silent or draining.
 fn abandoned_moves(
     overview: &Overview,
     state: &SystemState,
@@ -268,7 +268,12 @@ fn abandoned_moves(
         };
         let is_there = |node: NodeId| {
             let health = health.get(&node);
-            health.is_some_and(|health| !matches!(health, Health::Unreachable | Health::Gone))
+            health.is_some_and(|health| {
+                !matches!(
+                    health,
+                    Health::Unreachable | Health::Gone | Health::Draining
+                )
+            })
         };
         let is_silent = to.is_some_and(|node| !is_there(node));
         let received = to.and_then(|node| overview.receiving(node.0, *shard));

@@ -196,6 +196,22 @@ impl Network {
         Some(all.get(&group)?.load(Ordering::Relaxed))
     }
 
+    /// Marks the members that are receiving a snapshot of `group` as responding. While one installs it, its heartbeats
+    /// stay unanswered, and a leader that then purged its log would have to send another.
+    pub(crate) fn mark_receivers(
+        &self,
+        group: cluster::store::GroupId,
+        metrics: &mut openraft::RaftMetrics<crate::types::Config>,
+    ) {
+        for (member, answered_at) in metrics.heartbeat.iter_mut().flatten() {
+            if self.stalls.is_receiving((group, member.node())) {
+                *answered_at = Some(openraft::metrics::SerdeInstant::new(
+                    openraft::Instant::now(),
+                ));
+            }
+        }
+    }
+
     /// Describes the outgoing snapshots that do not bring their replica up to date.
     pub(crate) fn stalled_transfers(
         &self,

@@ -32,6 +32,8 @@ use crate::types::{Config, NodeId, Vote};
 /// A failed chunk would otherwise start the whole transfer again.
 const CHUNK_RETRIES: u32 = 5;
 const CHUNK_RETRY_DELAY: Duration = Duration::from_millis(500);
+/// The wait for the response to the last chunk, after which the sender polls for the result of the installation.
+const INSTALL_POLL_AFTER: Duration = Duration::from_secs(10);
 
 /// The source of transfer ids.
 static TRANSFERS: AtomicU64 = AtomicU64::new(1);
@@ -236,10 +238,12 @@ async fn send_chunks(
             pairs,
             is_last,
         };
-        // Older nodes cannot be asked for the result, so their response must arrive in time.
-        let must_wait = is_last && !network.resumes_snapshots();
-        let deadline =
-            network.timing.chunk_deadline + install_time(total_bytes * u64::from(must_wait));
+        let deadline = match (is_last, network.resumes_snapshots()) {
+            (false, _) => network.timing.chunk_deadline,
+            (true, true) => INSTALL_POLL_AFTER,
+            // Older nodes cannot be asked for the result, so their response must arrive in time.
+            (true, false) => network.timing.chunk_deadline + install_time(total_bytes),
+        };
         let request = match reused {
             Some(reused) => Request::ReusedChunk(chunk, reused),
             None => Request::Chunk(chunk),
@@ -286,6 +290,9 @@ async fn send_chunk(
     let mut failures = 0;
     let result = loop {
         let result = (network.call(target, RaftChannel::Snapshot, &requests, deadline)).await;
+        if let Ok([Response::Installing | Response::Chunk(_)]) = result.as_deref() {
+            network.stalls.answered((group.group(), target));
+        }
         match result.as_deref() {
             Ok([Response::Installing]) => failures = 0,
             Ok(_) | Err(CallError::Closed) => break result,

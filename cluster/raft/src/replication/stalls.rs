@@ -22,6 +22,8 @@ pub(super) struct Stalls(Mutex<BTreeMap<(GroupId, NodeId), Transfers>>);
 /// The consecutive transfers to one replica.
 struct Transfers {
     active_at: Instant,
+    /// When the replica last answered a request of a transfer.
+    answered_at: Option<Instant>,
     completed: u32,
     /// The last error, until a chunk has been accepted beyond the one that failed.
     error: Option<String>,
@@ -33,11 +35,24 @@ impl Stalls {
         all.retain(|_, transfers| transfers.active_at.elapsed() < FORGET_AFTER);
         let transfers = all.entry(replica).or_insert(Transfers {
             active_at: Instant::now(),
+            answered_at: None,
             completed: 0,
             error: None,
         });
         transfers.active_at = Instant::now();
         change(transfers);
+    }
+
+    pub(super) fn answered(&self, replica: (GroupId, NodeId)) {
+        self.update(replica, |transfers| {
+            transfers.answered_at = Some(Instant::now());
+        });
+    }
+
+    /// Returns whether the replica is receiving or installing a snapshot from this node.
+    pub(super) fn is_receiving(&self, replica: (GroupId, NodeId)) -> bool {
+        let answered_at = self.0.lock().get(&replica).and_then(|it| it.answered_at);
+        answered_at.is_some_and(|at| at.elapsed() < FORGET_AFTER)
     }
 
     /// Records that the replica has stored new pairs.

@@ -202,7 +202,11 @@ async fn a_slow_installation_does_not_repeat_the_transfer() {
     })
     .await;
     let pause = machines[2].apply_pause.write().await;
-    tokio::time::sleep(4 * tiny(1).timing.network.chunk_deadline).await;
+    // The writes of these two minutes would let the leader purge its log several times.
+    for number in 0..1_200 {
+        crate::common::write(&nodes[0], 0, number).await;
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
     drop(pause);
     agree(&Vec::from_iter(&nodes)).await;
     let written = machines[2].spool().counters().written_bytes;

@@ -185,6 +185,10 @@ const WITHOUT_CASE: &[(&str, &str)] = &[
     ("E0122", "only earlier versions report it"),
     ("E0124", "a page cannot contain a binary file"),
     ("E0126", "only earlier versions report it"),
+    (
+        "E0130",
+        "needs a manifest; covered by the tests of projects",
+    ),
     ("E0208", "the reserved names change with each version"),
     ("E0311", "a shard routes each message to an instance"),
     ("E0312", "a shard never delivers to an ended run"),
@@ -217,6 +221,10 @@ const WITHOUT_CASE: &[(&str, &str)] = &[
     ("W0041", "covered by the compiler's tests of portability"),
     ("W0042", "covered by the compiler's tests of lints"),
     ("W0043", "covered by the compiler's tests of portability"),
+    (
+        "W0052",
+        "needs a manifest; covered by the tests of projects",
+    ),
 ];
 
 #[test]

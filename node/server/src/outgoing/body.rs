@@ -52,71 +52,82 @@ pub(super) async fn read<F: Future<Output = Option<OwnedSemaphorePermit>>>(
     (max, options): (usize, ReadOptions),
     reserve: impl Fn(usize) -> F,
 ) -> Result<Received, HttpError> {
-    let (mut parts, body) = response.into_parts();
-    let named = parts.headers.get_all("content-encoding").iter();
-    let mut codings =
-        decoding::codings(&Vec::from_iter(named.filter_map(|it| it.to_str().ok())).join(","));
+    let (parts, body) = response.into_parts();
+    let mut head = head(url, &parts, options);
+    let header = |name: &str| {
+        let found = head.headers.iter().find(|header| header.0 == name);
+        found.map_or("", |header| header.1.as_str())
+    };
+    let mut codings = decoding::codings(header("content-encoding"));
     // A range of a compressed file is only useful together with the others.
     if body.is_end_stream() || parts.status == 206 && !options.is_standard {
         codings.clear();
     }
+    let media_type = header("content-type").split(';').next().unwrap_or_default();
+    let is_incremental =
+        (INCREMENTAL_TYPES.iter()).any(|it| it.eq_ignore_ascii_case(media_type.trim()));
+    let mut length = header("content-length").parse().unwrap_or(max).min(max);
+    let body = body.into_data_stream().map_err(std::io::Error::other);
+    let mut reader = Reader {
+        host: url.host_str().unwrap_or_default().to_owned(),
+        body: Some(body.boxed()),
+        pending: Bytes::new(),
+        _pool: pool,
+    };
+    // Unless the caller has asked for a stream or for the standard, a body that cannot be decompressed is no error.
+    let mut as_arrived = None;
     if !codings.is_empty() {
-        parts.headers.remove("content-encoding");
-        parts.headers.remove("content-length");
+        if !options.may_stream && !options.is_standard {
+            reader
+                .fill_reserved((max, options), || reserve(length))
+                .await?;
+            let body = reader.whole().ok_or(HttpError::TooLarge { max })?;
+            reader.body = Some(futures::stream::iter([Ok(body.clone())]).boxed());
+            as_arrived = Some(HttpResponse {
+                body,
+                ..head.clone()
+            });
+        }
+        reader.body = reader.body.map(|body| decoding::decode(body, &codings));
+        (head.headers).retain(|it| it.0 != "content-encoding" && it.0 != "content-length");
+        length = max;
     }
+    let may_stream = options.may_stream && parts.status.is_success();
+    if may_stream && is_incremental {
+        return Ok((head, Some(reader), None));
+    }
+    let reservation = match reader
+        .fill_reserved((max, options), || reserve(length))
+        .await
+    {
+        Ok(reservation) => reservation,
+        Err(error) => {
+            return as_arrived
+                .map(|response| (response, None, None))
+                .ok_or(error);
+        }
+    };
+    match reader.whole() {
+        Some(body) => head.body = body,
+        None if may_stream => return Ok((head, Some(reader), None)),
+        None => return Err(HttpError::TooLarge { max }),
+    }
+    Ok((head, None, reservation))
+}
+
+/// Returns a response without its body.
+fn head(url: &Url, parts: &hyper::http::response::Parts, options: ReadOptions) -> HttpResponse {
     let reason = parts
         .extensions
         .get::<ReasonPhrase>()
         .filter(|_| options.is_standard);
-    let mut head = HttpResponse {
+    HttpResponse {
         status: parts.status.as_u16(),
         status_text: reason.map(|reason| header_text(reason.as_bytes(), false)),
         url: url.to_string(),
         headers: joined(&parts.headers, options.is_standard),
         body: Bytes::new(),
-    };
-    let header = |name: &str| {
-        parts
-            .headers
-            .get(name)
-            .and_then(|value| value.to_str().ok())
-            .unwrap_or_default()
-    };
-    let media_type = header("content-type")
-        .split(';')
-        .next()
-        .unwrap_or_default()
-        .trim();
-    let may_stream = options.may_stream && parts.status.is_success();
-    let body = body
-        .into_data_stream()
-        .map_err(std::io::Error::other)
-        .boxed();
-    let mut reader = Reader {
-        host: url.host_str().unwrap_or_default().to_owned(),
-        body: Some(decoding::decode(body, &codings)),
-        pending: Bytes::new(),
-        _pool: pool,
-    };
-    if may_stream
-        && INCREMENTAL_TYPES
-            .iter()
-            .any(|it| it.eq_ignore_ascii_case(media_type))
-    {
-        return Ok((head, Some(reader), None));
     }
-    reader.fill(max.min(budget::FREE_BYTES), options).await?;
-    let mut reservation = None;
-    if reader.body.is_some() {
-        reservation = reserve(header("content-length").parse().unwrap_or(max).min(max)).await;
-        reader.fill(max, options).await?;
-    }
-    match reader.body {
-        None => head.body = reader.pending,
-        Some(_) if may_stream => return Ok((head, Some(reader), None)),
-        Some(_) => return Err(HttpError::TooLarge { max }),
-    }
-    Ok((head, None, reservation))
 }
 
 /// The Fetch standard has one character for each byte. Otherwise that applies only to what is not UTF-8.
@@ -187,6 +198,28 @@ impl Reader {
         }
         self.pending = bytes.freeze();
         Ok(())
+    }
+
+    /// Like `fill`, but first reserves memory for a body that is not small.
+    async fn fill_reserved<F: Future<Output = Option<OwnedSemaphorePermit>>>(
+        &mut self,
+        (max, options): (usize, ReadOptions),
+        reserve: impl FnOnce() -> F,
+    ) -> Result<Option<OwnedSemaphorePermit>, HttpError> {
+        self.fill(max.min(budget::FREE_BYTES), options).await?;
+        if self.body.is_none() {
+            return Ok(None);
+        }
+        let reservation = reserve().await;
+        self.fill(max, options).await?;
+        Ok(reservation)
+    }
+
+    /// Takes the pending bytes if the body has ended.
+    fn whole(&mut self) -> Option<Bytes> {
+        self.body
+            .is_none()
+            .then(|| std::mem::take(&mut self.pending))
     }
 
     async fn frame(&mut self) -> Result<Option<Bytes>, HttpError> {

@@ -71,7 +71,17 @@ fn work(node: &NodeView) -> u64 {
 
 /// Returns whether draining is over, because the node is empty or no other node is live.
 fn is_drained(view: &ClusterView, node: &NodeView) -> bool {
-    (node.leads == 0 && node.replicas == 0) || others(view, node) == 0
+    // A replica that is being added does not count yet, but may still become a voter.
+    let adding = [
+        format!("add on {}", node.name),
+        format!("add on {} ({})", node.name, node.id),
+    ];
+    let is_receiving = view
+        .shards
+        .iter()
+        .filter_map(|shard| shard.moving.as_ref())
+        .any(|it| adding.contains(it));
+    (node.leads == 0 && node.replicas == 0 && !is_receiving) || others(view, node) == 0
 }
 
 fn others(view: &ClusterView, node: &NodeView) -> usize {

@@ -143,20 +143,13 @@ async fn deploy(
         prunes: files.is_empty(),
         ..scripts
     });
-    let names: Vec<PathBuf> = match &gathered {
-        Ok(scripts) => scripts
-            .files
-            .texts
-            .keys()
-            .map(|name| directory.path(name))
-            .collect(),
-        Err(rejected) => rejected
-            .sources
-            .iter()
-            .map(|source| directory.path(&source.name))
-            .collect(),
+    let names = match &gathered {
+        Ok(scripts) => Vec::from_iter(scripts.files.texts.keys()),
+        Err(rejected) => Vec::from_iter(rejected.sources.iter().map(|source| &source.name)),
     };
-    watched.watch(&names);
+    watched.watch(&Vec::from_iter(
+        names.iter().map(|name| directory.path(name)),
+    ));
     watched.watch(files);
     match gathered {
         Ok(scripts) if before.as_ref() == Some(&scripts) => before,

@@ -56,13 +56,17 @@ fn loaded_rules_apply_from_then_on() {
         .expect_code(1)
         .reports(&["newer than 2020a"]);
     write_release(directory.path(), "2999a");
-    run(&cluster, &load).expect_code(0).prints(&["2999a"]);
+    run(&cluster, &load)
+        .expect_code(1)
+        .reports(&["a year later than"]);
+    write_release(directory.path(), "2026z");
+    run(&cluster, &load).expect_code(0).prints(&["2026z"]);
     assert_eq!(read(&cluster), json!(["13", "21"]));
 
     cluster.nodes[0].kill();
     cluster.nodes[0].restart();
     assert_eq!(read(&cluster), json!(["13", "21", "21"]));
     run(&cluster, &["schedules"]).prints(&["-01-02T03:00"]);
-    run(&cluster, &["doctor"]).prints(&["release 2999a"]);
+    run(&cluster, &["doctor"]).prints(&["release 2026z"]);
     run(&cluster, &["verify"]).expect_code(0);
 }

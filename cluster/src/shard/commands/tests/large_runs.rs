@@ -315,11 +315,11 @@ fn a_completed_run_keeps_one_copy_of_its_input_and_compares_a_repeated_start_wit
         assert_eq!(result, Some(body(&INPUT_BYTES.to_string())));
         for (input, is_refused) in [(&input, false), (&input.replacen('x', "y", 1), true)] {
             let outcome = replicas.0[0].start_with("Big/a", Some(body(input)));
-            assert_eq!(
-                matches!(outcome, Outcome::Rejected(_)),
-                is_refused,
-                "{outcome:?}"
-            );
+            let Outcome::Rejected(rejection) = outcome else {
+                panic!("{outcome:?}");
+            };
+            // With this code, the gateway attaches the caller to the run.
+            assert_eq!(rejection.code != crate::codes::RUNNING, is_refused);
         }
     }
 }

@@ -45,11 +45,21 @@ function headersOf(table: HeaderTable): Record<string, HeaderValue> {
   return Object.fromEntries(headers);
 }
 
+/** Before edition 3, `Http` returns a body that it cannot decompress as it arrived. */
+function isStillCompressed({ base64, status, headers }: Outcome): boolean {
+  if (edition >= 3 || base64 === undefined || status === 206) return false;
+  const codings = String(headers?.["content-encoding"]).toLowerCase().split(",");
+  return codings.some(coding => ["gzip", "x-gzip", "deflate", "br", "zstd"].includes(coding.trim()));
+}
+
 function toResponse(outcome: Outcome, exchange: Exchange): Response {
   if (outcome.type === "error") throw networkError("fetch failed", outcome);
   if (exchange.redirect === "error" && REDIRECT_STATUSES.includes(outcome.status!)) {
     const message = `${exchange.url} redirects, and \`redirect\` is "error"`;
     throw networkError("fetch failed", { code: "E-http-redirect", message });
+  }
+  if (isStillCompressed(outcome)) {
+    throw networkError("fetch failed", { message: `the body of ${exchange.url} cannot be decompressed` });
   }
   if (exchange.integrity && !hasIntegrity(outcome, exchange.integrity)) {
     throw networkError("fetch failed", { message: `the body of ${exchange.url} does not match \`integrity\`` });
