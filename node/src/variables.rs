@@ -173,6 +173,9 @@ impl Variables {
                 "warning: {name} is stored with the program, but looks like a credential; if it is one, declare \
                  `\"{name}\": {{ \"secret\": \"{name}\" }}` under `variables` in troupe.project.json"
             )),
+            ((Kind::ReadableSecret, _), value) if server::readable_secrets::has_visible_password(value) => Some(format!(
+                "warning: the password in {name} is short or an ordinary word, so it is hidden only within the whole value"
+            )),
             ((Kind::Secret, _), value) if value.is_empty() => Some(format!("warning: the secret {name} is empty, so its uses fail")),
             _ => None,
         });

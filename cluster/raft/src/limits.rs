@@ -70,8 +70,8 @@ impl LogLimits {
 /// The memory limits of a node's shards.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemoryLimits {
-    /// The total size of decoded workers cached by all shards. Default 256 MiB, about 200,000 small workers. Others are
-    /// loaded from disk on demand.
+    /// The total size of large bodies and of the decoded workers that all shards cache. Default 256 MiB, about 200,000
+    /// small workers. Others are loaded from disk on demand.
     pub worker_bytes_max: usize,
     /// The amount of unflushed state above which client requests are rejected; at twice this amount, applying entries
     /// blocks. Default 64 MiB, several times the normal level. The memory in use is about twice the amount.

@@ -17,6 +17,7 @@ use cluster_raft::ports::disk::FileDisk;
 use cluster_raft::ports::{SystemClock, SystemEntropy};
 use cluster_raft::rpc::Buses;
 use cluster_raft::state_machine::apply_threads::ThreadPool;
+use cluster_raft::state_machine::body_pools::BodyPools;
 use cluster_raft::types::NodeInfo;
 use cluster_raft::{Config as GroupsConfig, Groups, Ports};
 use cluster_store::{DiskSettings, DiskStores};
@@ -97,13 +98,14 @@ impl Node {
         let statuses = Arc::clone(&context.subscriptions);
         let backups = context.backups.clone();
         let test_clock = context.test_clock.as_ref().map(|it| Arc::clone(&it.clock));
+        let bodies = context.bodies.clone();
         let server = Server::start(listener, context)?;
 
         let bus = Arc::clone(&buses.traffic);
-        let outgoing = (client(config, http, &egress), Arc::clone(&egress));
+        let outgoing = (client(config, http, &egress, &bodies), Arc::clone(&egress));
         let mut settings = groups_config(config, http)?;
         let ports = ports(config, buses, outgoing, sink.clone(), &settings.latencies)?;
-        (settings.startup, settings.test_clock) = (startup, test_clock);
+        (settings.startup, settings.test_clock, settings.bodies) = (startup, test_clock, bodies);
         settings.console = console.clone().map(|it| it as Arc<dyn ConsoleSink>);
         settings.program_spans = sink.clone().map(|it| it as Arc<dyn ProgramSpanSink>);
         let groups = Groups::start(settings, ports).await?;
@@ -257,7 +259,7 @@ fn http_context(
             .test_clock
             .map(|mode| StoredClock::open(mode, &config.data).map(Arc::new))
             .transpose()?,
-        large_bodies: SharedState::large_bodies(),
+        bodies: BodyPools::within(usize::try_from(config.worker_memory_mib << 20)?),
         hosts: Hosts::new(&config.http_hosts, config.public_url.as_deref(), http),
         access: access(config, http)?,
         encryption: config
@@ -310,11 +312,15 @@ fn ports(
     })
 }
 
-fn client(config: &Config, http: SocketAddr, egress: &Arc<EgressPolicy>) -> OutgoingClient {
+fn client(
+    config: &Config,
+    http: SocketAddr,
+    egress: &Arc<EgressPolicy>,
+    bodies: &BodyPools,
+) -> OutgoingClient {
     let public_url = config.public_url.clone();
     let public_url = public_url.unwrap_or_else(|| advertised(config, http));
-    OutgoingClient::new(Arc::clone(egress), public_url)
-        .with_response_budget((config.worker_memory_mib << 20) / 4)
+    OutgoingClient::new(Arc::clone(egress), public_url).with_response_pool(bodies.responses.clone())
 }
 
 fn groups_config(config: &Config, http: SocketAddr) -> anyhow::Result<GroupsConfig> {

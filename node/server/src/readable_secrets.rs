@@ -4,10 +4,11 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use cluster::SystemState;
 use parking_lot::RwLock;
+use regex::Regex;
 use serde_json::Value;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -30,8 +31,8 @@ pub(crate) fn hide(values: &[String]) {
     for value in values.iter().filter(|value| known.insert((*value).clone())) {
         let redactor = redactor.get_or_insert_default();
         for part in parts(value) {
-            // URLs and PEM files start with public text, and their private parts are in the list too.
-            if part.contains("://") || part.contains("-----") {
+            // Connection strings and PEM files start with public text, and their private parts are in the list too.
+            if part.contains("://") || part.contains("-----") || !passwords(&part).is_empty() {
                 redactor.add(&part, None);
             } else {
                 redactor.add_with_start(&part);
@@ -67,6 +68,39 @@ fn private_strings(value: &Value, name: &str) -> Vec<String> {
     }
 }
 
+/// Returns the passwords in a connection string. A URL parser would reject many, such as those with several hosts.
+fn passwords(value: &str) -> Vec<String> {
+    static PATTERNS: LazyLock<[Regex; 2]> = LazyLock::new(|| {
+        let in_url = r"^[^/@]*://[^:/?#]*:([^/?#]*|[0-9]*[^0-9/,?][^?]*)@";
+        let named =
+            r#"(?i-u:key|secret|token|password|pwd|sig)=(?:"([^"]*)"|'([^']*)'|([^;& \n]*))"#;
+        [in_url, named].map(|pattern| Regex::new(pattern).expect("the pattern is valid"))
+    });
+    let found = PATTERNS
+        .iter()
+        .flat_map(|pattern| pattern.captures_iter(value));
+    let texts = found.filter_map(|groups| groups.iter().skip(1).flatten().next());
+    let texts = texts.filter(|text| !text.is_empty());
+    let decode = |text| percent_encoding::percent_decode_str(text).decode_utf8_lossy();
+    texts
+        .map(|text| decode(text.as_str()).into_owned())
+        .collect()
+}
+
+/// Returns whether a password would also occur by chance, like `postgres`, so that replacing it would change results.
+fn is_ordinary_text(password: &str) -> bool {
+    let is_word = password.len() < 2 * PART_BYTES_MIN
+        && password.bytes().all(|byte| byte.is_ascii_lowercase());
+    password.len() < PART_BYTES_MIN || is_word
+}
+
+/// Returns whether a value contains a password that is hidden only as a part of it.
+#[must_use]
+pub fn has_visible_password(value: &str) -> bool {
+    let passwords = passwords(value);
+    !value.contains("-----BEGIN") && passwords.iter().any(|it| is_ordinary_text(it))
+}
+
 /// Returns the texts that hide a value: itself, and the parts of it that libraries extract.
 pub(crate) fn parts(value: &str) -> Vec<String> {
     let mut parts = vec![value.to_owned()];
@@ -81,11 +115,10 @@ pub(crate) fn parts(value: &str) -> Vec<String> {
                 .filter(|line| line.len() >= 2 * PART_BYTES_MIN && !line.starts_with("-----"))
                 .map(str::to_owned),
         );
-    } else if let Ok(url) = url::Url::parse(value) {
-        let password = percent_encoding::percent_decode_str(url.password().unwrap_or_default());
-        parts.push(password.decode_utf8_lossy().into_owned());
-        let private = url.query_pairs().filter(|(name, _)| is_private(name));
-        parts.extend(private.map(|(_, value)| value.into_owned()));
+    } else if let passwords = passwords(value)
+        && !passwords.is_empty()
+    {
+        parts.extend(passwords.into_iter().filter(|it| !is_ordinary_text(it)));
     } else if let Some((_, key)) = value
         .split_once('_')
         .filter(|(prefix, key)| prefix.len() <= 6 && key.len() >= 20)
@@ -123,14 +156,33 @@ pub(crate) fn follow(mut states: watch::Receiver<Arc<SystemState>>) -> JoinHandl
 mod tests {
     #[test]
     fn the_private_parts_of_a_value_are_hidden_too() {
-        assert_eq!(
-            super::parts("postgres://app:pass%2Fword@db/shop")[1..],
-            ["pass/word"]
-        );
-        assert_eq!(
-            super::parts("postgres://db/shop?user=operator&password=hunter22")[1..],
-            ["hunter22"]
-        );
+        for (value, password) in [
+            ("postgres://app:pass%2Fword@db/shop", "pass/word"),
+            ("postgres://app:Ab3/xY9+kLm2@db/shop", "Ab3/xY9+kLm2"),
+            ("postgres://app:at@sign12@db/shop", "at@sign12"),
+            (
+                "postgres://db:5432/shop?user=a@b&password=hunter22",
+                "hunter22",
+            ),
+            (
+                "mongodb://app:M0ngoPass@one:27017,two:27017/shop",
+                "M0ngoPass",
+            ),
+            ("redis://:R3disPass@cache", "R3disPass"),
+            (
+                "jdbc:mysql://db/shop?password=hunter22&ssl=true",
+                "hunter22",
+            ),
+            ("Server=db;User Id=app;Password=hunter22;", "hunter22"),
+            ("host=db password='two words' user=app", "two words"),
+        ] {
+            assert_eq!(super::parts(value), [value, password]);
+            assert!(!super::has_visible_password(value), "{value}");
+        }
+        for value in ["postgres://postgres:postgres@db", "redis://:s3cr3t7@cache"] {
+            assert_eq!(super::parts(value), [value]);
+            assert!(super::has_visible_password(value), "{value}");
+        }
         let line = "A".repeat(64);
         let account = format!(
             r#"{{"client_email":"shop@example.com","private_key":"-----BEGIN KEY-----\n{line}\n"}}"#

@@ -54,7 +54,8 @@ const host = `127.0.0.1:${server.address().port}`;
 const readable = {
   DATABASE_URL: databaseUrl,
   WEBHOOK_SECRET: `whsec_${webhookKey}`,
-  GITHUB_APP_KEY: pem,
+  // GitHub issues its keys in this format.
+  GITHUB_APP_KEY: privateKey.export({ type: "pkcs1", format: "pem" }),
   SERVICE_ACCOUNT: JSON.stringify({ client_email: "shop@project.example", private_key: pem }),
   LINK_KEY: linkKey,
 };

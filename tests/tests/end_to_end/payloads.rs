@@ -129,3 +129,27 @@ fn oversized_messages_are_rejected_before_they_are_logged() {
     });
     assert_eq!(letter["cause"]["code"], "E-too-large");
 }
+
+#[test]
+fn large_calls_that_wait_for_their_replies_leave_room_for_others() {
+    const GATE: &str = r#"import { actor, until } from "troupe";
+        export const Gate = actor(class {
+          arrived = 0;
+          async pass(text, count) { this.arrived++; await until(() => this.arrived === count); return text.length; }
+        }, { concurrent: ["pass"] });"#;
+    const CALLS: usize = 24;
+    let cluster = Cluster::single(&Options::default());
+    cluster.deploy(&[("gate.js", GATE)]);
+    let (url, large) = (cluster.any().url(), text(1, 400_000));
+    let call = json!({ "type": "pass", "args": [large, CALLS] });
+    let pass = || {
+        let path = "/v1/workers/Gate/instances/a/messages?wait=reply";
+        let reply = HttpClient::with_deadline(&url, 3 * TIMEOUT).post(path, &call);
+        assert_eq!(reply.expect(200).body, json!(400_000));
+    };
+    std::thread::scope(|scope| {
+        for _ in 0..CALLS {
+            scope.spawn(pass);
+        }
+    });
+}

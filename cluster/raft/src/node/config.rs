@@ -10,6 +10,7 @@ use crate::limits::{
 };
 use crate::membership::discovery::Discovery;
 use crate::placement::Founding;
+use crate::state_machine::body_pools::BodyPools;
 use crate::types::NodeInfo;
 
 /// Settings of a node's groups.
@@ -43,6 +44,8 @@ pub struct Config {
     pub payload_limits: PayloadLimits,
     /// The memory limits.
     pub memory_limits: MemoryLimits,
+    /// The memory that large bodies take from the cached workers.
+    pub bodies: BodyPools,
     /// The limits on the side effects that shard leaders perform, such as service calls.
     pub driver_limits: DriverLimits,
     /// The intervals and timeouts between nodes.
@@ -83,6 +86,7 @@ impl Config {
             proposer_limits: ProposerLimits::default(),
             payload_limits: PayloadLimits::default(),
             memory_limits: MemoryLimits::default(),
+            bodies: BodyPools::within(MemoryLimits::default().worker_bytes_max),
             driver_limits: DriverLimits::default(),
             cluster_limits: ClusterLimits::default(),
             test_clock: None,

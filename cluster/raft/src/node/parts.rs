@@ -175,7 +175,11 @@ fn opener(config: &Config, ports: &Ports, prepared: &Prepared) -> Opener {
         clock: Arc::clone(&ports.clock),
         entropy: Arc::clone(&ports.entropy),
         spans: Arc::clone(&ports.spans),
-        memory: Memory::new(config.memory_limits.clone(), Arc::clone(&ports.stores)),
+        memory: Memory::new(
+            config.memory_limits.clone(),
+            config.bodies.clone(),
+            Arc::clone(&ports.stores),
+        ),
         pacer: Arc::default(),
         threads: u32::try_from(ports.apply.parallelism()).unwrap_or(u32::MAX),
         activity: Activity::new(),

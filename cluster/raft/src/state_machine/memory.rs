@@ -1,7 +1,8 @@
-//! The memory budget of a node's shards: cached workers and unflushed state.
+//! The memory budget of a node's shards: cached workers, large bodies and unflushed state.
 //!
-//! The shards share one worker cache. When it is full, those that use the most give up their instances. If flushing lags,
-//! client requests are rejected first, and apply blocks if that is not enough. No command's result depends on the budget.
+//! The shards share one worker cache, which gets what large bodies leave of the budget. When it is full, the shards that
+//! use the most give up their instances. If flushing lags, client requests are rejected first, and apply blocks if
+//! that is not enough. No command's result depends on the budget.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -9,6 +10,7 @@ use std::time::Duration;
 
 use cluster::store::StoreProvider;
 
+use super::body_pools::BodyPools;
 use crate::limits::MemoryLimits;
 
 /// The polling interval while apply waits for the disk.
@@ -17,6 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The memory budget of a node's shards.
 pub struct Memory {
     limits: MemoryLimits,
+    bodies: BodyPools,
     stores: Arc<dyn StoreProvider>,
     groups: AtomicUsize,
     worker_bytes: AtomicUsize,
@@ -38,9 +41,14 @@ pub struct MemoryStatistics {
 impl Memory {
     /// Creates the budget for the shards in `stores`.
     #[must_use]
-    pub fn new(limits: MemoryLimits, stores: Arc<dyn StoreProvider>) -> Arc<Self> {
+    pub fn new(
+        limits: MemoryLimits,
+        bodies: BodyPools,
+        stores: Arc<dyn StoreProvider>,
+    ) -> Arc<Self> {
         Arc::new(Self {
             limits,
+            bodies,
             stores,
             groups: AtomicUsize::new(0),
             worker_bytes: AtomicUsize::new(0),
@@ -71,12 +79,19 @@ impl Memory {
         }
     }
 
+    fn worker_bytes_max(&self) -> usize {
+        let budget = self.limits.worker_bytes_max;
+        budget
+            .saturating_sub(self.bodies.reserved_bytes())
+            .max(budget / 4)
+    }
+
     /// Returns the current usage.
     #[must_use]
     pub fn statistics(&self) -> MemoryStatistics {
         MemoryStatistics {
             worker_bytes: self.worker_bytes.load(Ordering::Relaxed) as u64,
-            worker_bytes_max: self.limits.worker_bytes_max as u64,
+            worker_bytes_max: self.worker_bytes_max() as u64,
             unflushed_bytes: self.stores.unflushed_bytes(),
             unflushed_bytes_max: self.limits.unflushed_bytes_max,
         }
@@ -93,15 +108,11 @@ impl Share {
     /// Returns the current limit of this group's worker cache: all that the others leave, and at least an equal share.
     #[must_use]
     pub fn worker_bytes_max(&self) -> usize {
-        let Memory {
-            limits,
-            groups,
-            worker_bytes,
-            ..
-        } = &*self.memory;
-        let others = (worker_bytes.load(Ordering::Relaxed)).saturating_sub(self.worker_bytes);
-        let equal = limits.worker_bytes_max / groups.load(Ordering::Relaxed).max(1);
-        limits.worker_bytes_max.saturating_sub(others).max(equal)
+        let (memory, limit) = (&self.memory, self.memory.worker_bytes_max());
+        let others =
+            (memory.worker_bytes.load(Ordering::Relaxed)).saturating_sub(self.worker_bytes);
+        let equal = limit / memory.groups.load(Ordering::Relaxed).max(1);
+        limit.saturating_sub(others).max(equal)
     }
 
     /// Returns the limit for each shard at which the group's shards, with caches of these sizes, fit its own limit.
@@ -149,7 +160,7 @@ mod tests {
             worker_bytes_max: 1000,
             unflushed_bytes_max: 10,
         };
-        Memory::new(limits, Arc::new(stores.clone()))
+        Memory::new(limits, BodyPools::within(1000), Arc::new(stores.clone()))
     }
 
     #[test]
@@ -167,6 +178,19 @@ mod tests {
         drop(one);
         assert_eq!(two.worker_bytes_max(), 1000);
         assert_eq!(memory.statistics().worker_bytes, 0);
+    }
+
+    #[tokio::test]
+    async fn instances_get_what_bodies_leave() {
+        let memory = memory(&MemoryStores::new(FlushMode::OnDemand));
+        let share = memory.share();
+        let request = memory.bodies.requests.reserve(300).await;
+        let response = memory.bodies.responses.reserve(200).await;
+        assert_eq!(share.worker_bytes_max(), 500);
+        let larger = memory.bodies.requests.reserve(5000).await;
+        assert_eq!(share.worker_bytes_max(), 250);
+        drop((request, response, larger));
+        assert_eq!(share.worker_bytes_max(), 1000);
     }
 
     #[tokio::test(start_paused = true)]

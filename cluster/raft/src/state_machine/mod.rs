@@ -8,6 +8,7 @@ pub mod activity;
 pub mod agreement;
 pub mod applied;
 pub mod apply_threads;
+pub mod body_pools;
 pub mod events;
 pub mod extent;
 mod helper_threads;

@@ -117,7 +117,7 @@ pub struct Config {
     pub console_logs: ConsoleLogs,
     /// The size of the state store's block cache, in MiB.
     pub store_cache_mib: u64,
-    /// The memory for decoded instances across all shards of the node, in MiB. Others are loaded from disk on demand.
+    /// The memory for large bodies and decoded instances, in MiB. Other instances are loaded from disk on demand.
     pub worker_memory_mib: u64,
     /// The limit on history stored on the node, in MiB. Above it, the oldest steps are pruned before their `retention`
     /// period ends. 0 disables the limit.

@@ -26,8 +26,9 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use cluster_raft::node::startup::Startup;
+use cluster_raft::state_machine::body_pools::BodyPools;
 use tokio::net::TcpListener;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 
 use crate::access::Access;
 use crate::administration::Administration;
@@ -102,8 +103,8 @@ pub struct SharedState {
     pub spans: Option<Arc<SinkCounts>>,
     /// The export counters of console output, if it is sent over OTLP.
     pub console_logs: Option<Arc<SinkCounts>>,
-    /// Permits for reading large request bodies, which bound memory use.
-    pub large_bodies: Arc<Semaphore>,
+    /// The memory for large bodies.
+    pub bodies: BodyPools,
     /// The allowed `Host` headers.
     pub hosts: Hosts,
     /// The access rules; `None` on an unsecured node.
@@ -129,12 +130,6 @@ pub struct SharedState {
 }
 
 impl SharedState {
-    /// Creates the permits for large request bodies.
-    #[must_use]
-    pub fn large_bodies() -> Arc<Semaphore> {
-        Arc::new(Semaphore::new(request::LARGE_BODIES))
-    }
-
     /// Returns the components, or an error if the node has not joined its cluster yet.
     fn components(&self) -> Result<&Components, GatewayError> {
         self.components

@@ -6,10 +6,9 @@ mod form;
 mod multipart;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::BodyDataStream;
+use axum::body::{BodyDataStream, HttpBody};
 use axum::extract::{FromRequest, FromRequestParts, Query, RawPathParams, Request};
 use axum::http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use axum::http::request::Parts;
@@ -34,13 +33,11 @@ pub(super) const PAGE_MAX: usize = 1000;
 const BODY_BYTES_MAX: usize = 18 * 1024 * 1024;
 /// The maximum size of a body with scripts, enough for the largest script and its packages as JSON strings.
 const SCRIPTS_BYTES_MAX: usize = 32 * 1024 * 1024;
-/// The size above which reading a body needs one of the [`LARGE_BODIES`] permits.
+/// The size above which reading a body needs a reservation of memory.
 const LARGE_BYTES: usize = 256 * 1024;
-/// The number of large bodies processed concurrently. Others wait.
-pub(super) const LARGE_BODIES: usize = 16;
-/// The timeout for each chunk of a body, because a stalled client holds a permit that others need.
+/// The timeout for each chunk of a body, because a stalled client holds memory that others need.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a large body waits for a permit.
+/// How long a large body waits for memory.
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How much of an oversized body is drained before responding. A client that is still writing would miss the response.
 const READ_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -113,7 +110,7 @@ pub(super) struct Body {
     multipart: Option<String>,
     /// The `charset` parameter of the `Content-Type` header.
     charset: Option<String>,
-    /// The permit for a large body, held until the handler drops the body.
+    /// The memory of a large body, held until the handler drops the body.
     _permit: Option<OwnedSemaphorePermit>,
 }
 
@@ -151,11 +148,18 @@ impl Body {
         let multipart = multipart.map(str::to_owned);
         let must_be_json = is_json(media_type);
         let codings = codings(request.headers());
+        // The size of a compressed body is known only afterwards.
+        let declared = request
+            .body()
+            .size_hint()
+            .exact()
+            .filter(|_| codings.is_none());
+        let needed = declared.map_or(max, |bytes| bytes.min(max as u64) as usize);
         let mut body = request.into_body().into_data_stream();
         let (mut kept, mut read, mut permit) = (BytesMut::new(), 0, None);
         while let Some(part) = next_part(&mut body).await? {
             if read > LARGE_BYTES && permit.is_none() {
-                permit = Some(acquire_permit(context).await?);
+                permit = Some(reserve(context, needed).await?);
             }
             read += part.len();
             if read > READ_BYTES_MAX {
@@ -173,12 +177,14 @@ impl Body {
             // Any compressed body may turn out to be large.
             let held = match permit.take() {
                 Some(held) => held,
-                None => acquire_permit(context).await?,
+                None => reserve(context, max).await?,
             };
             let (plain, held) = decompress(codings, bytes.clone(), max, held).await?;
             permit = (read.max(plain.len()) > LARGE_BYTES).then_some(held);
             compressed = Some(std::mem::replace(&mut bytes, plain));
         }
+        let used = bytes.len() + compressed.as_ref().map_or(0, Bytes::len);
+        let permit = permit.map(|mut held| held.split(used).unwrap_or(held));
         Ok(Body {
             is_form: is_declared_form && is_form(&bytes),
             multipart: multipart.filter(|_| !looks_like_json(&bytes)),
@@ -258,16 +264,15 @@ async fn next_part(body: &mut BodyDataStream) -> Result<Option<Bytes>, GatewayEr
     }
 }
 
-async fn acquire_permit(context: &Context) -> Result<OwnedSemaphorePermit, GatewayError> {
-    let permits = Arc::clone(&context.large_bodies);
-    match tokio::time::timeout(PERMIT_TIMEOUT, permits.acquire_owned()).await {
-        Ok(permit) => Ok(permit.expect("the large-body semaphore is never closed")),
-        Err(_) => Err(GatewayError::Refused(Rejection {
+async fn reserve(context: &Context, bytes: usize) -> Result<OwnedSemaphorePermit, GatewayError> {
+    let reservation = context.bodies.requests.reserve(bytes);
+    tokio::time::timeout(PERMIT_TIMEOUT, reservation).await.map_err(|_| {
+        GatewayError::Refused(Rejection {
             code: codes::BUSY.to_owned(),
-            message: format!("the limit of {LARGE_BODIES} concurrent large requests is reached"),
+            message: "other large requests are using this node's memory for them, which is half of `worker_memory_mib`".to_owned(),
             retry_after_ms: Some(1_000),
-        })),
-    }
+        })
+    })
 }
 
 impl Body {

@@ -46,7 +46,7 @@ pub(super) async fn within<T>(
 pub(super) type Received = (HttpResponse, Option<Reader>, Option<OwnedSemaphorePermit>);
 
 /// Reads a response whose whole body has at most `max` bytes. The caller redacts all but the stream.
-pub(super) async fn read<F: Future<Output = Option<OwnedSemaphorePermit>>>(
+pub(super) async fn read<F: Future<Output = OwnedSemaphorePermit>>(
     url: &Url,
     (response, pool): (Response<Incoming>, Pool),
     (max, options): (usize, ReadOptions),
@@ -201,7 +201,7 @@ impl Reader {
     }
 
     /// Like `fill`, but first reserves memory for a body that is not small.
-    async fn fill_reserved<F: Future<Output = Option<OwnedSemaphorePermit>>>(
+    async fn fill_reserved<F: Future<Output = OwnedSemaphorePermit>>(
         &mut self,
         (max, options): (usize, ReadOptions),
         reserve: impl FnOnce() -> F,
@@ -212,7 +212,7 @@ impl Reader {
         }
         let reservation = reserve().await;
         self.fill(max, options).await?;
-        Ok(reservation)
+        Ok(Some(reservation))
     }
 
     /// Takes the pending bytes if the body has ended.

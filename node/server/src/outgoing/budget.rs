@@ -1,19 +1,14 @@
 //! Bounds the memory of the large responses that a node is reading or committing. Further ones wait in their sockets.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use cluster_raft::state_machine::body_pools::BodyPool;
+use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::Instant;
 
 /// The part of a response that needs no reservation, so that ordinary requests never wait for downloads.
 pub(super) const FREE_BYTES: usize = 256 << 10;
-
-pub(super) struct ResponseBudget {
-    available: Arc<Semaphore>,
-    total: u32,
-}
 
 /// The time limit of a request. It stands still while the response waits for memory.
 pub(super) struct Deadline(watch::Sender<Option<Instant>>);
@@ -29,30 +24,19 @@ impl AsRef<[u8]> for Reserved {
     }
 }
 
-impl ResponseBudget {
-    pub(super) fn new(bytes: u64) -> Self {
-        let total = u32::try_from(bytes).unwrap_or(u32::MAX).max(1);
-        let available = Arc::new(Semaphore::new(total as usize));
-        Self { available, total }
-    }
-
-    /// Waits for the memory of a whole response. Reserving it in parts could leave every response short of its last one.
-    pub(super) async fn reserve(
-        &self,
-        bytes: usize,
-        deadline: &Deadline,
-    ) -> Option<OwnedSemaphorePermit> {
-        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(self.total);
-        let left = deadline
-            .0
-            .send_replace(None)
-            .map(|end| end.saturating_duration_since(Instant::now()));
-        let reservation = Arc::clone(&self.available).acquire_many_owned(bytes).await;
-        deadline
-            .0
-            .send_replace(left.map(|left| Instant::now() + left));
-        reservation.ok()
-    }
+/// Waits for the memory of a whole response, with the deadline stopped.
+pub(super) async fn reserve(
+    pool: &BodyPool,
+    bytes: usize,
+    deadline: &Deadline,
+) -> OwnedSemaphorePermit {
+    let end = deadline.0.send_replace(None);
+    let left = end.map(|end| end.saturating_duration_since(Instant::now()));
+    let reservation = pool.reserve(bytes).await;
+    deadline
+        .0
+        .send_replace(left.map(|left| Instant::now() + left));
+    reservation
 }
 
 /// Makes a reservation last until the last clone of `body` is dropped.
@@ -90,17 +74,14 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_response_waits_for_memory_without_using_its_time() {
-        let (budget, deadline) = (
-            ResponseBudget::new(10),
-            Deadline::after(Duration::from_secs(5)),
-        );
-        let first = attach(Bytes::new(), budget.reserve(8, &deadline).await);
+        let (pool, deadline) = (BodyPool::new(10), Deadline::after(Duration::from_secs(5)));
+        let first = attach(Bytes::new(), Some(reserve(&pool, 8, &deadline).await));
         let started = Instant::now();
         let release = async move {
             tokio::time::sleep(Duration::from_secs(60)).await;
             drop(first);
         };
-        let _ = tokio::join!(budget.reserve(20, &deadline), release, deadline.expired());
+        let _ = tokio::join!(reserve(&pool, 20, &deadline), release, deadline.expired());
         assert_eq!(started.elapsed(), Duration::from_secs(65));
     }
 }

@@ -23,6 +23,7 @@ use bytes::Bytes;
 use cluster_raft::ports::http::{
     BodyStream, HttpClient, HttpError, HttpRequest, HttpResponse, ReadOptions,
 };
+use cluster_raft::state_machine::body_pools::BodyPool;
 use futures::future::BoxFuture;
 use http_body_util::Full;
 use hyper::{Method, Request};
@@ -31,7 +32,7 @@ use url::Url;
 use crate::access::AddressScope;
 use crate::proxy::Proxies;
 use crate::redaction::Redactor;
-use budget::{Deadline, ResponseBudget};
+use budget::Deadline;
 use connect::{Connector, Tls};
 pub use policy::{DevelopmentSecrets, EgressPolicy};
 pub(crate) use pool::PooledClient;
@@ -48,7 +49,7 @@ pub struct OutgoingClient {
     private: Pools,
     any: Pools,
     public_url: String,
-    budget: ResponseBudget,
+    responses: BodyPool,
 }
 
 impl OutgoingClient {
@@ -80,15 +81,14 @@ impl OutgoingClient {
             private: pool(AddressScope::Private),
             any: pool(AddressScope::Any),
             public_url,
-            budget: ResponseBudget::new(u64::MAX),
+            responses: BodyPool::new(usize::MAX),
         }
     }
 
     /// Limits the total size of the large responses that are being read or committed.
     #[must_use]
-    pub fn with_response_budget(self, bytes: u64) -> OutgoingClient {
-        let budget = ResponseBudget::new(bytes);
-        OutgoingClient { budget, ..self }
+    pub fn with_response_pool(self, responses: BodyPool) -> OutgoingClient {
+        OutgoingClient { responses, ..self }
     }
 
     /// Sends a request and follows its redirects.
@@ -130,7 +130,7 @@ impl OutgoingClient {
                 None => None,
             };
             let Some((next, max)) = next else {
-                let reserve = |bytes| self.budget.reserve(bytes, deadline);
+                let reserve = |bytes| budget::reserve(&self.responses, bytes, deadline);
                 return body::read(
                     &url,
                     (response, pool),

@@ -3,7 +3,7 @@
 //! The cluster itself moves the leaders and replicas. The command only shows progress, so it is safe to interrupt.
 
 use std::fmt::Write as _;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use api::{ClusterView, NodeView};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
@@ -14,6 +14,8 @@ use crate::client::{Client, segment};
 use crate::output;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// How long another node behind the same address may still show the state before the drain.
+const STALE_VIEW_MAX: Duration = Duration::from_secs(10);
 
 /// Starts draining a node and, unless `--no-wait` is set, waits until the node has no leaders or replicas left.
 pub(super) fn run(arguments: &DrainArguments) -> anyhow::Result<()> {
@@ -24,7 +26,15 @@ pub(super) fn run(arguments: &DrainArguments) -> anyhow::Result<()> {
     if !arguments.no_wait {
         let first = find(&view, name).map_or(0, work);
         let bar = progress(first);
+        let mut draining_at = Instant::now();
         while let Some(node) = find(&view, name).filter(|node| !is_drained(&view, node)) {
+            if node.state != "live" {
+                draining_at = Instant::now();
+            }
+            anyhow::ensure!(
+                draining_at.elapsed() < STALE_VIEW_MAX,
+                "{name} is no longer draining"
+            );
             bar.set_position(first.saturating_sub(work(node)));
             bar.set_message(format!(
                 "{} leaders, {} replicas",

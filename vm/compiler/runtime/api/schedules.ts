@@ -100,6 +100,7 @@ function read(name: string, options: Options): Omit<Schedule, "id"> {
   requireOption(copy !== undefined, "args", "an array of values that can be sent");
   requireOption(timeZone === undefined || (typeof timeZone === "string" && cron !== undefined), "timeZone", "a name, and needs `cron`");
   requireOption(cron === undefined || typeof cron === "string", "cron", "a string");
+  requireOption(!timeZone || !(cron as string).includes("TZ="), "cron", "an expression without `TZ=` if there is a `timeZone`");
   requireOption(at === undefined || (at instanceof Date && !Number.isNaN(at.getTime())), "at", "a valid `Date`");
   const hidden = { value: undefined, writable: true, configurable: true };
   const own = Object.defineProperties({ method, args: copy![0] }, { id: hidden, timer: hidden }) as Schedule;

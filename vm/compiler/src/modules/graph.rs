@@ -150,6 +150,10 @@ impl Graph {
             (loader.graph.edition, loader.graph.names_edition) = (project.edition, true);
             loader.graph.variables.clone_from(&project.variables);
             loader.resolver.node_builds.clone_from(&project.node_builds);
+            if project.edition >= Edition::Third {
+                // Its browser build rejects the PKCS #1 keys that GitHub issues.
+                (loader.resolver.node_builds).push("universal-github-app-jwt".to_owned());
+            }
             loader.graph.project = Some(project);
         }
         loader.configures_aws = files.semantics().configures_aws_clients();
