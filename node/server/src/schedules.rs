@@ -3,23 +3,30 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use vm::schedule::{Schedule, tick_name};
+use vm::time_zones::TimeZones;
 use vm::{Program, WorkerDefinition};
 
 /// Returns one line for each worker with a schedule.
-pub fn next_runs<'a>(programs: impl IntoIterator<Item = &'a Program>) -> Vec<String> {
+pub fn next_runs<'a>(
+    programs: impl IntoIterator<Item = &'a Program>,
+    zones: &TimeZones,
+) -> Vec<String> {
     let now_ms = now_ms();
     let workers = programs.into_iter().flat_map(Program::workers);
-    let scheduled =
-        workers.filter_map(|worker| Some((&worker.name, worker.options.schedule.as_ref()?)));
-    scheduled
-        .map(|(name, schedule)| next_run(name, schedule, now_ms))
+    workers
+        .filter_map(|worker| Some(next_run(&worker.name, &schedule(worker, zones)?, now_ms)))
         .collect()
 }
 
 /// Returns the next scheduled time of a worker, if any.
-pub fn next_time(worker: &WorkerDefinition) -> Option<String> {
-    let schedule = worker.options.schedule.as_ref()?;
-    schedule.next_after(now_ms()).map(tick_name)
+pub fn next_time(worker: &WorkerDefinition, zones: &TimeZones) -> Option<String> {
+    schedule(worker, zones)?.next_after(now_ms()).map(tick_name)
+}
+
+fn schedule(worker: &WorkerDefinition, zones: &TimeZones) -> Option<Schedule> {
+    let mut schedule = worker.options.schedule.clone()?;
+    schedule.zones = zones.clone();
+    Some(schedule)
 }
 
 fn now_ms() -> u64 {

@@ -51,18 +51,27 @@ impl Workers {
 
     /// Moves the timers that the time zone rules `old` have set to the times of the active rules.
     pub(crate) fn move_schedules(&mut self, old: &TimeZones) -> Result<(), ShardError> {
+        let now_ms = self.routing.records.now_ms;
         let names = self.routing.programs.active_names();
         let names = names
             .filter_map(|(namespace, name)| Address::bare(namespace.clone(), name.as_str()).ok());
         for name in Vec::from_iter(names) {
             if let Some(tick) = self.routing.programs.tick(&name)
-                && let Some((_, schedule)) = self.routing.schedule_of(&name)?
-                && let Some(next_ms) =
-                    schedule.follow_rules(old, tick.next_ms, self.routing.records.now_ms)
-                && next_ms != tick.next_ms
+                && let Some((program, schedule)) = self.routing.schedule_of(&name)?
+                && let Some(moved_ms) = schedule.follow_rules(old, tick.next_ms, now_ms)
+                && moved_ms != tick.next_ms
             {
                 self.unschedule(Some(tick));
-                self.next_tick(&name, tick.slot, Some(next_ms));
+                let mut next_ms = Some(moved_ms);
+                // As when the clocks go forward, the times that the change has skipped get one run.
+                if (moved_ms..tick.next_ms).contains(&now_ms)
+                    && !schedule_is_paused(&*self.routing.records.store, &name)?
+                {
+                    self.routing
+                        .start_due(&name, (program, &schedule), moved_ms)?;
+                    next_ms = schedule.next_after(now_ms);
+                }
+                self.next_tick(&name, tick.slot, next_ms);
             }
         }
         Ok(())

@@ -26,6 +26,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
 /// Responses arrive in bursts, and the next requests follow a commit later. A smaller pool would close connections in
 /// between, and open them again.
 const IDLE_PER_HOST_MAX: usize = 256;
+const HEADERS_MAX: usize = 500;
 /// The bytes of an HTTP/2 response that may arrive before they are read.
 const STREAM_WINDOW_BYTES: u32 = 512 << 10;
 
@@ -57,6 +58,10 @@ where
         let mut builder = Client::builder(TokioExecutor::new());
         builder
             .timer(TokioTimer::new())
+            // Browsers and Node.js accept such responses.
+            .http1_max_headers(HEADERS_MAX)
+            .http1_allow_obsolete_multiline_headers_in_responses(true)
+            .http1_allow_spaces_after_header_name_in_responses(true)
             .http2_initial_stream_window_size(STREAM_WINDOW_BYTES)
             // A response that waits for memory must not hold up the others on its connection.
             .http2_initial_connection_window_size(1 << 30)

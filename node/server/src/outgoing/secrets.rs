@@ -27,6 +27,9 @@ const CREDENTIAL_ENDINGS: [&str; 6] = [
     "token",
 ];
 
+/// Each level parses its text again.
+const JSON_DEPTH_MAX: usize = 5;
+
 fn names_credential(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     CREDENTIAL_ENDINGS.iter().any(|end| name.ends_with(end)) && !name.contains("idempoten")
@@ -162,17 +165,57 @@ impl Substitution<'_> {
         Ok(edits)
     }
 
-    /// Returns the replacements among the top-level properties of a JSON object.
-    fn json(&mut self, url: &Url, body: &[u8]) -> Result<Vec<Edit>, HttpError> {
+    /// Returns the replacements in the fields of a multipart form. Files stay as they are.
+    fn multipart(
+        &mut self,
+        url: &Url,
+        body: &[u8],
+        boundary: &str,
+    ) -> Result<Vec<Edit>, HttpError> {
+        let delimiter = format!("\r\n--{boundary}");
+        let (mut edits, mut start) = (Vec::new(), 0);
+        for end in memchr::memmem::find_iter(body, &delimiter) {
+            let part = std::str::from_utf8(&body[start..end]).unwrap_or_default();
+            if let Some((head, value)) = part.split_once("\r\n\r\n")
+                && !head.contains("filename=")
+                && let Some(name) = head
+                    .split(" name=\"")
+                    .nth(1)
+                    .and_then(|it| it.split('"').next())
+                && let Some(secret) = self.field(url, name, value)?
+            {
+                edits.push(Edit::of(
+                    body,
+                    value.as_bytes(),
+                    secret.text.clone(),
+                    secret,
+                ));
+            }
+            start = end + delimiter.len();
+        }
+        Ok(edits)
+    }
+
+    /// Returns the replacements among the properties of `object`, which is the JSON `body` or is nested in it at
+    /// `path`. Arrays hold data rather than credentials, so they are not searched.
+    fn json(
+        &mut self,
+        url: &Url,
+        body: &[u8],
+        (object, path): (&[u8], &[&str]),
+    ) -> Result<Vec<Edit>, HttpError> {
         let mut edits = Vec::new();
         for (name, old) in
-            serde_json::from_slice::<BTreeMap<String, &RawValue>>(body).unwrap_or_default()
+            serde_json::from_slice::<BTreeMap<String, &RawValue>>(object).unwrap_or_default()
         {
-            if let Ok(value) = serde_json::from_str::<String>(old.get())
-                && let Some(secret) = self.field(url, &name, &value)?
-            {
-                let new = serde_json::Value::from(secret.text.as_str()).to_string();
-                edits.push(Edit::of(body, old.get().as_bytes(), new, secret));
+            let (old, path) = (old.get().as_bytes(), [path, &[&name]].concat());
+            if let Ok(value) = serde_json::from_slice::<String>(old) {
+                if let Some(secret) = self.field(url, &path.join("."), &value)? {
+                    let new = serde_json::Value::from(secret.text.as_str()).to_string();
+                    edits.push(Edit::of(body, old, new, secret));
+                }
+            } else if path.len() < JSON_DEPTH_MAX && has_marker(old) {
+                edits.extend(self.json(url, body, (old, &path))?);
             }
         }
         Ok(edits)
@@ -199,16 +242,16 @@ impl Substitution<'_> {
     }
 
     fn body(&mut self, url: &Url, hop: &mut Hop) -> Result<(), HttpError> {
-        let is_form = |(name, value): &(HeaderName, HeaderValue)| {
-            name == "content-type"
-                && value
-                    .as_bytes()
-                    .starts_with(b"application/x-www-form-urlencoded")
-        };
-        let edits = if hop.headers.iter().any(is_form) {
+        let content_type = hop.headers.iter().find(|(name, _)| name == "content-type");
+        let content_type = content_type
+            .and_then(|(_, value)| value.to_str().ok())
+            .unwrap_or_default();
+        let edits = if content_type.starts_with("application/x-www-form-urlencoded") {
             self.form(url, &hop.body)?
+        } else if let Ok(boundary) = multer::parse_boundary(content_type) {
+            self.multipart(url, &hop.body, &boundary)?
         } else {
-            self.json(url, &hop.body)?
+            self.json(url, &hop.body, (&hop.body, &[]))?
         };
         if let Some(first) = edits.first() {
             hop.secret_in_body = Some(first.secret.name.clone());

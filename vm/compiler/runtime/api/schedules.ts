@@ -26,6 +26,8 @@ interface Schedule {
   every?: number;
   /** `null` once the last time has been sent. */
   next: Date | null;
+  /** With a `timeZone`, the time after `next` by the same time zone rules. */
+  following?: number;
   /** Tells its messages from those of a deleted schedule of the same name. */
   id: string;
   timer?: number;
@@ -67,15 +69,26 @@ function timeAfter({ cron, timeZone, every }: Pick<Schedule, "cron" | "timeZone"
   return next === undefined ? null : new Date(next);
 }
 
+/** Sets the first time after `time`. If new time zone rules have postponed the time that was just sent, it is not repeated. */
+function advance(own: Schedule, time: number, expected?: number): void {
+  own.next = timeAfter(own, time);
+  if (!own.timeZone || !own.next) return;
+  const following = timeAfter(own, own.next.getTime())?.getTime();
+  if (expected && following && Math.abs(following - expected) < Math.abs(own.next.getTime() - expected)) {
+    return advance(own, own.next.getTime());
+  }
+  Object.defineProperty(own, "following", { value: following, writable: true, configurable: true });
+}
+
 function fire(name: string): void {
   const own = find(name);
   if (!own) return;
-  if (own.timeZone && own.next && own.next.getTime() > Date.now()) own.next = timeAfter(own, Date.now());
+  if (own.timeZone && own.next && own.next.getTime() > Date.now()) advance(own, Date.now());
   for (let count = 0; own.next && own.next.getTime() <= Date.now() && count < BATCH; count++) {
     const message = { type: own.method, args: [own.next, ...own.args], schedule: [name, own.id] satisfies Tick };
     // The key gives the handler's steps the same keys after a restore.
     send(scheduler("address", "self"), message, { key: `${instanceId()}\0${name}\0${own.next.getTime()}\0${own.method}` });
-    own.next = timeAfter(own, own.next.getTime());
+    advance(own, own.next.getTime(), own.following);
   }
   arm(name, own);
 }
@@ -98,7 +111,7 @@ function read(name: string, options: Options): Omit<Schedule, "id"> {
   }
   const copy = Array.isArray(args) ? scheduler("copy", args) : undefined;
   requireOption(copy !== undefined, "args", "an array of values that can be sent");
-  requireOption(timeZone === undefined || (typeof timeZone === "string" && cron !== undefined), "timeZone", "a name, and needs `cron`");
+  requireOption(timeZone === undefined || (typeof timeZone === "string" && timeZone !== "" && cron !== undefined), "timeZone", "a name, and needs `cron`");
   requireOption(cron === undefined || typeof cron === "string", "cron", "a string");
   requireOption(!timeZone || !(cron as string).includes("TZ="), "cron", "an expression without `TZ=` if there is a `timeZone`");
   requireOption(at === undefined || (at instanceof Date && !Number.isNaN(at.getTime())), "at", "a valid `Date`");
@@ -108,7 +121,8 @@ function read(name: string, options: Options): Omit<Schedule, "id"> {
   if (every !== undefined) own.every = scheduler("duration", "every", every);
   requireOption(!(own.every! < INTERVAL_MIN), "every", "at least a second");
   const once = after === undefined ? (at as Date | undefined)?.getTime() : Date.now() + scheduler("duration", "after", after);
-  own.next = once === undefined ? timeAfter(own, Date.now()) : new Date(once);
+  if (once === undefined) advance(own, Date.now());
+  else own.next = new Date(once);
   return own;
 }
 
@@ -121,6 +135,7 @@ export const schedule = Object.freeze({
     const repeats = own.cron !== undefined || own.every !== undefined;
     const isSame = repeats && old?.next && old.cron === own.cron && old.timeZone === own.timeZone && old.every === own.every;
     if (isSame) own.next = old.next;
+    if (isSame && "following" in own) own.following = old.following;
     // The due times of a recurring schedule stay due if it changes. A timer that is set again replaces the old one.
     own.id = repeats && old?.next ? old.id : Math.random().toString(36).slice(2, 10);
     if (old?.timer) clearTimeout(old.timer);

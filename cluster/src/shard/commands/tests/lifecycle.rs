@@ -66,6 +66,22 @@ fn an_upgrade_moves_a_schedule_to_the_newer_time_zone_rules() {
 }
 
 #[test]
+fn a_time_that_newer_rules_move_into_the_past_gets_its_run() {
+    const DAY_MS: u64 = 1_799_971_200_000;
+    let mut program = hourly(Missed::Skip);
+    program.workers[0].schedule =
+        Schedule::parse("TZ=America/Vancouver 0 9 * * *", Missed::Skip).ok();
+    let mut bench = Bench::empty();
+    bench.now_ms = DAY_MS + 16 * HOUR_MS + HOUR_MS / 2;
+    bench.shard.workers.routing.records.semantics = vm::Semantics::new(5);
+    bench.deploy(&program);
+    bench.one(Command::SetSemantics(vm::semantics::LATEST));
+    bench.advance(HOUR_MS);
+    assert_eq!(runs(&bench), ["2027-01-15T16:00:00Z"]);
+    assert_eq!(bench.timer(), Some(DAY_MS + 40 * HOUR_MS));
+}
+
+#[test]
 fn a_time_is_skipped_while_an_earlier_run_is_active() {
     let mut program = hourly(Missed::Skip);
     let schedule = program.workers[0].schedule.as_mut().unwrap();

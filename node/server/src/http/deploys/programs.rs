@@ -96,7 +96,11 @@ async fn run_deploy(
         .filter(|service| service.served != Some(true));
     let unserved = unknown.map(|service| service.name.clone()).collect();
     Ok(Json(DeployResponse {
-        programs: deployed.programs.iter().map(program).collect(),
+        programs: deployed
+            .programs
+            .iter()
+            .map(|it| program(gateway, it))
+            .collect(),
         unserved,
         obsolete: deployed.obsolete,
         moving,
@@ -130,8 +134,9 @@ async fn dry_run(
             .migrate(namespace, &programs, &options, true)
             .await?;
     }
+    let gateway = context.gateway()?;
     Ok(Json(DeployResponse {
-        programs: programs.iter().map(program).collect(),
+        programs: programs.iter().map(|it| program(gateway, it)).collect(),
         unserved: Vec::new(),
         services: Vec::new(),
         replaced: Vec::new(),
@@ -169,7 +174,7 @@ pub(in crate::http) async fn rollback(
     let worker = program.worker(name.name()).ok_or_else(missing)?;
     Ok(Json(RollbackResponse {
         served: DeployedWorkerView {
-            worker: worker_view(&program, worker),
+            worker: worker_view(gateway, &program, worker),
             file: program.source().name.clone(),
             program: program.hash().to_string(),
         },
@@ -225,19 +230,23 @@ async fn served(
     let program = gateway.program(id, name).await?;
     let worker = program.worker(name.name());
     Ok(worker.map(|found| DeployedWorkerView {
-        worker: worker_view(&program, found),
+        worker: worker_view(gateway, &program, found),
         file: program.source().name.clone(),
         program: id.to_string(),
     }))
 }
 
-fn worker_view(program: &vm::Program, worker: &vm::WorkerDefinition) -> WorkerView {
+fn worker_view(
+    gateway: &Gateway,
+    program: &vm::Program,
+    worker: &vm::WorkerDefinition,
+) -> WorkerView {
     WorkerView {
         name: worker.name.clone(),
         daemon: worker.options.daemon,
         keyed: worker.options.keyed(),
         reactive: worker.options.reactive,
-        next_run: crate::schedules::next_time(worker),
+        next_run: crate::schedules::next_time(worker, &gateway.system().active_time_zones()),
         edition: worker.is_async().then(|| program.edition().number()),
         is_class: worker.class().is_some(),
     }
@@ -314,7 +323,7 @@ pub(in crate::http) fn scripts(request: DeployRequest) -> Result<Scripts, Gatewa
     Ok(scripts)
 }
 
-fn program(deployed: &Deployed) -> ProgramView {
+fn program(gateway: &Gateway, deployed: &Deployed) -> ProgramView {
     let workers = deployed.program.workers().filter(|worker| worker.exported);
     ProgramView {
         hash: deployed.program.hash().to_string(),
@@ -326,7 +335,7 @@ fn program(deployed: &Deployed) -> ProgramView {
             .map(|source| source.name.clone())
             .collect(),
         workers: workers
-            .map(|worker| worker_view(&deployed.program, worker))
+            .map(|worker| worker_view(gateway, &deployed.program, worker))
             .collect(),
         lints: deployed
             .lints

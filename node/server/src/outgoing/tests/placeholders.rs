@@ -68,6 +68,11 @@ impl Vendor {
 
 const JSON: (&str, &str) = ("content-type", "application/json");
 const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded");
+const MULTIPART: (&str, &str) = ("content-type", "multipart/form-data; boundary=b");
+
+fn part(parameters: &str) -> String {
+    format!("--b\r\nContent-Disposition: form-data; {parameters}\r\n\r\n$\r\n--b--\r\n")
+}
 
 #[tokio::test]
 async fn by_default_only_authentication_headers_get_a_secret() {
@@ -95,6 +100,8 @@ async fn by_default_only_authentication_headers_get_a_secret() {
         ("/?api_key=$", JSON, ""),
         ("/", FORM, "client_secret=$"),
         ("/", JSON, r#"{"token":"$"}"#),
+        ("/", JSON, r#"{"auth":{"api_key":"$"}}"#),
+        ("/", MULTIPART, &part(r#"name="api_key""#)),
     ] {
         assert_eq!(
             vendor.send(path, header, body).await,
@@ -107,13 +114,18 @@ async fn by_default_only_authentication_headers_get_a_secret() {
 #[tokio::test]
 async fn a_rule_names_further_places_but_never_free_text() {
     let vendor =
-        Vendor::with_rule(r#", headers = ["X-Note"], fields = ["pin"], path = true"#).await;
+        Vendor::with_rule(r#", headers = ["X-Note"], fields = ["pin", "card.pin"], path = true"#)
+            .await;
     for (path, header, body, is_replaced) in [
         ("/", ("x-note", "$"), "", true),
         ("/bot$/send", JSON, "", true),
         ("/?a=1&pin=$", JSON, "", true),
         ("/", FORM, "a=1&pin=$", true),
         ("/", JSON, r#"{"pin":"$"}"#, true),
+        ("/", JSON, r#"{"card":{"pin":"$"}}"#, true),
+        ("/", JSON, r#"{"messages":[{"token":"$"}]}"#, false),
+        ("/", MULTIPART, &part(r#"name="pin""#), true),
+        ("/", MULTIPART, &part(r#"name="pin"; filename="a""#), false),
         (
             "/?q=$",
             JSON,
