@@ -121,7 +121,7 @@ impl Backups {
         let (one, number) = found.ok_or_else(|| {
             HoldError::new(format!(
                 "cannot resume backup {cut} at byte {offset}: it was released, has expired, or was started by \
-                 another node"
+                 another node or before a restart; start a new backup"
             ))
         })?;
         Ok(Backup {

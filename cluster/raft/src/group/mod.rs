@@ -225,6 +225,23 @@ impl Group {
         retention::last_replicated(&metrics)
     }
 
+    /// Removes the applied entries from the log, except those that a member still lacks.
+    pub(crate) async fn purge_applied(&self) {
+        let raft = &self.inner.raft;
+        let applied = self.metrics().last_applied;
+        let mut snapshots = raft.watch_snapshot_progress();
+        // These only fail if the replica has stopped, which is reported when it is used.
+        while snapshots.get() < applied && raft.trigger().snapshot().await.is_ok() {
+            // A snapshot that was already being built may be too old.
+            let built = snapshots.wait_until(|now| *now >= applied);
+            let _ = tokio::time::timeout(Duration::from_secs(1), built).await;
+        }
+        let matched = self.metrics().replication.into_iter().flatten();
+        if let Some(last) = matched.map(|(_, it)| it).fold(applied, Option::min) {
+            let _ = raft.trigger().purge_log(last.index()).await;
+        }
+    }
+
     /// Returns whether this node is the leader.
     #[must_use]
     pub fn leads(&self) -> bool {

@@ -46,6 +46,10 @@ pub(super) async fn compaction(
         while router.local(shard).is_some() && router.read(shard, true).await.is_err() {
             tokio::time::sleep(CATCH_UP / 50).await;
         }
+        // A replica that is added later would get the data from the log.
+        if let Some(local) = router.local(shard) {
+            local.group.purge_applied().await;
+        }
     });
     let is_behind = tokio::time::timeout(CATCH_UP, join_all(caught_up))
         .await

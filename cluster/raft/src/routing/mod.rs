@@ -95,13 +95,19 @@ impl Router {
         self.open.groups()
     }
 
-    /// Returns whether the local replica of `shard` lacks entries that a reachable leader had applied at its last report.
+    /// Returns whether the local replica of `shard` is still being added, or lacks entries that a reachable leader had
+    /// applied at its last report.
     pub(crate) fn is_catching_up(&self, shard: ShardId) -> bool {
         /// A report can overtake this many entries on their way to a healthy follower.
         const ENTRIES_IN_FLIGHT: u64 = 32;
         let Some(local) = self.local(shard).filter(|local| !local.group.leads()) else {
             return false;
         };
+        // A new replica passes through old states, in which erased data still exists.
+        let assigned = self.replicas(shard);
+        if !assigned.is_empty() && !assigned.contains(&self.endpoint.local) {
+            return true;
+        }
         let leader = self
             .leader_of(shard)
             .filter(|node| self.is_reachable(*node));

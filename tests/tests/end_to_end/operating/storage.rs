@@ -45,7 +45,7 @@ fn contains(directory: &Path, text: &[u8]) -> bool {
 
 #[test]
 fn a_compaction_removes_erased_data_from_every_node() {
-    let Some(cluster) = Cluster::start(3, &Options::default()) else {
+    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
         return;
     };
     cluster.deploy(&[("documents.js", SCRIPT)]);
@@ -74,6 +74,11 @@ fn a_compaction_removes_erased_data_from_every_node() {
         text(&cluster.nodes[1], 1),
         format!("<<{}>>{}", markers[1], document(1))
     );
+
+    cluster.grow(1);
+    troupe(&["cluster", "drain", "node-3", "--url", &url]).expect_code(0);
+    let copied = |marker: &str| contains(&cluster.nodes[3].data(), marker.as_bytes());
+    assert_eq!(markers.map(copied), [false, true]);
 }
 
 #[test]
