@@ -6,32 +6,54 @@ use vm::schedule::{Schedule, tick_name};
 use vm::time_zones::TimeZones;
 use vm::{Program, WorkerDefinition};
 
-/// Returns one line for each worker with a schedule.
-pub fn next_runs<'a>(
-    programs: impl IntoIterator<Item = &'a Program>,
-    zones: &TimeZones,
-) -> Vec<String> {
-    let now_ms = now_ms();
-    let workers = programs.into_iter().flat_map(Program::workers);
-    workers
-        .filter_map(|worker| Some(next_run(&worker.name, &schedule(worker, zones)?, now_ms)))
-        .collect()
+use crate::gateway::Gateway;
+
+/// The time and the time zone rules from which the next runs follow.
+pub struct Calendar {
+    now_ms: u64,
+    zones: TimeZones,
 }
 
-/// Returns the next scheduled time of a worker, if any.
-pub fn next_time(worker: &WorkerDefinition, zones: &TimeZones) -> Option<String> {
-    schedule(worker, zones)?.next_after(now_ms()).map(tick_name)
-}
+impl Calendar {
+    /// Returns this machine's time, with the built-in rules.
+    #[must_use]
+    pub fn local() -> Calendar {
+        let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
+        Calendar {
+            now_ms: since_1970.map_or(0, |now| now.as_millis() as u64),
+            zones: TimeZones::Bundled,
+        }
+    }
 
-fn schedule(worker: &WorkerDefinition, zones: &TimeZones) -> Option<Schedule> {
-    let mut schedule = worker.options.schedule.clone()?;
-    schedule.zones = zones.clone();
-    Some(schedule)
-}
+    /// Returns a cluster's time and rules.
+    #[must_use]
+    pub fn of(gateway: &Gateway) -> Calendar {
+        Calendar {
+            now_ms: gateway.groups().wall_ms(),
+            zones: gateway.system().active_time_zones(),
+        }
+    }
 
-fn now_ms() -> u64 {
-    let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
-    since_1970.map_or(0, |now| now.as_millis() as u64)
+    /// Returns one line for each worker with a schedule.
+    pub fn next_runs<'a>(&self, programs: impl IntoIterator<Item = &'a Program>) -> Vec<String> {
+        let workers = programs.into_iter().flat_map(Program::workers);
+        workers
+            .filter_map(|it| Some(next_run(&it.name, &self.schedule(it)?, self.now_ms)))
+            .collect()
+    }
+
+    /// Returns the next scheduled time of a worker, if any.
+    pub fn next_time(&self, worker: &WorkerDefinition) -> Option<String> {
+        self.schedule(worker)?
+            .next_after(self.now_ms)
+            .map(tick_name)
+    }
+
+    fn schedule(&self, worker: &WorkerDefinition) -> Option<Schedule> {
+        let mut schedule = worker.options.schedule.clone()?;
+        schedule.zones = self.zones.clone();
+        Some(schedule)
+    }
 }
 
 fn next_run(name: &str, schedule: &Schedule, now_ms: u64) -> String {

@@ -25,6 +25,7 @@ use crate::report::{Figure, Latencies, Row, median};
 use crate::rounds::{check, row};
 use crate::servers::{Servers, Settings};
 use crate::stats::ClientStats;
+use crate::work::Workload;
 use crate::work::adds::Adds;
 
 /// The default number of clients for each node. Throttled nodes respond slowly, so saturating them takes many.
@@ -147,6 +148,7 @@ impl<'a> Subject<'a> {
         } else {
             adds
         });
+        servers.deploy(&job.work.scripts()).await?;
         populate(&servers, &job, arguments.workers).await?;
         let load = Load::closed(CLIENTS_PER_NODE, WARM_UP);
         drive(&job, &servers, &load, &Arc::new(ClientStats::new())).await?;

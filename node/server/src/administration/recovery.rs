@@ -207,14 +207,17 @@ impl Administration {
             ));
         }
         if let Some(adoption) = &recovery.adoption {
-            self.change(adoption.clone()).await?;
+            self.change(adoption.clone())
+                .await
+                .map_err(suggest_system)?;
         }
         self.change(SystemCommand::Recover {
             shard: ShardId(recovery.group.first),
             incarnation: recovery.incarnation,
             from: NodeId(recovery.from.node),
         })
-        .await?;
+        .await
+        .map_err(suggest_system)?;
         self.read_recovered(recovery).await
     }
 
@@ -252,6 +255,16 @@ impl Administration {
         let name = Address::bare(Namespace::default(), "Recovery")?;
         self.gateway.read(shard, Serving(name)).await.map(drop)
     }
+}
+
+/// Explains that the system group, which records a recovery, may have lost its quorum too.
+fn suggest_system(mut error: GatewayError) -> GatewayError {
+    if let GatewayError::Unavailable { detail, .. } = &mut error {
+        detail.push_str(
+            "; if it has lost its quorum too, first run `troupe cluster recover --system`",
+        );
+    }
+    error
 }
 
 async fn wait_until(timeout: Duration, condition: impl Fn() -> bool) {

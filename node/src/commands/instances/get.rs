@@ -86,9 +86,9 @@ fn print_values(view: &InstanceView) {
         let remedy = match view.error.as_ref().map(|error| error.code.as_str()) {
             Some("E0361") => "remove the cause of the failures",
             Some("E0362" | "E0364") => "choose `--resend`, `--answer` or `--fail`",
-            Some(code) if code.starts_with("E-secret") || code == "E-http-not-allowed" => {
-                "change the secret or the setting that the error names"
-            }
+            Some(
+                "E-secret-host" | "E-secret-place" | "E-secret-unknown" | "E-http-not-allowed",
+            ) => "change the secret or the setting that the error names",
             _ => "deploy a fix or remove the cause",
         };
         output::line(&format!(

@@ -214,8 +214,8 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool) {
             }
             output::line(&format!("deployed {}", names.join(", ")));
             crate::commands::deploys::migration_report::show(&migrated);
-            let zones = node.components.gateway.system().active_time_zones();
-            for line in schedules::next_runs(deployed.iter().map(|each| &each.program), &zones) {
+            let calendar = schedules::Calendar::of(&node.components.gateway);
+            for line in calendar.next_runs(deployed.iter().map(|each| &each.program)) {
                 output::line(&line);
             }
             let unserved = unserved(node, &namespace, &deployed).await;

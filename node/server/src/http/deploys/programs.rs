@@ -95,12 +95,9 @@ async fn run_deploy(
         .iter()
         .filter(|service| service.served != Some(true));
     let unserved = unknown.map(|service| service.name.clone()).collect();
+    let programs = deployed.programs.iter().map(|it| program(gateway, it));
     Ok(Json(DeployResponse {
-        programs: deployed
-            .programs
-            .iter()
-            .map(|it| program(gateway, it))
-            .collect(),
+        programs: programs.collect(),
         unserved,
         obsolete: deployed.obsolete,
         moving,
@@ -246,7 +243,7 @@ fn worker_view(
         daemon: worker.options.daemon,
         keyed: worker.options.keyed(),
         reactive: worker.options.reactive,
-        next_run: crate::schedules::next_time(worker, &gateway.system().active_time_zones()),
+        next_run: crate::schedules::Calendar::of(gateway).next_time(worker),
         edition: worker.is_async().then(|| program.edition().number()),
         is_class: worker.class().is_some(),
     }

@@ -67,7 +67,7 @@ pub(in crate::commands) fn run(arguments: &CheckArguments) -> anyhow::Result<Exi
             count(workers, "worker"),
             count(found.lints(), "lint")
         );
-        for line in schedules::next_runs(&programs, &vm::time_zones::TimeZones::Bundled) {
+        for line in schedules::Calendar::local().next_runs(&programs) {
             eprintln!("{line}");
         }
     }
