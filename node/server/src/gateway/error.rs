@@ -264,7 +264,7 @@ impl GatewayError {
             }
             GatewayError::BadBody(_) => "correct the body; a message is a single JSON value",
             GatewayError::TooLarge { .. } => {
-                "store large data externally and send a reference to it"
+                "store large data externally and send a reference to it; the setting `message_kib_max` limits a message, up to 8 MiB"
             }
             _ => return None,
         };

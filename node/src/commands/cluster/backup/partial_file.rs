@@ -16,6 +16,15 @@ impl PartialFile {
         let mut name = target.as_os_str().to_owned();
         name.push(".part");
         let path = PathBuf::from(name);
+        if let Some(directory) = path
+            .parent()
+            .filter(|it| *it != Path::new("") && !it.exists())
+        {
+            anyhow::bail!(
+                "cannot write the backup: the directory `{}` does not exist",
+                directory.display()
+            );
+        }
         let mut options = File::options();
         options.read(true).write(true).create(true).truncate(false);
         // Only the owner may read the file, because a backup contains all messages and states unencrypted.

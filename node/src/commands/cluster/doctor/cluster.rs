@@ -349,7 +349,7 @@ fn shards(view: &ClusterView) -> Check {
             format!("{leaderless} of {all} have no leader, {stopped} have stopped"),
             silence_hint(
                 view,
-                "start the nodes that have their replicas; `troupe cluster status` lists them",
+                "start the nodes that have their replicas, which `troupe cluster status` lists; if they are lost, see `troupe cluster recover`",
             ),
         );
     }
