@@ -12,6 +12,7 @@ mod removal;
 pub(crate) mod report;
 pub(crate) mod system_group;
 pub(crate) mod system_recovery;
+mod unapplied;
 mod unlisted;
 
 use std::collections::BTreeMap;

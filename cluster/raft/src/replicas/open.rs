@@ -139,6 +139,7 @@ impl ReplicaOpener {
     ) -> Result<(), MachineError> {
         let (group, stores) = (group_of(identity.shard), Arc::clone(&self.stores));
         let parts = self.machine_parts((identity, own), layout, mpsc::unbounded_channel().0);
+        let groups = Arc::clone(&self.groups);
         let split = move || {
             let store = stores.open(group)?;
             let is_stored = |at: &ShardId| {
@@ -163,7 +164,14 @@ impl ReplicaOpener {
                 commands,
             };
             let mut machine = ShardMachine::open(identity, store, parts)?;
-            let (prefix, unit) = (machine.prefix(), machine.store().committed() + 1);
+            let (prefix, mut applied) = (machine.prefix(), machine.store().committed());
+            let sources = (&groups.log, &*groups.network.payloads.store);
+            super::unapplied::replay(sources, (group, applied), |unit, data| {
+                applied = unit;
+                let position = Applied::of_single_member(unit, (own, info.clone()))?;
+                machine.apply(&position, data).map(drop)
+            })?;
+            let unit = applied + 1;
             let position = Applied::of_single_member(unit, (own, info))?;
             machine.apply(&position, &entry.encode().map_err(MachineError::broken)?)?;
             position.write(machine.store(), prefix);

@@ -311,3 +311,45 @@ async fn a_node_that_missed_a_split_keeps_the_upper_half_when_another_recovers_t
     work.send_many(&nodes[2], 60).await;
     work.await_all(&nodes[2]).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_upper_half_that_a_crashed_node_keeps_has_the_entries_of_its_log() {
+    let mut machines = machines(&MemoryNetwork::default(), 3);
+    machines[2].never_flush();
+    let (mut machines, mut nodes, mut work) = with_work(machines).await;
+    let group = nodes[2].group(ShardId(0)).unwrap();
+    let flushed = group.host().with(|machine| machine.store().flush());
+    flushed.await.unwrap().unwrap();
+    drop(group);
+    work.send_many(&nodes[0], 60).await;
+    work.await_all(&nodes[2]).await;
+    let applied = nodes[2].group(ShardId(0)).unwrap().applied();
+    let group = cluster::system::NewGroup {
+        first: UPPER,
+        incarnation: transport::Incarnation(1),
+        replicas: nodes.iter().map(|node| (NodeId(node.local()), 0)).collect(),
+    };
+    machines[2].crash(nodes.remove(2), 0);
+    let stored = machines[2].stores().open(group_of(ShardId(0)));
+    assert!(stored.unwrap().committed() < applied);
+    propose(&nodes[0], SystemCommand::RecordSplit(group))
+        .await
+        .unwrap();
+    let recover = |shard, from: &Groups| SystemCommand::Recover {
+        shard,
+        incarnation: transport::Incarnation(1),
+        from: NodeId(from.local()),
+    };
+    propose(&nodes[0], recover(ShardId(0), &nodes[1]))
+        .await
+        .unwrap();
+    machines[2].reconnect();
+    let returned = machines[2].start(settings(3, 1)).await.unwrap();
+    eventually("the lower half is set aside", || async {
+        let stored = machines[2].stores().groups().unwrap();
+        stored.contains(&group_of(ShardId(0)).aside())
+    })
+    .await;
+    propose(&nodes[0], recover(UPPER, &returned)).await.unwrap();
+    work.await_all(&returned).await;
+}
