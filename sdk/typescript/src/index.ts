@@ -16,4 +16,5 @@ export {
 export { context, type Context } from "./host/context.js";
 export { serve, startHost, type Host, type HostOptions } from "./host/host.js";
 export { service, validate, type Schema, type Service, type ServiceOptions } from "./host/service.js";
+export { transaction, type TransactionOptions } from "./host/transaction.js";
 export type { Deferred, Json, TypesOf } from "./types.js";

@@ -21,6 +21,7 @@ from troupe._errors import (
 from troupe._events import SSE_HEADERS, Event
 from troupe._host import Host, serve
 from troupe._service import Service
+from troupe._transaction import async_transaction, transaction
 
 __all__ = [
     "SSE_HEADERS",
@@ -52,7 +53,9 @@ __all__ = [
     "Worker",
     "WorkerFailed",
     "Workflow",
+    "async_transaction",
     "context",
     "serve",
+    "transaction",
     "wire",
 ]

@@ -127,6 +127,10 @@ class Execution(Context):
         self._message = request.get("body")
         self.heartbeat_at = now + FIRST_HEARTBEAT_SECONDS
 
+    @property
+    def _service_name(self) -> str:
+        return self._owner.service.name
+
     def start(self) -> None:
         self.is_started = True
         owner = self._owner

@@ -27,6 +27,8 @@ export interface Context {
 
 /** The property of a context that is true once its handler has returned. */
 export const RETURNED: unique symbol = Symbol.for("@troupe/sdk/returned");
+/** The name of the service that has received the request. */
+export const SERVICE: unique symbol = Symbol.for("@troupe/sdk/service");
 
 const STORAGE: unique symbol = Symbol.for("@troupe/sdk/context");
 type Storage = AsyncLocalStorage<Context & { [RETURNED]?: boolean }>;

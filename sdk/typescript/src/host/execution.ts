@@ -7,7 +7,7 @@ import { encode } from "../json.js";
 import { inSpan, isTracing } from "../tracing.js";
 import type { Deferred } from "../types.js";
 import { ChunkBuffer } from "./chunks.js";
-import { RETURNED, type Context } from "./context.js";
+import { RETURNED, SERVICE, type Context } from "./context.js";
 import type { RequestFrame } from "./frames.js";
 import type { Link, Logger } from "./link.js";
 import type { Service } from "./service.js";
@@ -182,7 +182,7 @@ export class Execution {
   #invoke(): unknown {
     const { service } = this.#owner;
     const { request } = this;
-    const ctx = new HandlerContext(this);
+    const ctx = new HandlerContext(this, service.name);
     if (!isTracing()) return service.handle(request.body, ctx);
     const attributes = { "troupe.service": service.name, "troupe.key": request.key, "troupe.attempt": request.attempt };
     return inSpan(this.#name, attributes, request, () => service.handle(request.body, ctx));
@@ -250,11 +250,17 @@ class HandlerContext implements Context {
   readonly key: string;
   readonly attempt: number;
   readonly #execution: Execution;
+  readonly #service: string;
 
-  constructor(execution: Execution) {
+  constructor(execution: Execution, service: string) {
+    this.#service = service;
     this.key = execution.request.key;
     this.attempt = execution.request.attempt;
     this.#execution = execution;
+  }
+
+  get [SERVICE](): string {
+    return this.#service;
   }
 
   get [RETURNED](): boolean {

@@ -1,0 +1,155 @@
+"""Runs a handler's writes to PostgreSQL once, by storing its key and result in the same transaction.
+
+sdk/typescript/src/host/transaction.ts uses the same table and statements.
+"""
+
+import importlib
+import inspect
+import json
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
+from contextlib import asynccontextmanager, contextmanager
+from typing import Any
+
+from troupe._context import context
+from troupe._encoding import encode
+from troupe._errors import FinalError, InvalidValue
+from troupe._values import Duration, decode, milliseconds
+
+# One in a hundred transactions deletes ten times the rows that they have added.
+_PREPARE = """DO $$ BEGIN
+  PERFORM set_config('troupe.in_transaction', 'on', true);
+  IF to_regclass('troupe.transactions') IS NULL THEN
+    PERFORM pg_advisory_xact_lock(hashtext('troupe.transactions'));
+    CREATE SCHEMA IF NOT EXISTS troupe;
+    CREATE TABLE IF NOT EXISTS troupe.transactions (key text PRIMARY KEY, result text, expires_at timestamptz NOT NULL);
+    CREATE INDEX IF NOT EXISTS transactions_expires_at ON troupe.transactions (expires_at);
+  ELSIF random() < 0.01 THEN
+    DELETE FROM troupe.transactions WHERE key IN
+      (SELECT key FROM troupe.transactions WHERE expires_at < now() LIMIT 1000 FOR UPDATE SKIP LOCKED);
+  END IF;
+END $$"""
+_IN_TRANSACTION = "current_setting('troupe.in_transaction', true) = 'on'"
+_ENDED_EARLY = "the function of the transaction committed or rolled back by itself, so its writes may be incomplete"
+
+
+def transaction(database: Any, work: Callable[[Any], object], *, name: str = "", retention: Duration = "7d") -> Any:
+    """Runs `work` in a transaction, unless an earlier delivery of the running handler's request has committed it.
+
+    Returns the result as JSON in both cases. `database` is a `ConnectionPool` of psycopg, or an `Engine` or a
+    `sessionmaker` of SQLAlchemy. `name` distinguishes several transactions of one handler. The result is kept for
+    `retention`, which must exceed the `keyLifetime` of the step.
+    """
+    if inspect.iscoroutinefunction(work):
+        raise TypeError("an `async def` function needs `await troupe.async_transaction(…)`")
+    with _Record(name, retention) as record, _begin(database) as handle:
+
+        def execute(text: str) -> Any:
+            return handle.execute(_statement(database, text))
+
+        execute(_PREPARE)
+        if execute(record.claim).fetchone() is None:
+            return record.stored(execute(record.read).fetchone())
+        return record.saved(execute(record.save(work(handle))).fetchone())
+
+
+async def async_transaction(
+    database: Any, work: Callable[[Any], Awaitable[object]], *, name: str = "", retention: Duration = "7d"
+) -> Any:
+    """Like `transaction`, for an `AsyncConnectionPool`, an `AsyncEngine` or an `async_sessionmaker`."""
+    with _Record(name, retention) as record:
+        async with _begin_async(database) as handle:
+
+            async def first_row(text: str) -> Any:
+                row = (await handle.execute(_statement(database, text))).fetchone()
+                return await row if inspect.isawaitable(row) else row
+
+            await handle.execute(_statement(database, _PREPARE))
+            if await first_row(record.claim) is None:
+                return record.stored(await first_row(record.read))
+            return record.saved(await first_row(record.save(await work(handle))))
+
+
+class _Record:
+    """The statements for one row of the table. Entering it takes its name, which a failure gives back."""
+
+    def __init__(self, name: str, retention: Duration) -> None:
+        request = context()
+        self._name, self._result = name, b""
+        self._used_names: set[str] = vars(request).setdefault("_transaction_names", set())
+        # A worker can send one explicit key to several services that share a database.
+        key = [getattr(request, "_service_name", ""), request.key, name]
+        self._key = _literal(json.dumps(key, ensure_ascii=False, separators=(",", ":")).encode())
+        # This waits for a concurrent delivery to commit or roll back.
+        self.claim = f"""INSERT INTO troupe.transactions (key, expires_at)
+            SELECT {self._key}, now() + {milliseconds(retention)} * interval '1 millisecond' WHERE {_IN_TRANSACTION}
+            ON CONFLICT DO NOTHING RETURNING result"""
+        self.read = f"SELECT result FROM troupe.transactions WHERE key = {self._key}"
+
+    def __enter__(self) -> "_Record":
+        if self._name in self._used_names:
+            raise RuntimeError("each transaction of one handler needs its own `name`")
+        self._used_names.add(self._name)
+        return self
+
+    def __exit__(self, failure: object, *_: object) -> None:
+        if failure is not None:
+            self._used_names.discard(self._name)
+
+    def stored(self, row: Any) -> Any:
+        if row is None:
+            raise RuntimeError("the database connection is not in a transaction; turn AUTOCOMMIT off")
+        result = row["result"] if isinstance(row, Mapping) else row[0]
+        if result is None:
+            raise FinalError(_ENDED_EARLY, status=422)
+        return decode(result.encode())
+
+    def save(self, result: object) -> str:
+        try:
+            self._result = encode(result, "result")
+        except InvalidValue as error:
+            raise FinalError(str(error), status=422) from error
+        return f"""UPDATE troupe.transactions SET result = {_literal(self._result)}
+            WHERE key = {self._key} AND {_IN_TRANSACTION} RETURNING key"""
+
+    def saved(self, row: Any) -> Any:
+        if row is None:
+            raise FinalError(_ENDED_EARLY, status=422)
+        return decode(self._result)
+
+
+def _literal(text: bytes) -> str:
+    """The drivers have no common syntax for parameters, and hexadecimal digits need no quoting under any setting."""
+    return f"convert_from(decode('{text.hex()}', 'hex'), 'UTF8')"
+
+
+def _is_pool(database: Any) -> bool:
+    if hasattr(database, "getconn"):
+        return True
+    # Concurrent handlers would mix their statements on a single connection or session, which have `execute`.
+    if not hasattr(database, "begin") or hasattr(database, "execute"):
+        raise TypeError("expected a connection pool of psycopg, or an engine or a sessionmaker of SQLAlchemy")
+    return False
+
+
+def _statement(database: Any, text: str) -> Any:
+    return text if _is_pool(database) else importlib.import_module("sqlalchemy").text(text)
+
+
+@contextmanager
+def _begin(database: Any) -> Iterator[Any]:
+    if _is_pool(database):
+        with database.connection() as connection, connection.transaction():
+            yield connection
+    else:
+        with database.begin() as handle:
+            yield handle
+
+
+@asynccontextmanager
+async def _begin_async(database: Any) -> AsyncIterator[Any]:
+    if _is_pool(database):
+        async with database.connection() as connection, connection.transaction():
+            yield connection
+    else:
+        async with database.begin() as handle:
+            yield handle

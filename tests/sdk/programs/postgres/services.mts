@@ -1,0 +1,54 @@
+// The TypeScript services of tests/operations/postgres_orders.py.
+import { RetryableError, context, serve, service, transaction } from "@troupe/sdk";
+import { drizzle } from "drizzle-orm/node-postgres";
+import { integer, pgTable, serial } from "drizzle-orm/pg-core";
+import pg from "pg";
+
+const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL });
+pool.on("error", () => {}).on("connect", client => client.on("error", () => {}));
+const db = drizzle(pool);
+const orders = pgTable("orders", { line: serial(), id: integer() });
+const NOTE = "it's 100% :done \\ ✓";
+const lost = new Set<number>();
+
+/** Loses the first reply for some orders, as a crash after the commit would. */
+function reply<Result>(id: number, result: Result): Result {
+  if (id % 7 !== 0 || lost.has(id)) return result;
+  lost.add(id);
+  throw new RetryableError(`the reply of attempt ${context().attempt} is lost`);
+}
+
+const Pg = service("Pg", {
+  async save(id: number) {
+    const saved = await transaction(pool, async client => {
+      const { rows } = await client.query<{ line: number }>("INSERT INTO orders (id) VALUES ($1) RETURNING line", [id]);
+      return { line: rows[0].line, note: NOTE };
+    });
+    return reply(id, saved satisfies { line: number });
+  },
+
+  async mistakes() {
+    const write = async (client: pg.PoolClient) => void (await client.query("INSERT INTO orders (id) VALUES (-1)"));
+    await transaction(pool, async () => 1);
+    const attempts = [
+      transaction(pool, write),
+      transaction(new pg.Client() as any, write, { name: "client" }),
+      transaction(pool, async client => void (await client.query("ROLLBACK")), { name: "ends" }),
+      transaction(pool, client => write(client).then(() => 1n), { name: "result" }),
+    ];
+    return Promise.all(attempts.map(attempt => attempt.then(() => "accepted", error => error.message)));
+  },
+});
+
+const Drizzle = service("Drizzle", {
+  async save(id: number) {
+    const saved = await transaction(db, async tx => {
+      const [{ line }] = await tx.insert(orders).values({ id }).returning();
+      return { line, note: NOTE };
+    });
+    return reply(id, saved satisfies { line: number });
+  },
+});
+
+await serve([Pg, Drizzle]);
+await pool.end();
