@@ -16,6 +16,7 @@ mod limit;
 mod lists;
 mod message;
 mod node;
+mod overview;
 mod past;
 mod quota;
 mod resume;

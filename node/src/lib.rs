@@ -6,6 +6,7 @@ pub mod authority;
 pub mod client;
 pub mod commands;
 pub mod demo;
+mod durations;
 pub mod environment;
 pub mod output;
 mod script_errors;

@@ -4,7 +4,6 @@ mod allocator;
 
 use std::process::ExitCode;
 
-use clap::Parser;
 use node::arguments::Arguments;
 
 #[global_allocator]
@@ -15,5 +14,5 @@ fn main() -> ExitCode {
         // SAFETY: no other thread exists yet, so nothing reads the environment concurrently.
         unsafe { std::env::set_var(name, value) };
     }
-    node::commands::run(&Arguments::parse())
+    node::commands::run(&Arguments::of_process())
 }

@@ -9,6 +9,16 @@ use crate::sources::{is_module, is_test};
 
 /// Directories that are never searched.
 const SKIPPED_DIRECTORIES: [&str; 2] = ["node_modules", "target"];
+/// The modules of other test runners.
+const RUNNERS: [&str; 7] = [
+    "vitest",
+    "node:test",
+    "bun:test",
+    "@jest/globals",
+    "@playwright/test",
+    "mocha",
+    "ava",
+];
 
 /// Returns the sorted test files in `paths`, searching directories recursively. The default is the current directory.
 ///
@@ -22,7 +32,9 @@ pub fn find(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
         let metadata = std::fs::metadata(path);
         let metadata = metadata.with_context(|| format!("cannot read `{}`", path.display()))?;
         if metadata.is_dir() {
-            found.extend(files_below(path, &is_test));
+            found.extend(files_below(path, &|path| {
+                is_test(path) && !has_other_runner(path)
+            }));
         } else {
             anyhow::ensure!(
                 is_module(path),
@@ -40,12 +52,26 @@ pub fn find(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
             .map(|path| format!("`{}`", path.display()))
             .collect();
         anyhow::bail!(
-            "no tests found: no `*.test.js` or `*.test.ts` files below {} (skipping node_modules, target and \
-             hidden directories)",
+            "no tests found: no `*.test.js` or `*.test.ts` files below {} (skipping node_modules, target, \
+             hidden directories and the tests of other runners)",
             searched.join(", ")
         );
     }
     Ok(found)
+}
+
+/// Returns whether a test file imports another runner, or the SDK, whose tests need Node.js.
+fn has_other_runner(path: &Path) -> bool {
+    let text = std::fs::read_to_string(path).unwrap_or_default();
+    let mut imports = text.lines().filter_map(|line| {
+        let (before, rest) = line.split_once(['"', '\''])?;
+        let is_import = (before.starts_with("import ") || before.starts_with('}'))
+            && before.trim_end().ends_with("from");
+        let is_import = is_import && !before.starts_with("import type ")
+            || before.starts_with("const ") && before.ends_with("require(");
+        rest.split(['"', '\'']).next().filter(|_| is_import)
+    });
+    imports.any(|name| RUNNERS.contains(&name) || name == "@troupe/sdk/testing")
 }
 
 /// Returns the JavaScript and TypeScript files below a directory, except tests.
@@ -125,6 +151,24 @@ mod tests {
             "a.tests.js",
         ] {
             assert!(!is_test(Path::new(name)), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_search_leaves_out_the_tests_of_other_runners() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("a.test.ts");
+        for (text, is_found) in [
+            ("import { test } from 'vitest';", false),
+            ("import {\n  test,\n} from \"node:test\";", false),
+            ("const { test } = require(\"node:test\");", false),
+            ("import type { Mock } from 'vitest';", true),
+            ("// import { test } from 'vitest';", true),
+            ("import { Order } from './vitest';", true),
+        ] {
+            std::fs::write(&path, text).unwrap();
+            assert_eq!(find(&[directory.path().into()]).is_ok(), is_found, "{text}");
+            assert!(find(std::slice::from_ref(&path)).is_ok());
         }
     }
 
