@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Packages a binary with deploy/package and tests the result outside the repository: unpacks the archive and the Debian
-# package, checks the man pages, the completions and the systemd unit, loads the console, and runs the demo.
+# package, checks the man pages, the completions and the systemd unit, installs the packages for npm and pip,
+# loads the console, and runs the demo.
 #
 #   tests/package.sh [BINARY]       default: target/debug/troupe
 #
@@ -44,7 +45,7 @@ check_manual() { # directory with the pages, binary
   # Every command in `troupe --help` must have a page.
   while read -r command; do
     [ -f "$1/troupe-$command.1.gz" ] || fail "troupe $command has no man page"
-  done < <("$2" --help | sed -n '/^Commands:/,/^$/s/^  \([a-z][a-z-]*\) .*/\1/p' | grep -vx help)
+  done < <("$2" --help | sed -n 's/^  \([a-z][a-z-]*\)  .*/\1/p')
   gzip -dc "$1/troupe-node.1.gz" | grep -q -- '\\-\\-config' || fail "the man page of troupe node lacks its options"
   [ $pages -gt 30 ] || fail "found only $pages man pages"
   ok "$pages man pages"
@@ -135,11 +136,40 @@ check_console() {
   ok "the console"
 }
 
+# Installs the archives without install scripts, and runs a project's tests and a node through them.
+check_npm_packages() {
+  mkdir "$work/npm" && cd "$work/npm"
+  echo '{ "private": true }' >package.json
+  npm install --ignore-scripts --no-audit --no-fund --silent "$work"/out/troupe-{cli,sdk}-*.tgz
+  PATH=$PWD/node_modules/.bin:$PATH
+  troupe new shop >/dev/null
+  troupe test shop >/dev/null || fail "the tests of a new project fail with the npm packages"
+  [ "$(troupe no-such-command 2>/dev/null || echo $?)" = 2 ] || fail "the launcher loses the exit status"
+  env -u TROUPE_BINARY node --input-type=module --eval '
+    import { startTroupe } from "@troupe/sdk/testing";
+    const troupe = await startTroupe({ scripts: ["shop/counter.js"] });
+    await troupe.crash();
+    await troupe.close();' || fail "the test fixture does not work with the npm packages"
+  ok "the npm packages"
+}
+
+check_wheels() {
+  python3 -m venv "$work/python" && cd "$work/python"
+  bin/pip install --quiet --disable-pip-version-check "$work"/out/*.whl
+  cmp bin/troupe "$archive/bin/troupe"
+  bin/troupe new shop >/dev/null
+  bin/troupe test shop >/dev/null || fail "the tests of a new project fail with the wheel"
+  bin/python -c 'import troupe; troupe.Client' || fail "the wheel of the SDK does not work"
+  ok "the wheels"
+}
+
 deploy/package --quick --binary "$binary" --to "$work/out"
 ok "packaged"
 check_archive
 check_debian_package
 check_debug_information
+(check_npm_packages)
+(check_wheels)
 check_console
 (cd "$work" && env -i PATH=/usr/bin:/bin "$archive/bin/troupe" demo --seconds 2) || fail "the demo failed"
 ok "the demo"

@@ -1,5 +1,6 @@
 // A test fixture for any runner: a real node with temporary data, the test's services, and an adjustable clock.
 
+import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
 import { Client } from "../client/client.js";
 import { Transport } from "../client/transport.js";
@@ -25,7 +26,7 @@ export interface TestOptions {
   duplicate?: boolean;
   /** The number of requests that each service handles at a time. Default: 32. */
   concurrency?: number;
-  /** The `troupe` program. Default: `TROUPE_BINARY`, or the one on the `PATH`. */
+  /** The `troupe` program. Default: `TROUPE_BINARY`, the one in the project's packages, or the one on the `PATH`. */
   binary?: string;
   /** Further arguments of `troupe dev`. */
   args?: readonly string[];
@@ -66,7 +67,7 @@ export class TestEnvironment<Module = any> implements AsyncDisposable {
   static async start<Module>(options: TestOptions): Promise<TestEnvironment<Module>> {
     const scripts = (options.scripts ?? []).map(path => (typeof path === "string" ? path : fileURLToPath(path)));
     const args = ["--clock", options.clock ?? "skipping", ...(options.args ?? []), "--", ...scripts];
-    const node = new DevNode(options.binary ?? (process.env.TROUPE_BINARY || "troupe"), args);
+    const node = new DevNode(options.binary ?? (process.env.TROUPE_BINARY || defaultBinary()), args);
     try {
       await node.start();
       const env = new TestEnvironment<Module>(node);
@@ -180,4 +181,13 @@ function duplicating(service: Service): Service {
     return service.handle(message, repeat);
   };
   return { name: service.name, handle };
+}
+
+/** Bypasses the launcher of the npm packages, because killing that would leave the node running. */
+function defaultBinary(): string {
+  try {
+    return createRequire(`${process.cwd()}/`).resolve(`@troupe/cli-${process.platform}-${process.arch}/troupe`);
+  } catch {
+    return "troupe";
+  }
 }

@@ -1,0 +1,29 @@
+#!/usr/bin/env node
+// Runs the binary from the package for this platform.
+
+const { spawn } = require("node:child_process");
+const { constants } = require("node:os");
+
+function binary() {
+  const name = `@troupe/cli-${process.platform}-${process.arch}`;
+  try {
+    return require.resolve(`${name}/troupe`);
+  } catch {
+    console.error(`troupe: the package ${name} is missing; install its archive together with that of @troupe/cli`);
+    process.exit(1);
+  }
+}
+
+const [path, words] = [binary(), process.argv.slice(2)];
+// From Node.js 22.15, the binary replaces this process, and so receives even SIGKILL.
+process.execve?.(path, [path, ...words], process.env);
+
+const child = spawn(path, words, { stdio: "inherit" });
+for (const signal of ["SIGTERM", "SIGHUP"]) process.on(signal, () => child.kill(signal));
+// A terminal sends SIGINT to the binary too, and a second one would cut its shutdown short.
+process.on("SIGINT", () => process.stdin.isTTY || process.stderr.isTTY || child.kill("SIGINT"));
+child.on("error", error => {
+  console.error(`troupe: cannot run ${path}: ${error.message}`);
+  process.exit(1);
+});
+child.on("exit", (code, signal) => process.exit(code ?? 128 + constants.signals[signal]));
