@@ -47,7 +47,10 @@ impl Arguments {
 /// Clap has headings only for options, so each group is rendered as the list of a command of its own.
 fn grouped(all: Command) -> Command {
     let style = all.get_styles().get_header();
-    let mut template = "{about-with-newline}\n{usage-heading} {usage}\n\n".to_owned();
+    // Tools find the commands in the indented lines after this heading, so the list has no empty line.
+    let mut template = format!(
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{style}Commands:{style:#}\n"
+    );
     for (heading, names) in GROUPS {
         let commands = names
             .split(' ')
@@ -61,15 +64,15 @@ fn grouped(all: Command) -> Command {
                     .enumerate()
                     .map(|(at, it)| it.clone().display_order(at)),
             );
-        let _ = writeln!(
+        let _ = write!(
             template,
-            "{style}{heading}:{style:#}\n{}",
+            " \n {style}{heading}{style:#}\n{}",
             group.render_help().ansi()
         );
     }
     let _ = write!(
         template,
-        "{style}Options:{style:#}\n{{options}}{{after-help}}"
+        "\n{style}Options:{style:#}\n{{options}}{{after-help}}"
     );
     all.help_template(template)
 }
