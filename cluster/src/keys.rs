@@ -122,6 +122,7 @@ pub(crate) const SYSTEM_FOUNDING: u8 = b'$';
 pub(crate) const SYSTEM_PAUSE: u8 = b'%';
 pub(crate) const SYSTEM_TIME_ZONES: u8 = b'(';
 pub(crate) const SYSTEM_SECRETS: u8 = b')';
+pub(crate) const SYSTEM_WEBHOOK: u8 = b'*';
 
 /// Encodes a record with a version byte.
 pub(crate) fn encode_record<T: Serialize + ?Sized>(record: &T) -> Bytes {
@@ -665,6 +666,10 @@ pub(crate) fn system_deployer(namespace: &Namespace, name: &str, program: Progra
 
 pub(crate) fn system_name(namespace: &Namespace, name: &str) -> Vec<u8> {
     Key::new(SYSTEM_NAME).namespace(namespace).text(name).0
+}
+
+pub(crate) fn system_webhook(namespace: &Namespace, name: &str) -> Vec<u8> {
+    Key::new(SYSTEM_WEBHOOK).namespace(namespace).text(name).0
 }
 
 pub(crate) fn system_origin(namespace: &Namespace, name: &str) -> Vec<u8> {

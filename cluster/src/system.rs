@@ -14,6 +14,7 @@ mod restored;
 mod secrets;
 mod shards;
 mod state;
+mod webhooks;
 
 #[cfg(test)]
 mod tests;
@@ -30,6 +31,7 @@ pub use state::{
     ActiveName, Member, MemberState, ProgramInfo, SemanticsRange, ShardAssignment, SystemError,
     SystemSettings, SystemState, WorkerOrigin,
 };
+pub use webhooks::{DeployedWebhook, ProjectWebhooks};
 
 use crate::entries::outcome::{Rejection, StateHash};
 use crate::message::ProgramId;
@@ -149,6 +151,7 @@ impl System {
                 secrets::record(&mut current.secrets, store, new);
                 Ok(())
             }
+            Command::SetWebhooks(new) => webhooks::set(&mut current.webhooks, store, new),
             Command::StartJob(job) => jobs::start(current, store, job),
             Command::UpdateJob(update) => jobs::update(current, store, update),
             Command::RedactJob(job) => jobs::redact(current, store, job),

@@ -1,6 +1,7 @@
 //! The HTTP client of the command line. It uses only the public API, and returns error responses as [`Problem`].
 
 mod events;
+mod startup;
 mod waits;
 
 use std::io::Read;
@@ -123,8 +124,7 @@ impl Client {
     /// # Errors
     /// Fails if the node is unreachable or returns an error.
     pub fn get<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
-        let sent = self.agent.get(self.address(path)?).call();
-        self.read(sent)
+        read(self.send_idempotent(path, &|url| self.agent.get(url).call())?)
     }
 
     /// Fetches `/metrics`.
@@ -145,37 +145,31 @@ impl Client {
         body: &B,
         idempotency_key: Option<&str>,
     ) -> anyhow::Result<T> {
-        self.read(self.post_request(path, idempotency_key)?.send_json(body))
+        read(self.send(path, &|url| {
+            self.post_request(url, idempotency_key).send_json(body)
+        })?)
     }
 
     fn post_request(
         &self,
-        path: &str,
+        url: &str,
         idempotency_key: Option<&str>,
-    ) -> anyhow::Result<ureq::RequestBuilder<ureq::typestate::WithBody>> {
-        let request = self
-            .agent
-            .post(self.address(path)?)
-            .header("Prefer", self.preference);
-        Ok(match idempotency_key {
+    ) -> ureq::RequestBuilder<ureq::typestate::WithBody> {
+        let request = self.agent.post(url).header("Prefer", self.preference);
+        match idempotency_key {
             Some(key) => request.header("Idempotency-Key", key),
             None => request,
-        })
+        }
     }
 
     /// Sends a `DELETE` request to `path` under `/v1`.
     pub fn delete<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
-        let sent = self.agent.delete(self.address(path)?).call();
-        self.read(sent)
+        read(self.send(path, &|url| self.agent.delete(url).call())?)
     }
 
     /// Sends a `POST` request to `path` under `/v1` and streams the response body.
     pub fn download(&self, path: &str) -> anyhow::Result<impl Read + use<>> {
-        let sent = self.agent.post(self.address(path)?).send_empty();
-        let mut response = sent.map_err(|error| self.unreachable(&error))?;
-        if !response.status().is_success() {
-            return Err(problem(&mut response));
-        }
+        let response = self.send(path, &|url| self.agent.post(url).send_empty())?;
         Ok(response.into_body().into_reader())
     }
 
@@ -194,20 +188,6 @@ impl Client {
             self.url,
             segment(&self.namespace)
         ))
-    }
-
-    fn read<T: DeserializeOwned>(
-        &self,
-        sent: Result<ureq::http::Response<ureq::Body>, ureq::Error>,
-    ) -> anyhow::Result<T> {
-        let mut response = sent.map_err(|error| self.unreachable(&error))?;
-        if response.body().mime_type() == Some(events::MEDIA_TYPE) {
-            return events::kept_alive(&mut response);
-        }
-        if response.status().is_success() {
-            return json(&mut response).context(UNPARSABLE);
-        }
-        Err(problem(&mut response))
     }
 
     fn unreachable(&self, error: &ureq::Error) -> anyhow::Error {
@@ -253,6 +233,13 @@ fn check_segments(path: &str) -> anyhow::Result<()> {
         _ if segments.contains(&"") => bail!("a name or id is empty in `{path}`"),
         _ => Ok(()),
     }
+}
+
+fn read<T: DeserializeOwned>(mut response: ureq::http::Response<ureq::Body>) -> anyhow::Result<T> {
+    if response.body().mime_type() == Some(events::MEDIA_TYPE) {
+        return events::kept_alive(&mut response);
+    }
+    json(&mut response).context(UNPARSABLE)
 }
 
 /// Decodes from a string, as events do, because each kind of input compiles another decoder for every type.

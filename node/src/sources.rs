@@ -19,7 +19,9 @@ use server::deployment::Scripts;
 use vm::BuildLimits;
 
 use crate::variables::{ProjectArguments, Variables};
-pub(crate) use project::{manifest_of, project_entries};
+pub(crate) use project::{
+    default_env_file, entries_of, manifest_of, project_entries, project_of, with_default_env_file,
+};
 
 /// The size above which a file is not read. It far exceeds every limit on scripts.
 const FILE_BYTES_MAX: u64 = 64 << 20;

@@ -81,6 +81,13 @@ impl Variables {
         Ok(variables)
     }
 
+    /// Returns what to add to the environment of a process. As in Node.js, the shell takes precedence over a file.
+    pub(crate) fn into_environment(mut self) -> BTreeMap<String, String> {
+        self.values
+            .retain(|name, _| self.flags.contains(name) || std::env::var_os(name).is_none());
+        self.values
+    }
+
     /// Returns the kind of a variable, and whether that is a guess.
     fn classify(&self, name: &str, value: &str, declared: &Declarations) -> (Kind, bool) {
         let default = declared.values.get(name);

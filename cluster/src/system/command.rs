@@ -197,6 +197,8 @@ pub enum SystemCommand {
     SetTimeZones(vm::time_zones::Release),
     /// Record the readable secrets of a deploy, and the first salt. Requires semantics version 6.
     RecordSecrets(super::secrets::Secrets),
+    /// Replace the incoming webhooks of a project. Requires semantics version 6.
+    SetWebhooks(super::webhooks::ProjectWebhooks),
 }
 
 /// The real membership of a group.

@@ -232,6 +232,8 @@ pub struct SystemState {
     pub time_zones: Option<Release>,
     /// What deploys have recorded about secrets.
     pub secrets: Option<Secrets>,
+    /// The incoming webhooks of projects.
+    pub webhooks: super::webhooks::Webhooks,
 }
 
 /// The scalar fields of [`SystemState`], which are stored together in one record.
@@ -379,6 +381,9 @@ impl SystemState {
         if let Some(secrets) = &self.secrets {
             hasher.update(&keys::encode_record(secrets));
         }
+        if !self.webhooks.is_empty() {
+            hasher.update(&keys::encode_record(&self.webhooks));
+        }
         StateHash(*hasher.finalize().as_bytes())
     }
 }
@@ -455,6 +460,7 @@ pub(super) fn load(store: &dyn StateRead) -> Result<SystemState, SystemError> {
         pause: load_one(store, keys::SYSTEM_PAUSE)?,
         time_zones: load_one(store, keys::SYSTEM_TIME_ZONES)?,
         secrets: load_one(store, keys::SYSTEM_SECRETS)?,
+        webhooks: load_family(store, keys::SYSTEM_WEBHOOK)?,
         zones: Zones(load_family(store, keys::SYSTEM_ZONE)?),
     })
 }

@@ -165,4 +165,7 @@ pub struct WebhookReceipt {
     pub message: String,
     /// Whether an earlier delivery had the same id, so that the worker does not receive this one.
     pub duplicate: bool,
+    /// Whether the rule's `events` exclude the delivery. `message` is then empty.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ignored: bool,
 }

@@ -28,7 +28,7 @@ use tokio::task::JoinHandle;
 use transport::{Bus, ClusterName, NoSpans, NodeId};
 use transport_memory::MemoryNetwork;
 
-use crate::access::{Access, AllowList};
+use crate::access::{Access, AllowList, RefusalLog};
 use crate::administration::{balance_quotas, maintain_member};
 use crate::backups::{ScheduledBackups, run_backups};
 use crate::config::{Config, EMBEDDED};
@@ -66,6 +66,7 @@ pub struct Node {
     sink: Option<Arc<OtlpSink>>,
     console: Option<Arc<ConsoleExport>>,
     leaving: watch::Sender<bool>,
+    is_held: watch::Sender<bool>,
     shutdown_grace: Duration,
     // Held for the node's lifetime, because two nodes in one data directory would corrupt the log.
     _lock: File,
@@ -92,8 +93,7 @@ impl Node {
         let (leaving, left) = watch::channel(false);
         let context = http_context(config, http, left, sink.as_deref(), console.as_deref())?;
         let (served, startup) = (Arc::clone(&context.components), context.startup.clone());
-        let allowed = AllowList::new(&config.http_allow)?;
-        let egress = Arc::new(EgressPolicy::new(allowed, context.access.clone()));
+        let (egress, is_held) = (Arc::clone(&context.egress), context.is_held.clone());
         let problems = context.problem_source(&config.data.join("state"));
         let statuses = Arc::clone(&context.subscriptions);
         let backups = context.backups.clone();
@@ -146,9 +146,15 @@ impl Node {
             sink,
             console,
             leaving,
+            is_held,
             shutdown_grace: Duration::from_secs(config.shutdown_grace_seconds.into()),
             _lock: lock,
         })
+    }
+
+    /// Serves the requests that [`Config::holds_requests`] has delayed, and all later ones.
+    pub fn release_requests(&self) {
+        self.is_held.send_replace(false);
     }
 
     /// Transfers leadership, finishes in-flight requests and stops.
@@ -237,6 +243,7 @@ fn http_context(
     sink: Option<&OtlpSink>,
     console: Option<&ConsoleExport>,
 ) -> anyhow::Result<Context> {
+    let (access, allowed) = (access(config, http)?, AllowList::new(&config.http_allow)?);
     Ok(Arc::new(SharedState {
         cluster: config.cluster.clone(),
         startup: Startup::default(),
@@ -261,7 +268,10 @@ fn http_context(
             .transpose()?,
         bodies: BodyPools::within(usize::try_from(config.worker_memory_mib << 20)?),
         hosts: Hosts::new(&config.http_hosts, config.public_url.as_deref(), http),
-        access: access(config, http)?,
+        egress: Arc::new(EgressPolicy::new(allowed, access.clone())),
+        refused_webhooks: RefusalLog::default(),
+        is_held: watch::Sender::new(config.holds_requests),
+        access,
         encryption: config
             .secrets
             .as_deref()

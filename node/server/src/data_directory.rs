@@ -2,10 +2,13 @@
 
 use std::fs::{DirBuilder, File, TryLockError};
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 
 pub(crate) const LOCK: &str = "lock";
+/// A node that has just been killed keeps its lock until the kernel has freed its memory.
+const LOCK_WAIT: Duration = Duration::from_secs(1);
 
 /// The subdirectories of the data directory that a restore replaces.
 pub(crate) const SUBDIRECTORIES: [&str; 4] = ["identity", "log", "received", "state"];
@@ -16,7 +19,16 @@ pub(crate) fn lock(data: &Path) -> anyhow::Result<File> {
         .with_context(|| format!("cannot create the data directory `{}`", data.display()))?;
     let path = data.join(LOCK);
     let file = File::create(&path).with_context(|| format!("cannot write `{}`", path.display()))?;
-    match file.try_lock() {
+    let started = Instant::now();
+    let locked = loop {
+        match file.try_lock() {
+            Err(TryLockError::WouldBlock) if started.elapsed() < LOCK_WAIT => {
+                std::thread::sleep(LOCK_WAIT / 20)
+            }
+            result => break result,
+        }
+    };
+    match locked {
         Ok(()) => Ok(file),
         Err(TryLockError::WouldBlock) => bail!(
             "the data directory `{}` is in use by another node; give each node its own --data",

@@ -14,6 +14,9 @@ pub struct DevArguments {
     pub files: Vec<PathBuf>,
     #[command(flatten)]
     pub project: super::ProjectArguments,
+    /// Do not run the `processes` of troupe.project.json; implied by FILE and by `--output json`
+    #[arg(long)]
+    pub no_processes: bool,
     /// NATS server through which workers call external services, as nats://HOST:PORT; `embedded` runs without one
     #[arg(long, default_value = "embedded", value_name = "URL")]
     pub bus: String,
@@ -32,7 +35,7 @@ pub struct DevArguments {
     /// Allow access from other machines without authentication; every client gets full permissions
     #[arg(long, env = "TROUPE_OPEN")]
     pub open: bool,
-    /// Directory created by `troupe secrets new`, to try webhooks, secrets and permissions; clients then need a token
+    /// Directory created by `troupe secrets new`, to try permissions and the rules of secrets; clients then need a token
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub secrets: Option<PathBuf>,
     /// Directory in which the node stores its log and state

@@ -6,7 +6,7 @@ use anyhow::Context;
 use api::Problem;
 use serde::de::DeserializeOwned;
 
-use super::{Client, UNPARSABLE, problem};
+use super::{Client, UNPARSABLE};
 
 pub(super) const MEDIA_TYPE: &str = "text/event-stream";
 
@@ -32,17 +32,13 @@ impl Client {
         after: Option<&str>,
         mut each: impl FnMut(Event) -> anyhow::Result<bool>,
     ) -> anyhow::Result<()> {
-        let mut request = self
-            .agent
-            .get(self.address(path)?)
-            .header("Accept", MEDIA_TYPE);
-        if let Some(after) = after {
-            request = request.header("Last-Event-ID", after);
-        }
-        let mut response = request.call().map_err(|error| self.unreachable(&error))?;
-        if !response.status().is_success() {
-            return Err(problem(&mut response));
-        }
+        let mut response = self.send(path, &|url| {
+            let request = self.agent.get(url).header("Accept", MEDIA_TYPE);
+            match after {
+                Some(after) => request.header("Last-Event-ID", after).call(),
+                None => request.call(),
+            }
+        })?;
         for event in events(&mut response) {
             if !each(event)? {
                 break;

@@ -8,7 +8,7 @@ use api::{Accepted, Problem};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::Client;
+use super::{Client, read};
 
 /// A write waits only briefly, because its receipt would be lost if a proxy ended it. Long polls continue the wait.
 pub(super) const SHORT_WAIT: &str = "wait=0.5";
@@ -57,9 +57,13 @@ impl Client {
         };
         let started = Instant::now();
         loop {
-            let request = self.post_request(path, Some(&key))?;
-            let request = request.header(api::EXPECT_REPLY, expects_reply.to_string());
-            match self.read(request.send_json(body)) {
+            let sent = self.send_idempotent(path, &|url| {
+                let request = self.post_request(url, Some(&key));
+                request
+                    .header(api::EXPECT_REPLY, expects_reply.to_string())
+                    .send_json(body)
+            });
+            match sent.and_then(read) {
                 Err(error) if error.is::<ProxyError>() => {
                     ensure!(
                         started.elapsed() < RETRY_FOR,
@@ -87,12 +91,17 @@ impl Client {
             let remaining = deadline.map(|deadline| deadline.saturating_duration_since(started));
             let wait = Duration::from_millis(self.wait_ms.load(Ordering::Relaxed));
             let wait = remaining.map_or(wait, |remaining| remaining.min(wait));
-            let request = self
-                .agent
-                .get(self.address(&path(wait.as_millis() as u64))?);
-            let request = request.header("Prefer", format!("wait={}", wait.as_secs_f64()));
-            let request = request.config().timeout_global(remaining).build();
-            let error = match self.read(request.call()) {
+            let path = path(wait.as_millis() as u64);
+            // An invalid path must not count as a transient failure.
+            self.address(&path)?;
+            let sent = self.send(&path, &|url| {
+                let request = self
+                    .agent
+                    .get(url)
+                    .header("Prefer", format!("wait={}", wait.as_secs_f64()));
+                request.config().timeout_global(remaining).build().call()
+            });
+            let error = match sent.and_then(read) {
                 Err(error) if is_transient(&error) => error,
                 result => return result,
             };

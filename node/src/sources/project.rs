@@ -6,6 +6,7 @@ use anyhow::{bail, ensure};
 use compiler::modules::{MANIFEST, Project};
 
 use super::{ScriptRoot, is_module, is_test};
+use crate::variables::ProjectArguments;
 
 /// Returns the nearest directory at or above an absolute path that has a manifest.
 pub(super) fn directory_of(path: &Path) -> Option<&Path> {
@@ -18,15 +19,37 @@ pub(crate) fn manifest_of(path: impl AsRef<Path>) -> Option<PathBuf> {
     Some(directory_of(&std::fs::canonicalize(path).ok()?)?.join(MANIFEST))
 }
 
+/// Returns the path of `.env` in the current project, or else in the current directory.
+pub(crate) fn default_env_file() -> PathBuf {
+    manifest_of(".").map_or_else(|| ".env".into(), |manifest| manifest.with_file_name(".env"))
+}
+
+/// Returns the options with that file as their default, if it exists.
+pub(crate) fn with_default_env_file(arguments: &ProjectArguments) -> ProjectArguments {
+    let default = Some(default_env_file()).filter(|path| path.is_file());
+    ProjectArguments {
+        env_file: arguments.env_file.clone().or(default),
+        ..arguments.clone()
+    }
+}
+
 /// Returns the entry files of the project that contains the current directory. Outside a project there are none.
 pub(crate) fn project_entries() -> anyhow::Result<Vec<PathBuf>> {
-    let Some(manifest) = manifest_of(".") else {
-        return Ok(Vec::new());
-    };
-    let (root, names) = ScriptRoot::of(std::slice::from_ref(&manifest))?;
+    manifest_of(".").map_or(Ok(Vec::new()), |manifest| entries_of(&manifest))
+}
+
+/// Reads a manifest without an environment, if it is valid.
+pub(crate) fn project_of(manifest: &Path) -> Option<Project> {
+    let (root, names) = ScriptRoot::of(&[manifest.to_owned()]).ok()?;
+    Project::of(names.first()?, &root).ok()?
+}
+
+/// Returns the entry files that a manifest lists.
+pub(crate) fn entries_of(manifest: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    let (root, names) = ScriptRoot::of(&[manifest.to_owned()])?;
     let Ok(Some(project)) = Project::of(&names[0], &root) else {
         // Compiling any file of the project reports the error, in the output format of the command.
-        return Ok(vec![manifest]);
+        return Ok(vec![manifest.to_owned()]);
     };
     let shown = manifest.display();
     let mut entries = Vec::new();

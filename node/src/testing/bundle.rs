@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use compiler::Rejected;
-use compiler::modules::{Linker, Project, Variables};
+use compiler::modules::{Linker, Project, Variables, service_stubs};
 use compiler::typescript::{ErasedModule, Import, erase};
 use sandbox::testing::Script;
 use vm::Diagnostic;
@@ -20,7 +20,7 @@ use super::language::{LANGUAGE, language_names};
 use super::packages::Packages;
 use crate::arguments::ProjectArguments;
 use crate::output;
-use crate::sources::{ScriptRoot, is_test, manifest_of};
+use crate::sources::{ScriptRoot, entries_of, is_test, manifest_of, project_of};
 
 /// A test file with its imports and the scripts under test.
 pub(super) struct Bundle {
@@ -33,6 +33,10 @@ pub(super) struct Bundle {
     pub(super) discovered_scripts: bool,
     /// The variables of the first project among the scripts, or else of the test file's.
     pub(super) variables: Option<Variables>,
+    /// The test file's project, if the test deploys it.
+    pub(super) project: Option<Project>,
+    /// The indices of the scripts that are entries of that project.
+    entries: Vec<usize>,
 }
 
 /// A test file or a module that it imports.
@@ -104,6 +108,8 @@ impl Bundle {
                 scripts: Vec::new(),
                 discovered_scripts: false,
                 variables: None,
+                project: None,
+                entries: Vec::new(),
             },
             project,
             errors: Vec::new(),
@@ -113,6 +119,9 @@ impl Bundle {
             loading.module(&path, role);
         }
         loading.check_names();
+        if loading.errors.is_empty() {
+            loading.load_project(path);
+        }
         if loading.bundle.scripts.is_empty() && loading.errors.is_empty() {
             loading.discover_scripts(path.parent().unwrap_or(Path::new("")));
         }
@@ -135,6 +144,22 @@ impl Bundle {
             files: loading.bundle.files(),
             errors: loading.errors,
         })
+    }
+
+    /// Returns the scripts with their indices, in the order in which they get to define the workers of a project.
+    pub(super) fn deployed_scripts(&self) -> impl Iterator<Item = (usize, &TestScript)> {
+        let indices = self.entries.iter().copied().chain(0..self.scripts.len());
+        indices.map(|at| (at, &self.scripts[at]))
+    }
+
+    /// Returns the index of the first of those scripts that has a worker.
+    pub(super) fn script_of(&self, worker: &str) -> Option<usize> {
+        let exporting = self.deployed_scripts().find(|(_, it)| it.exports(worker));
+        let containing = || {
+            self.deployed_scripts()
+                .find(|(_, it)| it.script.program().worker(worker).is_some())
+        };
+        exporting.or_else(containing).map(|(at, _)| at)
     }
 
     /// Returns whether the test's engine evaluates a module. It need not evaluate a script that exports only workers.
@@ -261,6 +286,10 @@ impl Loader<'_> {
             Ok(text) => Source::new(name.clone(), text),
             Err(error) => return self.errors.push(error),
         };
+        let (source, role) = match service_stubs(&source, &BuildLimits::default()) {
+            Some(stubs) if !is_test(path) => (Source::new(source.name, stubs), Role::Part),
+            _ => (source, role),
+        };
         let erased = if name.ends_with(".json") {
             json_module(&source)
         } else {
@@ -277,10 +306,7 @@ impl Loader<'_> {
         };
         if module.plain.defines_workers {
             if is_test(path) {
-                let message = "a test file cannot define workers";
-                let hint = "move `act` into a script and import it";
-                let refused = Diagnostic::error(codes::MISPLACED, Span::default(), message);
-                return self.report(&module.source, &[refused.with_hint(hint)]);
+                return self.report(&module.source, &[worker_in_test_file()]);
             }
             module.script = match role {
                 Role::Named => self.script(path),
@@ -414,6 +440,31 @@ impl Loader<'_> {
         Ok(self.bundle.scripts.len() - 1)
     }
 
+    /// Compiles the entries of the test's project, if the test can deploy them. Other tests do not depend on them.
+    fn load_project(&mut self, test: &Path) {
+        let mut modules = self.bundle.modules.values();
+        let deploys = modules.any(|it| it.source.text.contains("deployProject"));
+        let Some(manifest) = manifest_of(test).filter(|_| deploys) else {
+            return;
+        };
+        self.bundle.project = project_of(&manifest);
+        let entries = match entries_of(&manifest) {
+            Ok(entries) => entries,
+            Err(error) => return self.errors.push(format!("error: {error:#}")),
+        };
+        for path in entries {
+            let is_same = |it: &TestScript| linker_path(Path::new(&it.path)) == linker_path(&path);
+            let known = self.bundle.scripts.iter().position(is_same);
+            let source = Source::new(name_of(&path), read(&path).unwrap_or_default());
+            let script = known.or_else(|| match erase(&source, &BuildLimits::default()) {
+                // A pattern also matches modules without workers.
+                Ok(plain) if !plain.defines_workers => self.compile(&from_here(&path)).ok(),
+                _ => self.script(&from_here(&path)),
+            });
+            self.bundle.entries.extend(script);
+        }
+    }
+
     /// Loads the scripts in and below a directory.
     fn discover_scripts(&mut self, directory: &Path) {
         self.bundle.discovered_scripts = true;
@@ -446,6 +497,12 @@ impl Loader<'_> {
             .map(|each| each.render(source, output::colours()));
         self.errors.extend(shown);
     }
+}
+
+fn worker_in_test_file() -> Diagnostic {
+    let message = "a test file cannot define workers";
+    Diagnostic::error(codes::MISPLACED, Span::default(), message)
+        .with_hint("move the worker into a script and import it")
 }
 
 /// Returns the variables of a file's project. An invalid manifest is reported when one of its scripts is compiled.

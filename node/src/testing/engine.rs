@@ -102,6 +102,7 @@ impl Engine<'_> {
     ) -> rquickjs::Result<EngineState> {
         let native = install(ctx, &self.shared)?;
         mock_services::install(ctx, &native, &self.shared)?;
+        super::project::install(ctx, &native, &self.shared)?;
         recordings::install(ctx, &self.shared, &self.bundle)?;
         self.deadline.start(self.settings.timeout);
         let main = self.main(ctx)?;

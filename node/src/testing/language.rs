@@ -63,12 +63,13 @@ pub(super) const IMPORTED: [&str; 10] = [
 ];
 
 /// The names of the test API, which are available as globals and as imports.
-const TEST_NAMES: [&str; 9] = [
+const TEST_NAMES: [&str; 10] = [
     "test",
     "it",
     "describe",
     "expect",
     "play",
+    "deployProject",
     "beforeAll",
     "beforeEach",
     "afterEach",

@@ -17,6 +17,7 @@ mod modules;
 mod outcome;
 mod packages;
 mod platform;
+mod project;
 mod recordings;
 pub mod report;
 mod runner;

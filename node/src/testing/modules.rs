@@ -14,7 +14,7 @@ use super::bundle::Bundle;
 use super::language::{COMMANDS, LANGUAGE, language_names};
 
 /// The built-in modules. Their names cannot collide with file paths.
-const BUILT_IN: [(&str, &str); 15] = [
+const BUILT_IN: [(&str, &str); 16] = [
     ("troupe:main", include_str!("js/main.js")),
     ("troupe:platform", include_str!("js/platform.js")),
     ("troupe:forwarding", include_str!("js/forwarding.js")),
@@ -26,6 +26,7 @@ const BUILT_IN: [(&str, &str); 15] = [
     ("troupe:format", include_str!("js/format.js")),
     ("troupe:services", include_str!("js/services.js")),
     ("troupe:names", include_str!("js/names.js")),
+    ("troupe:project", include_str!("js/project.js")),
     ("troupe:recording", include_str!("js/recording.js")),
     ("troupe:sources", include_str!("js/sources.js")),
     ("troupe:tagged", include_str!("js/tagged.js")),
@@ -170,7 +171,9 @@ fn language() -> String {
             "export class FinalError extends Error { name = 'FinalError' }\n".to_owned()
         }
         // A test names a service by the stub that the script exports.
-        "service" => "export const service = name => ({ $address: name });\n".to_owned(),
+        "service" => {
+            "export const service = name => ({ $address: name?.$address ?? name });\n".to_owned()
+        }
         name if super::language::IMPORTED.contains(&name) => {
             format!("export const {name} = globalThis.act;\n")
         }

@@ -1,6 +1,7 @@
 //! The native functions behind `js/worker.js`, each of which wraps a method of [`sandbox::testing::TestWorker`].
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use rquickjs::function::IntoJsFunc;
@@ -19,17 +20,18 @@ use super::values::{error_of, value_of};
 
 /// The state shared by the native functions of one test file.
 pub(super) struct Shared {
-    bundle: Rc<Bundle>,
+    pub(super) bundle: Rc<Bundle>,
     workers: RefCell<Vec<WorkerUnderTest>>,
     output: RefCell<Vec<String>>,
     dropped_lines: RefCell<usize>,
 }
 
 struct WorkerUnderTest {
-    script: usize,
+    /// The index of the script; `None` for a project.
+    script: Option<usize>,
     worker: TestWorker,
-    /// The number of this worker's failures that the test has already read, or that have already failed a test.
-    seen: usize,
+    /// The indices of this worker's failures that the test has already read, or that have already failed a test.
+    seen: BTreeSet<usize>,
     /// The unhandled rejections that have already failed a test.
     reported_rejections: Vec<String>,
     /// The number of log lines that have been printed.
@@ -72,12 +74,14 @@ impl Shared {
     pub(super) fn take_unseen(&self) -> Vec<(usize, vm::ScriptError)> {
         let mut unseen = Vec::new();
         for tested in self.workers.borrow_mut().iter_mut() {
-            let failures = &tested.worker.failures()[tested.seen..];
-            let wrong = failures
-                .iter()
-                .filter(|failure| failure.error.code != codes::FAILED_BY_SCRIPT.code);
-            unseen.extend(wrong.map(|failure| (tested.script, failure.error.clone())));
-            tested.seen = tested.worker.failures().len();
+            for (at, failure) in tested.worker.all_failures().iter().enumerate() {
+                if tested.seen.insert(at) && failure.error.code != codes::FAILED_BY_SCRIPT.code {
+                    let script = tested
+                        .script
+                        .or_else(|| self.bundle.script_of(failure.worker.name()));
+                    unseen.push((script.unwrap_or_default(), failure.error.clone()));
+                }
+            }
         }
         unseen
     }
@@ -126,10 +130,10 @@ impl Shared {
             return Err(Exception::throw_internal(ctx, "unknown worker"));
         };
         let done = act(&mut tested.worker);
-        for line in &tested.worker.log()[tested.printed..] {
+        for line in &tested.worker.all_log()[tested.printed..] {
             self.print(format!("{}: {}", line.worker, line.line));
         }
-        tested.printed = tested.worker.log().len();
+        tested.printed = tested.worker.all_log().len();
         done.map_err(|error| throw(ctx, &error))
     }
 
@@ -137,7 +141,9 @@ impl Shared {
     fn inspect<T>(&self, ctx: &Ctx<'_>, id: u32, see: impl FnOnce(&TestWorker) -> T) -> Result<T> {
         let seen = self.with(ctx, id, |worker| Ok(see(worker)))?;
         if let Some(tested) = self.workers.borrow_mut().get_mut(id as usize) {
-            tested.seen = tested.worker.failures().len();
+            let failures = tested.worker.all_failures().iter().enumerate();
+            let covered = failures.filter(|(_, it)| tested.worker.covers(&it.worker));
+            tested.seen.extend(covered.map(|(at, _)| at));
         }
         Ok(seen)
     }
@@ -177,7 +183,7 @@ impl Shared {
             worker.decide(script.map(|fixed| &fixed.script), decision.as_ref())
         })?;
         if let (Some(at), Some(tested)) = (fixed, self.workers.borrow_mut().get_mut(id as usize)) {
-            tested.script = at as usize;
+            tested.script = tested.script.and(Some(at as usize));
         }
         Ok(())
     }
@@ -188,12 +194,21 @@ impl Shared {
             return Err(Exception::throw_internal(ctx, "unknown script"));
         };
         let worker = TestWorker::new(script.script.program().clone(), options);
-        let worker = worker.map_err(|error| throw(ctx, &error))?;
+        self.add(ctx, Some(at), worker.map_err(|error| throw(ctx, &error))?)
+    }
+
+    /// Registers a worker or a project, and returns its id.
+    pub(super) fn add(
+        &self,
+        ctx: &Ctx<'_>,
+        script: Option<usize>,
+        worker: TestWorker,
+    ) -> Result<u32> {
         let id = self.workers.borrow().len() as u32;
         self.workers.borrow_mut().push(WorkerUnderTest {
-            script: at,
+            script,
             worker,
-            seen: 0,
+            seen: BTreeSet::new(),
             reported_rejections: Vec::new(),
             printed: 0,
             mixes_keys: false,

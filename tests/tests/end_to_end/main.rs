@@ -12,6 +12,7 @@ mod calls;
 mod check;
 mod command_line;
 mod corruption;
+mod development;
 mod direct;
 mod disk;
 mod external_services;

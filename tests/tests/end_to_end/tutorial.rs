@@ -4,13 +4,12 @@
 //! `$ `, each followed by its expected output.
 
 use std::collections::BTreeMap;
-use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use tests::cluster::{HttpClient, repository, run, troupe_binary};
+use tests::cluster::{repository, run, troupe_binary};
 use tests::services::{Process, free_port};
-use tests::wait::{TIMEOUT, until};
+use tests::wait::TIMEOUT;
 
 /// The port of the price service in the tutorial. The test substitutes a free one.
 const PRICES_PORT: &str = "8000";
@@ -69,22 +68,11 @@ impl Shell {
         String::new()
     }
 
-    /// Starts a server in the background and waits until it is ready.
+    /// Starts a server in the background. As in a pasted tutorial, nothing waits for it.
     fn start_job(&mut self, job: &str, line: &str) {
         // The tutorial redirects the output to this same file.
         let log = self.directory.join(format!("{job}.log"));
-        let mut process = Process::start(&mut self.command(&format!("exec {line}")), &log);
-        let node = HttpClient::new(&format!("http://{}", self.node_address));
-        until(&format!("`{line}` to be ready"), TIMEOUT, || {
-            assert!(process.ended().is_none(), "{}", process.last_output());
-            let ready = match job {
-                "node" => node
-                    .try_get("/readyz")
-                    .is_ok_and(|response| response.status == 200),
-                _ => TcpStream::connect(("127.0.0.1", self.prices_port)).is_ok(),
-            };
-            ready.then_some(())
-        });
+        let process = Process::start(&mut self.command(&format!("exec {line}")), &log);
         self.jobs.insert(job.to_owned(), process);
     }
 }

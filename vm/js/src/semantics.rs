@@ -312,5 +312,7 @@ predicates! {
         records_secrets,
         /// The clients of the AWS SDK read their region, endpoint and credentials from `process.env`.
         configures_aws_clients,
+        /// The system group stores the incoming webhooks that projects declare.
+        stores_webhooks,
     }
 }

@@ -30,6 +30,7 @@ mod calls;
 mod json;
 mod options;
 mod overrides;
+mod project;
 mod publish;
 mod record;
 mod resume;
@@ -135,6 +136,19 @@ pub enum TestError {
     /// No run is suspended, or a run cannot migrate to the fixed script.
     #[error("cannot resume: {0}")]
     NotResumed(String),
+    /// A project has nothing to deploy.
+    #[error(
+        "there are no workers to deploy; import a script, or list it in the `entries` of troupe.project.json"
+    )]
+    EmptyProject,
+    /// The test names a worker that its project does not have.
+    #[error("`{name}` is not deployed; {known}")]
+    NotDeployed {
+        /// The worker's name.
+        name: String,
+        /// A description of the deployed workers.
+        known: String,
+    },
     /// An instance that is not part of the test.
     #[error("`{address}` is neither the worker under test nor one of its children; {known}")]
     UnknownChild {
@@ -176,6 +190,7 @@ pub struct TestWorker {
     calls_made: u64,
     /// Whether the instance key was computed from the first message, rather than chosen by the test.
     keyed_by_message: bool,
+    project: Option<project::Project>,
 }
 
 impl TestWorker {
@@ -188,22 +203,28 @@ impl TestWorker {
         let definition = program.worker(&name);
         let keyed = definition.is_some_and(|definition| definition.options.keyed());
         let starts = options.key.is_some() || !keyed;
-        let mut worker = TestWorker {
+        let mut worker = TestWorker::unstarted(program, name, options.limits.clone());
+        worker.start_options = Some(options);
+        if starts {
+            worker.start(None)?;
+        }
+        Ok(worker)
+    }
+
+    fn unstarted(program: Arc<Program>, name: String, limits: Limits) -> TestWorker {
+        TestWorker {
             program,
             name,
-            limits: options.limits.clone(),
-            start_options: Some(options),
+            limits,
+            start_options: None,
             running: None,
             clock_ms: 0,
             record: Record::default(),
             served: BTreeMap::new(),
             calls_made: 0,
             keyed_by_message: false,
-        };
-        if starts {
-            worker.start(None)?;
+            project: None,
         }
-        Ok(worker)
     }
 
     /// Sends the worker a message without a sender, and runs all resulting work except timers.
@@ -324,7 +345,7 @@ impl TestWorker {
             options.key = Some(key.map_err(|error| TestError::Key(Box::new(error)))?);
             self.keyed_by_message = true;
         }
-        let running = Running::start(&self.program, &self.name, options)?;
+        let running = Running::start(&self.program, &self.name, &options)?;
         let running = self.running.insert(running);
         running.sandbox.advance(self.clock_ms)?;
         self.settle()
@@ -336,6 +357,9 @@ impl TestWorker {
             if let Some(running) = &mut self.running {
                 let functions = &running.sandbox.services().functions.clone();
                 for event in running.sandbox.take_events() {
+                    if let Some(project) = &mut self.project {
+                        project.add(&running.root, &event);
+                    }
                     self.record.add(&running.root, functions, event);
                 }
             }

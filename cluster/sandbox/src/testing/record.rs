@@ -14,6 +14,7 @@ use crate::Event;
 /// The events of a test so far.
 #[derive(Debug, Default)]
 pub(super) struct Record {
+    scope: Scope,
     pub(super) emitted: Vec<Emitted>,
     pub(super) failures: Vec<Failure>,
     pub(super) dead_letters: Vec<DeadLetter>,
@@ -24,6 +25,18 @@ pub(super) struct Record {
     pub(super) replies: Vec<(CallId, Data)>,
     /// The original target and body of every call that a worker made.
     pub(super) calls: BTreeMap<CallId, OriginalCall>,
+}
+
+/// The instances whose events a record has.
+#[derive(Debug, Default, PartialEq, Eq)]
+enum Scope {
+    /// The worker under test and its descendants. No other record exists, so this one has every suspension.
+    #[default]
+    Test,
+    /// One instance of a project and its descendants.
+    Instance,
+    /// All instances of a project.
+    All,
 }
 
 #[derive(Debug)]
@@ -91,9 +104,23 @@ pub struct Logged {
 }
 
 impl Record {
+    pub(super) fn of_instance() -> Record {
+        Record {
+            scope: Scope::Instance,
+            ..Record::default()
+        }
+    }
+
+    pub(super) fn of_all() -> Record {
+        Record {
+            scope: Scope::All,
+            ..Record::default()
+        }
+    }
+
     /// Returns whether `address` is the worker under test or one of its descendants.
-    fn is_under_test(&self, root: &Address, address: &Address) -> bool {
-        address == root || self.children.contains(address)
+    pub(super) fn is_under_test(&self, root: &Address, address: &Address) -> bool {
+        self.scope == Scope::All || address == root || self.children.contains(address)
     }
 
     /// Adds an event. `functions` are the names of the reactive functions, whose log lines are included.
@@ -151,7 +178,7 @@ impl Record {
                 at_ms,
                 worker,
                 error,
-            } => self.add_suspension(at_ms, worker, error),
+            } => self.add_suspension(root, at_ms, worker, error),
             Event::Console { worker, line, .. }
                 if functions.contains(worker.name()) || self.is_under_test(root, &worker) =>
             {
@@ -171,7 +198,10 @@ impl Record {
         }
     }
 
-    fn add_suspension(&mut self, at_ms: u64, worker: Address, error: ScriptError) {
+    fn add_suspension(&mut self, root: &Address, at_ms: u64, worker: Address, error: ScriptError) {
+        if self.scope == Scope::Instance && !self.is_under_test(root, &worker) {
+            return;
+        }
         self.failures.push(Failure {
             at_ms,
             worker,

@@ -1,4 +1,4 @@
-//! The sandbox of a started test. Only the worker under test and the script's reactive functions are deployed in it.
+//! The sandbox of a started test.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -31,17 +31,36 @@ pub(super) struct Running {
 }
 
 impl Running {
+    /// Deploys only the worker under test and the script's reactive functions, and starts the instance.
     pub(super) fn start(
         program: &Arc<Program>,
         name: &str,
-        options: TestOptions,
+        options: &TestOptions,
+    ) -> Result<Running, TestError> {
+        let mut running = Running::empty(program, name, options)?;
+        let functions = running.sandbox.services().functions.clone();
+        let others = functions.iter().map(String::as_str);
+        let others: Vec<&str> = others.filter(|other| *other != name).collect();
+        running.sandbox.deploy(program, &others)?;
+        start(
+            &mut running.sandbox,
+            program,
+            &running.root,
+            &options.config,
+        )?;
+        Ok(running)
+    }
+
+    /// Creates a sandbox in which nothing is deployed.
+    pub(super) fn empty(
+        program: &Arc<Program>,
+        name: &str,
+        options: &TestOptions,
     ) -> Result<Running, TestError> {
         let root = instance(name, options.key.as_deref()).map_err(RunError::from)?;
         let exported = program.workers().filter(|worker| worker.exported);
         let functions = exported.filter(|worker| worker.options.reactive);
         let functions: BTreeSet<String> = functions.map(|worker| worker.name.clone()).collect();
-        let others = functions.iter().map(String::as_str);
-        let others: Vec<&str> = others.filter(|other| *other != name).collect();
         let overrides = SourceOverrides::default();
         let engine = TestEngine {
             program: Arc::clone(program),
@@ -50,14 +69,12 @@ impl Running {
         let settings = Settings {
             now_ms: options.now_ms,
             seed: options.seed,
-            limits: options.limits,
+            limits: options.limits.clone(),
             chain_hops: CHAIN_HOPS,
             ..Settings::default()
         };
-        let services = Services::of(functions.clone());
-        let mut sandbox = Sandbox::with_engine(settings, services, Arc::new(engine))?;
-        sandbox.deploy(program, &others)?;
-        start(&mut sandbox, program, &root, &options.config)?;
+        let services = Services::of(functions);
+        let sandbox = Sandbox::with_engine(settings, services, Arc::new(engine))?;
         Ok(Running {
             sandbox,
             root,
@@ -85,10 +102,32 @@ impl Running {
 
     /// Returns the current VM state of an instance, unless it ended before the script was fixed.
     pub(super) fn worker(&self, instance: &Address) -> Option<Worker> {
+        self.worker_in(&self.program, instance)
+    }
+
+    /// Describes the rejected promises of an instance that have not had a listener so far.
+    pub(super) fn unhandled_rejections(
+        &self,
+        program: &Program,
+        instance: &Address,
+    ) -> Vec<String> {
+        let run = program
+            .is_standard()
+            .then(|| self.worker_in(program, instance));
+        let rejections = run
+            .iter()
+            .flatten()
+            .flat_map(|run| run.unhandled_rejections(program));
+        rejections
+            .map(|rejection| format!("{instance}: {rejection}"))
+            .collect()
+    }
+
+    fn worker_in(&self, program: &Program, instance: &Address) -> Option<Worker> {
         let view = self
             .view(instance)
-            .filter(|view| view.program.0 == self.program.hash().0)?;
-        read(query::run(&self.program, &view))
+            .filter(|view| view.program.0 == program.hash().0)?;
+        read(query::run(program, &view))
     }
 
     pub(super) fn view(&self, instance: &Address) -> Option<InstanceView> {

@@ -108,33 +108,31 @@ impl TestWorker {
     /// Returns every failure of the worker and its children, including those it recovered from: script errors, `fail`
     /// and timeouts.
     pub fn failures(&self) -> &[Failure] {
-        &self.record.failures
+        &self.selected_record().failures
     }
 
     /// Describes the rejected promises of the worker and its children that have not had a listener so far.
     pub fn unhandled_rejections(&self) -> Vec<String> {
-        let Some(running) = self.running.as_ref().filter(|_| self.program.is_standard()) else {
+        let Some(running) = &self.running else {
             return Vec::new();
         };
-        let mut all = Vec::new();
-        for address in std::iter::once(&running.root).chain(&self.record.children) {
-            let run = running.worker(address);
-            let rejections = run
-                .iter()
-                .flat_map(|run| run.unhandled_rejections(&self.program));
-            all.extend(rejections.map(|rejection| format!("{address}: {rejection}")));
+        if let Some(project) = &self.project {
+            return project.unhandled_rejections(running);
         }
-        all
+        let instances = std::iter::once(&running.root).chain(&self.record.children);
+        instances
+            .flat_map(|it| running.unhandled_rejections(&self.program, it))
+            .collect()
     }
 
     /// Returns the messages that could not be delivered or whose turn failed.
     pub fn dead_letters(&self) -> &[DeadLetter] {
-        &self.record.dead_letters
+        &self.selected_record().dead_letters
     }
 
     /// Returns the output of `console.log`.
     pub fn log(&self) -> &[Logged] {
-        &self.record.log
+        &self.selected_record().log
     }
 
     /// Returns the worker's address, once it has a key.

@@ -31,6 +31,7 @@ pub use hosts::{AddressScope, AllowList, BadHost};
 pub use in_flight::InFlight;
 pub use jwt::{ExchangeError, TokenResponse};
 pub use namespaces::NamespacePolicy;
+pub use refusals::RefusalLog;
 pub use rules::{Client, Rules};
 pub use secret_rules::SecretRule;
 
@@ -49,7 +50,6 @@ pub struct Access {
     jwt: jwt::Checker,
     providers: jwt::Providers,
     refused_tokens: refusals::RefusalLog,
-    refused_webhooks: refusals::RefusalLog,
     /// The in-flight requests of namespaces that have a limit.
     pub in_flight: InFlight,
 }
@@ -77,7 +77,6 @@ impl Access {
             jwt: jwt::Checker::default(),
             providers: jwt::Providers::default(),
             refused_tokens: refusals::RefusalLog::default(),
-            refused_webhooks: refusals::RefusalLog::default(),
             in_flight: InFlight::default(),
         });
         drop(tokio::spawn(watch_file(Arc::downgrade(&access), text)));
@@ -115,12 +114,6 @@ impl Access {
         client
             .inspect_err(|reason| self.refused_tokens.record("token", reason))
             .ok()
-    }
-
-    /// Logs why a delivery to a webhook was refused.
-    pub fn log_refused_webhook(&self, name: &str, problem: &api::Problem) {
-        let reason = format!("[webhook.{name}] {}: {:?}", problem.code, problem.detail);
-        self.refused_webhooks.record("webhook", &reason);
     }
 
     /// Returns the issuers at which the console can sign users in.

@@ -11,10 +11,10 @@ const REASONS_MAX: usize = 20;
 
 /// The start of the current window, and the reasons logged in it.
 #[derive(Debug, Default)]
-pub(super) struct RefusalLog(Mutex<(Option<Instant>, BTreeSet<String>)>);
+pub struct RefusalLog(Mutex<(Option<Instant>, BTreeSet<String>)>);
 
 impl RefusalLog {
-    pub(super) fn record(&self, kind: &str, reason: &str) {
+    pub(crate) fn record(&self, kind: &str, reason: &str) {
         if self.admits(reason, Instant::now()) {
             tracing::warn!(target: "audit", "audit: {kind} refused: {reason}");
         }

@@ -1,8 +1,10 @@
-//! The `[webhook.NAME]` tables of `access.toml`, each of which lets one provider post to one worker.
+//! The rules of incoming webhooks, from a project manifest or `access.toml`. Each lets one provider post to one worker.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
+use compiler::modules::{MANIFEST, Project};
 use hyper::header::{self, HeaderName};
 use serde::Deserialize;
 use transport::{Address, Namespace};
@@ -63,9 +65,9 @@ pub enum KeySource {
     },
 }
 
-/// A `[webhook.NAME]` table as written in `access.toml`, before validation.
+/// A rule as it is written, before validation.
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "a rule with `worker` and `scheme`")]
 pub(super) struct Table {
     worker: String,
     scheme: Scheme,
@@ -80,6 +82,7 @@ pub(super) struct Table {
     #[serde(default)]
     raw: bool,
     tolerance: Option<String>,
+    events: Option<Vec<String>>,
 }
 
 /// A validated rule for incoming webhooks.
@@ -89,7 +92,7 @@ pub struct Webhook {
     pub worker: Address,
     /// How deliveries are authenticated.
     pub scheme: Scheme,
-    /// The names of the files that hold the signing secrets.
+    /// The names of the signing secrets.
     pub secrets: Vec<String>,
     /// The instance's key; `None` leaves it to the worker's `key` option.
     pub key: Option<KeySource>,
@@ -103,6 +106,64 @@ pub struct Webhook {
     pub raw: bool,
     /// The largest accepted difference between a signed timestamp and the node's clock.
     pub tolerance: Duration,
+    /// The events to deliver, each of which can end with `*`; `None` for all.
+    pub events: Option<Vec<String>>,
+}
+
+impl Webhook {
+    /// Reads the JSON of a rule in a manifest, whose worker is in the namespace of the deploy.
+    ///
+    /// # Errors
+    /// If the rule is invalid.
+    pub fn declared(namespace: &Namespace, name: &str, json: &str) -> anyhow::Result<Webhook> {
+        // Positions in this JSON are not those in the manifest, and errors about a value have none.
+        let mut table = Table::deserialize(json.parse::<serde_json::Value>()?)?;
+        ensure!(
+            !table.worker.contains('/'),
+            "`worker` must be only a name, such as \"Payments\""
+        );
+        table.worker = format!("{namespace}/{}", table.worker);
+        table.read(name)
+    }
+
+    /// Reads all rules of a project.
+    ///
+    /// # Errors
+    /// If a rule is invalid, or names a worker for which `exists` is false.
+    pub fn of_project(
+        namespace: &Namespace,
+        project: &Project,
+        exists: &dyn Fn(&str) -> bool,
+    ) -> anyhow::Result<BTreeMap<String, Webhook>> {
+        let read = |name: &str, json: &str| {
+            ensure!(project.name.is_some(), "the manifest needs a `name`");
+            let rule = Webhook::declared(namespace, name, json)?;
+            let worker = rule.worker.name();
+            ensure!(
+                exists(worker),
+                "the project's `entries` define no worker `{worker}`"
+            );
+            Ok(rule)
+        };
+        let rules = project.webhooks.iter().map(|(name, json)| {
+            let rule =
+                read(name, json).with_context(|| format!("the webhook `{name}` in {MANIFEST}"))?;
+            Ok((name.clone(), rule))
+        });
+        rules.collect()
+    }
+
+    /// Returns whether the worker receives events of this name.
+    #[must_use]
+    pub fn selects(&self, event: &str) -> bool {
+        let matches = |pattern: &String| match pattern.strip_suffix('*') {
+            Some(prefix) => event.starts_with(prefix),
+            None => event == pattern,
+        };
+        self.events
+            .as_ref()
+            .is_none_or(|patterns| patterns.iter().any(matches))
+    }
 }
 
 impl Table {
@@ -132,16 +193,24 @@ impl Table {
             ),
             _ => ensure!(
                 !secrets.is_empty(),
-                "`secret` must name the file in the secrets directory that holds the signing secret"
+                "`secret` must name the signing secret: a file in the secrets directory, or for `troupe dev` a variable in .env"
             ),
         }
         for secret in &secrets {
             // The message does not quote the value, which is probably the secret itself.
             ensure!(
                 !secret.starts_with("whsec_") && check_secret_name(secret).is_ok(),
-                "`secret` must be the name of a file that holds the secret; use only letters, digits, `-` and `_`"
+                "`secret` must be the name of a file or variable that holds the secret; use only letters, digits, `-` and `_`"
             );
         }
+        let is_pattern =
+            |it: &String| !it.is_empty() && !it.strip_suffix('*').unwrap_or(it).contains('*');
+        ensure!(
+            self.events
+                .as_ref()
+                .is_none_or(|all| !all.is_empty() && all.iter().all(is_pattern)),
+            "`events` must list names such as \"invoice.paid\", with a `*` only at the end; omit it to receive all events"
+        );
         let headers = self.headers.iter().map(|name| header_name(name));
         Ok(Webhook {
             worker,
@@ -152,6 +221,7 @@ impl Table {
             message_type: self.message_type.unwrap_or_else(|| "webhook".to_owned()),
             headers: headers.collect::<anyhow::Result<_>>()?,
             raw: self.raw,
+            events: self.events,
             tolerance: tolerance(self.tolerance.as_deref(), self.scheme)?,
         })
     }
@@ -211,6 +281,8 @@ mod tests {
                 format!("{valid}\nid = {{ header = 'cookie' }}"),
                 "credentials",
             ),
+            (format!("{valid}\nevents = []"), "omit it"),
+            (format!("{valid}\nevents = ['*.paid']"), "only at the end"),
             (format!("{valid}\ntolerance = '1m'"), "no timestamp"),
             (format!("{valid}\nkey = {{ header = 'a' }}"), "field = "),
         ] {

@@ -98,6 +98,9 @@ pub struct Config {
     /// The mode of the test clock, which only `troupe dev` can have. It is not a setting.
     #[serde(skip)]
     pub test_clock: Option<cluster_raft::clock::test_clock::TestClockMode>,
+    /// Whether requests wait until they are released, which `troupe dev` does after its first deploy. It is not a setting.
+    #[serde(skip)]
+    pub holds_requests: bool,
     /// Whether the node serves the web console at `/console`.
     pub console: bool,
     /// The destination of scheduled backups, as `s3://BUCKET/PREFIX`. If unset, none are taken.
@@ -184,6 +187,7 @@ impl Default for Config {
             spans: None,
             trace_url: None,
             test_clock: None,
+            holds_requests: false,
             console: true,
             backup_to: None,
             backup_schedule: "1h".to_owned(),

@@ -13,9 +13,11 @@ mod replaced;
 mod rollback;
 mod secrets;
 mod versions;
+mod webhooks;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::BuiltIn;
@@ -38,6 +40,9 @@ pub use migrate::{Migration, MigrationOptions};
 pub use projects::is_same_file;
 pub use replaced::{OutdatedInstances, Replaced};
 pub(crate) use rollback::with_children;
+
+/// How long this node's copy of the system state may lag.
+const CATCH_UP: Duration = Duration::from_secs(10);
 
 /// Scripts to install, with the files that they import.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -131,6 +136,7 @@ impl Deployment {
                 .await?;
             self.record_origins(namespace, scripts, &programs, pruned)
                 .await?;
+            self.record_webhooks(namespace, &programs).await?;
             tracing::info!(%namespace, workers, "scripts deployed");
             Ok(Deploy {
                 programs,
@@ -259,6 +265,18 @@ impl Deployment {
             SystemOutcome::Done { version } => Ok(version),
             SystemOutcome::Rejected(refusal) => Err(GatewayError::Refused(refusal)),
         }
+    }
+
+    /// Like `record`, but also waits until this node's copy of the system state has the change.
+    async fn record_and_apply(&self, command: SystemCommand) -> Result<(), GatewayError> {
+        let version = self.record(command).await?;
+        let mut states = self.gateway.groups().system();
+        let applied =
+            tokio::time::timeout(CATCH_UP, states.wait_for(|state| state.version >= version)).await;
+        applied.map(drop).map_err(|_| GatewayError::Unavailable {
+            detail: "this node is behind the system group".to_owned(),
+            unknown: false,
+        })
     }
 
     pub(crate) async fn propose_everywhere(&self, command: &Command) -> Result<(), GatewayError> {

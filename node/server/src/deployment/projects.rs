@@ -79,6 +79,7 @@ impl Deployment {
             self.check_environment(namespace, scripts, each)?;
             self.check_downgrade(namespace, each).await?;
         }
+        self.check_webhooks(namespace, scripts, programs)?;
         let obsolete = self.obsolete(namespace, scripts, programs).await;
         let kept = obsolete.iter().filter(|worker| {
             scripts.is_whole_project && worker.project.is_some() && !worker.pruned

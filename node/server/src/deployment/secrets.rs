@@ -1,7 +1,5 @@
 //! Prepares the secrets of a deploy: the salt of its placeholders, and the readable values that nodes must hide.
 
-use std::time::Duration;
-
 use cluster::system::{Secrets, SystemCommand};
 use compiler::modules::{MANIFEST, Project, Required};
 use vm::Semantics;
@@ -10,8 +8,6 @@ use super::{Deployment, Scripts};
 use crate::gateway::GatewayError;
 
 const READABLE_BYTES_MAX: usize = 16 << 10;
-/// How long this node's copy of the system state may lag.
-const CATCH_UP: Duration = Duration::from_secs(10);
 
 impl Deployment {
     /// Returns the salt of placeholders. The cluster's id stands in during an upgrade, when none can be stored.
@@ -34,23 +30,14 @@ impl Deployment {
             let salt = readable.is_empty().then(|| self.salt());
             return salt.ok_or_else(|| self.gateway.needs_upgrade("a readable secret"));
         }
-        let unavailable = |detail: String| GatewayError::Unavailable {
-            detail,
-            unknown: false,
-        };
         let mut salt = [0; 16];
-        getrandom::fill(&mut salt)
-            .map_err(|error| unavailable(format!("cannot generate a salt: {error}")))?;
+        getrandom::fill(&mut salt).map_err(|error| GatewayError::Unavailable {
+            detail: format!("cannot generate a salt: {error}"),
+            unknown: false,
+        })?;
         crate::readable_secrets::hide(&readable);
-        let version = self
-            .record(SystemCommand::RecordSecrets(Secrets { salt, readable }))
+        self.record_and_apply(SystemCommand::RecordSecrets(Secrets { salt, readable }))
             .await?;
-        let mut states = self.gateway.groups().system();
-        let applied =
-            tokio::time::timeout(CATCH_UP, states.wait_for(|state| state.version >= version)).await;
-        applied
-            .map(drop)
-            .map_err(|_| unavailable("this node is behind the system group".to_owned()))?;
         Ok(self.salt())
     }
 }

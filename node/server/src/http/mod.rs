@@ -45,6 +45,7 @@ pub use cluster::metrics::RequestLatencies;
 pub use origin::Hosts;
 pub use routes::specification;
 pub use server::{ResponseCounts, Server};
+pub use services::webhooks::message::{WebhookMessage, webhook_message};
 pub use tls::Encryption;
 
 /// The components that carry out requests.
@@ -109,6 +110,12 @@ pub struct SharedState {
     pub hosts: Hosts,
     /// The access rules; `None` on an unsecured node.
     pub access: Option<Arc<Access>>,
+    /// The rules and the secrets of namespaces.
+    pub egress: Arc<crate::outgoing::EgressPolicy>,
+    /// The reasons for which deliveries to webhooks were recently refused.
+    pub refused_webhooks: crate::access::RefusalLog,
+    /// True while requests wait for the first deploy of `troupe dev`.
+    pub is_held: watch::Sender<bool>,
     /// The TLS configuration, if the node has a secrets directory.
     pub encryption: Option<Arc<Encryption>>,
     /// The latency histograms of the routes.

@@ -12,11 +12,13 @@ use api::{
     SemanticsRequest, ServiceFailure, ServiceLimits, SplitRequest, StartBatch, StartMigration,
     StartRequest, TransferRequest,
 };
+use axum::extract::Request;
 use axum::http::header;
-use axum::middleware::from_fn;
+use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodRouter;
 use axum::{Extension, Router};
+use tokio::sync::watch;
 
 use super::cluster::metrics::{RouteLatency, Timed};
 use super::cluster::{backup, health, metrics, quotas, recovery};
@@ -70,6 +72,9 @@ fn instance_routes() -> Vec<Route> {
                 sendMessage "Sends a message to a worker, whose `key` option selects the instance." [message];
             post "/workers/{name}/instances/{key}/messages" Send => messages::send_to_instance,
                 sendMessageToInstance "Sends a message to an instance." [message];
+            post "/webhooks/{webhook}" Nothing => webhooks::post,
+                receiveWebhook "Delivers a provider's event to a worker. The webhook's own signature or token authorizes it."
+                [body::<JsonText>, traced];
             get "/messages/{id}" Outcome => stories::message,
                 getMessage "Returns the status and outcome of a message." [returns::<MessageView>, waits];
             delete "/messages/{id}" Outcome => stories::cancel,
@@ -362,15 +367,13 @@ fn node_routes() -> Vec<Route> {
             post "/v1/answers/{answer}" Nothing => webhooks::callbacks::post,
                 completeWebhook "Completes a call that waits for a webhook. The address itself authorizes it."
                 [body::<JsonText>];
-            post "/v1/webhooks/{webhook}" Nothing => webhooks::post,
-                receiveWebhook "Delivers a provider's event to a worker. The webhook's own signature or token authorizes it."
-                [body::<JsonText>, traced];
         }
     }
 }
 
 pub(super) fn router(context: Context) -> Router {
     let access = context.access.clone();
+    let is_held = context.is_held.clone();
     let pages = context.console.then(console::router);
     // Nested routers would rewrite the URI of every request.
     let routes = mount(&context, ("", ""), cluster_routes())
@@ -385,10 +388,26 @@ pub(super) fn router(context: Context) -> Router {
         .method_not_allowed_fallback(problems::method_not_allowed)
         .with_state(context)
         .layer(axum::middleware::map_response(super::hiding::hide));
+    let routes = if *is_held.borrow() {
+        routes.layer(from_fn(move |request, next| {
+            hold(is_held.subscribe(), request, next)
+        }))
+    } else {
+        routes
+    };
     match access {
         Some(access) => routes.layer(Extension(access)),
         None => routes,
     }
+}
+
+/// Delays a request to the API while `is_held` is true.
+async fn hold(mut is_held: watch::Receiver<bool>, request: Request, next: Next) -> Response {
+    if request.uri().path().starts_with("/v1/") {
+        // This cannot fail, because the router owns a sender.
+        let _ = is_held.wait_for(|is_held| !is_held).await;
+    }
+    next.run(request).await
 }
 
 /// Wraps each route in its permission check and its latency metric, whose label starts with `label_prefix`.

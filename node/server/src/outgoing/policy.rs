@@ -72,6 +72,12 @@ impl EgressPolicy {
         *self.development.write() = secrets;
     }
 
+    /// Returns the value of a namespace's secret, with which the node verifies a signature.
+    #[must_use]
+    pub fn signing_secret(&self, namespace: &Namespace, name: &str) -> Option<String> {
+        Some(self.secret(namespace, name).ok()?.text)
+    }
+
     /// Returns a secret of a namespace.
     pub(super) fn secret(&self, namespace: &Namespace, name: &str) -> Result<Secret, HttpError> {
         let rule = self

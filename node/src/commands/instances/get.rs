@@ -30,9 +30,19 @@ pub(in crate::commands) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
         output::line("undoing   the completed steps of a saga");
     }
     unresolved(&view.unresolved);
+    if view.mailbox > 0 || arguments.verbose {
+        output::line(&format!("mailbox   {}", view.mailbox));
+    }
+    print_values(&view);
+    if arguments.verbose {
+        print_internals(&view);
+    }
+    Ok(())
+}
+
+fn print_internals(view: &InstanceView) {
     output::line(&format!("run       {}", view.run));
     output::line(&format!("step      {}", view.step));
-    output::line(&format!("mailbox   {}", view.mailbox));
     output::line(&format!("program   {}", view.program));
     if let Some(edition) = view.edition {
         output::line(&format!("edition   {edition}"));
@@ -43,8 +53,9 @@ pub(in crate::commands) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
         .map(|node| format!(" on {node}"))
         .unwrap_or_default();
     output::line(&format!("shard     {}{node}", view.shard));
-    print_values(&view);
-    Ok(())
+    if let Some(size) = &view.size {
+        print_size(size);
+    }
 }
 
 fn print_values(view: &InstanceView) {
@@ -56,9 +67,6 @@ fn print_values(view: &InstanceView) {
             "state"
         };
         output::line(&format!("{label:<10}{state}"));
-    }
-    if let Some(size) = &view.size {
-        print_size(size);
     }
     if !view.labels.is_empty() {
         let labels = view.labels.iter();

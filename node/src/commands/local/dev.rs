@@ -1,17 +1,17 @@
-//! `troupe dev`: runs one development node, and redeploys scripts when they or their imports change.
+//! `troupe dev`: runs one node and the project's processes, and reloads scripts and processes when they change.
 //!
 //! If a script does not compile, the previous version keeps running.
 
 mod bus;
+mod fingerprints;
+mod process;
+mod script_watcher;
+mod supervisor;
 
-use std::collections::BTreeSet;
-use std::ffi::OsString;
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use api::MigratedView;
-use notify::{RecommendedWatcher, RecursiveMode, Watcher};
 use server::composition::Node;
 use server::config::Config;
 use server::deployment::{Deployed, MigrationOptions, Scripts};
@@ -25,9 +25,13 @@ use transport::Namespace;
 use crate::arguments::ProjectArguments;
 use crate::arguments::{DevArguments, DevClock, Output};
 use crate::output;
-use crate::sources::{ScriptRoot, manifest_of, project_entries};
+use crate::sources::{
+    ScriptRoot, default_env_file, manifest_of, project_entries, project_of, with_default_env_file,
+};
 use crate::variables::Variables;
 use compiler::modules::Project;
+use script_watcher::ScriptWatcher;
+use supervisor::Supervisor;
 
 /// The debounce time for file changes. Editors write a file in several steps.
 const DEBOUNCE: Duration = Duration::from_millis(80);
@@ -38,6 +42,47 @@ pub(in crate::commands) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
     if arguments.output == Output::Json {
         output::reserve_stdout();
     }
+    let config = config(arguments)?;
+    crate::commands::runtime()?.block_on(async {
+        let node = Node::start(&config, bus::connect(&config).await?).await?;
+        // Listen from here on, so that a signal during any deploy stops the node cleanly.
+        let mut signal = std::pin::pin!(crate::commands::signal());
+        output::line(&format!(
+            "serving {}, data under {}",
+            node.url,
+            config.data.display()
+        ));
+        output::line(&format!("console at {}/console", node.url));
+        let (changed, mut changes) = mpsc::unbounded_channel();
+        let mut watched = ScriptWatcher::new(changed)?;
+        let reports = super::live_logs::follow(&node.components.gateway);
+        let mut before = deploy(&node, arguments, &mut watched, None).await;
+        node.release_requests();
+        let supervisor = manifest_for_processes(arguments)
+            .map(|manifest| Supervisor::start(manifest, &arguments.project, &node.url));
+        loop {
+            tokio::select! {
+                signal = &mut signal => {
+                    signal?;
+                    break;
+                }
+                Some(()) = changes.recv() => {
+                    tokio::time::sleep(DEBOUNCE).await;
+                    while changes.try_recv().is_ok() {}
+                    before = deploy(&node, arguments, &mut watched, before).await;
+                }
+            }
+        }
+        drop(reports);
+        output::line("stopping");
+        // Services finish their requests, for which they need the node.
+        tokio::task::block_in_place(|| drop(supervisor));
+        node.stop().await;
+        Ok(())
+    })
+}
+
+fn config(arguments: &DevArguments) -> anyhow::Result<Config> {
     let config = Config {
         cluster: arguments.cluster.clone(),
         bus: arguments.bus.clone(),
@@ -60,42 +105,19 @@ pub(in crate::commands) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
         },
         // Check the host name even with `--open`, to prevent DNS rebinding.
         http_hosts: vec!["localhost".to_owned()],
+        holds_requests: true,
         shutdown_grace_seconds: 0,
         ..Config::default()
     }
     .normalized()?;
-    crate::commands::runtime()?.block_on(async {
-        let node = Node::start(&config, bus::connect(&config).await?).await?;
-        // Listen from here on, so that a signal during any deploy stops the node cleanly.
-        let mut signal = std::pin::pin!(crate::commands::signal());
-        output::line(&format!(
-            "serving {}, data under {}",
-            node.url,
-            config.data.display()
-        ));
-        output::line(&format!("console at {}/console", node.url));
-        let (changed, mut changes) = mpsc::unbounded_channel();
-        let mut watched = ScriptWatcher::new(changed)?;
-        let reports = super::live_logs::follow(&node.components.gateway);
-        let mut before = deploy(&node, arguments, &mut watched, None).await;
-        loop {
-            tokio::select! {
-                signal = &mut signal => {
-                    signal?;
-                    break;
-                }
-                Some(()) = changes.recv() => {
-                    tokio::time::sleep(DEBOUNCE).await;
-                    while changes.try_recv().is_ok() {}
-                    before = deploy(&node, arguments, &mut watched, before).await;
-                }
-            }
-        }
-        drop(reports);
-        output::line("stopping");
-        node.stop().await;
-        Ok(())
-    })
+    Ok(config)
+}
+
+/// Returns the manifest whose processes to run. A program that drives the node, such as a test, runs its own.
+fn manifest_for_processes(arguments: &DevArguments) -> Option<PathBuf> {
+    let is_wanted =
+        arguments.files.is_empty() && !arguments.no_processes && arguments.output != Output::Json;
+    manifest_of(".").filter(|_| is_wanted)
 }
 
 /// Deploys the files, unless their contents still equal `before`. Returns the contents, for the next comparison.
@@ -154,7 +176,9 @@ async fn deploy(
     match gathered {
         Ok(scripts) if before.as_ref() == Some(&scripts) => before,
         Ok(scripts) => {
-            install(node, &scripts, before.is_some()).await;
+            let project = manifest_for_processes(arguments).and_then(|it| project_of(&it));
+            let runs_services = project.is_some_and(|it| !it.processes.is_empty());
+            install(node, &scripts, before.is_some(), runs_services).await;
             Some(scripts)
         }
         Err(rejected) => {
@@ -166,28 +190,24 @@ async fn deploy(
     }
 }
 
-/// Returns the project's options, with the `.env` of the project or the current directory as the default file.
 fn with_env_file(arguments: &DevArguments, watched: &mut ScriptWatcher) -> ProjectArguments {
-    let mut project = arguments.project.clone();
-    let default =
-        manifest_of(".").map_or_else(|| ".env".into(), |manifest| manifest.with_file_name(".env"));
-    watched.watch(&[project.env_file.clone().unwrap_or_else(|| default.clone())]);
-    project.env_file = project.env_file.or(default.is_file().then_some(default));
-    project
+    watched.watch(&[arguments
+        .project
+        .env_file
+        .clone()
+        .unwrap_or_else(default_env_file)]);
+    with_default_env_file(&arguments.project)
 }
 
 /// Returns the variables of the current directory's manifest, if it has a valid one.
 fn declared_here() -> compiler::modules::Declarations {
-    let project = manifest_of(".").and_then(|manifest| {
-        let (directory, names) = ScriptRoot::of(&[manifest]).ok()?;
-        Project::of(names.first()?, &directory).ok()?
-    });
+    let project = manifest_of(".").and_then(|manifest| project_of(&manifest));
     project
         .map(|it| it.declarations(it.edition))
         .unwrap_or_default()
 }
 
-async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool) {
+async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool, runs_services: bool) {
     let namespace = Namespace::default();
     match node.components.deployment.deploy(&namespace, scripts).await {
         Ok(deployed) => {
@@ -218,8 +238,17 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool) {
             for line in calendar.next_runs(deployed.iter().map(|each| &each.program)) {
                 output::line(&line);
             }
+            let system = node.components.gateway.system();
+            for (_, name) in system
+                .webhooks
+                .keys()
+                .filter(|(within, _)| *within == namespace)
+            {
+                output::line(&format!("webhook at {}/v1/webhooks/{name}", node.url));
+            }
             let unserved = unserved(node, &namespace, &deployed).await;
-            if !unserved.is_empty() {
+            // The project's own services may still be starting.
+            if !unserved.is_empty() && !runs_services {
                 output::line(&crate::commands::deploys::deploy::unserved(
                     &unserved, &served,
                 ));
@@ -280,74 +309,4 @@ async fn migrate(node: &Node, namespace: &Namespace, deployed: &[Deployed]) -> V
             Vec::new()
         }
     }
-}
-
-/// Watches the directories that contain the scripts and their imports. Watching the files themselves would miss a file
-/// that an editor replaces, and an imported file that does not exist yet.
-struct ScriptWatcher {
-    watcher: RecommendedWatcher,
-    directories: BTreeSet<PathBuf>,
-    /// The names of the watched files, such as `.env`. Any script counts too, because a missing import may appear.
-    names: Arc<Mutex<BTreeSet<OsString>>>,
-}
-
-impl ScriptWatcher {
-    fn new(changed: mpsc::UnboundedSender<()>) -> anyhow::Result<ScriptWatcher> {
-        let names = Arc::<Mutex<BTreeSet<OsString>>>::default();
-        let known = Arc::clone(&names);
-        let is_watched = move |path: &PathBuf| {
-            is_script(path)
-                || known
-                    .lock()
-                    .is_ok_and(|names| path.file_name().is_some_and(|name| names.contains(name)))
-        };
-        let watcher = notify::recommended_watcher(move |event: notify::Result<notify::Event>| {
-            let Ok(event) = event else { return };
-            if !event.kind.is_access() && event.paths.iter().any(&is_watched) {
-                // Sending fails only if the node is stopping.
-                let _ = changed.send(());
-            }
-        })?;
-        Ok(ScriptWatcher {
-            watcher,
-            directories: BTreeSet::new(),
-            names,
-        })
-    }
-
-    /// Adds the parent directories of `files` to the watch list.
-    fn watch(&mut self, files: &[PathBuf]) {
-        if let Ok(mut names) = self.names.lock() {
-            names.extend(
-                files
-                    .iter()
-                    .filter_map(|file| Some(file.file_name()?.to_owned())),
-            );
-        }
-        for folder in files.iter().map(|file| directory(file)) {
-            if self.directories.contains(folder) {
-                continue;
-            }
-            match self.watcher.watch(folder, RecursiveMode::NonRecursive) {
-                Ok(()) => {
-                    self.directories.insert(folder.to_owned());
-                }
-                Err(error) => {
-                    let error = anyhow::Error::new(error);
-                    output::error(&error.context(format!("cannot watch `{}`", folder.display())));
-                }
-            }
-        }
-    }
-}
-
-fn is_script(path: &Path) -> bool {
-    let ending = path.extension().and_then(|ending| ending.to_str());
-    matches!(ending, Some("js" | "mjs" | "cjs" | "ts" | "mts" | "json"))
-}
-
-fn directory(file: &Path) -> &Path {
-    file.parent()
-        .filter(|parent| !parent.as_os_str().is_empty())
-        .unwrap_or(Path::new("."))
 }

@@ -1,6 +1,7 @@
 //! `troupe new`: creates a project with a worker, a test and type declarations, a whole application, or an agent.
 
 mod app;
+mod packages;
 
 use std::path::Path;
 
@@ -8,6 +9,7 @@ use anyhow::{Context, bail};
 
 use crate::arguments::NewArguments;
 use crate::output;
+use packages::Packages;
 
 /// Pairs of file name and content.
 type Files = [(&'static str, &'static str)];
@@ -70,16 +72,11 @@ pub(in crate::commands) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
         None => worker_files(&name, arguments.typescript),
     };
     let extension = if arguments.typescript { "ts" } else { "js" };
-    let entry = match application {
-        Some(app::Template::Agent) => "workers/agent.ts".to_owned(),
-        Some(_) => "workers/*.ts".to_owned(),
-        None => format!("counter.{extension}"),
-    };
-    let is_agent = matches!(application, Some(app::Template::Agent));
-    files.push((
-        compiler::modules::MANIFEST,
-        manifest(&name, &entry, is_agent),
-    ));
+    if application.is_some()
+        && let Some(packages) = Packages::find(arguments.packages.as_deref(), arguments.python)?
+    {
+        packages.add_to(directory, &mut files)?;
+    }
     for (file, text) in files {
         let path = directory.join(file);
         let written = std::fs::create_dir_all(path.parent().unwrap_or(directory))
@@ -115,18 +112,15 @@ pub(in crate::commands) fn run(arguments: &NewArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-const AGENT_VARIABLES: &str = r#",
-  "variables": {
-    "OPENAI_API_KEY": { "secret": "openai" },
-    "OPENAI_BASE_URL": "https://api.openai.com/v1",
-    "MODEL": "gpt-4o-mini"
-  }"#;
-
-fn manifest(name: &str, entry: &str, is_agent: bool) -> String {
-    let variables = if is_agent { AGENT_VARIABLES } else { "" };
+fn manifest(name: &str, typescript: bool) -> String {
+    let entry = if typescript {
+        "counter.ts"
+    } else {
+        "counter.js"
+    };
     let (name, edition) = (serde_json::json!(name), vm::Edition::LATEST.number());
     format!(
-        "{{\n  \"name\": {name},\n  \"edition\": {edition},\n  \"entries\": [\"{entry}\"]{variables}\n}}\n"
+        "{{\n  \"name\": {name},\n  \"edition\": {edition},\n  \"entries\": [\"{entry}\"]\n}}\n"
     )
 }
 
@@ -137,7 +131,10 @@ fn worker_files(name: &str, typescript: bool) -> Vec<(&'static str, String)> {
         .chain(if typescript { TYPESCRIPT } else { JAVASCRIPT });
     let files = files.map(|(path, text)| (*path, (*text).to_owned()));
     files
-        .chain([("README.md", readme(name, typescript))])
+        .chain([
+            ("README.md", readme(name, typescript)),
+            (compiler::modules::MANIFEST, manifest(name, typescript)),
+        ])
         .collect()
 }
 

@@ -5,6 +5,7 @@ import { expect } from "troupe:expect";
 import { show } from "troupe:format";
 import { forwarded } from "troupe:forwarding";
 import { install } from "troupe:platform";
+import { deployProject } from "troupe:project";
 import { play } from "troupe:recording";
 import { refuse, working } from "troupe:services";
 import { clock, effect, stateOf, worker } from "troupe:sources";
@@ -20,7 +21,7 @@ const noTimers = name => () => {
   throw new Error(`\`${name}\` is not available in tests; advance time with \`worker.advance(ms)\``);
 };
 Object.assign(globalThis, {
-  test, it: test, describe, beforeAll, beforeEach, afterEach, afterAll, expect, play,
+  test, it: test, describe, beforeAll, beforeEach, afterEach, afterAll, expect, play, deployProject,
   clock, effect, stateOf, worker, refuse, working,
   console: { log: print, info: print, warn: print, error: print, debug: print },
   setTimeout: noTimers("setTimeout"),

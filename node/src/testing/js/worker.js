@@ -6,27 +6,45 @@ import { handlerOf, Refusal, Thrown, Work } from "troupe:services";
 import { addressText, reactiveFunction, sourceText } from "troupe:sources";
 import { revived, tagged } from "troupe:tagged";
 
-const native = globalThis.__troupe;
+export const native = globalThis.__troupe;
 delete globalThis.__troupe;
 
 const OPTIONS = ["input", "config", "key", "seed", "now"];
 
-/** One instance of a worker and its children, on a virtual clock. */
-class WorkerUnderTest {
-  #id;
-  #services = new Map();
-  #offered = new Set();
+/** Checks the names of options, and returns the start time that they select. */
+export function startTime(options, known, what) {
+  for (const option of Object.keys(options)) {
+    if (!known.includes(option)) throw new TypeError(`unknown option \`${option}\` for ${what}; expected one of ${known.join(", ")}`);
+  }
+  const now = options.now === undefined ? undefined : new Date(options.now).getTime();
+  if (Number.isNaN(now)) throw new TypeError(`\`now\` is not a valid time: ${show(options.now)}`);
+  return now;
+}
 
-  constructor(script, name, options = {}) {
-    for (const option of Object.keys(options)) {
-      if (!OPTIONS.includes(option)) throw new TypeError(`unknown option \`${option}\` for a worker under test; expected one of ${OPTIONS.join(", ")}`);
-    }
-    const now = options.now === undefined ? undefined : new Date(options.now).getTime();
-    if (Number.isNaN(now)) throw new TypeError(`\`now\` is not a valid time: ${show(options.now)}`);
-    const key = options.key === undefined ? undefined : String(options.key);
-    const given = options.input ?? options.config;
-    const config = given === undefined ? undefined : json(given, "a config");
-    this.#id = native.start(script, name, key, config, options.seed ?? 0, now);
+// Starts an instance in a sandbox of its own, and returns the sandbox's id.
+function start(script, name, options = {}) {
+  const now = startTime(options, OPTIONS, "a worker under test");
+  const key = options.key === undefined ? undefined : String(options.key);
+  const given = options.input ?? options.config;
+  const config = given === undefined ? undefined : json(given, "a config");
+  return native.start(script, name, key, config, options.seed ?? 0, now);
+}
+
+/** One instance of a worker and its children, on a virtual clock. */
+export class WorkerUnderTest {
+  #select;
+  #services;
+  #offered;
+
+  /** `select` points the sandbox at this instance and returns its id. The instances of a sandbox share their mocks. */
+  constructor(select, services = new Map(), offered = new Set()) {
+    this.#select = select;
+    this.#services = services;
+    this.#offered = offered;
+  }
+
+  get #id() {
+    return this.#select();
   }
 
   /** Sends a message, and returns when all work at the current virtual time is done. */
@@ -96,6 +114,8 @@ class WorkerUnderTest {
 
   /** Mocks a service with a handler or an object of methods. If a handler returns `undefined`, the call stays pending. */
   answer(service, mock) {
+    const [name] = addressText(service).split("/");
+    if (native.isDeployed(this.#id, name)) throw new TypeError(`\`${name}\` is deployed; to mock it, use \`deployProject({ without: [${name}] })\``);
     this.#services.set(addressText(service), handlerOf(mock));
     this.#offered.clear();
     return this.#served();
@@ -172,7 +192,7 @@ class WorkerUnderTest {
   }
 
   get children() {
-    return native.children(this.#id).map(address => new Child(this.#id, address, () => this.#served()));
+    return native.children(this.#id).map(address => new Child(this.#select, address, () => this.#served()));
   }
 
   #served() {
@@ -211,11 +231,15 @@ class WorkerUnderTest {
 
 /** A child of a worker under test. */
 class Child {
-  #id;
+  #select;
   #served;
 
-  constructor(id, address, served) {
-    this.#id = id;
+  get #id() {
+    return this.#select();
+  }
+
+  constructor(select, address, served) {
+    this.#select = select;
     this.#served = served;
     this.address = address;
     this.name = address.split("/")[0];
@@ -276,7 +300,8 @@ export function workerClass(script, name) {
   if (!classes.has(key)) {
     const made = class extends WorkerUnderTest {
       constructor(options) {
-        super(script, name, options);
+        const id = start(script, name, options);
+        super(() => id);
       }
     };
     Object.defineProperty(made, "name", { value: `${name}Worker` });
@@ -323,8 +348,8 @@ function replyText(from, value) {
   return json(from.includes("/") ? tagged(value) : value, "an answer");
 }
 
-// Serializes a message, with the same restrictions as in scripts.
-function json(value, what) {
+/** Serializes a message, with the same restrictions as in scripts. */
+export function json(value, what) {
   if (value === undefined) throw new TypeError(`${what} cannot be undefined: JSON has no such value`);
   return JSON.stringify(value, function (key, shown) {
     const own = this[key];

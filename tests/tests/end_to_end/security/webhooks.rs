@@ -106,6 +106,46 @@ fn signed_deliveries_arrive_once_and_others_never() {
     standard_deliveries(&node, &admin, directory.path());
 }
 
+#[test]
+fn a_project_can_use_only_the_secrets_of_its_namespace() {
+    let directory = tempfile::tempdir().unwrap();
+    let (options, admin) = configure(directory.path());
+    let path = directory.path().join("access.toml");
+    let rules = std::fs::read_to_string(&path).unwrap() + "[namespace.shop.secrets]\nstripe = {}\n";
+    std::fs::write(path, rules).unwrap();
+    let cluster = Cluster::single(&options);
+    let node = cluster.any().http();
+    let deploy = |namespace: &str, project: &str, worker: &str| {
+        let manifest = json!({ "name": project, "edition": 2, "webhooks": {
+            "pay": { "worker": worker, "scheme": "stripe", "secret": "stripe" },
+            "sms": { "worker": worker, "scheme": "token" },
+        } });
+        let request = json!({
+            "files": [{ "name": "inbox.js", "source": INBOX.replace("Inbox", worker) }],
+            "modules": [{ "name": "troupe.project.json", "source": manifest.to_string() }],
+        });
+        node.post_with(
+            &format!("/v1/ns/{namespace}/programs"),
+            &[("Authorization", &admin)],
+            &request.to_string(),
+        )
+    };
+    let signature = stripe_signature("whsec_new", now_s(), "{}");
+    let post = |path: &str| node.post_with(path, &[("Stripe-Signature", &signature)], "{}");
+    deploy("shop", "a", "Inbox").expect(200);
+    deploy("other", "a", "Inbox").expect(200);
+    post("/v1/ns/shop/webhooks/pay").expect(200);
+    post("/v1/ns/shop/webhooks/sms").expect(401);
+    post("/v1/ns/other/webhooks/pay").expect_problem(503, "E-webhook-secret");
+    post("/v1/webhooks/pay").expect(404);
+    assert!(
+        deploy("shop", "b", "Other")
+            .expect(400)
+            .text
+            .contains("already has a webhook")
+    );
+}
+
 fn stripe_deliveries(cluster: &mut Cluster, admin: &str) {
     let stripe = |cluster: &Cluster, signature: &str, body: &str| {
         let headers = [("Stripe-Signature", signature)];

@@ -113,10 +113,14 @@ interface Stub {
   options: Options;
 }
 
+/** The property under which the stub of a service has its name. */
+const SERVICE_NAME = "#service";
+
 const STUB: ProxyHandler<Stub> = {
   get({ target, key, options }: Stub, type: string | symbol): unknown {
     // Without these exceptions, awaiting or sending a stub would call it.
     if (typeof type !== "string" || type === "then" || type === "toJSON") return undefined;
+    if (type === SERVICE_NAME) return key === undefined ? target : undefined;
     return (...args: unknown[]): unknown => {
       const to = runtime.api.worker(target, key);
       while (args.length > 0 && args[args.length - 1] === undefined) args.pop();
@@ -125,8 +129,9 @@ const STUB: ProxyHandler<Stub> = {
   },
 };
 
-export function service(name: string, options?: object): unknown {
-  if (typeof name !== "string") misuse("E0206", '`service` expects a name, as in `service("Bank")`');
+export function service(named: string | Message, options?: object): unknown {
+  const name = typeof named === "string" ? named : named?.[SERVICE_NAME];
+  if (typeof name !== "string") misuse("E0206", '`service` expects a name, as in `service("Bank")`, or an imported service');
   return new Proxy({ target: name, key: undefined, options: readOptions("service", options, ["timeout", "priority", "progress", "wait"]) }, STUB);
 }
 

@@ -132,6 +132,11 @@ impl<'a> Compiler<'a> {
 
     fn missing_export(&self, target: usize, wanted: &str, span: Span) -> Diagnostic {
         let name = self.linker.code.sources.file(target);
+        let is_service = name.is_some_and(|(source, _)| {
+            source
+                .text
+                .starts_with(crate::modules::SERVICE_STUBS_HEADER)
+        });
         let name = name.map_or("the file", |(source, _)| source.name.as_str());
         let exports = self.linker.finished.get(&target);
         let all: Vec<&str> = exports
@@ -155,6 +160,9 @@ impl<'a> Compiler<'a> {
         };
         let hint = match closest(wanted, all.iter().copied()) {
             Some(guess) => format!("did you mean `{guess}`?"),
+            None if is_service => "a worker gets only the services of this file, each written as \
+                `export const Bank = service(\"Bank\", …)`; move other values into a file that both import, and use \
+                `import type` for types".to_owned(),
             None if all.is_empty() => {
                 "the file has no exports; add `export` to the declaration".to_owned()
             }

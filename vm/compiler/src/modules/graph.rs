@@ -15,6 +15,7 @@ use vm::{Edition, codes};
 use super::files::{FileError, Files, Variables};
 use super::project::{Project, add_variables};
 use super::resolve::{Location, Resolver, Unresolved};
+use super::service_stubs::service_stubs;
 use super::sizes::PackageSizes;
 use super::tsconfig::ClassSettings;
 use super::{Rejected, built_ins, errors, path};
@@ -235,6 +236,12 @@ impl<'f> Loader<'f> {
         let mut source = Source::new(self.resolver.name(&location), text);
         if self.configures_aws {
             aws::configure(&mut source);
+        }
+        if !is_entry
+            && self.graph.edition.has_workflows()
+            && let Some(stubs) = service_stubs(&source, self.limits)
+        {
+            source = Source::new(source.name, stubs);
         }
         let (usage, origin) = match location.package {
             Some(_) => (&mut self.packages, FileOrigin::Package),

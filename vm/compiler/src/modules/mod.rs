@@ -13,6 +13,7 @@ mod manifest;
 mod path;
 mod project;
 mod resolve;
+mod service_stubs;
 mod sizes;
 #[cfg(test)]
 mod tests;
@@ -32,8 +33,10 @@ pub(crate) use graph::{FileKind, Graph, NodeBuild, with_relative_names};
 pub use linker::{LinkedFile, Linker};
 pub(crate) use path::Package;
 pub use path::{normalize, package_name};
-pub use project::{MANIFEST, Project, add_variables};
+pub use project::{MANIFEST, Process, Project, add_variables};
 pub(crate) use resolve::{imported_built_ins, is_empty};
+pub(crate) use service_stubs::HEADER as SERVICE_STUBS_HEADER;
+pub use service_stubs::service_stubs;
 pub(crate) use sizes::PackageSizes;
 pub(crate) use tsconfig::ClassSettings;
 
@@ -89,6 +92,16 @@ pub fn gather(
             }));
         }
         let mut set = recorder.set.borrow_mut();
+        // The code of services stays on this machine.
+        for source in graph
+            .sources
+            .iter()
+            .filter(|it| it.text.starts_with(SERVICE_STUBS_HEADER))
+        {
+            if let Some(text) = set.texts.get_mut(&source.name) {
+                text.clone_from(&source.text);
+            }
+        }
         for (name, value) in files.variables(&graph.declarations()) {
             set.variables.entry(name).or_insert(value);
         }

@@ -86,6 +86,29 @@ struct Manifest {
     node_builds: Vec<String>,
     #[serde(default, rename = "noCodeGeneration")]
     no_code_generation: Vec<String>,
+    #[serde(default)]
+    processes: BTreeMap<String, Process>,
+    #[serde(default)]
+    webhooks: BTreeMap<String, serde_json::Value>,
+}
+
+/// A shell command that `troupe dev` runs beside its node.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(
+    untagged,
+    deny_unknown_fields,
+    expecting = "expected a command, or { \"command\": \"…\", \"watch\": [\"PATH\"] }"
+)]
+pub enum Process {
+    /// Only the command.
+    Command(String),
+    /// A command with options.
+    Table {
+        /// The command.
+        command: String,
+        /// The files and directories whose changes restart it, instead of the project's sources.
+        watch: Option<Vec<String>>,
+    },
 }
 
 #[derive(Deserialize)]
@@ -118,6 +141,10 @@ pub struct Project {
     pub node_builds: Vec<String>,
     /// The packages in which `Function` throws, so that they use their fallbacks.
     pub no_code_generation: Vec<String>,
+    /// The processes of `troupe dev`, by name.
+    pub processes: BTreeMap<String, Process>,
+    /// The rules of incoming webhooks by name, as JSON. The node validates them.
+    pub webhooks: BTreeMap<String, String>,
 }
 
 impl Project {
@@ -262,6 +289,7 @@ impl Manifest {
             })?;
             self.variables.extend(selected.variables);
         }
+        self.declare_webhook_secrets()?;
         Ok(Project {
             directory: directory.to_owned(),
             name: self.name,
@@ -279,7 +307,39 @@ impl Manifest {
             node_builds: self.node_builds,
             no_code_generation: self.no_code_generation,
             environments,
+            processes: self.processes,
+            webhooks: (self.webhooks.into_iter())
+                .map(|(name, rule)| (name, rule.to_string()))
+                .collect(),
         })
+    }
+
+    /// Gives each signing secret a variable of the same name, unless it has one, so that `.env` can supply the value.
+    fn declare_webhook_secrets(&mut self) -> Result<(), (&'static str, String)> {
+        let named = self.webhooks.values().filter_map(|rule| rule.get("secret"));
+        let named = named.flat_map(|it| {
+            it.as_array()
+                .map_or(std::slice::from_ref(it), Vec::as_slice)
+        });
+        for name in named.filter_map(serde_json::Value::as_str) {
+            let is_same =
+                |it: &Variable| matches!(it, Variable::Secret { secret, .. } if secret == name);
+            if self.variables.values().any(is_same) || !vm::placeholder::is_valid_name(name) {
+                continue;
+            }
+            let (secret, prefix) = (name.to_owned(), String::new());
+            if self
+                .variables
+                .insert(name.to_owned(), Variable::Secret { secret, prefix })
+                .is_some()
+            {
+                let message = format!(
+                    "`{name}` is a webhook's secret, but `variables` declares it as something else; remove that declaration"
+                );
+                return Err(("webhooks", message));
+            }
+        }
+        Ok(())
     }
 }
 

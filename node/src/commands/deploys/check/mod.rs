@@ -7,8 +7,11 @@ mod report;
 
 use std::process::ExitCode;
 
+use compiler::modules::Project;
 use compiler::{Files, Rejected};
+use server::access::webhooks::Webhook;
 use server::schedules;
+use transport::Namespace;
 use vm::{BuildLimits, Program};
 
 use crate::arguments::{CheckArguments, Emit, Output};
@@ -27,6 +30,13 @@ pub(in crate::commands) fn run(arguments: &CheckArguments) -> anyhow::Result<Exi
         compile_all(&directory, &entries)
     };
     directory.variables.report(true);
+    if found.errors() == 0 {
+        check_webhooks(
+            &directory,
+            &entries,
+            arguments.files.is_empty().then_some(&programs),
+        )?;
+    }
     let waits = match &arguments.against {
         Some(old) => Some(against::waits(old, &arguments.project, &programs)?),
         None => None,
@@ -72,6 +82,27 @@ pub(in crate::commands) fn run(arguments: &CheckArguments) -> anyhow::Result<Exi
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Validates the webhooks of the scripts' projects, and with all `programs` of a project also their workers.
+fn check_webhooks(
+    files: &dyn Files,
+    entries: &[String],
+    programs: Option<&[Program]>,
+) -> anyhow::Result<()> {
+    let exists = |name: &str| {
+        programs.is_none_or(|all| {
+            all.iter()
+                .any(|it| it.worker(name).is_some_and(|it| it.exported))
+        })
+    };
+    for project in entries
+        .iter()
+        .filter_map(|entry| Project::of(entry, files).ok()?)
+    {
+        Webhook::of_project(&Namespace::default(), &project, &exists)?;
+    }
+    Ok(())
 }
 
 /// Compiles each script and collects its diagnostics.

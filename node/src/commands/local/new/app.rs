@@ -48,6 +48,7 @@ pub(super) fn next_steps(template: Template) -> &'static [(&'static str, &'stati
         Template::Typescript => &[
             ("npm install", "install the SDK from vendor/"),
             ("npm test", "test it on a real node"),
+            ("npm run dev", "run it, and reload it on changes"),
         ],
         Template::Python => &[
             ("python3 -m venv .venv && . .venv/bin/activate", ""),
@@ -56,6 +57,7 @@ pub(super) fn next_steps(template: Template) -> &'static [(&'static str, &'stati
                 "install the SDK from vendor/",
             ),
             ("pytest", "test it on a real node"),
+            ("troupe dev", "run it, and reload it on changes"),
         ],
     }
 }

@@ -15,30 +15,53 @@ use crate::http::request::Body;
 /// The prefix of the headers that hold the attributes of a CloudEvent in binary mode.
 const CLOUD_EVENT: &str = "ce-";
 
-pub(super) struct Message {
-    pub(super) body: Data,
+/// A delivery, as it is sent to its worker.
+pub struct WebhookMessage {
+    /// The message.
+    pub body: Data,
     /// The id by which redeliveries are recognised.
-    pub(super) id: Option<String>,
-    pub(super) key: Option<String>,
+    pub id: Option<String>,
+    /// The instance's key, unless the worker computes it.
+    pub key: Option<String>,
 }
 
-pub(super) fn build(
-    context: &Context,
+/// Returns the message for a delivery, or `None` if the rule's `events` exclude it.
+///
+/// # Errors
+/// If the delivery lacks a part that the rule needs.
+pub fn webhook_message(
     (name, rule): (&str, &Webhook),
     headers: &HeaderMap,
-    body: &Body,
-) -> Result<Message, GatewayError> {
-    let parsed = parse(context, rule.scheme, headers, body)?;
+    bytes: &[u8],
+    parsed: Option<Data>,
+) -> Result<Option<WebhookMessage>, GatewayError> {
     let field = |path: &str| scalar(property_at(parsed.as_ref()?, path)?);
     let missing = |setting: &str, part: String| {
         GatewayError::BadBody(format!(
-            "the delivery has no {part}, which [webhook.{name}] uses as its `{setting}`"
+            "the delivery has no {part}, which the webhook `{name}` needs for its `{setting}`"
         ))
     };
     let required = |setting: &str, path: &str| {
         field(path).ok_or_else(|| missing(setting, format!("string or number at `{path}`")))
     };
-    let hash = || blake3::hash(body.bytes()).to_string();
+    let (event, action, source) = match rule.scheme {
+        Scheme::Github => (
+            header(headers, "x-github-event"),
+            field("action"),
+            "header `x-github-event`",
+        ),
+        _ => (field("type"), None, "`type`"),
+    };
+    if rule.events.is_some() {
+        let event = event
+            .as_ref()
+            .ok_or_else(|| missing("events", source.to_owned()))?;
+        if !rule.selects(event) && !action.is_some_and(|it| rule.selects(&format!("{event}.{it}")))
+        {
+            return Ok(None);
+        }
+    }
+    let hash = || blake3::hash(bytes).to_string();
     let id = match (&rule.id, rule.scheme) {
         (Some(IdSource::Body), _) => Some(hash()),
         (Some(IdSource::Field(path)), _) => Some(required("id", path)?),
@@ -48,28 +71,22 @@ pub(super) fn build(
         (None, Scheme::Stripe) => Some(field("id").unwrap_or_else(hash)),
         (None, Scheme::Github) => Some(header(headers, "x-github-delivery").unwrap_or_else(hash)),
         (None, Scheme::Standard) => header(headers, standard_headers(headers)[0]),
-        (None, Scheme::Token) => match (field("specversion"), field("source"), field("id")) {
-            // The id of a CloudEvent is unique only within its source.
-            (Some(_), Some(source), Some(id)) => Some(format!("{source} {id}")),
-            _ => header(headers, "idempotency-key"),
-        },
+        (None, Scheme::Token) => {
+            cloud_event_id(field).or_else(|| header(headers, "idempotency-key"))
+        }
     };
     let key = match &rule.key {
         None => None,
         Some(KeySource::Fixed(key)) => Some(key.clone()),
         Some(KeySource::Field { field }) => Some(required("key", field)?),
     };
-    let event = match rule.scheme {
-        Scheme::Github => header(headers, "x-github-event"),
-        _ => field("type"),
-    };
     let selected = rule.headers.iter().filter_map(|name| {
         let value = header(headers, name.as_str())?;
         Some((name.as_str(), Some(Data::text(value))))
     });
     let wants_bytes = rule.raw || parsed.is_none();
-    let raw = std::str::from_utf8(body.bytes()).ok().filter(|_| rule.raw);
-    let base64 = (wants_bytes && raw.is_none()).then(|| BASE64.encode(body.bytes()));
+    let raw = std::str::from_utf8(bytes).ok().filter(|_| rule.raw);
+    let base64 = (wants_bytes && raw.is_none()).then(|| BASE64.encode(bytes));
     let body = object([
         ("type", Some(Data::text(rule.message_type.as_str()))),
         ("webhook", Some(Data::text(name))),
@@ -80,11 +97,17 @@ pub(super) fn build(
         ("raw", raw.map(Data::text)),
         ("base64", base64.map(Data::text)),
     ])?;
-    Ok(Message { body, id, key })
+    Ok(Some(WebhookMessage { body, id, key }))
+}
+
+/// Returns the id of a CloudEvent with its source, because it is unique only there.
+fn cloud_event_id(field: impl Fn(&str) -> Option<String>) -> Option<String> {
+    field("specversion")?;
+    Some(format!("{} {}", field("source")?, field("id")?))
 }
 
 /// Returns the body as a value, or `None` if it is binary.
-fn parse(
+pub(super) fn parse(
     context: &Context,
     scheme: Scheme,
     headers: &HeaderMap,

@@ -40,7 +40,9 @@ impl SignatureError {
                 "invalid webhook signature",
                 detail,
             )
-            .with_hint("check `scheme` and the `secret` file, and that no proxy changes the body"),
+            .with_hint(
+                "check `scheme` and the value of `secret`, and that no proxy changes the body",
+            ),
         }
     }
 }
