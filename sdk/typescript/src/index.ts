@@ -15,6 +15,6 @@ export {
 } from "./errors.js";
 export { context, type Context } from "./host/context.js";
 export { serve, startHost, type Host, type HostOptions } from "./host/host.js";
-export { service, validate, type Schema, type Service, type ServiceOptions } from "./host/service.js";
-export { transaction, type TransactionOptions } from "./host/transaction.js";
+export { service, validate, type Schema, type Service, type ServiceOptions, type ServiceStub } from "./host/service.js";
+export { transaction, type Sql, type SqlDatabase, type TransactionOptions } from "./host/transaction.js";
 export type { Deferred, Json, TypesOf } from "./types.js";

@@ -128,3 +128,12 @@ test("context() belongs to each running handler, and throws elsewhere", async t 
   open();
   assert.match(String(((await outcomes)[0] as PromiseRejectedResult).reason), /after its handler returned/);
 });
+
+test("the methods of a service throw outside a worker, and replace none of its members", async () => {
+  const names = ["name", "handle", "then", "toJSON", "toString"];
+  const Odd = service("Odd", { ...Object.fromEntries(names.map(name => [name, () => name])), charge: () => 1 });
+  assert.throws(() => Odd.charge(), /only a worker can call `Odd.charge`/);
+  assert.equal(await Promise.resolve(Odd), Odd);
+  assert.equal(`${Odd} ${JSON.stringify(Odd)}`, '[object Object] {"name":"Odd"}');
+  assert.deepEqual(names.map(type => Odd.handle({ type, args: [] }, ctx)), names);
+});

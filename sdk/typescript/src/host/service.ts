@@ -48,6 +48,16 @@ type Methods<Handlers> = {
     : never;
 };
 
+/** Names that the service, `await` or `JSON.stringify` already use. */
+type Reserved = keyof Service | keyof typeof Object.prototype | "then" | "toJSON";
+
+/** The methods that a worker calls on a service that it imports. Outside a worker, they throw. */
+export type ServiceStub<Calls> = {
+  readonly [Name in keyof Calls as Exclude<Name, Reserved>]: Calls[Name] extends (...args: infer Args) => infer Value
+    ? (...args: Args) => Promise<Value>
+    : never;
+};
+
 /** Defines a service whose only handler receives every message. */
 export function service<Message, Value>(
   name: string,
@@ -58,7 +68,7 @@ export function service<Handlers extends Record<string, Function>>(
   name: string,
   handlers: Handlers,
   options: { context: false },
-): Service<{ handlers: Methods<Handlers> }>;
+): Service<{ handlers: Methods<Handlers> }> & ServiceStub<Methods<Handlers>>;
 /**
  * Defines a service with handlers. A message's `type` selects the handler, which receives the items of `args`, or the
  * message itself if it has no `args`. It gets the context from `context()`, or from a last parameter named `ctx`.
@@ -67,7 +77,7 @@ export function service<Handlers extends Record<string, Handler>>(
   name: string,
   handlers: Handlers,
   options?: ServiceOptions<keyof NoInfer<Handlers>>,
-): Service<{ handlers: Methods<Handlers> }>;
+): Service<{ handlers: Methods<Handlers> }> & ServiceStub<Methods<Handlers>>;
 export function service(
   name: string,
   handlers: Service["handle"] | Record<string, Handler>,
@@ -101,7 +111,20 @@ export function service(
     const args = handler.bind(Array.isArray(message.args) ? message.args : [message], ctx);
     return running.run(ctx, Reflect.apply, handler.run, handlers, args);
   };
-  return { name, handle };
+  return withStubs({ name, handle }, byType.keys());
+}
+
+/** Adds the methods of `ServiceStub`. The compiler replaces them in a worker, so any call of these is a mistake. */
+function withStubs(defined: Service, types: Iterable<string>): Service {
+  for (const type of types) {
+    if (type in defined || type === "then" || type === "toJSON") continue;
+    const value = (): never => {
+      const fix = "to run its code in this process, move that into a function and call the function";
+      throw new TroupeError("E-setting", `only a worker can call \`${defined.name}.${type}\`; ${fix}`);
+    };
+    Object.defineProperty(defined, type, { value, writable: true, configurable: true });
+  }
+  return defined;
 }
 
 /** Returns a function that passes the context to the handler only if that takes it. */

@@ -28,10 +28,18 @@ interface Pool<Client> {
   connect(callback: never): void;
 }
 
-/** A database of Drizzle. */
+/** A database of Drizzle or PGlite. */
 interface Database<Handle> {
   transaction(work: (handle: Handle) => Promise<any>): Promise<unknown>;
 }
+
+/** The method that pg and PGlite have in common. */
+export interface Sql {
+  query<Row extends object = Record<string, unknown>>(text: string, values?: any[]): Promise<{ rows: Row[] }>;
+}
+
+/** A `Pool` of pg or a `PGlite`, for code that runs on both. */
+export type SqlDatabase = Sql & (Pool<PoolClient> | Database<Sql>);
 
 type Row = { result?: string | null };
 type Query = (text: string) => Promise<Row[]>;
@@ -65,6 +73,9 @@ export function transaction<Client extends PoolClient, Result>(
 ): Promise<Json<Result>>;
 export function transaction<Handle, Result>(
   database: Database<Handle>, work: (handle: Handle) => Promise<Result>, options?: TransactionOptions,
+): Promise<Json<Result>>;
+export function transaction<Result>(
+  database: SqlDatabase, work: (sql: Sql) => Promise<Result>, options?: TransactionOptions,
 ): Promise<Json<Result>>;
 export async function transaction(
   database: Pool<PoolClient> | Database<any>,
@@ -143,7 +154,7 @@ async function begin(
   }
   if (typeof (database as any)?.transaction === "function") return (database as Database<unknown>).transaction(work);
   if (typeof source?.connect !== "function") {
-    throw new TroupeError("E-setting", "`transaction` expects a `Pool` of pg, or a database of Drizzle");
+    throw new TroupeError("E-setting", "`transaction` expects a `Pool` of pg, or a database of Drizzle or PGlite");
   }
   const client = await (database as Pool<PoolClient>).connect();
   // Without a listener, a lost connection would end the process. The statement that it interrupts fails too.
