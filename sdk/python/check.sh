@@ -3,7 +3,7 @@
 #
 #   sdk/python/check.sh [--long] TROUPE_BINARY [PYTEST_ARGUMENT...]
 #
-# --long adds pyright and the slow tests. PYTHON selects the interpreter (default: python3).
+# --long adds pyright, tsc and the slow tests. PYTHON selects the interpreter (default: python3).
 # Exit code: 0 if the checks pass, 1 if not, 2 for invalid usage, 3 if a tool is not available.
 
 # shellcheck source=../../tests/services/lib.sh
@@ -51,7 +51,11 @@ install_tools() {
 export PYTHONPATH=$PWD/src PYTEST_PLUGINS=troupe.testing.plugin MYPY_CACHE_DIR=$venv/mypy-cache
 export PYRIGHT=$cache_dir/pyright-$pyright_version/node_modules/.bin/pyright
 selection=(-m "not long")
-[ $long = 0 ] || selection=(-m "")
+if [ $long = 1 ]; then
+  selection=(-m "")
+  TSC=$(../../tests/services/typescript.sh --print-path)
+  export TSC
+fi
 
 "$venv/bin/python" -m mypy src || exit 1
 "$venv/bin/python" -m pytest -q -p no:cacheprovider "${selection[@]}" "$@" || exit 1

@@ -89,6 +89,17 @@ class Handler:
         self._is_variadic = len(fixed) < len(inputs)
         self._is_prepared = True
 
+    def parameters(self) -> list[tuple[inspect.Parameter, TypeAdapter[Any] | None]]:
+        """Returns the parameters that a message fills, each with its validator if it has a type."""
+        self.prepare()
+        declared = inspect.signature(self.function).parameters
+        return [(declared[name], adapter) for name, adapter in self._inputs]
+
+    def result_type(self) -> Any:
+        """Returns the return annotation. Raises `NameError` if that is resolvable only for type checkers."""
+        annotation = inspect.signature(self.function).return_annotation
+        return self._annotation(inspect.Parameter("result", inspect.Parameter.POSITIONAL_ONLY, annotation=annotation))
+
     def _annotation(self, parameter: inspect.Parameter) -> Any:
         if parameter.annotation is parameter.empty:
             return Any

@@ -1,11 +1,12 @@
-"""Runs a handler's writes to PostgreSQL once, by storing its key and result in the same transaction.
+"""Runs a handler's writes to PostgreSQL or SQLite once, by storing its key and result in the same transaction.
 
-sdk/typescript/src/host/transaction.ts uses the same table and statements.
+sdk/typescript/src/host/transaction.ts uses the same table and statements for PostgreSQL.
 """
 
 import importlib
 import inspect
 import json
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager
 from typing import Any
@@ -29,6 +30,7 @@ _PREPARE = """DO $$ BEGIN
   END IF;
 END $$"""
 _IN_TRANSACTION = "current_setting('troupe.in_transaction', true) = 'on'"
+_AUTOCOMMIT = "the database connection is not in a transaction; turn AUTOCOMMIT off"
 _ENDED_EARLY = "the function of the transaction committed or rolled back by itself, so its writes may be incomplete"
 
 
@@ -42,6 +44,9 @@ def transaction(database: Any, work: Callable[[Any], object], *, name: str = "",
     if inspect.iscoroutinefunction(work):
         raise TypeError("an `async def` function needs `await troupe.async_transaction(…)`")
     with _Record(name, retention) as record, _begin(database) as handle:
+        if not _is_pool(database) and _is_sqlite(handle):
+            row = _claim_in_sqlite(handle, record)
+            return _save_in_sqlite(handle, record, work(handle)) if row is None else record.stored(row)
 
         def execute(text: str) -> Any:
             return handle.execute(_statement(database, text))
@@ -58,6 +63,10 @@ async def async_transaction(
     """Like `transaction`, for an `AsyncConnectionPool`, an `AsyncEngine` or an `async_sessionmaker`."""
     with _Record(name, retention) as record:
         async with _begin_async(database) as handle:
+            if not _is_pool(database) and await handle.run_sync(_is_sqlite):
+                if (row := await handle.run_sync(_claim_in_sqlite, record)) is not None:
+                    return record.stored(row)
+                return await handle.run_sync(_save_in_sqlite, record, await work(handle))
 
             async def first_row(text: str) -> Any:
                 row = (await handle.execute(_statement(database, text))).fetchone()
@@ -78,10 +87,12 @@ class _Record:
         self._used_names: set[str] = vars(request).setdefault("_transaction_names", set())
         # A worker can send one explicit key to several services that share a database.
         key = [getattr(request, "_service_name", ""), request.key, name]
-        self._key = _literal(json.dumps(key, ensure_ascii=False, separators=(",", ":")).encode())
+        self.key = json.dumps(key, ensure_ascii=False, separators=(",", ":"))
+        self.retention_ms = milliseconds(retention)
+        self._key = _literal(self.key.encode())
         # This waits for a concurrent delivery to commit or roll back.
         self.claim = f"""INSERT INTO troupe.transactions (key, expires_at)
-            SELECT {self._key}, now() + {milliseconds(retention)} * interval '1 millisecond' WHERE {_IN_TRANSACTION}
+            SELECT {self._key}, now() + {self.retention_ms} * interval '1 millisecond' WHERE {_IN_TRANSACTION}
             ON CONFLICT DO NOTHING RETURNING result"""
         self.read = f"SELECT result FROM troupe.transactions WHERE key = {self._key}"
 
@@ -97,17 +108,14 @@ class _Record:
 
     def stored(self, row: Any) -> Any:
         if row is None:
-            raise RuntimeError("the database connection is not in a transaction; turn AUTOCOMMIT off")
+            raise RuntimeError(_AUTOCOMMIT)
         result = row["result"] if isinstance(row, Mapping) else row[0]
         if result is None:
             raise FinalError(_ENDED_EARLY, status=422)
         return decode(result.encode())
 
     def save(self, result: object) -> str:
-        try:
-            self._result = encode(result, "result")
-        except InvalidValue as error:
-            raise FinalError(str(error), status=422) from error
+        self._result = _serialized(result)
         return f"""UPDATE troupe.transactions SET result = {_literal(self._result)}
             WHERE key = {self._key} AND {_IN_TRANSACTION} RETURNING key"""
 
@@ -115,6 +123,61 @@ class _Record:
         if row is None:
             raise FinalError(_ENDED_EARLY, status=422)
         return decode(self._result)
+
+
+def _serialized(result: object) -> bytes:
+    try:
+        return encode(result, "result")
+    except InvalidValue as error:
+        raise FinalError(str(error), status=422) from error
+
+
+def _connection(handle: Any) -> Any:
+    """Returns the `Connection` for a connection or a session of SQLAlchemy."""
+    return handle if hasattr(handle, "dialect") else handle.connection()
+
+
+def _is_sqlite(handle: Any) -> bool:
+    return bool(_connection(handle).dialect.name == "sqlite")
+
+
+def _claim_in_sqlite(handle: Any, record: _Record) -> Any:
+    """Returns the row of an earlier delivery, or adds one and returns `None`."""
+    connection, now_ms = _connection(handle), round(time.time() * 1000)
+    pools = importlib.import_module("sqlalchemy.pool")
+    # With these, concurrent handlers would share a transaction, or each thread would have its own database.
+    if isinstance(connection.engine.pool, (pools.StaticPool, pools.SingletonThreadPool)):
+        raise TypeError("SQLite needs a connection for each handler; use a file and the default pool")
+    execute = connection.exec_driver_sql
+    execute("""CREATE TABLE IF NOT EXISTS troupe_transactions
+        (key text PRIMARY KEY, result text, expires_at_ms integer NOT NULL)""")
+    execute("CREATE INDEX IF NOT EXISTS troupe_transactions_expires_at_ms ON troupe_transactions (expires_at_ms)")
+    # The first write takes the database's lock, so it waits for a concurrent delivery to commit or roll back.
+    expired = "SELECT key FROM troupe_transactions WHERE expires_at_ms < ? LIMIT 10"
+    execute(f"DELETE FROM troupe_transactions WHERE key IN ({expired})", (now_ms,))
+    if not connection.connection.driver_connection.in_transaction:
+        raise RuntimeError(_AUTOCOMMIT)
+    row = execute("SELECT result FROM troupe_transactions WHERE key = ?", (record.key,)).first()
+    if row is None:
+        execute("INSERT INTO troupe_transactions VALUES (?, NULL, ?)", (record.key, now_ms + record.retention_ms))
+        # A savepoint ends with its transaction, which reveals a function that commits or rolls back.
+        execute("SAVEPOINT troupe_transaction")
+    return row
+
+
+def _save_in_sqlite(handle: Any, record: _Record, result: object) -> Any:
+    data = _serialized(result)
+    if not handle.in_transaction():
+        raise FinalError(_ENDED_EARLY, status=422)
+    execute = _connection(handle).exec_driver_sql
+    try:
+        execute("RELEASE troupe_transaction")
+    except importlib.import_module("sqlalchemy.exc").OperationalError as error:
+        if "no such savepoint" not in str(error):
+            raise
+        raise FinalError(_ENDED_EARLY, status=422) from error
+    execute("UPDATE troupe_transactions SET result = ? WHERE key = ?", (data.decode(), record.key))
+    return decode(data)
 
 
 def _literal(text: bytes) -> str:

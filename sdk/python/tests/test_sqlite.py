@@ -1,0 +1,93 @@
+"""`transaction` on SQLite. tests/operations/postgres_orders.py covers PostgreSQL."""
+
+import asyncio
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from sqlalchemy import create_engine, text
+from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
+from sqlalchemy.orm import sessionmaker
+
+import troupe
+from troupe.testing import FakeContext
+
+INSERT = text("INSERT INTO orders DEFAULT VALUES")
+
+
+@pytest.fixture
+def engine(tmp_path):
+    engine = create_engine(f"sqlite:///{tmp_path}/test.db?timeout=60")
+    with engine.begin() as connection:
+        connection.execute(text("CREATE TABLE orders (id integer PRIMARY KEY)"))
+    yield engine
+    engine.dispose()
+
+
+def count(engine, table="orders"):
+    with engine.connect() as connection:
+        return connection.scalar(text(f"SELECT count(*) FROM {table}"))
+
+
+def insert(handle):
+    time.sleep(0.01)  # lets duplicates overlap
+    return handle.execute(INSERT).lastrowid
+
+
+def deliver(database, key="a", work=insert, **options):
+    with FakeContext(key=key):
+        return troupe.transaction(database, work, **options)
+
+
+@pytest.mark.parametrize("wrap", [lambda engine: engine, sessionmaker])
+def test_concurrent_duplicates_write_once(engine, wrap):
+    with ThreadPoolExecutor(8) as threads:
+        results = set(threads.map(lambda key: (key, deliver(wrap(engine), key)), "ab" * 4))
+    assert len(results) == count(engine) == 2
+
+
+@pytest.mark.parametrize("wrap", [lambda engine: engine, async_sessionmaker])
+async def test_concurrent_asynchronous_duplicates_write_once(engine, wrap):
+    database = create_async_engine(engine.url.set(drivername="sqlite+aiosqlite"))
+
+    async def work(handle):
+        return (await handle.execute(INSERT)).lastrowid
+
+    async def handler():
+        with FakeContext():
+            return await troupe.async_transaction(wrap(database), work)
+
+    try:
+        assert await asyncio.gather(*(handler() for _ in range(4))) == [1] * 4
+    finally:
+        await database.dispose()
+
+
+def test_a_failure_stores_nothing(engine):
+    with pytest.raises(ZeroDivisionError):
+        deliver(engine, work=lambda handle: insert(handle) / 0)
+    assert deliver(engine) == count(engine) == 1
+
+
+def test_expired_results_are_deleted(engine):
+    deliver(engine, "kept")
+    deliver(engine, "expired", retention="1ms")
+    assert deliver(engine, "kept") == count(engine, "troupe_transactions") == 1
+
+
+@pytest.mark.parametrize("end", [lambda it: it.commit(), lambda it: [it.execute(text("ROLLBACK")), insert(it)][1]])
+def test_a_function_that_ends_the_transaction_fails(engine, end):
+    for _ in range(2):
+        with pytest.raises(troupe.FinalError, match="by itself"):
+            deliver(engine, work=end)
+    assert count(engine) == 0
+
+
+def test_engines_without_separate_transactions_are_refused(engine):
+    with pytest.raises(RuntimeError, match="AUTOCOMMIT"):
+        deliver(engine.execution_options(isolation_level="AUTOCOMMIT"))
+    assert deliver(engine) == 1
+    memory = create_engine("sqlite://")
+    with pytest.raises(TypeError, match="use a file"):
+        deliver(memory)
+    memory.dispose()
