@@ -4,9 +4,9 @@
 #   tests/sdk/applications.sh [--long] TROUPE_BINARY
 #
 # By default, installs, type-checks and tests the TypeScript project, the Python project and the agent. With --long, also
-# checks that a misspelled field is a type error, runs each application and drives an order through its backend, with
-# and without tokens, and runs the agent.
-# Exit code: 0 if all passes, 1 if not, 2 for invalid usage, 3 if Node.js or Python is not available.
+# checks that a misspelled field is a type error, drives orders through each application (with `troupe dev`, with tokens
+# and on PostgreSQL), runs the agent, and adds Vitest to each template.
+# Exit code: 0 if all passes, 1 if not, 2 for invalid usage, 3 if Node.js, Python or PostgreSQL is not available.
 
 set -euo pipefail
 
@@ -32,11 +32,15 @@ python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 10))' 2>/dev/
   unavailable "Python is older than 3.10, or cannot create virtual environments"
 
 repository=$(cd "$(dirname "$0")/../.." && pwd)
+if [ "$long" = 1 ]; then
+  postgres=$("$repository/tests/services/postgres.sh" --print-path)
+  postgres=$(dirname "$(realpath "$postgres")")
+fi
 work=$(mktemp -d)
 mkdir "$work/bin"
 ln -s "$(realpath "$1")" "$work/bin/troupe"
 PATH=$work/bin:$PATH
-unset "${!TROUPE_@}" "${!MODEL_@}" HOST PORT
+unset "${!TROUPE_@}" "${!MODEL_@}" HOST PORT DATABASE_URL
 export npm_config_audit=false npm_config_fund=false npm_config_update_notifier=false npm_config_prefer_offline=true
 export PIP_DISABLE_PIP_VERSION_CHECK=1
 
@@ -129,7 +133,7 @@ drive_order() { # id
 
 # Gives the service and the backend only the permissions that docs/applications.md lists.
 drive_with_tokens() { # the service's command, the backend's command
-  local node
+  local node service
   choose_ports
   troupe secrets new secrets --admin admin >admin.token
   troupe secrets token secrets web --may 'send default/Order' --may 'read default/Order' >web.token
@@ -138,11 +142,70 @@ drive_with_tokens() { # the service's command, the backend's command
   node=$!
   wait_until env TROUPE_TOKEN_FILE=admin.token troupe deploy workers/order.ts
   start env TROUPE_TOKEN_FILE=payment.token sh -c "$1"
+  service=$!
   start env TROUPE_TOKEN_FILE=web.token sh -c "$2"
   drive_order secured
-  kill -KILL "$node"
+  kill -KILL -- "$node" "-$service"
   put ' 503$' /orders/outage '{"item":"lamp"}'
   stop
+}
+
+drive_in_development() { # id
+  choose_ports
+  start troupe dev
+  wait_until is_deployed Order
+  drive_order "$1"
+}
+
+expect_charges() { # the ids of their orders, a command that takes a query and prints its only column
+  local found
+  found=$("${@:2}" 'SELECT order_id FROM charges ORDER BY order_id' | xargs)
+  [ "$found" = "$1" ] || fail "the database has charges for '$found'; expected '$1'"
+}
+
+query_pglite() { # query
+  node --import tsx --input-type=module --eval 'import { close, database } from "./services/database.ts";
+    for (const row of (await database.query(process.argv[1])).rows) console.log(...Object.values(row));
+    await close();' "$1"
+}
+
+query_sqlite() { # query
+  python -c 'import sqlite3, sys; print(*(row[0] for row in sqlite3.connect(".data/shop.db").execute(sys.argv[1])))' "$1"
+}
+
+# Also checks that the project's tests leave that database alone.
+drive_on_postgres() { # the command of the tests
+  local data port url user=()
+  data=$(mktemp -d "$work/postgres.XXXXXX")
+  port=$(free_port)
+  url=postgres://postgres@127.0.0.1:$port/postgres
+  # The server refuses to run as root.
+  if [ "$(id -u)" = 0 ]; then
+    chmod 711 "$work"
+    chown nobody "$data"
+    user=(setpriv --reuid=nobody --regid=nogroup --clear-groups)
+  fi
+  "${user[@]}" "$postgres/initdb" --auth=trust --username=postgres --encoding=UTF8 --no-sync "$data" >/dev/null
+  start "${user[@]}" "$postgres/postgres" -D "$data" -h 127.0.0.1 -p "$port" -k ''
+  wait_until "$postgres/pg_isready" --dbname "$url"
+  echo "DATABASE_URL=$url" >.env
+  drive_in_development server
+  DATABASE_URL=$url "$@"
+  expect_charges server "$postgres/psql" "$url" --no-psqlrc -At -c
+  stop
+}
+
+# Vitest and `troupe test` must each run their own test, and no other.
+check_vitest() {
+  local report
+  # On Node.js 20, npm selects an older version, whose peer dependencies differ from those of the latest.
+  npm install --save-dev --dry-run vitest@latest
+  npm install --save-dev vitest
+  echo 'import { expect, test } from "vitest"; test("in Node.js", () => expect(process.pid).toBeTruthy());' >node.test.js
+  echo 'test("in Troupe", () => { expect(1 + 1).toBe(2); });' >worker.test.js
+  report=$(NO_COLOR=1 npx vitest run)
+  [[ $report =~ Test\ Files\ +1\ passed ]] || fail "unexpected report of Vitest: $report"
+  troupe test
 }
 
 expect_type_error() { # file, text, its misspelling, the type checker's command
@@ -163,12 +226,13 @@ typescript_project() {
   [ "$long" = 1 ] || return 0
   expect_type_error workers/order.ts 'charge\.id' charge.di npm run check
   expect_type_error web/app.ts 'handlers\.ship' handlers.shop npm run check
-  choose_ports
-  start npm run dev
-  wait_until is_deployed Order
-  drive_order development
+  drive_in_development development
+  [[ $(query_pglite 'SELECT 1' 2>&1) == *'another process uses'* ]] || fail "a second process opened the database"
   stop
   drive_with_tokens 'npm run services' 'npm run web'
+  expect_charges 'development secured' query_pglite
+  drive_on_postgres npm test
+  check_vitest
 }
 
 python_project() {
@@ -176,20 +240,33 @@ python_project() {
   cd shop
   python3 -m venv .venv
   PATH=$PWD/.venv/bin:$PATH
-  pip install --quiet -r requirements.txt
+  pip install --quiet --no-compile -r requirements.txt
+  python -m troupe.stubs --check services.payment services/payment.ts
   mypy
   pytest
   [ "$long" = 1 ] || return 0
   expect_type_error services/payment.py 'request\.cents' request.cent mypy
   "$("$repository/tests/services/typescript.sh" --print-path)" --project .
-  choose_ports
-  start troupe dev workers/order.ts
-  start python services/payment.py
-  start uvicorn web.app:app --port "$PORT" --reload --timeout-graceful-shutdown 1
-  wait_until is_deployed Order
-  drive_order development
+  drive_in_development development
+  sed -i.bak 's/whether the charge exists/whether it is known/' services/payment.py
+  wait_until grep -q 'whether it is known' services/payment.ts
+  drive_order reloaded
   stop
-  drive_with_tokens 'python services/payment.py' "uvicorn web.app:app --port \$PORT"
+  drive_with_tokens 'python -m services.payment' "uvicorn web.app:app --port \$PORT"
+  expect_charges 'development reloaded secured' query_sqlite
+  drive_on_postgres pytest
+}
+
+other_templates() {
+  local option
+  for option in '' --typescript --agent; do
+    troupe new ${option:+"$option"} "project$option"
+    (
+      cd "project$option"
+      if [ -f package.json ]; then npm install; else npm init --yes; fi
+      check_vitest
+    )
+  done
 }
 
 # -- The agent
@@ -245,5 +322,9 @@ run_parts() { # names
 }
 
 run_parts typescript_project python_project agent_example
-[ "$long" = 1 ] || echo "only with --long: running the applications and the agent"
+if [ "$long" = 1 ]; then
+  run_parts other_templates
+else
+  echo "only with --long: running the applications and the agent, PostgreSQL and Vitest"
+fi
 [ "$status" = 0 ]

@@ -1,15 +1,14 @@
 // The agent's tools. Each is an ordinary async function, which can wait for as long as it needs to.
 
 import { tool } from "ai";
-import { service, step } from "troupe";
+import { step } from "troupe";
 import { z } from "zod";
-import type { Shop } from "../server/shop.ts";
+import { Shop } from "../server/shop.ts";
 
-const shop = service<typeof Shop>("Shop");
 const Order = z.object({ order: z.string().describe("The order number") });
 
 // The AI SDK passes the error of a tool to the model. In a step of its own, a request is retried before that happens.
-const find = (order: string) => step("find", () => shop.find(order), { repeat: true });
+const find = (order: string) => step("find", () => Shop.find(order), { repeat: true });
 
 export const createTools = (askPerson: (question: string) => Promise<boolean>) => ({
   findOrder: tool({
@@ -25,7 +24,7 @@ export const createTools = (askPerson: (question: string) => Promise<boolean>) =
       const { item, price } = await find(order);
       if (!await askPerson(`Refund ${price} for order ${order} (${item})?`)) return { refused: "The refund was not approved." };
       // With the key, a conversation refunds an order once, however often the model asks.
-      return step("refund", () => shop.refund(order), { key: order });
+      return step("refund", () => Shop.refund(order), { key: order });
     },
   }),
 });

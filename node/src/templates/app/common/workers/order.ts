@@ -1,13 +1,11 @@
 // One order, from payment to shipment. It runs inside Troupe, which stores its state at every `await`.
 
-import { FinalError, emit, saga, service, step, until, workflow } from "troupe";
-import type { Payment } from "./services.d.ts";
+import { FinalError, emit, saga, step, until, workflow } from "troupe";
+import { Payment } from "../services/payment.ts"; // its methods send requests to the service's process
 
 export interface Purchase { id: string; item: string; cents: number }
 export interface Parcel { tracking: string }
 export interface Receipt { item: string; cents: number; charge: string; tracking: string }
-
-const payment = service<Payment>("Payment");
 
 export const Order = workflow(class {
   parcel?: Parcel;
@@ -16,10 +14,10 @@ export const Order = workflow(class {
     emit({ status: "placed" });
     return saga(async () => {
       // Failed requests are retried, so an order outlasts an outage of the service.
-      const charge = await step("charge", () => payment.charge({ order: id, cents }), {
+      const charge = await step("charge", () => Payment.charge({ order: id, cents }), {
         // Runs if the order fails or is cancelled after it has been charged.
-        async undo() {
-          if (await payment.refund(id)) emit({ status: "refunded" });
+        async undo(paid) {
+          if (await Payment.refund(paid.id)) emit({ status: "refunded" });
         },
       });
       emit({ status: "paid" });

@@ -1,9 +1,14 @@
-"""An ordinary Python program that workers call. Replace the dictionary with your database or payment provider."""
+"""An ordinary Python program that workers call, through the payment.ts that `troupe dev` generates from it.
+
+A request can arrive twice, for example after a crash. `transaction` then returns the first result, and writes nothing.
+"""
 
 import uuid
 from dataclasses import dataclass
 
 import troupe
+from services.database import Charge, connect, sessions
+from sqlalchemy.orm import Session
 
 CARD_LIMIT_CENTS = 100_000
 
@@ -15,36 +20,37 @@ class ChargeRequest:
 
 
 @dataclass
-class Charge:
+class Paid:
     id: str
-    order: str
-    cents: int
-    refunded: bool = False
 
 
-charges: dict[str, Charge] = {}  # by idempotency key
 payment = troupe.Service("Payment")
 
 
 @payment.handler
-async def charge(request: ChargeRequest) -> Charge:
+def charge(request: ChargeRequest) -> Paid:
     if request.cents > CARD_LIMIT_CENTS:
         # Any other exception would be retried.
         raise troupe.FinalError("the card was declined", status=402)
-    # A request can arrive twice, for example after a crash, but always with the same key.
-    key = troupe.context().key
-    return charges.setdefault(key, Charge(str(uuid.uuid4()), request.order, request.cents))
+
+    def insert(session: Session) -> str:
+        row = Charge(id=str(uuid.uuid4()), order_id=request.order, cents=request.cents)
+        session.add(row)
+        return row.id
+
+    return Paid(troupe.transaction(sessions, insert))
 
 
 @payment.handler
-async def refund(order: str) -> bool:
-    """Returns whether the order had been charged."""
-    for paid in charges.values():
-        if paid.order == order:
-            paid.refunded = True
-            return True
-    return False
+def refund(id: str) -> bool:
+    """Returns whether the charge exists."""
+
+    def update(session: Session) -> int:
+        return session.query(Charge).filter_by(id=id).update({Charge.refunded: True})
+
+    return bool(troupe.transaction(sessions, update))
 
 
 if __name__ == "__main__":
+    connect()
     troupe.serve(payment)  # connects to TROUPE_URL, and serves until SIGTERM or SIGINT

@@ -6,7 +6,9 @@ from collections.abc import Iterator
 import pytest
 import troupe
 from fastapi.testclient import TestClient
-from services.payment import charges, payment
+from services.database import Charge, sessions
+from services.payment import payment
+from sqlalchemy import select
 from troupe.testing import Environment
 from web.app import app
 
@@ -16,9 +18,13 @@ pytestmark = pytest.mark.troupe(scripts=["workers/order.ts"], services=[payment]
 
 @pytest.fixture
 def web(troupe_env: Environment) -> Iterator[TestClient]:
-    charges.clear()
     with TestClient(app) as client:
         yield client
+
+
+def charges() -> list[Charge]:
+    with sessions() as session:
+        return list(session.scalars(select(Charge)))
 
 
 def test_an_order_is_charged_once_despite_repeats_and_a_crash(troupe_env: Environment, web: TestClient) -> None:
@@ -28,7 +34,7 @@ def test_an_order_is_charged_once_despite_repeats_and_a_crash(troupe_env: Enviro
     assert web.put("/orders/a/shipment", json={"tracking": "T1"}).status_code == 200
     assert web.put("/orders/a/shipment", json={"tracking": "T1"}).status_code == 200
 
-    [charge] = charges.values()
+    [charge] = charges()
     assert web.get("/orders/a/receipt").json() == {"item": "lamp", "cents": 2500, "charge": charge.id, "tracking": "T1"}
     assert re.search("placed.*paid.*shipped.*event: end", web.get("/orders/a/events").text, re.DOTALL)
 
@@ -36,9 +42,9 @@ def test_an_order_is_charged_once_despite_repeats_and_a_crash(troupe_env: Enviro
 def test_an_order_that_is_not_shipped_within_two_days_is_refunded(troupe_env: Environment, web: TestClient) -> None:
     run = troupe_env.client.worker("Order", "b").start({"id": "b", "item": "lamp", "cents": 2500})
     troupe_env.advance("47h")
-    assert [charge.refunded for charge in charges.values()] == [False]
+    assert [charge.refunded for charge in charges()] == [False]
     troupe_env.advance("2h")
-    assert [charge.refunded for charge in charges.values()] == [True]
+    assert [charge.refunded for charge in charges()] == [True]
     with pytest.raises(troupe.WorkerFailed, match="not shipped"):
         run.result()
     assert web.put("/orders/b/shipment", json={"tracking": "T2"}).status_code == 409

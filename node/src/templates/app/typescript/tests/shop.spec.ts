@@ -1,19 +1,21 @@
 // Tests the backend, the worker and the service together, on a real node with temporary data.
 
+import "./setup.ts";
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { startTroupe } from "@troupe/sdk/testing";
-import { charges, Payment } from "../services/payment.ts";
+import { close, database } from "../services/database.ts";
+import { Payment } from "../services/payment.ts";
 import { createApp } from "../web/app.ts";
 import type * as workers from "../workers/order.ts";
 
 // `duplicate` delivers each request to the service twice.
 const env = await startTroupe<typeof workers>({ scripts: ["workers/order.ts"], services: [Payment], duplicate: true });
-after(() => env.close());
+after(() => env.close().then(close));
 
 const app = createApp(env.client);
 const put = async (path: string, body: unknown) => app.request(path, { method: "PUT", body: JSON.stringify(body) });
-const chargesOf = (order: string) => [...charges.values()].filter(charge => charge.order === order);
+const chargesOf = async (order: string) => (await database.query("SELECT * FROM charges WHERE order_id = $1", [order])).rows;
 
 test("an order is charged once, despite repeated requests and a crash", async () => {
   assert.equal((await put("/orders/a", { item: "lamp" })).status, 201);
@@ -23,17 +25,18 @@ test("an order is charged once, despite repeated requests and a crash", async ()
   assert.equal((await put("/orders/a/shipment", { tracking: "T1" })).status, 200);
 
   const receipt = await (await app.request("/orders/a/receipt")).json();
-  assert.deepEqual(receipt, { item: "lamp", cents: 2500, charge: chargesOf("a")[0]?.id, tracking: "T1" });
-  assert.equal(chargesOf("a").length, 1);
+  const charges = await chargesOf("a");
+  assert.deepEqual(receipt, { item: "lamp", cents: 2500, charge: charges[0]?.id, tracking: "T1" });
+  assert.equal(charges.length, 1);
   assert.match(await (await app.request("/orders/a/events")).text(), /placed.*paid.*shipped.*event: end/s);
 });
 
 test("an order that is not shipped within two days is refunded", async () => {
   const run = await env.client.worker("Order", "b").start({ id: "b", item: "lamp", cents: 2500 });
   await env.advance("47h");
-  assert.equal(chargesOf("b")[0]?.refunded, false);
+  assert.equal((await chargesOf("b"))[0]?.refunded, false);
   await env.advance("2h");
-  assert.equal(chargesOf("b")[0]?.refunded, true);
+  assert.equal((await chargesOf("b"))[0]?.refunded, true);
   await assert.rejects(run.result(), /not shipped/);
   assert.equal((await put("/orders/b/shipment", { tracking: "T2" })).status, 409);
 });
