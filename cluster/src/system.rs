@@ -28,10 +28,10 @@ pub use pause::Pause;
 pub use restored::Restored;
 pub use secrets::Secrets;
 pub use state::{
-    ActiveName, Member, MemberState, ProgramInfo, SemanticsRange, ShardAssignment, SystemError,
-    SystemSettings, SystemState, WorkerOrigin,
+    ActiveName, DeployedWebhook, Member, MemberState, ProgramInfo, SemanticsRange, ShardAssignment,
+    SystemError, SystemSettings, SystemState, WorkerOrigin,
 };
-pub use webhooks::{DeployedWebhook, ProjectWebhooks};
+pub use webhooks::ProjectWebhooks;
 
 use crate::entries::outcome::{Rejection, StateHash};
 use crate::message::ProgramId;
@@ -151,7 +151,7 @@ impl System {
                 secrets::record(&mut current.secrets, store, new);
                 Ok(())
             }
-            Command::SetWebhooks(new) => webhooks::set(&mut current.webhooks, store, new),
+            Command::SetWebhooks(new) => webhooks::set(current, store, new),
             Command::StartJob(job) => jobs::start(current, store, job),
             Command::UpdateJob(update) => jobs::update(current, store, update),
             Command::RedactJob(job) => jobs::redact(current, store, job),

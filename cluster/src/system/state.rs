@@ -20,6 +20,15 @@ use crate::message::ProgramId;
 use crate::placement::{Layout, Move, MoveReason, Placement, Zones};
 use crate::store::{StateRead, StateStore, StoreError};
 
+/// A webhook that a project declares.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeployedWebhook {
+    /// The project's name.
+    pub project: String,
+    /// The rule, as the JSON of the manifest.
+    pub rule: String,
+}
+
 /// An error that stops the system group on this node.
 #[derive(Debug, thiserror::Error)]
 pub enum SystemError {
@@ -232,8 +241,8 @@ pub struct SystemState {
     pub time_zones: Option<Release>,
     /// What deploys have recorded about secrets.
     pub secrets: Option<Secrets>,
-    /// The incoming webhooks of projects.
-    pub webhooks: super::webhooks::Webhooks,
+    /// The incoming webhooks of projects, by namespace and name.
+    pub webhooks: BTreeMap<(Namespace, String), DeployedWebhook>,
 }
 
 /// The scalar fields of [`SystemState`], which are stored together in one record.

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use transport::Namespace;
 
+use super::state::{DeployedWebhook, SystemState};
 use crate::entries::outcome::Rejection;
-use crate::keys;
 use crate::store::StateStore;
+use crate::{codes, keys};
 
 /// All webhooks of one project.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,24 +21,19 @@ pub struct ProjectWebhooks {
     pub rules: BTreeMap<String, String>,
 }
 
-/// A webhook in the system state.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DeployedWebhook {
-    /// The project that declares it.
-    pub project: String,
-    /// The rule, as the JSON of the manifest.
-    pub rule: String,
-}
-
-/// The webhooks by namespace and name.
-pub(super) type Webhooks = BTreeMap<(Namespace, String), DeployedWebhook>;
-
 /// Replaces the webhooks of a project.
 pub(super) fn set(
-    all: &mut Webhooks,
+    state: &mut SystemState,
     store: &mut dyn StateStore,
     new: &ProjectWebhooks,
 ) -> Result<(), Rejection> {
+    if !state.semantics.stores_webhooks() {
+        return Err(Rejection::new(
+            codes::SEMANTICS,
+            "declared webhooks need semantics version 6",
+        ));
+    }
+    let all = &mut state.webhooks;
     let replaced = all.extract_if(.., |id, old| {
         id.0 == new.namespace && old.project == new.project
     });

@@ -94,16 +94,20 @@ impl Engine<'_> {
         })
     }
 
+    fn install_natives(&self, ctx: &Ctx<'_>) -> rquickjs::Result<()> {
+        let native = install(ctx, &self.shared)?;
+        mock_services::install(ctx, &native, &self.shared)?;
+        super::project::install(ctx, &native, &self.shared)?;
+        recordings::install(ctx, &self.shared, &self.bundle)
+    }
+
     /// Runs the tests of the file that have not run yet.
     fn tests<'js>(
         &self,
         ctx: &Ctx<'js>,
         outcome: &mut FileOutcome,
     ) -> rquickjs::Result<EngineState> {
-        let native = install(ctx, &self.shared)?;
-        mock_services::install(ctx, &native, &self.shared)?;
-        super::project::install(ctx, &native, &self.shared)?;
-        recordings::install(ctx, &self.shared, &self.bundle)?;
+        self.install_natives(ctx)?;
         self.deadline.start(self.settings.timeout);
         let main = self.main(ctx)?;
         let read = self.read(ctx, &main);

@@ -22,6 +22,10 @@ const FILES: &Files = &[
     ),
     ("troupe.d.ts", compiler::TYPES),
     ("troupe-testing.d.ts", compiler::TESTING_TYPES),
+    (
+        "vitest.config.mjs",
+        include_str!("../../templates/app/agent/vitest.config.mjs"),
+    ),
     (".gitignore", include_str!("../../templates/gitignore")),
 ];
 
