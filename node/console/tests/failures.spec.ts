@@ -48,9 +48,9 @@ test("markup in keys, states, labels, logs and errors stays text", async ({ page
   await main.getByRole("link", { name: `Echo/${MARKUP}` }).click();
   await expect(page.getByRole("heading", { level: 1 })).toHaveText(`Echo/${MARKUP}`);
   await expectText(page.getByRole("region", { name: "Diagnosis" }), "Error: <b>error</b>");
-  for (const name of ["Timeline", "Steps", "State", "Output", "Logs"]) {
+  for (const name of ["Timeline", "Turns", "State", "Output", "Logs"]) {
     await page.getByRole("tab", { name }).click();
-    await expectText(page.getByRole("tabpanel", { name }), name === "Steps" ? "<b>error</b>" : "<b>value</b>");
+    await expectText(page.getByRole("tabpanel", { name }), name === "Turns" ? "<b>error</b>" : "<b>value</b>");
   }
   await page.goto(`/console/ns/${ns.namespace}/stories/${message}`);
   await expectText(main, MARKUP, "<b>value</b>");
@@ -76,8 +76,8 @@ test("a state of nearly 8 MiB opens folded", async ({ page, freshNamespace }) =>
   await expect(state.getByRole("button", { name: "Show more (1,900 left)" })).toBeVisible();
   expect(await renderedBytes()).toBeLessThan(500_000);
 
-  await page.getByRole("tab", { name: "Steps" }).click();
-  await expect(page.getByRole("tabpanel", { name: "Steps" })).toContainText("rows");
+  await page.getByRole("tab", { name: "Turns" }).click();
+  await expect(page.getByRole("tabpanel", { name: "Turns" })).toContainText("rows");
   expect(await renderedBytes()).toBeLessThan(500_000);
 });
 
@@ -89,12 +89,12 @@ test("pruned history is marked, and a link into it keeps its address", async ({ 
   const address = `/console/ns/${ns.namespace}/instances/Visit/customer-17?tab=state&step=2`;
 
   await page.goto(address);
-  await expect(page.getByText("Step 2 has been pruned")).toBeVisible();
+  await expect(page.getByText("Turn 2 has been pruned")).toBeVisible();
   await expect(page).toHaveURL(address);
   await expectAccessible(page);
   await page.getByRole("tab", { name: "Timeline" }).click();
-  await expect(page.getByText(`The history before step ${history_first} was pruned.`)).toBeVisible();
-  await expect(page.getByRole("table", { name: "Steps" })).toContainText("cart");
+  await expect(page.getByText(`The history before turn ${history_first} was pruned.`)).toBeVisible();
+  await expect(page.getByRole("table", { name: "Turns" })).toContainText("cart");
 });
 
 test("a stream resumes without a gap when its node returns", async ({ page, cluster, freshNamespace }) => {

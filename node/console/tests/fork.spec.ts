@@ -46,7 +46,7 @@ test("compares history with other inputs and other code", async ({ page, freshNa
   await page.getByRole("button", { name: "Answer a service" }).click();
   await page.getByRole("combobox", { name: "Service" }).fill("Payments");
   await saveJson(page, { receipt: "other" });
-  await page.getByRole("button", { name: "Replace step 5" }).click();
+  await page.getByRole("button", { name: "Replace turn 5" }).click();
   await saveJson(page, { type: "shipped", id: "3", carrier: "courier" });
   await page.reload();
   await runFork(page);
@@ -55,7 +55,7 @@ test("compares history with other inputs and other code", async ({ page, freshNa
   await expect(page.getByRole("table", { name: "Sent only in history" })).toContainText("receipt-3");
   await checkScreen(page, "fork");
 
-  await page.getByRole("button", { name: "Omit step 5" }).click();
+  await page.getByRole("button", { name: "Omit turn 5" }).click();
   await runFork(page);
   await expect(fork).toContainText("waiting");
   await page.getByRole("button", { name: "Add a message" }).click();
@@ -70,7 +70,7 @@ test("compares history with other inputs and other code", async ({ page, freshNa
   const editor = page.getByRole("textbox", { name: "Source of order.ts" });
   await replaceText(editor, editOrderSource('phase = "charging"', 'phase = "paying"'));
   await replay.click();
-  await expect(page.getByRole("table", { name: "Steps with a different state" })).toContainText(
+  await expect(page.getByRole("table", { name: "Turns with a different state" })).toContainText(
     'phase "charging" → "paying"',
   );
   expect((await shop.instance("Order/3")).step).toBe(before.step);

@@ -30,10 +30,10 @@ test("explains a stuck call and repairs it", async ({ page, freshNamespace }) =>
   await open(page, shop.namespace, "Order/1");
   await expect(diagnosis(page)).toContainText("503 card network unavailable");
   await expect(diagnosis(page)).toContainText("await payments.charge");
-  await table(page, "Steps")
-    .getByRole("button", { name: /\d+ steps/ })
+  await table(page, "Turns")
+    .getByRole("button", { name: /\d+ turns/ })
     .click();
-  await expect(table(page, "Steps").getByText("Failed attempt").nth(1)).toBeVisible();
+  await expect(table(page, "Turns").getByText("Failed attempt").nth(1)).toBeVisible();
   await checkScreen(page, "instance");
 
   await button(page, "Retry now").click();
@@ -84,8 +84,8 @@ test("lists the undos before it cancels, kills or restarts", async ({ page, fres
   await page.getByRole("button", { name: /latest of 2/ }).click();
   await page.getByRole("menuitem", { name: killed.run.slice(0, 8) }).click();
   await expect(diagnosis(page)).toContainText("This is an earlier run");
-  await expect(table(page, "Steps")).toContainText("Kill");
-  await expect(table(page, "Steps")).not.toContainText("Restart");
+  await expect(table(page, "Turns")).toContainText("Kill");
+  await expect(table(page, "Turns")).not.toContainText("Restart");
   await expect(button(page, "Pause")).toBeDisabled();
 });
 
@@ -110,17 +110,17 @@ test("shows failures, backoff, state and long histories", async ({ page, shop })
   await expect(page.getByRole("group", { name: "Query result" })).toHaveText("true");
 
   await tab(page, "Timeline");
-  await expect(table(page, "Steps").getByRole("row").nth(1)).toContainText("not enough points");
-  expect(await table(page, "Steps").getByRole("row").count()).toBeLessThan(60);
+  await expect(table(page, "Turns").getByRole("row").nth(1)).toContainText("not enough points");
+  expect(await table(page, "Turns").getByRole("row").count()).toBeLessThan(60);
   await page.getByRole("combobox", { name: "Filter by input" }).click();
   await page.getByRole("option", { name: "Start", exact: true }).click();
-  await expect(table(page, "Steps").getByRole("row")).toHaveCount(2);
-  await table(page, "Steps").getByText("Start").click();
+  await expect(table(page, "Turns").getByRole("row")).toHaveCount(2);
+  await table(page, "Turns").getByText("Start").click();
   await expect(page).toHaveURL(/tab=steps&step=1$/);
   await expect(button(page, "Send")).toBeDisabled();
 });
 
-test("follows steps, output and logs, and explains other waits", async ({ page, freshNamespace }) => {
+test("follows turns, output and logs, and explains other waits", async ({ page, freshNamespace }) => {
   const api = await freshNamespace({ empty: true });
   await api.deploy({ "kinds.js": KINDS });
   const key = "<b>a/b %2F ü</b>";
@@ -129,7 +129,7 @@ test("follows steps, output and logs, and explains other waits", async ({ page, 
   await expect(page.getByRole("heading", { level: 1 })).toHaveText(`Echo/${key}`);
 
   // A focused row keeps its place until the new steps are requested.
-  const top = table(page, "Steps").getByRole("row").nth(1);
+  const top = table(page, "Turns").getByRole("row").nth(1);
   await top.focus();
   await api.send(`Echo/${key}`, { text: "second" });
   await expect(button(page, "Show 1 new")).toBeVisible();

@@ -51,7 +51,7 @@ test("a failed order is found, explained, fixed and completed", async ({ page, f
     await button("Retry message").click();
     await expect(diagnosis.getByRole("group", { name: "Result" })).toContainText("INV-17");
     await expect(page.getByRole("link", { name: "phase=done" })).toBeVisible();
-    await expect(page.getByRole("table", { name: "Steps" })).toContainText("Payments");
+    await expect(page.getByRole("table", { name: "Turns" })).toContainText("Payments");
   });
 
   expect(await ns.instance("Order/17")).toMatchObject({ status: "completed", result: { carrier: "email" } });

@@ -2,7 +2,7 @@
 
 import { checkScreen, expect, instancePath, type Schemas, shopSource, test } from "./support/index.ts";
 
-test("finds the step and the message that changed a value of a command tree", async ({ page, freshNamespace }) => {
+test("finds the turn and the message that changed a value of a command tree", async ({ page, freshNamespace }) => {
   const shop = await freshNamespace();
   const customer = "<b>a/b %2F</b>";
   for (let order = 1; order <= 12; order++) {
@@ -11,17 +11,17 @@ test("finds the step and the message that changed a value of a command tree", as
   await shop.send("Account", { type: "redeem", customer, points: 115 });
   await page.goto(`/console/ns/${shop.namespace}/instances/Account/${encodeURIComponent(customer)}?tab=steps`);
   const frame = page.getByRole("region", { name: "Viewing the past" });
-  await expect(page.getByRole("heading", { name: "Step 14" })).toBeVisible();
+  await expect(page.getByRole("heading", { name: "Turn 14" })).toBeVisible();
   await expect(page.getByText("points 120 → 5")).toBeVisible();
   await expect(frame).toBeHidden();
 
-  await page.getByRole("button", { name: "Find a step" }).click();
+  await page.getByRole("button", { name: "Find a turn" }).click();
   await page.getByLabel("Condition").fill("s.points >= 50");
   await page.getByLabel("Condition").press("Enter");
   await expect(page).toHaveURL(/step=6/);
   await expect(page.getByText("points 40 → 50")).toBeVisible();
   await expect(page.locator(".cm-tone-success")).toContainText("modifyState(loyalty");
-  await expect(frame).toContainText("step 6");
+  await expect(frame).toContainText("turn 6");
   await page.getByLabel("Condition").fill("s.(");
   await page.getByLabel("Condition").press("Enter");
   await expect(page.getByText("invalid expression")).toBeVisible();
@@ -32,23 +32,23 @@ test("finds the step and the message that changed a value of a command tree", as
 
   await page.getByRole("button", { name: "Plot a value" }).click();
   await page.getByRole("button", { name: "Plot", exact: true }).click();
-  await expect(page.getByRole("img", { name: "s.points by step" })).toBeVisible();
-  await checkScreen(page, "steps");
+  await expect(page.getByRole("img", { name: "s.points by turn" })).toBeVisible();
+  await checkScreen(page, "turns");
   await page.getByRole("button", { name: "Show as table" }).click();
   await expect(page.getByRole("row", { name: "13 120", exact: true })).toBeAttached();
 
   // The last step redeemed points, so the step before it last changed the amount spent.
-  await page.getByRole("slider", { name: "Step" }).press("Home");
-  await expect(page.getByRole("heading", { name: "Step 1", exact: true })).toBeVisible();
-  await page.getByRole("slider", { name: "Step" }).press("End");
+  await page.getByRole("slider", { name: "Turn" }).press("Home");
+  await expect(page.getByRole("heading", { name: "Turn 1", exact: true })).toBeVisible();
+  await page.getByRole("slider", { name: "Turn" }).press("End");
   await expect(page).toHaveURL(/step=14/);
   await page.getByRole("tab", { name: "State" }).click();
   await page.getByRole("button", { name: "Why spentCents" }).click();
   const why = page.getByRole("dialog");
   await expect(why).toContainText("11000 → 12000");
   await expect(why).toContainText("store-12");
-  await why.getByRole("link", { name: "Go to step 13" }).click();
-  await expect(page.getByRole("heading", { name: "Step 13" })).toBeVisible();
+  await why.getByRole("link", { name: "Go to turn 13" }).click();
+  await expect(page.getByRole("heading", { name: "Turn 13" })).toBeVisible();
 
   await frame.getByRole("button", { name: "Return to live" }).click();
   await shop.send("Account", { type: "redeem", customer, points: 1 });
@@ -68,7 +68,7 @@ test("walks through an async function, and follows a value of a class to its cau
   await expect(page.getByText("available 1000 → 998")).toBeVisible();
   await page.getByRole("button", { name: "Why available" }).click();
   await expect(page.getByRole("dialog")).toContainText("this.available -= quantity");
-  await page.getByRole("link", { name: "Order/3, step 2" }).click();
+  await page.getByRole("link", { name: "Order/3, turn 2" }).click();
 
   await expect(page.getByText('phase "new" → "reserving"')).toBeVisible();
   await expect(page.getByText("call to Stock/backpack")).toBeVisible();
@@ -82,7 +82,7 @@ test("walks through an async function, and follows a value of a class to its cau
 test("keeps one request open while the time bar moves, and ends at the newest position", async ({ page, shop }) => {
   const { step: last } = await shop.instance("Account/customer-1");
   await page.goto(`/console/ns/${shop.namespace}/instances/Account/customer-1?tab=steps&step=${last + 5}`);
-  await expect(page.getByText(`Step ${last + 5} has not happened yet`, { exact: true })).toBeVisible();
+  await expect(page.getByText(`Turn ${last + 5} has not happened yet`, { exact: true })).toBeVisible();
 
   // Hold the first request, as a busy node would.
   const requested: string[] = [];
@@ -93,7 +93,7 @@ test("keeps one request open while the time bar moves, and ends at the newest po
     await released;
     await route.continue();
   });
-  const slider = page.getByRole("slider", { name: "Step" });
+  const slider = page.getByRole("slider", { name: "Turn" });
   for (const [key, step] of [
     ["Home", 1],
     ["PageUp", 11],
@@ -105,7 +105,7 @@ test("keeps one request open while the time bar moves, and ends at the newest po
     await expect.poll(() => requested).toEqual(["1"]);
   }
   release();
-  await expect(page.getByRole("heading", { name: "Step 22" })).toBeVisible();
+  await expect(page.getByRole("heading", { name: "Turn 22" })).toBeVisible();
   expect(requested).toEqual(["1", "22"]);
 
   const { steps } = await shop.get<Schemas["PastPage"]>(

@@ -6,6 +6,7 @@ import { ConnectionBanner } from "./ConnectionBanner";
 import { Header } from "./Header";
 import classes from "./Shell.module.css";
 import { Sidebar } from "./Sidebar";
+import { TestClockNotice } from "./TestClockNotice";
 
 export function Shell({ children }: { children: ReactNode }): ReactNode {
   const [menuOpened, setMenuOpened] = useState(false);
@@ -41,6 +42,7 @@ export function Shell({ children }: { children: ReactNode }): ReactNode {
         <Header onMenu={() => setMenuOpened(true)} />
         <main id="main" ref={main} tabIndex={-1} className={classes.main}>
           <ConnectionBanner />
+          <TestClockNotice />
           {children}
         </main>
       </div>

@@ -3,6 +3,7 @@ import { useDebouncedValue } from "@mantine/hooks";
 import { useQueries } from "@tanstack/react-query";
 import { Box, Boxes, ListFilter, type LucideIcon, Tag, Waypoints } from "lucide-react";
 import { api, type QueryOf } from "../api/client";
+import { exactKeyFirst, findByKey } from "../api/exactKey";
 import { usePermissions } from "../api/permissions";
 import { useWorkerNames } from "../api/queries";
 import { splitAddress } from "../lib/format";
@@ -16,6 +17,8 @@ export interface SearchResult {
   /** What the result is, or the status of an instance. */
   kind: string;
   isStatus?: boolean;
+  /** Whether the text is the whole key or address of this instance. */
+  isExact?: boolean;
 }
 
 type Filter = Pick<QueryOf<"/v1/instances">, "key_prefix" | "where"> & { worker?: string };
@@ -37,28 +40,41 @@ function useInstances(text: string, workers: string[]): { found: SearchResult[];
   const [settled] = useDebouncedValue(text, 120);
   const { can } = usePermissions();
   const { worker, ...filter } = filterOf(settled, workers);
-  const query = { ...filter, limit: SHOWN };
   const readable = workers.filter((name) => can("read", name));
-  const scopes = worker ? readable.filter((name) => name === worker) : can("read") ? [undefined] : readable;
+  const everywhere = can("read") ? [undefined] : readable;
+  const scopes = worker ? readable.filter((name) => name === worker) : everywhere;
+  const searches = scopes.map((name) => ({ name, query: { ...filter, limit: SHOWN } }));
+  // Text that looks like an address or a label can also be a key.
+  if (filter.key_prefix !== settled)
+    searches.push(...everywhere.map((name) => ({ name, query: { key_prefix: settled, limit: SHOWN } })));
   const pages = useQueries({
-    queries: (settled ? scopes : []).map((name) => ({
+    queries: (settled ? searches : []).map(({ name, query }) => ({
       queryKey: ["shared", "search", name, query],
-      queryFn: ({ signal }: { signal: AbortSignal }) =>
-        name === undefined
+      queryFn: async ({ signal }: { signal: AbortSignal }) => {
+        const { instances, next } = await (name === undefined
           ? api.GET("/v1/instances", { params: { query }, signal })
-          : api.GET("/v1/workers/{name}/instances", { params: { path: { name }, query }, signal }),
+          : api.GET("/v1/workers/{name}/instances", { params: { path: { name }, query }, signal }));
+        const key = query.key_prefix;
+        return exactKeyFirst(
+          key,
+          instances,
+          key && next ? await findByKey(key, name ? [name] : undefined, signal) : [],
+        );
+      },
     })),
   });
-  const found = (settled === text ? pages : [])
-    .flatMap((page) => page.data?.instances ?? [])
+  const rows = (settled === text ? pages : []).flatMap((page) => page.data ?? []);
+  const isExact = (key: string): boolean => key === text || key === filter.key_prefix;
+  const found = [...new Map(rows.map((row) => [`${row.name}/${row.key}`, row])).values()]
     .toSorted((a, b) => a.key.length - b.key.length)
-    .slice(0, SHOWN)
+    .filter(({ key }, index) => index < SHOWN || isExact(key))
     .map(({ name, key, status }) => ({
       label: `${name}/${key}`,
       href: paths.instance(name, key),
       icon: Box,
       kind: status,
       isStatus: true,
+      isExact: isExact(key),
     }));
   const loading = settled !== text || pages.some((page) => page.isPending);
   return { found, loading, error: pages.find((page) => page.error)?.error };
@@ -71,7 +87,7 @@ export function useSearchResults(text: string): { results: SearchResult[]; loadi
   const { found, loading, error } = useInstances(text, workers);
   const matches = (label: string): boolean => label.toLowerCase().includes(text.toLowerCase());
   const filter = filterOf(text, workers);
-  const results: SearchResult[] = [];
+  const results: SearchResult[] = found.filter((result) => result.isExact);
   if (/^[0-9a-f]{32}$/i.test(text)) {
     results.push({ label: text, href: paths.story(text.toLowerCase()), icon: Waypoints, kind: "Message" });
   }
@@ -79,15 +95,20 @@ export function useSearchResults(text: string): { results: SearchResult[]; loadi
   const { name, key } = splitAddress(text);
   if (text.includes("/") && name && key) {
     const address = { label: `${filter.worker ?? name}/${key}`, href: paths.instance(filter.worker ?? name, key) };
-    const listed = found.find((result) => result.href === address.href);
-    if (listed || loading || found.length === 0) results.push(listed ?? { ...address, icon: Box, kind: "Instance" });
+    const listed = found.some((result) => result.href === address.href);
+    if (!listed && (loading || found.length === 0)) results.push({ ...address, icon: Box, kind: "Instance" });
   }
   const list = { href: paths.instances(filter), kind: "List" };
   if (filter.where) results.push({ ...list, label: `Instances with ${text}`, icon: Tag });
   for (const screen of permittedScreens(permissions)) {
     if (matches(screen.label)) results.push({ ...screen, kind: "Screen" });
   }
-  for (const worker of text ? workers.filter(matches).slice(0, SHOWN) : []) {
+  for (const worker of text
+    ? workers
+        .filter(matches)
+        .toSorted((a, b) => a.length - b.length)
+        .slice(0, SHOWN)
+    : []) {
     results.push({ label: worker, href: paths.instances({ worker }), icon: Boxes, kind: "Worker" });
   }
   results.push(...found.filter((result) => !results.includes(result)));

@@ -62,7 +62,8 @@ export function QueryState<Data>({ query, rows, notFound, children }: QueryState
       {error != null && (
         <div className={classes.state}>
           <Alert color="yellow" py={6} role="status" icon={<History size={16} />}>
-            Out of date: last updated <Time ms={query.dataUpdatedAt} />. <ErrorText text={toProblem(error).detail} />
+            Out of date: last updated <Time ms={query.dataUpdatedAt} clock="browser" />.{" "}
+            <ErrorText text={toProblem(error).detail} />
           </Alert>
         </div>
       )}

@@ -39,7 +39,7 @@ export function troupeIn(namespace: string, ...args: Argument[]): string {
   ]).join(" ");
 }
 
-const CLUSTER_WIDE = /^\/v1\/(cluster|whoami|sign-in|info|namespaces|answers|ns)([/?]|$)/;
+const CLUSTER_WIDE = /^\/v1\/(cluster|dev|whoami|sign-in|info|namespaces|answers|ns)([/?]|$)/;
 
 /** Moves a `/v1` path into the current namespace, unless it is cluster-wide. */
 export function inNamespace(path: string): string {

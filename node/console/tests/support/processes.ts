@@ -9,6 +9,11 @@ import { fileURLToPath } from "node:url";
 
 export const REPOSITORY = fileURLToPath(new URL("../../../..", import.meta.url));
 
+/** The developer's own settings, such as TROUPE_CONFIG, must not reach the nodes under test. */
+export const NODE_ENVIRONMENT = Object.fromEntries(
+  Object.entries(process.env).filter(([name]) => !/^(TROUPE_(?!TEST_)|OTEL_)/.test(name)),
+);
+
 /** Returns the path in the environment variable `setting`, or else the location of `name` on PATH. */
 export function findProgram(setting: string, name: string): string {
   const directories = (process.env.PATH ?? "").split(path.delimiter);
@@ -20,8 +25,7 @@ export function findProgram(setting: string, name: string): string {
 /** A client of `local-cluster` (in `tests/src/bin`), which kills its processes when it is closed or this one exits. */
 export class Launcher {
   readonly #child = spawn(findLauncher(), {
-    // The developer's own settings, such as TROUPE_CONFIG, must not reach the nodes under test.
-    env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(TROUPE_(?!TEST_)|OTEL_)/.test(name))),
+    env: NODE_ENVIRONMENT,
     stdio: ["pipe", "pipe", "inherit"],
   });
   readonly #replies = createInterface(this.#child.stdout)[Symbol.asyncIterator]();

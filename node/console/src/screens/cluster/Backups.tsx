@@ -11,7 +11,7 @@ export function Backups({ cluster: { backup } }: { cluster: Cluster }): ReactNod
   const { to, schedule, latest } = backup;
   const newest = latest && (
     <span title={latest.name}>
-      <Time ms={latest.at_ms} />, {formatBytes(latest.bytes)}
+      <Time ms={latest.at_ms} clock="system" />, {formatBytes(latest.bytes)}
     </span>
   );
   return (

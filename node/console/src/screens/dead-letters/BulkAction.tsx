@@ -7,6 +7,7 @@ import { ActionButton } from "../../components/ActionButton";
 import { ConfirmDialog } from "../../components/ConfirmDialog";
 import { Facts } from "../../components/Facts";
 import { QueryState } from "../../components/QueryState";
+import { clusterNow } from "../../lib/clock";
 import { option, troupe } from "../../lib/command";
 import { formatCount, plural } from "../../lib/format";
 import { useTimeZone } from "../../lib/time";
@@ -106,9 +107,9 @@ interface BulkActionProps {
 export function BulkAction({ action, filter, newestMs }: BulkActionProps): ReactElement {
   const [pinned, setPinned] = useState<LetterFilter>();
   const [opener, close] = useDialogOpener(() => setPinned(undefined));
-  // An end time keeps out letters that arrive after the count. The browser's clock may be behind the cluster's.
+  // An end time keeps out letters that arrive after the count. It is exclusive, and a test clock may stand still.
   const open = (): void => {
-    const now = Math.max(Date.now(), (newestMs ?? 0) + 1);
+    const now = Math.max(clusterNow(), newestMs ?? 0) + 1;
     setPinned({ ...filter, before_ms: Math.min(filter.before_ms ?? now, now) });
   };
   return (

@@ -15,6 +15,7 @@ import { Page } from "../../components/Page";
 import { Forbidden, QueryState } from "../../components/QueryState";
 import { Section } from "../../components/Section";
 import { Time } from "../../components/Time";
+import { useClock } from "../../lib/clock";
 import { troupe } from "../../lib/command";
 import { plural } from "../../lib/format";
 import { useUrlState } from "../../lib/navigation";
@@ -118,8 +119,9 @@ function LetterList({ filter }: { filter: LetterFilter }): ReactElement {
 
 export default function DeadLettersScreen(): ReactElement {
   const [params] = useUrlState();
-  // A recent period starts when it is chosen. Following the clock would change the filter on every render.
-  const { since_ms, before_ms } = useMemo(() => timeBounds(params, Date.now()), [params]);
+  const clock = useClock();
+  // A recent period moves only when the clock jumps. Otherwise the filter would change on every render.
+  const { since_ms, before_ms } = useMemo(() => timeBounds(params, clock(Date.now())), [params, clock]);
   const filter = {
     to: params.to || undefined,
     code: params.code || undefined,

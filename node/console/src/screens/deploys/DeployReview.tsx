@@ -152,7 +152,7 @@ export function DeployReview({ draft, first, onEdit, onDeployed }: DeployReviewP
     <Page
       title="Review deploy"
       breadcrumbs={[{ label: "Deploys", href: paths.deploys() }]}
-      description="Step 2 of 2: review the changes. Nothing has been deployed yet."
+      description="Review the changes. Nothing has been deployed yet."
       actions={
         <>
           <Button variant="default" leftSection={<ArrowLeft size={14} />} onClick={() => onEdit()}>

@@ -63,7 +63,7 @@ function SourceStep({ draft, onChange, onCompiled, onShow }: SourceStepProps): R
     <Page
       title="New deploy"
       breadcrumbs={[{ label: "Deploys", href: paths.deploys() }]}
-      description="Step 1 of 2: add or edit the source."
+      description="Add or edit the source, and then review the changes."
       actions={
         <ActionButton
           primary

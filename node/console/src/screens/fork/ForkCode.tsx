@@ -102,7 +102,7 @@ function Workbench({
     task.start((signal, report) => replayWith(instance, { files, modules }, instance.step, signal, report));
   };
   const progress =
-    task.data && `${task.status === "stopped" ? "Stopped after" : "Compared"} ${plural(task.data.compared, "step")}.`;
+    task.data && `${task.status === "stopped" ? "Stopped after" : "Compared"} ${plural(task.data.compared, "turn")}.`;
   return (
     <Stack>
       <Editor

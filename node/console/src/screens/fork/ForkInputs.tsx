@@ -19,7 +19,7 @@ import { forkCommand, usePlan } from "./plan";
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
 const DURATIONS = [
-  { value: "", label: "To the last step" },
+  { value: "", label: "To the last turn" },
   { value: "1m", label: "1 minute", ms: MINUTE_MS },
   { value: "1h", label: "1 hour", ms: 60 * MINUTE_MS },
   { value: "1d", label: "1 day", ms: DAY_MS },
@@ -51,7 +51,7 @@ function ForkPoint({ instance, step }: { instance: Schemas["InstanceView"]; step
   };
   return (
     <NumberInput
-      label="Fork after step"
+      label="Fork after turn"
       description={`${formatCount(instance.history_first)} to ${formatCount(instance.step)}`}
       allowDecimal={false}
       allowNegative={false}
@@ -135,7 +135,7 @@ export function ForkInputs({ instance }: { instance: Schemas["InstanceView"] }):
           <Section
             flush
             title="Later inputs"
-            description={`Inputs after step ${formatCount(step)}. Workers that run in the fork send their own messages instead.`}
+            description={`Inputs after turn ${formatCount(step)}. Workers that run in the fork send their own messages instead.`}
           >
             <LaterInputs instance={instance} step={step} plan={plan} onChange={updatePlan} />
           </Section>

@@ -53,7 +53,7 @@ function columns(instance: InstanceName, plan: Plan, choose: (event: Event, choi
           key={choice}
           size="compact-sm"
           variant={choice !== choiceOf(plan, event) ? "default" : choice === "Keep" ? "light" : "filled"}
-          aria-label={`${choice} step ${event.step}`}
+          aria-label={`${choice} turn ${event.step}`}
           aria-pressed={choice === choiceOf(plan, event)}
           onClick={() => choose(event, choice)}
         >
@@ -65,7 +65,7 @@ function columns(instance: InstanceName, plan: Plan, choose: (event: Event, choi
   return [
     {
       id: "step",
-      header: "Step",
+      header: "Turn",
       width: 68,
       cell: ({ step }) => <AppLink href={stepHref(instance, step)}>{formatCount(step)}</AppLink>,
     },
@@ -114,14 +114,14 @@ export function LaterInputs({ instance, step, plan, onChange }: Props): ReactNod
     if (choice !== "Replace")
       return onChange({ replace, without: choice === "Omit" ? [...without, event.step] : without });
     ask({
-      title: `Replace the input of step ${formatCount(event.step)}`,
+      title: `Replace the input of turn ${formatCount(event.step)}`,
       value: event.step in plan.replace ? plan.replace[event.step] : event.message,
       onSave: (value) => onChange({ without, replace: { ...replace, [event.step]: value } }),
     });
   };
   const empty = (
     <EmptyState title="No later inputs">
-      The instance received no message or reply after step {formatCount(step)}. Fork at an earlier step, or add a
+      The instance received no message or reply after turn {formatCount(step)}. Fork at an earlier turn, or add a
       message.
     </EmptyState>
   );

@@ -15,7 +15,7 @@ function columns(instance: InstanceName): Column<StepPair>[] {
   return [
     {
       id: "step",
-      header: "Step",
+      header: "Turn",
       width: 68,
       cell: ({ recorded: { event } }) => (
         <AppLink href={stepHref(instance, event.step)}>{formatCount(event.step)}</AppLink>
@@ -71,7 +71,7 @@ function Verdict({ instance, replay: { compared, differences, diverges, hasRun }
   if (diverges !== undefined) {
     return (
       <Alert color="yellow" title="The new code behaves differently">
-        At <AppLink href={stepHref(instance, diverges)}>step {formatCount(diverges)}</AppLink> it sends or waits for
+        At <AppLink href={stepHref(instance, diverges)}>turn {formatCount(diverges)}</AppLink> it sends or waits for
         something different. Later recorded inputs may not apply to it.
       </Alert>
     );
@@ -79,7 +79,7 @@ function Verdict({ instance, replay: { compared, differences, diverges, hasRun }
   return (
     differences.length === 0 && (
       <Alert color="green" title="The new code behaves the same">
-        It has the same effects and states in {isComplete ? "all" : "the first"} {plural(compared, "step")}.
+        It has the same effects and states in {isComplete ? "all" : "the first"} {plural(compared, "turn")}.
       </Alert>
     )
   );
@@ -91,14 +91,14 @@ export function ReplayResult(props: Props): ReactNode {
   const description =
     differences.length >= DIFFERENCES_MAX
       ? `The comparison stopped after the first ${DIFFERENCES_MAX}.`
-      : `${formatCount(differences.length)} of ${plural(compared, "step")}.`;
+      : `${formatCount(differences.length)} of ${plural(compared, "turn")}.`;
   return (
     <>
       <Verdict {...props} />
       {props.replay.hasRun && differences.length > 0 && (
-        <Section flush title="Steps with a different state" description={description}>
+        <Section flush title="Turns with a different state" description={description}>
           <DataTable
-            label="Steps with a different state"
+            label="Turns with a different state"
             rows={differences}
             columns={columns(props.instance)}
             rowId={({ recorded }) => String(recorded.event.step)}

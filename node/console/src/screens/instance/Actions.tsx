@@ -139,7 +139,7 @@ export function Actions({ instance, scope }: ScopeProps): ReactNode {
       <ActionMenu actions={[isRunning(instance) ? restart : cancel, kill, erase]}>
         {latest?.id && canReadStories && (
           <Menu.Item component={RouterLink} href={paths.story(latest.id)} leftSection={<Waypoints size={14} />}>
-            Story of step {latest.step}
+            Story of turn {latest.step}
           </Menu.Item>
         )}
       </ActionMenu>

@@ -61,7 +61,7 @@ export function PrunedNote({ instance }: { instance: Instance }): ReactNode {
   return (
     <Group gap={8} wrap="nowrap" c="dimmed" className={classes.footnote}>
       <Archive size={14} />
-      <Text size="sm">The history before step {formatCount(instance.history_first)} was pruned.</Text>
+      <Text size="sm">The history before turn {formatCount(instance.history_first)} was pruned.</Text>
     </Group>
   );
 }

@@ -40,7 +40,7 @@ export function RunSelector({ instance, scope, runs }: ScopeProps & { runs: Runs
             >
               <span className="mono">{run.slice(0, 8)}</span>
               <Text size="xs" c="dimmed">
-                <Time ms={started_ms} mode="datetime" /> · steps {formatCount(first_step)}–
+                <Time ms={started_ms} mode="datetime" /> · turns {formatCount(first_step)}–
                 {formatCount(run === instance.run ? instance.step : last_step)}
               </Text>
             </Menu.Item>

@@ -4,8 +4,11 @@ import { paths } from "../../lib/paths";
 import type { CallRecord } from "./calls";
 
 export type Instance = Schemas["InstanceView"];
-/** A history step. The timeline adds the `request` to which a reply belongs. */
-export type Step = Schemas["HistoryEvent"] & { request?: CallRecord };
+/**
+ * An entry of history, which the API calls a step. On screen it is a turn, because "step" there means `step()`.
+ * The timeline adds the `request` and the `step()` to which its input belongs.
+ */
+export type Step = Schemas["HistoryEvent"] & { request?: CallRecord; stepName?: string };
 export type Run = Schemas["RunView"];
 
 export interface Location {

@@ -9,6 +9,7 @@ import {
 import { useRef } from "react";
 import { api, type Schemas } from "../../api/client";
 import { POLL_MS } from "../../api/queries";
+import { useClock } from "../../lib/clock";
 import { type CallPage, flattenCalls } from "./calls";
 import { type Instance, pathOf, type Step } from "./model";
 
@@ -69,9 +70,12 @@ export function useLatestStep(instance: Instance, last?: number): Step | undefin
   }).data?.events[0];
 }
 
-/** Returns when the instance was last read, in Unix milliseconds. */
+/** Returns when the instance was last read, in the cluster's time. */
 export function useReadTime({ name, key }: Instance): number {
-  return useQuery({ queryKey: instanceKey(name, key), queryFn: reader(name, key), enabled: false }).dataUpdatedAt;
+  const clock = useClock();
+  return clock(
+    useQuery({ queryKey: instanceKey(name, key), queryFn: reader(name, key), enabled: false }).dataUpdatedAt,
+  );
 }
 
 /** Returns the calls of the run that contains the step `until`, which defaults to the latest step. */

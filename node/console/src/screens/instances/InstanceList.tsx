@@ -7,6 +7,7 @@ import { DataTable } from "../../components/DataTable";
 import { EmptyState } from "../../components/EmptyState";
 import { QueryState } from "../../components/QueryState";
 import { Section } from "../../components/Section";
+import { clusterNow } from "../../lib/clock";
 import { troupe } from "../../lib/command";
 import { formatCount, plural } from "../../lib/format";
 import type { UrlParams } from "../../lib/navigation";
@@ -80,9 +81,9 @@ interface SnapshotProps {
 
 function Snapshot({ filter, openedMs, selection, onReopen }: SnapshotProps): ReactElement {
   const list = useInstanceList(filter, openedMs);
-  // The browser's clock may be behind the cluster's.
+  // The estimate of the cluster's time may be slightly behind.
   const show = (): void =>
-    onReopen(Math.max(Date.now(), openedMs + 1, ...list.arrivals.map((row) => row.started_ms + 1)));
+    onReopen(Math.max(clusterNow() + 1, openedMs + 1, ...list.arrivals.map((row) => row.started_ms + 1)));
   const command = troupe("list", filter.worker, "--order", "newest", filterOptions(filter));
   return (
     <QueryState query={list.query} rows={10}>
@@ -123,8 +124,9 @@ function Snapshot({ filter, openedMs, selection, onReopen }: SnapshotProps): Rea
 
 /** Remount this when the filter changes, so that no hidden row stays selected. */
 export function InstanceList({ params }: { params: UrlParams }): ReactElement {
-  const [openedMs, setOpenedMs] = useState(Date.now);
+  // The bound is exclusive, and on a manual clock many runs have started exactly now.
+  const [openedMs, setOpenedMs] = useState(() => clusterNow() + 1);
   const selection = useSelection();
-  const filter = instanceFilter(params, openedMs);
+  const filter = instanceFilter(params, openedMs - 1);
   return <Snapshot key={openedMs} filter={filter} openedMs={openedMs} selection={selection} onReopen={setOpenedMs} />;
 }

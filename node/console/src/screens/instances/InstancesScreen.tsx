@@ -5,6 +5,7 @@ import { usePermissions } from "../../api/permissions";
 import { lazyPart } from "../../components/lazyPart";
 import { Forbidden, Loading } from "../../components/QueryState";
 import { Page } from "../../components/Page";
+import { useClock } from "../../lib/clock";
 import { useUrlState } from "../../lib/navigation";
 import { FILTER_PARAMS } from "./filters/filter";
 import { FilterBar } from "./filters/FilterBar";
@@ -25,8 +26,11 @@ export default function InstancesScreen(): ReactElement {
   const worker = params.worker || defaultWorker;
   const isQuery = params.view === "query";
   const effective = { ...params, worker };
+  const clock = useClock();
+  // A jump of the clock moves a recent period, and so changes the filter.
+  const filterId = JSON.stringify([FILTER_PARAMS.map((name) => params[name]), params.last && clock(0)]);
 
-  let content = <InstanceList key={JSON.stringify(FILTER_PARAMS.map((name) => params[name]))} params={effective} />;
+  let content = <InstanceList key={filterId} params={effective} />;
   if (isQuery) content = <StateQuery params={effective} />;
   if (!can("read", worker)) content = <Forbidden permission="read" worker={worker} />;
 

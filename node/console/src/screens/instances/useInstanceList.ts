@@ -1,14 +1,18 @@
 // Loads instances newest first and keeps them current without moving the rows that are on screen.
 import { useInfiniteQuery, type UseInfiniteQueryResult, useQuery } from "@tanstack/react-query";
-import { useMemo, useState } from "react";
+import { useMemo, useRef, useState } from "react";
 import { api, type Schemas } from "../../api/client";
+import { exactKeyFirst, findByKey } from "../../api/exactKey";
 import { POLL_MS } from "../../api/queries";
-import type { InstanceFilter } from "./filters/filter";
+import { type InstanceFilter, matchesFilter } from "./filters/filter";
 
 const PAGE = 100;
 
 type Summary = Schemas["InstanceSummary"];
-type Page = Schemas["InstancePage"];
+type Page = Schemas["InstancePage"] & {
+  /** On the first of several pages: the matching instances whose key equals the prefix. */
+  exact?: Summary[];
+};
 
 export interface InstanceRow extends Summary {
   /** Set if the instance no longer matches the filter, so that the row shows its last known values. */
@@ -79,10 +83,19 @@ function covers(pages: Page[] | undefined, row: Summary): boolean {
  */
 export function useInstanceList(filter: InstanceFilter, openedMs: number): InstanceList {
   const endMs = filter.before_ms ?? Infinity;
+  const key = filter.key_prefix;
+  // A refresh asks only the workers that had the key. A new instance is reported as an arrival.
+  const keyOwners = useRef(filter.worker ? [filter.worker] : undefined);
   const query = useInfiniteQuery({
     queryKey: ["instances", "list", filter, openedMs],
-    queryFn: ({ pageParam, signal }) =>
-      fetchPage({ ...filter, before_ms: Math.min(endMs, openedMs) }, pageParam, signal),
+    queryFn: async ({ pageParam, signal }): Promise<Page> => {
+      const page = await fetchPage({ ...filter, before_ms: Math.min(endMs, openedMs) }, pageParam, signal);
+      // Only the node knows the members of a failure group.
+      if (!key || pageParam || !page.next || filter.problem) return page;
+      const exact = await findByKey(key, keyOwners.current, signal);
+      keyOwners.current = exact.map(({ name }) => name);
+      return { ...page, exact: exact.filter((row) => matchesFilter(row, filter)) };
+    },
     initialPageParam: undefined as string | undefined,
     getNextPageParam: (page) => page.next,
     // A refresh requests every loaded page, so a long list refreshes less often.
@@ -108,14 +121,16 @@ export function useInstanceList(filter: InstanceFilter, openedMs: number): Insta
       (isByStart || !query.hasNextPage) && covers(row.started_ms < openedMs ? pages : later && [later], row);
     setShown({ from: fresh, rows: merge(shown.rows, fresh, isCovered, isByStart) });
   }
+  const exact = pages?.[0]?.exact;
+  const rows = useMemo(() => exactKeyFirst<InstanceRow>(key, shown.rows, exact ?? []), [key, shown, exact]);
   const arrivals = useMemo(() => {
-    const addresses = new Set(shown.rows.map(addressOf));
+    const addresses = new Set(rows.map(addressOf));
     return shown.from.filter((row) => !addresses.has(addressOf(row)));
-  }, [shown]);
+  }, [shown, rows]);
 
   return {
     query,
-    rows: shown.rows,
+    rows,
     arrivals,
     hasMoreArrivals: Boolean(later?.next),
     isIndexing: pages?.some((page) => page.indexing) ?? false,

@@ -8,6 +8,7 @@ import { Chart } from "../../components/Chart";
 import { AppLink } from "../../components/links";
 import { QueryState } from "../../components/QueryState";
 import { Section } from "../../components/Section";
+import { clusterNow, useClock } from "../../lib/clock";
 import { formatCount, formatTime, plural } from "../../lib/format";
 import { useGo, useUrlState } from "../../lib/navigation";
 import { paths } from "../../lib/paths";
@@ -37,10 +38,10 @@ async function fetchSeries(range: typeof HOUR, worker: string | undefined, signa
   const { bucketMs } = range;
   const firstOf = (lastMs: number): number => (Math.floor(lastMs / bucketMs) - range.buckets + 1) * bucketMs;
   const { minutes } = await api.GET("/v1/activity", {
-    params: { query: { worker, from_ms: firstOf(Date.now()) } },
+    params: { query: { worker, from_ms: firstOf(clusterNow()) } },
     signal,
   });
-  const firstMs = firstOf(Math.max(Date.now(), minutes.at(-1)?.at_ms ?? 0));
+  const firstMs = firstOf(Math.max(clusterNow(), minutes.at(-1)?.at_ms ?? 0));
   const buckets = Array.from({ length: range.buckets }, (_, index) => ({
     at_ms: firstMs + index * bucketMs,
     turns: 0,
@@ -127,8 +128,10 @@ export function Activity(): ReactElement {
   const workers = useReadableWorkers();
   const range = RANGES.find(({ value }) => value === params.range) ?? HOUR;
   const worker = params.worker || undefined;
+  const clock = useClock();
   const query = useQuery({
-    queryKey: ["overview", "activity", range.value, worker],
+    // Long ranges are polled rarely, so a jump of the clock changes the key.
+    queryKey: ["overview", "activity", range.value, worker, clock(0)],
     queryFn: ({ signal }) => fetchSeries(range, worker, signal),
     refetchInterval: POLL_MS * (range.bucketMs / MINUTE),
     placeholderData: keepPreviousData,

@@ -83,8 +83,8 @@ function RecordForm({ subject }: { subject: Subject }): ReactNode {
       />
       {subject.instance && (
         <Group grow>
-          <NumberInput {...bound} label="From step" placeholder="Oldest" value={from} onChange={setFrom} />
-          <NumberInput {...bound} label="Until step" placeholder="Latest" value={until} onChange={setUntil} />
+          <NumberInput {...bound} label="From turn" placeholder="Oldest" value={from} onChange={setFrom} />
+          <NumberInput {...bound} label="Until turn" placeholder="Latest" value={until} onChange={setUntil} />
         </Group>
       )}
       <TextInput

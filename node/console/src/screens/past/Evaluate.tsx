@@ -36,7 +36,7 @@ export function Evaluate({ instance, view, selected }: Props): ReactNode {
   });
   const enter = command === undefined ? "" : `in; ${"next; ".repeat(command)}`;
   const script = `${enter}print ${text.trim() || fallback}`;
-  const when = command === undefined ? "after this step" : "before the selected statement";
+  const when = command === undefined ? "after this turn" : "before the selected statement";
   return (
     <Section
       title={hasVariables ? "Variables" : "Evaluate"}

@@ -3,7 +3,7 @@ import { TextInput } from "@mantine/core";
 import type { ReactNode } from "react";
 import { pathExpression } from "./expressions";
 
-export const EXPRESSION_HELP = "s is the state. w has states, step, time, input, from and failed.";
+export const EXPRESSION_HELP = "s is the state. w has states, step (the turn number), time, input, from and failed.";
 
 /** Returns an expression for the first number in the state, as an example that fits the instance. */
 export function exampleExpression([state]: unknown[]): string {

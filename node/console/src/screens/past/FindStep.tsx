@@ -31,10 +31,10 @@ function searchOf(mode: string, text: string, instance: Schemas["InstanceView"],
 
 /** The task's data is the step that the search has reached, and finally the match. */
 function describe({ status, data }: Task<number | null>): string {
-  const at = data == null ? "" : ` at step ${formatCount(data)}`;
+  const at = data == null ? "" : ` at turn ${formatCount(data)}`;
   if (status === "running") return `Searching${at}…`;
   if (status === "stopped") return `Stopped${at}.`;
-  if (status === "done") return data == null ? "No step matches." : `Found a match${at}.`;
+  if (status === "done") return data == null ? "No turn matches." : `Found a match${at}.`;
   return EXPRESSION_HELP;
 }
 
@@ -58,7 +58,7 @@ export function FindStep({ instance, step }: { instance: Schemas["InstanceView"]
   const bound = mode === "next" ? `w.step > ${step}` : mode === "previous" ? `w.step < ${step}` : undefined;
   const condition = bound ? `${bound} && (${search.show})(s, w)` : text.trim();
   return (
-    <Section title="Find a step">
+    <Section title="Find a turn">
       <Stack gap="xs">
         <Group gap="xs" align="flex-end">
           <ExpressionInput

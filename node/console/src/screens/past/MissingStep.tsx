@@ -18,19 +18,19 @@ export function MissingStep({ instance, step }: { instance: Schemas["InstanceVie
     <Section>
       <EmptyState
         icon={History}
-        title={`Step ${formatCount(step)} ${isPruned ? "has been pruned" : "has not happened yet"}`}
+        title={`Turn ${formatCount(step)} ${isPruned ? "has been pruned" : "has not happened yet"}`}
         action={
           hasHistory && (
             <Button variant="default" onClick={() => goToStep(nearest)}>
-              Go to step {formatCount(nearest)}
+              Go to turn {formatCount(nearest)}
             </Button>
           )
         }
       >
         {hasHistory
-          ? `The history has steps ${formatCount(instance.history_first)} to ${formatCount(instance.step)}.`
-          : "No step of this instance is retained."}
-        {isPruned && " Older steps exceeded a retention limit."}
+          ? `The history has turns ${formatCount(instance.history_first)} to ${formatCount(instance.step)}.`
+          : "No turn of this instance is retained."}
+        {isPruned && " Older turns exceeded a retention limit."}
       </EmptyState>
     </Section>
   );

@@ -1,8 +1,9 @@
 // A time bar that selects a clock time, for views of many instances.
 import { NativeSelect, Slider, TextInput } from "@mantine/core";
 import { type ReactNode, useState } from "react";
+import { clusterNow, useNow } from "../../lib/clock";
 import { formatDuration, formatTime } from "../../lib/format";
-import { useNow, useTimeZone } from "../../lib/time";
+import { useTimeZone } from "../../lib/time";
 import classes from "./past.module.css";
 import { LiveButton } from "./Scrubber";
 
@@ -43,7 +44,7 @@ export function MomentBar({ value, onChange }: Props): ReactNode {
     if (typed === undefined) return;
     const ms = Date.parse(zone === "utc" ? `${typed}Z` : typed);
     setTyped(undefined);
-    onChange(ms >= 0 && ms < Date.now() ? ms : undefined);
+    onChange(ms >= 0 && ms < clusterNow() ? ms : undefined);
   };
   return (
     <section className={classes.bar} data-past={shown !== undefined || undefined} aria-label="Time bar">

@@ -39,7 +39,7 @@ export function PastFrame({ children }: { children: ReactNode }): ReactNode {
   return (
     <AmberFrame
       active={step !== undefined}
-      notice={`Viewing the past, at step ${formatCount(step ?? 0)}. Changes are disabled.`}
+      notice={`Viewing the past, at turn ${formatCount(step ?? 0)}. Changes are disabled.`}
       onLive={() => goToStep(undefined)}
     >
       {children}

@@ -61,22 +61,22 @@ export function PastState({ instance, step }: Props): ReactNode {
     <QueryState query={query}>
       {({ steps: [past], first_difference: difference }) => (
         <Section
-          title={`State after step ${formatCount(past?.event.step ?? step)}`}
+          title={`State after turn ${formatCount(past?.event.step ?? step)}`}
           description="Reconstructed from history."
           actions={<CopyCommand command={command} of="State" />}
         >
           {difference != null && (
             <Alert color="red" mb="sm" title="This state is unreliable">
-              The replay of step {formatCount(difference)} differs from history. Please report this as a bug.
+              The replay of turn {formatCount(difference)} differs from history. Please report this as a bug.
             </Alert>
           )}
           {past?.state?.length ? (
             <StateValues instance={instance} states={past.state} step={past.event.step} />
           ) : (
-            <EmptyState icon={Braces} title="No state at this step">
+            <EmptyState icon={Braces} title="No state at this turn">
               {past?.state
-                ? "The run had no state after this step."
-                : "No run was active after this step, or its start has been pruned."}
+                ? "The run had no state after this turn."
+                : "No run was active after this turn, or its start has been pruned."}
             </EmptyState>
           )}
         </Section>

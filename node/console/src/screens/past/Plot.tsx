@@ -39,7 +39,7 @@ function plotOption({ points, from, to, reached }: Samples, step: number): Chart
       trigger: "axis",
       formatter: (params) => {
         const [at, value] = closed[[params].flat()[0]?.dataIndex ?? 0] ?? [from, null];
-        return `Step ${formatCount(at)}: ${value ?? "no value"}`;
+        return `Turn ${formatCount(at)}: ${value ?? "no value"}`;
       },
     },
     xAxis: { type: "value", min: from, max: Math.max(to, from + 1), minInterval: 1, splitLine: { show: false } },
@@ -68,7 +68,7 @@ function plotOption({ points, from, to, reached }: Samples, step: number): Chart
           silent: true,
           symbol: "none",
           lineStyle: { color: colors.warning, type: "solid", width: 2 },
-          label: { formatter: `Step ${formatCount(step)}`, color: colors.text },
+          label: { formatter: `Turn ${formatCount(step)}`, color: colors.text },
           data: [{ xAxis: step }],
         },
       },
@@ -84,7 +84,7 @@ function PlotChart({ samples, step }: { samples: Samples; step: number }): React
   const chartOption = useMemo(() => plotOption(drawn, marked), [drawn, marked]);
   const table = useMemo(
     () => ({
-      columns: ["From step", "Value"],
+      columns: ["From turn", "Value"],
       rows: drawn.points.map(([at, value]) => [
         <Anchor key="step" component="button" size="sm" onClick={() => goToStep(at)}>
           {formatCount(at)}
@@ -101,18 +101,18 @@ function PlotChart({ samples, step }: { samples: Samples; step: number }): React
     [goToStep],
   );
   return (
-    <Chart label={`${samples.expression} by step`} height={260} option={chartOption} table={table} onClick={onClick} />
+    <Chart label={`${samples.expression} by turn`} height={260} option={chartOption} table={table} onClick={onClick} />
   );
 }
 
 function describe({ status, data }: Task<Samples>): string {
   if (!data) return status === "running" ? "Evaluating…" : status === "stopped" ? "Stopped." : EXPRESSION_HELP;
-  const range = `steps ${formatCount(data.from)} to ${formatCount(data.reached)}`;
+  const range = `turns ${formatCount(data.from)} to ${formatCount(data.reached)}`;
   if (status === "running") return `Evaluated ${range}…`;
-  if (data.points.length === 0) return "The range has no retained steps.";
+  if (data.points.length === 0) return "The range has no retained turns.";
   if (data.points.every(([, value]) => value === null)) return `The expression has no value in ${range}.`;
   const changes = plural(data.points.length - 1, "change");
-  return `${status === "done" ? "" : "Stopped. "}${changes} in ${range}. Select a point to go to its step.`;
+  return `${status === "done" ? "" : "Stopped. "}${changes} in ${range}. Select a point to go to its turn.`;
 }
 
 /** The node evaluates the expression, on request; the plot grows as pages arrive. */
@@ -149,12 +149,12 @@ export function Plot({ instance, step }: { instance: Schemas["InstanceView"]; st
           />
           <NumberInput
             {...bound}
-            label="From step"
+            label="From turn"
             placeholder={String(instance.history_first)}
             value={from}
             onChange={setFrom}
           />
-          <NumberInput {...bound} label="To step" placeholder={String(instance.step)} value={to} onChange={setTo} />
+          <NumberInput {...bound} label="To turn" placeholder={String(instance.step)} value={to} onChange={setTo} />
           <TaskButton label="Plot" task={task} disabled={range.expression === ""} command={command} onStart={start} />
         </Group>
         <Text component="output" size="sm" c="dimmed">
@@ -163,14 +163,14 @@ export function Plot({ instance, step }: { instance: Schemas["InstanceView"]; st
         {samples && task.status === "running" && (
           <Progress
             size="xs"
-            aria-label="Steps evaluated"
+            aria-label="Turns evaluated"
             value={(100 * (samples.reached - samples.from + 1)) / (samples.to - samples.from + 1)}
           />
         )}
         <ErrorAlert error={task.error} />
         {samples?.firstError && (
           <Text size="sm" c="red" className={classes.wrap}>
-            The expression threw at {plural(samples.threw, "step")}, first at {samples.firstError}
+            The expression threw at {plural(samples.threw, "turn")}, first at {samples.firstError}
           </Text>
         )}
         {samples?.points.some(([, value]) => value !== null) && <PlotChart samples={samples} step={step} />}

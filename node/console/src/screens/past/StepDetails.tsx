@@ -36,13 +36,13 @@ function Heading({ instance, view: { event } }: Props): ReactNode {
     <Group justify="space-between" gap="xs">
       <Group gap="xs">
         <Title order={2} size="h4">
-          Step {formatCount(event.step)}
+          Turn {formatCount(event.step)}
         </Title>
         {event.input !== "attempt" && <StatusBadge status={event.outcome} />}
         <Text size="sm" c="dimmed">
           <Time ms={event.at_ms} mode="precise" />
         </Text>
-        <CopyCommand command={troupe("debug", addressOf(instance), "--at", event.step, "--do", "here")} of="Step" />
+        <CopyCommand command={troupe("debug", addressOf(instance), "--at", event.step, "--do", "here")} of="Turn" />
       </Group>
       <Group gap="xs">
         {event.trace && <TraceLink trace={event.trace} button />}
@@ -70,7 +70,7 @@ function SentMessages({ sent }: { sent: Schemas["SentView"][] }): ReactNode {
     <Stack gap="sm">
       {sent.length === 0 && (
         <Text size="sm" c="dimmed">
-          This step sent no messages.
+          This turn sent no messages.
         </Text>
       )}
       {sent.slice(0, limit).map(({ kind, to, message, line }, index) => (
@@ -115,10 +115,10 @@ function NoTurn({ instance, view: { event } }: Props): ReactNode {
   const isAttempt = event.input === "attempt";
   const isPruned = !isAttempt && instance.history_first > 1;
   const reason = isPruned
-    ? "Either no script ran in this step, or the history that its replay would start from has been pruned."
-    : "The step has no lines, state changes or messages to show.";
+    ? "Either no script ran in this turn, or the history that its replay would start from has been pruned."
+    : "The turn has no lines, state changes or messages to show.";
   return (
-    <Section title={isPruned ? "This step cannot be replayed" : "No script ran in this step"}>
+    <Section title={isPruned ? "This turn cannot be replayed" : "No script ran in this turn"}>
       <Text size="sm" className={classes.wrap}>
         {isAttempt ? event.outcome : reason}
       </Text>

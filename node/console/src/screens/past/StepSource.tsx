@@ -112,7 +112,7 @@ function Positions({ turn, thrownAt, selected }: Pick<Props, "turn" | "thrownAt"
       ))}
       {waits.length === 0 && (
         <Text size="sm" c="dimmed">
-          The run waits for nothing after this step.
+          The run waits for nothing after this turn.
         </Text>
       )}
     </Stack>

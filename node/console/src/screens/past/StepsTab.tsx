@@ -15,7 +15,7 @@ import { StepDetails } from "./StepDetails";
 import { Verify } from "./Verify";
 
 const TOOLS = [
-  { id: "find", label: "Find a step", Icon: Search, Panel: FindStep },
+  { id: "find", label: "Find a turn", Icon: Search, Panel: FindStep },
   { id: "plot", label: "Plot a value", Icon: ChartLine, Panel: Plot },
   { id: "verify", label: "Verify history", Icon: ShieldCheck, Panel: Verify },
 ];

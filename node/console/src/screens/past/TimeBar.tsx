@@ -14,7 +14,7 @@ export function TimeBar({ instance }: { instance: Schemas["InstanceView"] }): Re
   const { data, isError } = useStep(instance, step);
 
   const caption = (): ReactNode => {
-    if (step === undefined) return "Following new steps";
+    if (step === undefined) return "Following new turns";
     if (step < instance.history_first) return "Pruned";
     if (step > instance.step) return "Has not happened yet";
     if (data) return <Time ms={data.event.at_ms} mode="precise" />;
@@ -22,7 +22,7 @@ export function TimeBar({ instance }: { instance: Schemas["InstanceView"] }): Re
   };
   return (
     <Scrubber
-      noun="Step"
+      noun="Turn"
       first={Math.min(instance.history_first, instance.step)}
       last={instance.step}
       value={step}

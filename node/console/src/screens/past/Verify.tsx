@@ -23,7 +23,7 @@ function Verdict({ instance, result }: { instance: InstanceName; result: Schemas
         ) : (
           <>
             The first difference is at{" "}
-            <AppLink href={stepHref(instance, difference)}>step {formatCount(difference)}</AppLink>, so later past
+            <AppLink href={stepHref(instance, difference)}>turn {formatCount(difference)}</AppLink>, so later past
             states are unreliable.{" "}
           </>
         )}
@@ -34,14 +34,14 @@ function Verdict({ instance, result }: { instance: InstanceName; result: Schemas
   if (from == null) {
     return (
       <Alert color="yellow" icon={<TriangleAlert size={16} />} title="Nothing was verified">
-        No step to replay from is retained.
+        No turn to replay from is retained.
       </Alert>
     );
   }
   return (
     <Alert color="green" icon={<CircleCheck size={16} />} title="The replay matches history">
       {plural(turns, "turn")} replayed as recorded{isPresent && ", and the replayed state equals the current one"}.
-      {!result.is_whole && ` Steps before ${formatCount(from)} were not verified, because history has been pruned.`}
+      {!result.is_whole && ` Turns before ${formatCount(from)} were not verified, because history has been pruned.`}
     </Alert>
   );
 }
@@ -57,7 +57,7 @@ export function Verify({ instance }: { instance: InstanceName }): ReactNode {
       <Stack gap="sm">
         <Group gap="xs" justify="space-between">
           <Text size="sm" c="dimmed" flex="1 1 240px">
-            Replays every retained step, and compares its effects and the final state with the record.
+            Replays every retained turn, and compares its effects and the final state with the record.
           </Text>
           <TaskButton label="Verify" task={task} command={troupe("verify", addressOf(instance))} onStart={start} />
         </Group>

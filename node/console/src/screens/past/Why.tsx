@@ -91,7 +91,7 @@ function Explanation({ answer, path, onLeave }: { answer: Answer; path: StatePat
   const isUnchanged = turn && isEqual(before, after);
   return (
     <Timeline active={0} bulletSize={12} lineWidth={2} className={classes.wrap}>
-      <Timeline.Item title={`${isUnchanged ? "Unchanged since" : "Changed by"} step ${formatCount(event.step)}`}>
+      <Timeline.Item title={`${isUnchanged ? "Unchanged since" : "Changed by"} turn ${formatCount(event.step)}`}>
         <Stack gap={8}>
           <Text size="xs" c="dimmed">
             <Time ms={event.at_ms} mode="precise" />
@@ -105,7 +105,7 @@ function Explanation({ answer, path, onLeave }: { answer: Answer; path: StatePat
           {line && <SourceLine file={line.file} line={line.line} text={line.text} />}
         </Stack>
       </Timeline.Item>
-      <Timeline.Item title="Input of that step">
+      <Timeline.Item title="Input of that turn">
         <StepInput event={event} />
       </Timeline.Item>
       {answer.causes.map((cause) => (
@@ -116,7 +116,7 @@ function Explanation({ answer, path, onLeave }: { answer: Answer; path: StatePat
               cause.to
             ) : (
               <AppLink href={stepHref(splitAddress(cause.to), cause.step)} onClick={onLeave}>
-                {cause.to}, step {formatCount(cause.step)}
+                {cause.to}, turn {formatCount(cause.step)}
               </AppLink>
             )}
           </Text>
@@ -138,11 +138,11 @@ function WhyBody({ question, onClose }: { question: Question; onClose: () => voi
     <Stack>
       {isPending && (
         <Group gap="xs" component="output">
-          <Loader size={16} /> Searching backwards from step {formatCount(question.step)}…
+          <Loader size={16} /> Searching backwards from turn {formatCount(question.step)}…
         </Group>
       )}
       <ErrorAlert error={error} onRetry={() => void refetch()} />
-      {data === null && <Text size="sm">No step in the retained history changed this value.</Text>}
+      {data === null && <Text size="sm">No turn in the retained history changed this value.</Text>}
       {data && <Explanation answer={data} path={question.path} onLeave={onClose} />}
       <Group gap="xs" justify="flex-end">
         <CopyCommand command={whyCommand(question)} of="Why" />
@@ -158,7 +158,7 @@ function WhyBody({ question, onClose }: { question: Question; onClose: () => voi
         )}
         {event && (
           <Button component={RouterLink} href={stepHref(question.instance, event.step)} onClick={onClose}>
-            Go to step {formatCount(event.step)}
+            Go to turn {formatCount(event.step)}
           </Button>
         )}
       </Group>

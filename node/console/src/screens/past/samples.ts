@@ -53,7 +53,7 @@ export async function collectSamples(
       samples.reached = event.step;
       if (threw == null) continue;
       samples.threw++;
-      samples.firstError ??= `step ${event.step}: ${threw}`;
+      samples.firstError ??= `turn ${event.step}: ${threw}`;
     }
     report(samples);
     next = page.next;

@@ -15,6 +15,7 @@ import { QueryState } from "../../components/QueryState";
 import { Section } from "../../components/Section";
 import { StatusBadge } from "../../components/StatusBadge";
 import { Duration, Time } from "../../components/Time";
+import { clusterNow } from "../../lib/clock";
 import { troupe } from "../../lib/command";
 import { formatCount } from "../../lib/format";
 import { paths } from "../../lib/paths";
@@ -70,7 +71,7 @@ function Actions({ schedule: { name, paused }, onBackfill }: BackfillProps): Rea
         {...shared}
         label="Backfill"
         icon={History}
-        onAction={() => onBackfill({ from: Date.now() - DAY_MS })}
+        onAction={() => onBackfill({ from: clusterNow() - DAY_MS })}
       />
       <ActionButton
         {...shared}

@@ -41,10 +41,10 @@ function columns(opened: string): Column<Entry>[] {
     { id: "to", header: "To", minWidth: 130, cell: ({ message }) => <InstanceLink address={message.to} /> },
     {
       id: "step",
-      header: "Step",
+      header: "Turn",
       width: 92,
       cell: ({ message: { to, step } }) =>
-        step != null && <AppLink href={stepHref(splitAddress(to), step)}>Step {formatCount(step)}</AppLink>,
+        step != null && <AppLink href={stepHref(splitAddress(to), step)}>Turn {formatCount(step)}</AppLink>,
     },
     { id: "outcome", header: "Outcome", width: 170, cell: ({ message }) => <StatusBadge status={message.outcome} /> },
     { id: "time", header: "Time", width: 100, align: "right", cell: ({ offsetMs }) => `+${formatDuration(offsetMs)}` },

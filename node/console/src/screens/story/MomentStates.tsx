@@ -33,12 +33,12 @@ const COLUMNS: Column<Schemas["InstanceAtView"]>[] = [
   { id: "instance", header: "Instance", minWidth: 130, cell: ({ instance }) => <InstanceLink address={instance} /> },
   {
     id: "step",
-    header: "Step",
+    header: "Turn",
     width: 104,
     hideBelow: "sm",
     cell: ({ instance, last }) =>
       last && (
-        <AppLink href={stepHref(splitAddress(instance), last.event.step)}>Step {formatCount(last.event.step)}</AppLink>
+        <AppLink href={stepHref(splitAddress(instance), last.event.step)}>Turn {formatCount(last.event.step)}</AppLink>
       ),
   },
   { id: "state", header: "State", grow: 4, minWidth: 170, wrap: true, cell: ({ last }) => <State last={last} /> },
@@ -59,7 +59,7 @@ export function MomentStates({ moments, selected }: { moments: Entry[]; selected
     gcTime: PAST_CACHE_MS,
   });
   const description = selected
-    ? `After ${selected.message.to} processed ${selected.message.kind}. No instance shows the effect of a step that another has not taken yet.`
+    ? `After ${selected.message.to} processed ${selected.message.kind}. No instance shows the effect of a turn that another has not taken yet.`
     : "Move the time bar to see all instances at one moment in the past.";
   const limit = all.length > INSTANCES_MAX ? ` Showing ${INSTANCES_MAX} of ${formatCount(all.length)} instances.` : "";
   return (

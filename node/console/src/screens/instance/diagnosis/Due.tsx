@@ -1,7 +1,8 @@
 // The time until a retry or a timer is due.
 import type { ReactNode } from "react";
+import { useClockText } from "../../../lib/clock";
 import { formatRelative, formatTime } from "../../../lib/format";
-import { useClockText, useTimeZone } from "../../../lib/time";
+import { useTimeZone } from "../../../lib/time";
 
 /** Unlike `Time`, it never reads as the past while the page waits for its next refresh. */
 export function Due({ ms }: { ms: number }): ReactNode {

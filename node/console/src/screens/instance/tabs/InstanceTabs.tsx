@@ -22,7 +22,7 @@ interface Tab {
 const TIMELINE: Tab = { id: "timeline", label: "Timeline", Content: TimelineTab, hasTimeBar: true };
 const TABS: Tab[] = [
   TIMELINE,
-  { id: "steps", label: "Steps", Content: StepsTab, hasTimeBar: true },
+  { id: "steps", label: "Turns", Content: StepsTab, hasTimeBar: true },
   { id: "state", label: "State", Content: StateTab, hasTimeBar: true },
   { id: "output", label: "Output", Content: OutputTab },
   { id: "logs", label: "Logs", Content: LogsTab },

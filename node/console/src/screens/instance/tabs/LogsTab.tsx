@@ -49,7 +49,7 @@ export function LogsTab({ instance, scope }: ScopeProps): ReactNode {
       hideBelow: "sm",
       cell: ({ step }) => <Time ms={step.at_ms} mode="precise" />,
     },
-    { id: "step", header: "Step", width: 72, cell: ({ step }) => <AppLink href={stepHref(step)}>{step.step}</AppLink> },
+    { id: "step", header: "Turn", width: 72, cell: ({ step }) => <AppLink href={stepHref(step)}>{step.step}</AppLink> },
     {
       id: "line",
       header: "Line",

@@ -78,7 +78,7 @@ export function StateTab({ instance, scope }: ScopeProps): ReactNode {
                 size && { label: "In memory", value: formatBytes(size.state_bytes) },
                 ...modules,
                 {
-                  label: "Retained steps",
+                  label: "Retained turns",
                   value: formatCount(Math.max(0, instance.step - instance.history_first + 1)),
                 },
                 { label: "Queued messages", value: formatCount(instance.mailbox) },

@@ -18,9 +18,9 @@ function Request({ call }: { call: CallRecord }): ReactNode {
 }
 
 const COLUMNS: Column<Row>[] = [
-  { id: "step", header: "Step", width: 66, cell: (call) => call.step },
+  { id: "step", header: "Turn", width: 66, cell: (call) => call.step },
   { id: "call", header: "Call", grow: 4, minWidth: 160, cell: (call) => <Request call={call} /> },
-  { id: "role", header: "Part of", minWidth: 120, hideBelow: "sm", cell: callRole },
+  { id: "role", header: "Step", minWidth: 120, hideBelow: "sm", cell: callRole },
   {
     id: "key",
     header: "Key",

@@ -8,7 +8,7 @@ import { arrange, type Mark, type Scale, timeScale } from "./lanes";
 import type { Step } from "../model";
 
 const LANE_HEIGHT = 26;
-const AXIS_HEIGHT = 26;
+const AXIS_HEIGHT = 40;
 const BAR_HEIGHT = 16;
 const CHARACTER_WIDTH = 6.2;
 const CROSS = "M2 0L5 3L8 0L10 2L7 5L10 8L8 10L5 7L2 10L0 8L3 5L0 2Z";
@@ -85,17 +85,19 @@ function tooltip(mark: Mark | undefined, zone: TimeZone): string {
   const when =
     formatTime(mark.endMs, zone, "precise") +
     (mark.shape === "call" ? `, after ${formatDuration(mark.endMs - mark.startMs)}` : "");
-  const text = mark.step === undefined ? mark.description : `Step ${mark.step} · ${when}\n${mark.description}`;
+  const text = mark.step === undefined ? mark.description : `Turn ${mark.step} · ${when}\n${mark.description}`;
   // In a tooltip, `{name|text}` would be a style.
   return text.replaceAll("|", "∣");
 }
 
 function chartOption(drawing: Drawing, colors: ChartColors): EChartsOption {
   const { lanes, marks, scale, zone } = drawing;
-  const offset = (position: number): string => {
+  const date = (position: number): string => formatTime(scale.time(position), zone, "date");
+  const spansDays = date(0) !== date(scale.length);
+  const tick = (position: number): string => {
+    if (position === 0 || spansDays) return `${date(position)}\n${formatTime(scale.time(position), zone, "time")}`;
     const ms = scale.time(position) - scale.startMs;
-    if (position > 0 && ms < 1) return "";
-    return position === 0 ? formatTime(scale.startMs, zone, "time") : `+${formatDuration(ms)}`;
+    return ms < 1 ? "" : `+${formatDuration(ms)}`;
   };
   return {
     grid: { left: 0, right: 36, top: 0, bottom: 0, outerBoundsMode: "same", outerBoundsContain: "axisLabel" },
@@ -105,7 +107,7 @@ function chartOption(drawing: Drawing, colors: ChartColors): EChartsOption {
       min: 0,
       max: scale.length,
       interval: scale.length / 6,
-      axisLabel: { formatter: offset },
+      axisLabel: { formatter: tick, hideOverlap: true, lineHeight: 14 },
       axisLine: { show: false },
       axisTick: { show: false },
       splitLine: { lineStyle: { type: "dashed" } },
@@ -150,7 +152,7 @@ export function LaneChart({ steps, open, isCompressed, onStep }: LaneChartProps)
   ]);
   return (
     <Chart
-      label="Steps by counterpart"
+      label="Turns by counterpart"
       height={drawing.lanes.length * LANE_HEIGHT + AXIS_HEIGHT}
       option={option}
       table={{ columns: ["Counterpart", "Event", "Start", "Duration"], rows }}

@@ -7,6 +7,7 @@ import { troupe } from "../../../lib/command";
 import { useUrlState } from "../../../lib/navigation";
 import { paths } from "../../../lib/paths";
 import { usePastStep } from "../../past";
+import type { CallPage } from "../calls";
 import classes from "../instance.module.css";
 import { LiveTable, PrunedNote, StreamBadge } from "../LiveTable";
 import { addressOf, type ScopeProps, type Step } from "../model";
@@ -16,6 +17,7 @@ import { CallTable } from "./CallTable";
 import { INPUTS, withRequests } from "./inputs";
 import { LaneChart } from "./LaneChart";
 import { openMarks } from "./lanes";
+import { describeSteps, withStepNames } from "./stepNames";
 import { foldSteps, stepColumns } from "./stepRows";
 
 /** The size of a page, and the number of steps that the chart draws. */
@@ -25,12 +27,16 @@ const INPUT_OPTIONS = Object.entries(INPUTS).map(([value, { label }]) => ({ valu
 function Lanes({
   instance,
   steps,
+  calls,
   showsWaits,
-}: Pick<ScopeProps, "instance"> & { steps: Step[]; showsWaits: boolean }): ReactNode {
+}: Pick<ScopeProps, "instance"> & { steps: Step[]; calls: CallPage | undefined; showsWaits: boolean }): ReactNode {
   const [{ scale }, setParams] = useUrlState();
   const now = useReadTime(instance);
   const recent = useMemo(() => steps.slice(0, PAGE_SIZE), [steps]);
-  const open = useMemo(() => (showsWaits ? openMarks(instance, recent, now) : []), [showsWaits, instance, recent, now]);
+  const open = useMemo(
+    () => (showsWaits ? openMarks(instance, recent, calls?.calls ?? [], now) : []),
+    [showsWaits, instance, recent, calls, now],
+  );
   // Steps that all happened in one instant have nothing to show on a time axis.
   if (open.length === 0 && recent[0]?.at_ms === recent.at(-1)?.at_ms && !recent[0]?.call) return null;
   return (
@@ -52,7 +58,10 @@ export function TimelineTab({ instance, scope }: ScopeProps): ReactNode {
   const toggle = (oldest: number): void =>
     setOpened(new Set(opened.has(oldest) ? [...opened].filter((other) => other !== oldest) : [...opened, oldest]));
   const calls = useCalls(instance, scope.earlier?.last_step).data;
-  const steps = useMemo(() => withRequests(list.items, calls?.calls ?? []), [list.items, calls]);
+  const steps = useMemo(() => {
+    const records = calls?.calls ?? [];
+    return withStepNames(withRequests(list.items, records), records);
+  }, [list.items, calls]);
   const rows = useMemo(
     () => (input ? steps.map((step) => ({ step })) : foldSteps(steps, opened)),
     [input, steps, opened],
@@ -63,7 +72,7 @@ export function TimelineTab({ instance, scope }: ScopeProps): ReactNode {
       <Section
         flush
         title="Timeline"
-        description={isPartial && `The chart shows the latest ${Math.min(PAGE_SIZE, list.items.length)} steps.`}
+        description={isPartial && `The chart shows the latest ${Math.min(PAGE_SIZE, list.items.length)} turns.`}
         actions={
           <>
             {list.stream.status !== "live" && <StreamBadge list={list} />}
@@ -86,18 +95,20 @@ export function TimelineTab({ instance, scope }: ScopeProps): ReactNode {
           </>
         }
       >
-        {list.items.length > 0 && <Lanes instance={instance} steps={steps} showsWaits={!scope.earlier && !input} />}
+        {list.items.length > 0 && (
+          <Lanes instance={instance} steps={steps} calls={calls} showsWaits={!scope.earlier && !input} />
+        )}
         <LiveTable
           list={list}
-          label="Steps"
+          label="Turns"
           rows={rows}
-          columns={stepColumns(String(instance.step).length, toggle)}
+          columns={stepColumns(String(instance.step).length, steps.some(describeSteps), toggle)}
           rowId={({ step }) => String(step.step)}
           rowHref={({ step }) => paths.instance(instance.name, instance.key, { tab: "steps", step: step.step, run })}
           activeId={usePastStep()?.toString()}
           empty={
             <EmptyState
-              title={input ? "No steps with this input" : "No retained steps"}
+              title={input ? "No turns with this input" : "No retained turns"}
               command={troupe("history", addressOf(instance))}
             />
           }

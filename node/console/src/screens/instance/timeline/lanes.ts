@@ -1,7 +1,7 @@
 // Arranges steps in lanes, one for each counterpart, on a time axis that can compress long gaps.
 import { formatDuration, plural, splitAddress } from "../../../lib/format";
 import type { Tone } from "../../../lib/status";
-import { callRole } from "../calls";
+import { type CallRecord, callRole } from "../calls";
 import type { Instance, Step } from "../model";
 import { callDuration, counterpart, describeInput, errorOf, inputLabel } from "./inputs";
 
@@ -27,7 +27,8 @@ function messageType(message: unknown): string | undefined {
 
 function stepMark(step: Step): Mark {
   const { input, at_ms, outcome } = step;
-  const description = [inputLabel(step), describeInput(step, 60)].filter(Boolean).join(": ");
+  const title = inputLabel(step) + (step.stepName ? ` in ${step.stepName}` : "");
+  const description = [title, describeInput(step, 60)].filter(Boolean).join(": ");
   const point = { lane: counterpart(step), startMs: at_ms, endMs: at_ms, step: step.step, description, label: "" };
   if (input === "attempt") return { ...point, shape: "failure", tone: "danger" };
   if (input === "progress") return { ...point, shape: "progress", tone: "info" };
@@ -40,7 +41,7 @@ function stepMark(step: Step): Mark {
       : "accent";
   const duration = callDuration(step);
   if (duration !== undefined) {
-    const name = step.request && (callRole(step.request) || step.request.method);
+    const name = step.stepName ?? step.request?.method;
     const label = [name?.slice(0, 32), hasFailed && "failed", formatDuration(duration)].filter(Boolean).join(" · ");
     return { ...point, shape: "call", tone, startMs: at_ms - duration, label };
   }
@@ -64,11 +65,13 @@ function openSince(target: string, steps: Step[]): number | undefined {
 }
 
 /** Returns the marks of what the run is waiting for. `steps` is newest first. */
-export function openMarks(instance: Instance, steps: Step[], now: number): Mark[] {
+export function openMarks(instance: Instance, steps: Step[], records: CallRecord[], now: number): Mark[] {
   const { waits_for = [], calls = [], waits = [] } = instance;
   // A suspended run may already hold the replies that it appears to wait for.
   if (instance.status === "suspended") return [];
-  const mark = (lane: string, label: string, tone: Tone): Mark => {
+  const mark = (lane: string, state: string, tone: Tone): Mark => {
+    const names = records.filter((call) => call.outcome === "open" && call.target === lane).map(callRole);
+    const label = [[...new Set(names)].filter(Boolean).join(", ").slice(0, 32), state].filter(Boolean).join(" · ");
     const startMs = openSince(lane, steps) ?? now;
     return { lane, shape: "open", tone, startMs, endMs: Math.max(now, startMs), label, description: `Open: ${label}` };
   };

@@ -9,6 +9,7 @@ import { Time } from "../../../components/Time";
 import { formatCount, formatDuration } from "../../../lib/format";
 import type { Step } from "../model";
 import { callDuration, describeInput, errorOf, inputLabel, INPUTS } from "./inputs";
+import { describeSteps } from "./stepNames";
 
 export interface StepRow {
   step: Step;
@@ -22,7 +23,8 @@ export function foldSteps(steps: Step[], opened: ReadonlySet<number>): StepRow[]
   for (const step of steps) {
     const group = groups.at(-1);
     const isReport = (step.input === "attempt" || step.input === "progress") && !step.error && !group?.[0].error;
-    if (isReport && group?.[0].input === step.input && group[0].from === step.from) group.push(step);
+    const isAlike = group?.[0].input === step.input && group[0].from === step.from;
+    if (isReport && isAlike && describeSteps(group[0]) === describeSteps(step)) group.push(step);
     else groups.push([step]);
   }
   return groups.flatMap(([step, ...older]): StepRow[] => {
@@ -59,7 +61,7 @@ function Details({ row: { step, series }, onToggle }: { row: StepRow; onToggle: 
         >
           <Group component="span" gap={2} wrap="nowrap">
             {series.isOpen ? <ChevronDown size={14} /> : <ChevronRight size={14} />}
-            {formatCount(series.size)} steps
+            {formatCount(series.size)} turns
           </Group>
         </Anchor>
       )}
@@ -93,29 +95,42 @@ function duration({ step }: StepRow): string {
   return ms === undefined ? "" : formatDuration(ms);
 }
 
+const STEP_NAMES: Column<StepRow> = {
+  id: "step-names",
+  header: "Step",
+  grow: 2,
+  minWidth: 112,
+  wrap: true,
+  cell: ({ step }) => (
+    <Text inherit lineClamp={2} title={describeSteps(step)}>
+      {describeSteps(step)}
+    </Text>
+  ),
+};
+
 /** Returns the columns. `digits` is the length of the longest step number. */
-export function stepColumns(digits: number, onToggle: (oldest: number) => void): Column<StepRow>[] {
+export function stepColumns(digits: number, hasSteps: boolean, onToggle: (oldest: number) => void): Column<StepRow>[] {
   return [
-    { id: "step", header: "Step", width: 32 + 17 * digits, cell: stepNumbers },
+    { id: "step", header: "Turn", width: 32 + 17 * digits, cell: stepNumbers },
     {
       id: "time",
       header: "Time",
-      width: 88,
-      hideBelow: "sm",
-      cell: ({ step }) => <Time ms={step.at_ms} mode="time" />,
+      width: 194,
+      cell: ({ step }) => <Time ms={step.at_ms} mode="datetime" />,
     },
+    ...(hasSteps ? [STEP_NAMES] : []),
     { id: "input", header: "Input", width: 132, cell: ({ step }) => <InputCell step={step} /> },
     {
       id: "from",
       header: "From",
-      minWidth: 130,
+      minWidth: 110,
       cell: ({ step }) => (step.from ? <InstanceLink address={step.from} /> : step.input === "message" && "Client"),
     },
     {
       id: "details",
       header: "Details",
       grow: 3,
-      minWidth: 160,
+      minWidth: 120,
       cell: (row) => <Details row={row} onToggle={onToggle} />,
     },
     { id: "duration", header: "Duration", width: 92, align: "right", hideBelow: "md", cell: duration },

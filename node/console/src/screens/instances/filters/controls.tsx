@@ -4,6 +4,7 @@ import { useDebouncedCallback } from "@mantine/hooks";
 import { X } from "lucide-react";
 import { type ReactElement, useState } from "react";
 import { useUrlState } from "../../../lib/navigation";
+import { exactOptionFirst } from "../../../lib/options";
 
 const TYPING_MS = 350;
 
@@ -39,6 +40,7 @@ export function SelectFilter(props: SelectFilterProps): ReactElement {
       allowDeselect={!fallback}
       clearButtonProps={{ "aria-label": `Clear ${label.toLowerCase()}` }}
       searchable={items.length > 12}
+      filter={exactOptionFirst}
       nothingFoundMessage="No choices"
       comboboxProps={{ width: "max-content", position: "bottom-start" }}
       flex={`1 1 ${width}px`}

@@ -51,3 +51,16 @@ export function filterOptions(filter: InstanceFilter): Argument[] {
 export function isUnfiltered(filter: InstanceFilter): boolean {
   return Object.values(filter).every((value) => value == null);
 }
+
+/** Tests the status, labels, program, error code and start time, as `cluster/src/query/listing/filter.rs` does. */
+export function matchesFilter(row: Schemas["InstanceSummary"], filter: InstanceFilter): boolean {
+  const { status, where, program, code, since_ms, before_ms } = filter;
+  return (
+    (!status || row.status === status || (status === "killed" && row.status === "cancelled")) &&
+    [...new URLSearchParams(where ?? "")].every(([name, value]) => row.labels?.[name] === value) &&
+    row.program.startsWith(program?.toLowerCase() ?? "") &&
+    (!code || row.error?.code === code) &&
+    row.started_ms >= (since_ms ?? 0) &&
+    row.started_ms < (before_ms ?? Infinity)
+  );
+}

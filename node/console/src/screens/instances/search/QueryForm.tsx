@@ -80,7 +80,7 @@ export function QueryForm({ params, onRun }: QueryFormProps): ReactElement {
         <ColumnInputs columns={draft.columns} onChange={(columns) => setDraft({ ...draft, columns })} />
         <Text size="xs" c="dimmed">
           Expressions are JavaScript and run on the node. <Code>s</Code> is the state; <Code>w</Code> has the fields
-          key, status, step, failures, waiting (the mailbox size), started and states.
+          key, status, step (the turn number), failures, waiting (the mailbox size), started and states.
         </Text>
       </Stack>
     </form>

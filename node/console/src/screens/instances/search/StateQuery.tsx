@@ -5,6 +5,7 @@ import { type ReactElement, useState } from "react";
 import { EmptyState } from "../../../components/EmptyState";
 import { ErrorAlert } from "../../../components/ErrorAlert";
 import { Section } from "../../../components/Section";
+import { clusterNow } from "../../../lib/clock";
 import { formatTime } from "../../../lib/format";
 import { type UrlParams, useUrlState } from "../../../lib/navigation";
 import { useTimeZone } from "../../../lib/time";
@@ -33,11 +34,11 @@ function NotStarted({ spec }: { spec: StateQuerySpec }): ReactElement {
 export function StateQuery({ params }: { params: UrlParams }): ReactElement {
   const [, setParams] = useUrlState();
   const [zone] = useTimeZone();
-  const [startedMs, setStartedMs] = useState(Date.now);
+  const [startedMs, setStartedMs] = useState(clusterNow);
   const spec = querySpec(params, startedMs);
   const scan = useScan(spec);
   const run = (patch: UrlParams): void => {
-    const now = Date.now();
+    const now = clusterNow();
     setStartedMs(now);
     setParams(patch);
     scan.start(querySpec({ ...params, ...patch }, now));

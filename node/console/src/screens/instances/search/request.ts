@@ -7,6 +7,8 @@ import { parseMs, timeBounds } from "../filters/timeRange";
 
 export interface StateQuerySpec {
   worker: string;
+  /** The key to list first. */
+  key: string | undefined;
   /** Expressions that must all hold. */
   conditions: string[];
   /** One expression for each column. */
@@ -40,7 +42,13 @@ export function querySpec(params: UrlParams, now: number): StateQuerySpec {
     before_ms != null && `w.started < ${before_ms}`,
     params.expression?.trim(),
   ].filter((condition): condition is string => Boolean(condition));
-  return { worker: params.worker ?? "", conditions, columns: columns.length > 0 ? columns : ["s"], atMs };
+  return {
+    worker: params.worker ?? "",
+    key: params.key_prefix,
+    conditions,
+    columns: columns.length > 0 ? columns : ["s"],
+    atMs,
+  };
 }
 
 /** Returns an expression in `s` and `w` for text that may also be a function. */

@@ -2,6 +2,7 @@
 import { useInfiniteQuery, useQueryClient } from "@tanstack/react-query";
 import { useEffect, useMemo, useState } from "react";
 import { api, type Schemas } from "../../../api/client";
+import { splitAddress } from "../../../lib/format";
 import { queryRequest, resultRow, type ResultRow, type StateQuerySpec } from "./request";
 
 /** The number of matches after which a scan waits for the user to continue it. */
@@ -48,7 +49,10 @@ export function useScan(spec: StateQuerySpec): Scan {
     gcTime: 300_000,
   });
   const pages = useMemo(() => data?.pages ?? [], [data]);
-  const rows = useMemo(() => pages.flatMap((page) => page.rows.map(resultRow)), [pages]);
+  const rows = useMemo(() => {
+    const rank = ({ address }: ResultRow): number => (splitAddress(address).key === spec.key ? 0 : 1);
+    return pages.flatMap((page) => page.rows.map(resultRow)).toSorted((a, b) => rank(a) - rank(b));
+  }, [pages, spec.key]);
   const isDone = pages.length > 0 && !hasNextPage;
   const isRunning = rows.length < wanted && !isDone && (isFetching || !error);
   useEffect(() => {
