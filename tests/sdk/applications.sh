@@ -3,8 +3,8 @@
 #
 #   tests/sdk/applications.sh [--long] TROUPE_BINARY
 #
-# By default, installs, type-checks and tests the TypeScript project, the Python project and the agent. With --long, also
-# checks that a misspelled field is a type error, drives orders through each application (with `troupe dev`, with tokens
+# By default, installs and tests both projects and the agent, and type-checks those in TypeScript. With --long, also runs
+# mypy, checks that a misspelled field is a type error, drives orders through each application (with `troupe dev`, with tokens
 # and on PostgreSQL), runs the agent, and adds Vitest to each template.
 # Exit code: 0 if all passes, 1 if not, 2 for invalid usage, 3 if Node.js, Python or PostgreSQL is not available.
 
@@ -226,6 +226,8 @@ typescript_project() {
   [ "$long" = 1 ] || return 0
   expect_type_error workers/order.ts 'charge\.id' charge.di npm run check
   expect_type_error web/app.ts 'handlers\.ship' handlers.shop npm run check
+  # This creates the database, which on a busy machine takes longer than an order may.
+  expect_charges '' query_pglite
   drive_in_development development
   [[ $(query_pglite 'SELECT 1' 2>&1) == *'another process uses'* ]] || fail "a second process opened the database"
   stop
@@ -242,9 +244,9 @@ python_project() {
   PATH=$PWD/.venv/bin:$PATH
   pip install --quiet --no-compile -r requirements.txt
   python -m troupe.stubs --check services.payment services/payment.ts
-  mypy
   pytest
   [ "$long" = 1 ] || return 0
+  mypy
   expect_type_error services/payment.py 'request\.cents' request.cent mypy
   "$("$repository/tests/services/typescript.sh" --print-path)" --project .
   drive_in_development development
