@@ -8,7 +8,8 @@ const root = fileURLToPath(new URL(".", import.meta.url));
 /** @type {(directory: string) => string[]} */
 const otherTests = directory => readdirSync(root + directory, { withFileTypes: true }).flatMap(entry => {
   const path = directory + entry.name;
-  if (entry.isDirectory()) return /^(\..*|node_modules|vendor)$/.test(entry.name) ? [`${path}/**`] : otherTests(`${path}/`);
+  if (/^(\..*|node_modules|vendor)$/.test(entry.name)) return [`${path}/**`];
+  if (entry.isDirectory()) return otherTests(`${path}/`);
   const isTest = /\.(test|spec)\.\w+$/.test(path);
   return isTest && !/["']vitest["']/.test(readFileSync(root + path, "utf8")) ? [path] : [];
 });
