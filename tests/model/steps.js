@@ -108,3 +108,10 @@ export const Impatient = workflow(async () => {
   await step("slow", () => persistently("charges"), { timeout: "1s" });
   await sleep("1m");
 });
+
+export const Unauthorized = workflow(async isInStep => {
+  const post = async () => (await fetch("https://bank.example/charges", { method: "POST", body: "{}" })).status;
+  const status = await (isInStep ? step("charge", post) : post());
+  if (status !== 200) throw new Error(`status ${status}`);
+  return status;
+});

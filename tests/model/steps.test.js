@@ -287,3 +287,12 @@ describe("a cancellation", () => {
     expect([paths(requests), amended.error.code]).toEqual([["charges", "receipts"], "E0364"]);
   });
 });
+
+test.each([false, true])("a resume repeats a request that was not authorized (in a step: %s)", async input => {
+  const [run, statuses] = [new Unauthorized({ input }), [401, 401, 200]];
+  await run.answer("Http", () => ({ status: statuses.shift() }));
+  await run.resume();
+  expect([run.status, statuses]).toEqual(["suspended", [200]]);
+  await run.resume();
+  expect(run.result).toBe(200);
+});

@@ -32,13 +32,16 @@ async function within(step: Step, timeout: number): Promise<unknown> {
 }
 
 /** Throws if the function has returned although its last request has failed, as `fetch` lets it. */
-function checkLastRequest(step: Step, { last }: Log): void {
+function checkLastRequest(step: Step, log: Log): void {
+  const { last } = log;
   const { failure, status } = last?.outcome ?? {};
   if (!last || !failure) return;
   if (last.isRevived) throw withdrawRefusal(last);
   const mustRepeat = failure === "transient" && (isUnsettled(last) || (step.name === "" && last.isRead));
   const hasNotUndone = step.isUndo && !last.isRead && !GONE.includes(status!);
-  if (mustRepeat || hasNotUndone) throw mark(new Error(describeFailure(last)), failure);
+  // The code after the step may have suspended the run over this answer, and the operator has since fixed a setting or a secret.
+  const mayBeFixed = failure === "bug" && log.resumes !== resumes;
+  if (mustRepeat || hasNotUndone || mayBeFixed) throw mark(new Error(describeFailure(last)), failure);
 }
 
 /** Decides the kind of an error by the last request, unless it has one. */
