@@ -42,9 +42,7 @@ impl Shard {
     /// Sets the time and randomness for the commands that follow.
     pub(super) fn begin_entry(&mut self, stamp: EntryStamp) -> Result<(), ShardError> {
         let records = &mut self.workers.routing.records;
-        records.now_ms = stamp.time_ms.max(records.meta.time_ms);
-        records.close_minute()?;
-        records.meta.time_ms = records.now_ms;
+        records.set_time(stamp.time_ms)?;
         records.entropy = stamp.entropy;
         #[cfg(feature = "mutants")]
         if let Some(crate::shard::Mutant::ForeignEntropy(salt)) = records.mutant {
@@ -210,6 +208,14 @@ impl Workers {
 }
 
 impl Records {
+    /// Advances the shard's time, unless it is already later.
+    pub(crate) fn set_time(&mut self, time_ms: u64) -> Result<(), ShardError> {
+        self.now_ms = time_ms.max(self.meta.time_ms);
+        self.close_minute()?;
+        self.meta.time_ms = self.now_ms;
+        Ok(())
+    }
+
     pub(crate) fn set_semantics(&mut self, version: Semantics) {
         if version > self.semantics {
             if version.records_semantics() && !self.semantics.records_semantics() {

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::results::{Emitted, FinalState, PlaybackResult};
+use super::value::comparable;
 use crate::Status;
 
 /// The messages sent in the actual history and in a fork, split at each sender's first differing message.
@@ -85,5 +86,7 @@ fn by_sender(result: &PlaybackResult) -> BTreeMap<&str, Vec<&Emitted>> {
 /// Returns whether two messages are equal. A recipient `NAME` in history matches any `NAME/KEY` in the fork.
 fn is_same(then: &Emitted, now: &Emitted) -> bool {
     let is_routed = !then.to.contains('/') && now.to.split('/').next() == Some(&then.to);
-    (then.to == now.to || is_routed) && (then.kind, &then.message) == (now.kind, &now.message)
+    (then.to == now.to || is_routed)
+        && then.kind == now.kind
+        && (then.message == now.message || comparable(&then.message) == comparable(&now.message))
 }

@@ -78,7 +78,9 @@ fn location(step: &Step, line: &str) -> String {
 
 fn sent_difference(step: &Step, now: &[Sent]) -> Option<Difference> {
     let same = |one: &Sent, other: &Sent| {
-        (&one.kind, &one.to, &one.message) == (&other.kind, &other.to, &other.message)
+        let body = |sent: &Sent| sent.message.data().map(|it| super::value::comparable(&it));
+        (&one.kind, &one.to) == (&other.kind, &other.to)
+            && (one.message == other.message || one.to == "Http" && body(one) == body(other))
     };
     for at in 0..now.len().max(step.sent.len()) {
         let (recorded, now) = (step.sent.get(at), now.get(at));

@@ -10,6 +10,7 @@ use cluster::{Body, BuiltIn};
 use transport::{Address, MessageId};
 use vm::{CallId, Data, Intent};
 
+use super::value::comparable;
 use super::{Input, Recording, RecordingError};
 use crate::ExternalServices;
 use crate::event::data;
@@ -104,16 +105,13 @@ impl RecordedReplies {
                         break;
                     }
                 }
+                let message = sent.message.data().map_err(RecordingError::Unreadable)?;
                 recorded.push(RecordedCall {
                     from: step.of.clone(),
                     call: call.0,
                     retry_of: None,
                     to: sent.to.clone(),
-                    message: sent
-                        .message
-                        .data()
-                        .map_err(RecordingError::Unreadable)?
-                        .to_plain(),
+                    message: comparable(&message.to_plain()),
                     attempts: sent.attempts,
                     responses,
                 });
@@ -134,7 +132,7 @@ impl RecordedReplies {
     /// Removes the first recorded call with the same target and body, if any, and returns its responses.
     pub(super) fn take(&mut self, external_call: &ExternalCall) -> Option<Vec<Response>> {
         let to = external_call.to.to_string();
-        let message = external_call.message.to_plain();
+        let message = comparable(&external_call.message.to_plain());
         // A call to an instance of a worker that was not recorded reaches the simulation's services without its key.
         let is_equal = |recorded: &RecordedCall| {
             (recorded.to == to || name_of(&recorded.to) == to)

@@ -50,6 +50,25 @@ fn without_secret_tags(mut value: Value, json: &str) -> Value {
     value
 }
 
+/// Returns the form in which sent messages are compared. It lacks what depends on the placeholders of a cluster: their
+/// tags, and the AWS signatures that an SDK computes from them and the node replaces.
+pub(super) fn comparable(message: &Data) -> Data {
+    const AWS: &str = "\"AWS4-HMAC-SHA256 ";
+    let mut json = message.to_json();
+    if ![MARKER, "Basic ", AWS].iter().any(|it| json.contains(it)) {
+        return message.clone();
+    }
+    let signature = json.find(AWS).and_then(|header| {
+        let start = header + json[header..].find("Signature=")?;
+        Some(start..start + json[start..].find('"')?)
+    });
+    json.drain(signature.unwrap_or_default());
+    let plain = Data::from_json(&json, &Limits::default()).ok();
+    plain
+        .and_then(|it| RecordedValue::of(&it).data().ok())
+        .unwrap_or_else(|| message.clone())
+}
+
 impl RecordedValue {
     /// Converts a value to its recorded form.
     #[must_use]
@@ -137,5 +156,22 @@ fn map_parts(data: &Data, convert: fn(&Data) -> Option<Data>) -> Option<Data> {
             Data::object(properties.collect::<Option<_>>()?).ok()
         }
         other => Some(other.clone()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_match_across_clusters_unless_the_script_changes_them() {
+        let request = |salt: u8, body: &str| {
+            let token = vm::placeholder::with_tags(&vm::placeholder::new("api", ""), &[salt; 16]);
+            let authorization = format!("AWS4-HMAC-SHA256 Credential=A, Signature={salt}");
+            let json = serde_json::json!({ "headers": { "authorization": authorization, "token": token }, "body": body });
+            comparable(&Data::from_json(&json.to_string(), &Limits::default()).unwrap())
+        };
+        assert_eq!(request(1, "a"), request(2, "a"));
+        assert_ne!(request(1, "Signature=1"), request(1, "Signature=2"));
     }
 }

@@ -12,6 +12,8 @@ pub(crate) fn apply(workers: &mut Workers, release: &Release) -> Result<Outcome,
     let records = &mut workers.routing.records;
     let old = records.time_zones();
     if old.accepts(release) {
+        // A replay selects the rules by the time of a turn, so no earlier turn may have the time of the change.
+        records.set_time(records.now_ms.saturating_add(1))?;
         let key = [&keys::TIME_ZONES[..], &records.now_ms.to_be_bytes()].concat();
         records.store.put(&key, keys::encode_record(release));
         records.limits.turn.time_zones = Some(release.clone());

@@ -98,4 +98,6 @@ fn an_actor_is_called_once_a_day_when_new_rules_postpone_its_time() {
         .post("/v1/dev/clock", &json!({ "advance": "4d" }))
         .expect(200);
     assert_eq!(run(&["call", "Daily/1", "read"]).json(), json!([0, 1, 2]));
+    // The clock stood still between the first turn and the load.
+    run(&["verify"]);
 }

@@ -111,7 +111,7 @@ function read(name: string, options: Options): Omit<Schedule, "id"> {
   }
   const copy = Array.isArray(args) ? scheduler("copy", args) : undefined;
   requireOption(copy !== undefined, "args", "an array of values that can be sent");
-  requireOption(timeZone === undefined || (typeof timeZone === "string" && timeZone !== "" && cron !== undefined), "timeZone", "a name, and needs `cron`");
+  requireOption(timeZone === undefined || (typeof timeZone === "string" && timeZone !== "" && cron !== undefined), "timeZone", cron === undefined ? "used with `cron`" : 'a name such as "Europe/Berlin"');
   requireOption(cron === undefined || typeof cron === "string", "cron", "a string");
   requireOption(!timeZone || !(cron as string).includes("TZ="), "cron", "an expression without `TZ=` if there is a `timeZone`");
   requireOption(at === undefined || (at instanceof Date && !Number.isNaN(at.getTime())), "at", "a valid `Date`");

@@ -51,5 +51,9 @@ pub(in crate::http) async fn load(
             .propose_everywhere(&Command::SetTimeZones(release))
             .await?;
     }
+    // The change has advanced the time of each shard by a millisecond.
+    if let Some(stored) = &context.test_clock {
+        stored.clock.advance_to(stored.clock.now_ms() + 1);
+    }
     Ok(Json(TimeZonesView { version }))
 }
