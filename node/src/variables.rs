@@ -49,6 +49,8 @@ enum Kind {
     Secret,
     ReadableSecret,
     Ignored,
+    /// Ignored by programs, but given to the processes of `troupe dev`.
+    ForProcesses,
 }
 
 /// The variables from the command line.
@@ -122,7 +124,7 @@ impl Variables {
                 Kind::Secret => {
                     placeholder::new(&secret_name(name, declared), public_prefix(name, value))
                 }
-                Kind::Ignored => return None,
+                Kind::Ignored | Kind::ForProcesses => return None,
             };
             Some((name.clone(), value))
         };
@@ -151,12 +153,28 @@ impl Variables {
         secrets
     }
 
+    /// Records that processes receive the variables that programs ignore, which then deserve no warning.
+    pub(crate) fn give_rest_to_processes(&self) {
+        for (kind, _) in self
+            .decisions
+            .borrow_mut()
+            .values_mut()
+            .filter(|it| it.0 == Kind::Ignored)
+        {
+            *kind = Kind::ForProcesses;
+        }
+    }
+
     /// Describes what has become of each variable, with warnings about doubtful ones.
     fn notes(&self) -> Vec<String> {
         let decisions = self.decisions.borrow();
         let labels = [
             (Kind::Plain, "variables, stored with the program"),
             (Kind::Secret, "secrets, not uploaded"),
+            (
+                Kind::ForProcesses,
+                "only for processes, because `variables` does not declare them",
+            ),
             (
                 Kind::ReadableSecret,
                 "readable secrets, stored with the program and hidden",

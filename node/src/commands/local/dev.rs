@@ -132,9 +132,7 @@ async fn deploy(
     if files.is_empty() && project_entries().is_ok_and(|entries| entries.is_empty()) {
         // Scripts that the user deploys by hand need the secrets too.
         match Variables::read(&with_env_file(arguments, watched)) {
-            Ok(variables) => node
-                .egress
-                .set_development_secrets(variables.secrets(&declared_here())),
+            Ok(variables) => set_secrets(node, arguments, &variables, &declared_here()),
             Err(error) => output::error(&error),
         }
         announce(node, Some(&[]));
@@ -153,12 +151,16 @@ async fn deploy(
     let project = entries
         .first()
         .and_then(|entry| Project::of(entry, &directory).ok()?);
+    let runs_services = manifest_for_processes(arguments).is_some()
+        && project.as_ref().is_some_and(|it| !it.processes.is_empty());
     let declared = project
         .map(|it| it.declarations(it.edition))
         .unwrap_or_default();
-    node.egress
-        .set_development_secrets(directory.variables.secrets(&declared));
+    set_secrets(node, arguments, &directory.variables, &declared);
     let gathered = directory.gather(&directory.programs(&entries));
+    if runs_services {
+        directory.variables.give_rest_to_processes();
+    }
     directory.variables.report(false);
     // This is not a whole project, so that scripts which the user has deployed by hand stay.
     let gathered = gathered.map(|scripts| Scripts {
@@ -176,8 +178,6 @@ async fn deploy(
     match gathered {
         Ok(scripts) if before.as_ref() == Some(&scripts) => before,
         Ok(scripts) => {
-            let project = manifest_for_processes(arguments).and_then(|it| project_of(&it));
-            let runs_services = project.is_some_and(|it| !it.processes.is_empty());
             install(node, &scripts, before.is_some(), runs_services).await;
             Some(scripts)
         }
@@ -188,6 +188,28 @@ async fn deploy(
             None
         }
     }
+}
+
+/// Gives the node the values of the secrets, and warns of those that have none.
+fn set_secrets(
+    node: &Node,
+    arguments: &DevArguments,
+    variables: &Variables,
+    declared: &compiler::modules::Declarations,
+) {
+    let secrets = variables.secrets(declared);
+    for (name, value) in declared
+        .values
+        .iter()
+        .filter(|_| arguments.secrets.is_none())
+    {
+        if vm::placeholder::find(value)
+            .is_some_and(|(_, secret)| !secrets.values.contains_key(secret))
+        {
+            eprintln!("warning: the secret {name} has no value, so its uses fail; add it to .env");
+        }
+    }
+    node.egress.set_development_secrets(secrets);
 }
 
 fn with_env_file(arguments: &DevArguments, watched: &mut ScriptWatcher) -> ProjectArguments {

@@ -92,7 +92,7 @@ async fn report(gateway: &Gateway, turn: &TurnEvent) {
     }
     if matches!(turn.outcome, TurnOutcome::Suspended(_)) {
         output::line(&format!(
-            "{name}: suspended; fix the script, then run `troupe resume {name}`"
+            "{name}: suspended; fix the script or remove the cause, then run `troupe resume {name}`"
         ));
     }
     if matches!(turn.outcome, TurnOutcome::Trapped(_)) && event.input == "message" {

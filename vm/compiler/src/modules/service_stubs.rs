@@ -69,7 +69,7 @@ fn top_level_values<'a>(program: &'a Program<'a>) -> Values<'a> {
     let mut values = Values::new();
     for statement in &program.body {
         let declaration = match statement {
-            Statement::ExportNamedDeclaration(it) => it.declaration.as_ref(),
+            Statement::ExportDeclaration(it) => Some(&it.declaration),
             Statement::ExportDefaultDeclaration(it) => {
                 values.extend(it.declaration.as_expression().map(|it| ("default", it)));
                 None
