@@ -32,6 +32,17 @@ impl Semantics {
     pub const fn number(self) -> u32 {
         self.0
     }
+
+    /// Returns the form of a number whose bits may be stored or hashed. The sign of a computed NaN depends on the
+    /// processor, and decoding discards it.
+    #[must_use]
+    pub const fn canonical(self, number: f64) -> f64 {
+        if number.is_nan() && self.stores_canonical_nan() {
+            f64::NAN
+        } else {
+            number
+        }
+    }
 }
 
 impl std::fmt::Display for Semantics {
@@ -250,6 +261,9 @@ predicates! {
         meters_scope_walks,
         /// `sort` makes the same comparisons as Node.js does.
         sorts_with_timsort,
+        /// Every NaN is stored and hashed with the same bits. Before, the state of a tree and the hashes of a step had
+        /// the bits that the processor had produced, until the instance was reloaded.
+        stores_canonical_nan,
         /// `Date` does not read the hyphen in `FY-2026` as the sign of the year.
         skips_signs_before_dates,
         /// An iteration of a map or set is not charged for the removed entries before its first one.

@@ -116,7 +116,7 @@ impl<'p> Machine<'p> {
             Value::Undefined => Ok(Data::Undefined),
             Value::Null => Ok(Data::Null),
             Value::Boolean(boolean) => Ok(Data::Boolean(boolean.get())),
-            Value::Number(number) => Ok(Data::Number(number.get())),
+            Value::Number(number) => Ok(Data::Number(self.semantics.canonical(number.get()))),
             Value::Text(text) => Ok(Data::Text((*text).clone())),
             Value::Frozen(data) if freezing.purpose == Purpose::Message => self.normalise(data),
             Value::Frozen(Data::Function(_)) if freezing.purpose == Purpose::State => {
@@ -225,7 +225,7 @@ impl<'p> Machine<'p> {
                 };
             }
             ObjectKind::Date(time) => {
-                let date = Data::Date(*time);
+                let date = Data::Date(self.semantics.canonical(*time));
                 return if message {
                     self.normalise(&date)
                 } else {
@@ -396,5 +396,30 @@ impl<'p> Machine<'p> {
 
     pub(super) fn cannot_freeze(&mut self, message: &str) -> Trap {
         self.coded_error(codes::NOT_A_MESSAGE, message)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::bytecode::Code;
+    use crate::limits::Limits;
+    use crate::machine::host::NoHost;
+    use crate::machine::memory::Memory;
+    use crate::restricted::NATIVES;
+    use crate::semantics::Semantics;
+
+    fn stored(number: f64, version: u32) -> Vec<u8> {
+        let (code, memory, limits) = (Code::default(), Memory::default(), Limits::default());
+        let semantics = Semantics::new(version);
+        let mut machine = Machine::with(&NATIVES, &code, &NoHost, &limits, &memory, semantics);
+        let frozen = machine.freeze(&Value::number(number), Purpose::State);
+        frozen.unwrap().encode()
+    }
+
+    #[test]
+    fn the_sign_of_a_nan_is_stored_only_before_version_6() {
+        assert_ne!(stored(-f64::NAN, 5), stored(f64::NAN, 5));
+        assert_eq!(stored(-f64::NAN, 6), stored(f64::NAN, 5));
     }
 }

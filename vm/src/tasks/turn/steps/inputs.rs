@@ -71,7 +71,9 @@ impl Scheduler<'_, '_> {
         while let Some(value) = values.get(next).filter(|_| next < HASHED_MAX) {
             next += 1;
             match value {
-                Slot::Number(number) => bytes.extend(number.to_le_bytes()),
+                Slot::Number(number) => {
+                    bytes.extend(self.machine.semantics.canonical(*number).to_le_bytes());
+                }
                 Slot::Boolean(flag) => bytes.push(u8::from(*flag)),
                 Slot::Text(text) => bytes.extend(text.slice(0, 256).to_string_lossy().bytes()),
                 _ => {}
