@@ -36,11 +36,9 @@ pub(crate) const UNRESPONSIVE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// `TCP_USER_TIMEOUT`: closes a connection whose sent data stays unacknowledged. It lets the accepting side free a
 /// connection that the requesting side has already given up after the shorter [`UNRESPONSIVE_TIMEOUT`].
-#[cfg(target_os = "linux")]
 pub(crate) const USER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Idle time before TCP keepalive probes start.
-#[cfg(target_os = "linux")]
 pub(crate) const KEEPALIVE_IDLE: Duration = Duration::from_secs(10);
 
 /// Interval at which a node repeats the announcement of its address, in case one was lost.

@@ -1,11 +1,12 @@
-//! Opens TCP connections with a short timeout and, on Linux, configures them to detect a dead peer.
+//! Opens TCP connections with a short timeout and configures them to detect a dead peer.
 
 use std::io;
 
+use rustix::net::sockopt;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::limits::TCP_CONNECT_DEADLINE;
+use crate::limits::{KEEPALIVE_IDLE, TCP_CONNECT_DEADLINE, USER_TIMEOUT};
 
 pub(crate) async fn connect(address: &str) -> io::Result<TcpStream> {
     let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "TCP connect timed out");
@@ -21,29 +22,19 @@ pub(crate) fn prepare(stream: &TcpStream) -> io::Result<()> {
     detect_dead_peer(stream)
 }
 
-#[cfg(target_os = "linux")]
 fn detect_dead_peer(stream: &TcpStream) -> io::Result<()> {
-    use crate::limits::{KEEPALIVE_IDLE, USER_TIMEOUT};
-    use rustix::net::sockopt;
-
-    let unacknowledged_ms = USER_TIMEOUT.as_millis() as u32;
-    sockopt::set_tcp_user_timeout(stream, unacknowledged_ms)?;
+    // macOS lacks this option. There, unacknowledged data keeps a connection until a request times out or TCP gives up.
+    #[cfg(target_os = "linux")]
+    sockopt::set_tcp_user_timeout(stream, USER_TIMEOUT.as_millis() as u32)?;
     sockopt::set_tcp_keepidle(stream, KEEPALIVE_IDLE)?;
     sockopt::set_tcp_keepintvl(stream, USER_TIMEOUT)?;
     sockopt::set_socket_keepalive(stream, true)?;
     Ok(())
 }
 
-/// Does nothing outside Linux. There, a dead peer is detected only when a request to it times out or TCP gives up.
-#[cfg(not(target_os = "linux"))]
-fn detect_dead_peer(_stream: &TcpStream) -> io::Result<()> {
-    Ok(())
-}
-
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
     use super::*;
-    use rustix::net::sockopt;
     use tokio::net::TcpListener;
 
     #[tokio::test]

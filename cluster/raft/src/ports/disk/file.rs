@@ -79,16 +79,18 @@ impl FileDisk {
 }
 
 /// Reserves the blocks of a file. Returns false if the file system does not support that.
-#[cfg(target_os = "linux")]
+#[cfg(any(target_os = "linux", target_os = "macos"))]
 fn reserve(file: &File, length_bytes: u64) -> io::Result<bool> {
     match rustix::fs::fallocate(file, rustix::fs::FallocateFlags::empty(), 0, length_bytes) {
         Ok(()) => Ok(true),
         Err(rustix::io::Errno::OPNOTSUPP) => Ok(false),
+        #[cfg(target_os = "macos")]
+        Err(rustix::io::Errno::NOTSUP | rustix::io::Errno::INVAL) => Ok(false),
         Err(error) => Err(error.into()),
     }
 }
 
-#[cfg(not(target_os = "linux"))]
+#[cfg(not(any(target_os = "linux", target_os = "macos")))]
 #[expect(
     clippy::unnecessary_wraps,
     reason = "the signature of the Linux version"

@@ -15,8 +15,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use super::responses::ResponseCounts;
 use crate::http::sse;
 
-/// The number of descriptors to which a lower soft limit is raised.
-const DESCRIPTORS_WANTED: u64 = 32_768;
+/// The number of descriptors to which a lower soft limit is raised. macOS may refuse more than its `OPEN_MAX` even if
+/// there is no hard limit, which would leave the default of 256.
+const DESCRIPTORS_WANTED: u64 = if cfg!(target_os = "macos") {
+    10_240
+} else {
+    32_768
+};
 /// The maximum number of brief slots, and of spare ones.
 const RESERVED_MAX: usize = 256;
 /// How long a connection may keep a spare slot while none is free.
