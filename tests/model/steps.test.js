@@ -1,7 +1,9 @@
 // The five rules of steps and the kinds of error, as `docs/model.md` states them.
 
 import { record, serve } from "./mocks.js";
-import { Amended, Bare, Batch, Bundle, Careless, Changing, Handlers, Impatient, Invoice, Loop, Payroll, Rate, Together, Trip, Wallet } from "./steps.js";
+import {
+  Amended, Bare, Batch, Bundle, Careless, Changing, Handlers, Impatient, Invoice, Loop, Payroll, Rate, Together, Trip, Unauthorized, Wallet,
+} from "./steps.js";
 
 const paths = requests => requests.map(({ path }) => path);
 
