@@ -23,7 +23,7 @@ pub(crate) fn lock(data: &Path) -> anyhow::Result<File> {
     let locked = loop {
         match file.try_lock() {
             Err(TryLockError::WouldBlock) if started.elapsed() < LOCK_WAIT => {
-                std::thread::sleep(LOCK_WAIT / 20)
+                std::thread::sleep(LOCK_WAIT / 20);
             }
             result => break result,
         }

@@ -19,14 +19,15 @@ test("workers reach each other, and share one clock", async () => {
   await shop.advance("3d");
   expect([shipped.result, forgotten.status, apples.getState().count]).toEqual([7, "failed", 7]);
   expect(charges).toEqual([3 * PRICE, 3 * PRICE, -3 * PRICE]);
-  expect(shipped.failures).toEqual([]);
+  expect([shipped.failures, shop.deadLetters]).toEqual([[], []]);
 });
 
 test("a start attaches or conflicts, and gets an early message", async () => {
   await shop.get(Purchase, 1).remote.ship();
   expect(shop.start(Purchase, 1, cart).result).toBe(7);
   expect(shop.start(Purchase, 1, cart).result).toBe(7);
-  expect(() => shop.start(Purchase, 1, { ...cart, count: 4 })).toThrow();
+  expect(() => shop.start(Purchase, 1, { ...cart, count: 4 })).toThrow("another input");
+  await expect(shop.get(Purchase, 1).remote.ship()).rejects.toThrow("completed");
   expect(charges).toEqual([300]);
 });
 

@@ -19,7 +19,7 @@ struct Project {
 }
 
 impl Project {
-    fn new(field: &str, value: Value) -> Project {
+    fn new(field: &str, value: &Value) -> Project {
         let project = Project {
             directory: tempfile::tempdir().unwrap(),
             address: format!("127.0.0.1:{}", free_port()),
@@ -29,7 +29,7 @@ impl Project {
         project
     }
 
-    fn declare(&self, field: &str, value: Value) {
+    fn declare(&self, field: &str, value: &Value) {
         let manifest =
             json!({ "name": "shop", "edition": 3, "entries": ["inbox.js"], field: value });
         self.write("troupe.project.json", &manifest.to_string());
@@ -85,7 +85,7 @@ fn processes_restart_after_changes_and_crashes_and_end_with_dev() {
     let flaky = "test -e crashed && echo recovered || { touch crashed; exit 3; }";
     let project = Project::new(
         "processes",
-        json!({ "a": serve, "b": { "command": flaky, "watch": [] } }),
+        &json!({ "a": serve, "b": { "command": flaky, "watch": [] } }),
     );
     project.write("a.py", "one");
     project.write(".env", "WORD=red");
@@ -112,7 +112,7 @@ fn processes_restart_after_changes_and_crashes_and_end_with_dev() {
 
     project.declare(
         "processes",
-        json!({ "a": "trap 'echo clean; exit' TERM; echo up; while :; do sleep 1; done" }),
+        &json!({ "a": "trap 'echo clean; exit' TERM; echo up; while :; do sleep 1; done" }),
     );
     let mut dev = project.dev();
     line(&dev, "[a] up");
@@ -123,11 +123,11 @@ fn processes_restart_after_changes_and_crashes_and_end_with_dev() {
 #[test]
 fn a_declared_webhook_verifies_filters_and_deduplicates_without_a_secrets_directory() {
     let rule = |worker: &str| json!({ "hub": { "worker": worker, "scheme": "github", "secret": "HUB", "events": ["issues.opened", "pu*"], "key": { "field": "user" } } });
-    let project = Project::new("webhooks", rule("Inbx"));
+    let project = Project::new("webhooks", &rule("Inbx"));
     run(&mut project.command(&["check"]))
         .expect_code(1)
         .reports(&["no worker `Inbx`"]);
-    project.declare("webhooks", rule("Inbox"));
+    project.declare("webhooks", &rule("Inbox"));
     project.write(".env", "HUB=octocat");
     let post = |secret: &str, id: &str, event: &str, body: &str| {
         let tag = hmac::sign(
@@ -171,7 +171,7 @@ fn a_declared_webhook_verifies_filters_and_deduplicates_without_a_secrets_direct
     post("octocat", "3", "push", opened).expect(200);
     assert_eq!(project.seen(), json!(["1", "3"]));
 
-    project.declare("webhooks", json!({}));
+    project.declare("webhooks", &json!({}));
     project.write("inbox.js", INBOX);
     until("the removal", TIMEOUT, || {
         (post("octocat", "3", "push", opened).status == 404).then_some(())
@@ -180,12 +180,12 @@ fn a_declared_webhook_verifies_filters_and_deduplicates_without_a_secrets_direct
 
 #[test]
 fn the_code_of_an_imported_service_stays_out_of_the_program() {
-    let project = Project::new("variables", json!({}));
+    let project = Project::new("variables", &json!({}));
     let import = |names: &str| {
         project.write(
             "inbox.js",
             &format!("import {{ {names} }} from './bank.ts';\n{INBOX}"),
-        )
+        );
     };
     let hash = |fee: u32| {
         let service = format!(

@@ -14,6 +14,8 @@ use super::{TestError, TestWorker, address, json, listed};
 
 /// The sender of calls that a test makes.
 const CALLER: &str = "caller";
+/// The sender in a project. The replies that the shard makes itself are visible only as the dead letters of an instance.
+const PROJECT_CALLER: &str = "caller/test";
 
 /// The run id in the calls that a test makes. It must differ from that of [`CallId::CLIENT`].
 pub const CALLER_RUN: [u8; 16] = [0xff; 16];
@@ -156,7 +158,12 @@ impl TestWorker {
             run: CALLER_RUN,
             number: self.calls_made,
         };
-        self.inject(None, address(CALLER), body, Intent::Call(call))?;
+        let caller = if self.project.is_some() {
+            PROJECT_CALLER
+        } else {
+            CALLER
+        };
+        self.inject(None, address(caller), body, Intent::Call(call))?;
         Ok(call)
     }
 

@@ -62,7 +62,7 @@ use vm::data::JsonError;
 use vm::{Data, Intent, Limits, Program, ScriptError};
 
 use crate::run::{RunError, named_worker};
-use crate::{InjectedMessage, SandboxError};
+use crate::{Event, InjectedMessage, SandboxError};
 
 pub use calls::{CALLER_RUN, OpenCall};
 pub use options::TestOptions;
@@ -136,6 +136,9 @@ pub enum TestError {
     /// No run is suspended, or a run cannot migrate to the fixed script.
     #[error("cannot resume: {0}")]
     NotResumed(String),
+    /// A workflow has refused its input, or has been started with another.
+    #[error("the start was refused: {0}")]
+    NotStarted(String),
     /// A project has nothing to deploy.
     #[error(
         "there are no workers to deploy; import a script, or list it in the `entries` of troupe.project.json"
@@ -358,6 +361,16 @@ impl TestWorker {
                 let functions = &running.sandbox.services().functions.clone();
                 for event in running.sandbox.take_events() {
                     if let Some(project) = &mut self.project {
+                        if let Event::DeadLetter {
+                            intent: Intent::Reply(call),
+                            message,
+                            ..
+                        } = &event
+                            && call.run == CALLER_RUN
+                        {
+                            self.record.replies.push((*call, message.clone()));
+                            continue;
+                        }
                         project.add(&running.root, &event);
                     }
                     self.record.add(&running.root, functions, event);

@@ -144,7 +144,7 @@ impl TestWorker {
     /// Starts the selected instance, as a client does.
     ///
     /// # Errors
-    /// [`TestError::Handler`] if a workflow refuses the input, or already has another.
+    /// Fails if a workflow refuses the input, or already has another.
     pub fn start_selected(&mut self, input: Data) -> Result<(), TestError> {
         if !self.program.edition().has_workflows() {
             if let Some(running) = &mut self.running {
@@ -155,11 +155,13 @@ impl TestWorker {
         let input = (!input.is_nullish()).then(|| format!(",\"input\":{}", input.to_json()));
         let message = format!("{{\"type\":\"#start\"{}}}", input.unwrap_or_default());
         let call = self.start_call(Data::from_json(&message, &self.limits)?)?;
-        self.record
-            .emitted
-            .retain(|sent| sent.intent != Intent::Reply(call));
         match self.reply_of(call).and_then(error_fields) {
-            Some(error) => Err(TestError::Handler(json::value_of(&error))),
+            Some(error) => Err(TestError::NotStarted(
+                json::value_of(&error)["message"]
+                    .as_str()
+                    .unwrap_or_default()
+                    .to_owned(),
+            )),
             None => Ok(()),
         }
     }
