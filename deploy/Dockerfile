@@ -4,6 +4,8 @@
 # BINARY selects the source of the binary: `compiled` builds it here; `packaged` copies the output of deploy/package:
 #
 #   deploy/package && docker build -f deploy/Dockerfile --build-arg BINARY=packaged -t troupe .
+#
+# For a multi-platform image, `released` copies binaries/amd64/troupe or binaries/arm64/troupe.
 
 ARG BINARY=compiled
 
@@ -22,6 +24,10 @@ RUN cargo build --release --locked --package troupe --bin troupe \
 FROM scratch AS packaged
 # The glob makes the binary optional, because builders without BuildKit also run unused stages.
 COPY LICENSE-MIT target/packages/troup[e] /
+
+FROM scratch AS released
+ARG TARGETARCH
+COPY LICENSE-MIT binarie[s]/${TARGETARCH}/troupe /
 
 FROM ${BINARY} AS binary
 

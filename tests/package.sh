@@ -3,7 +3,7 @@
 # package, checks the man pages, the completions and the systemd unit, installs the packages for npm and pip,
 # loads the console, and runs the demo.
 #
-#   tests/package.sh [BINARY]       default: target/debug/troupe
+#   tests/package.sh [BINARY [TARGET]]       default: target/debug/troupe, for the Rust target of this machine
 #
 # Exit code: 0 on success, 1 otherwise.
 
@@ -163,7 +163,7 @@ check_wheels() {
   ok "the wheels"
 }
 
-deploy/package --quick --binary "$binary" --to "$work/out"
+deploy/package --quick --binary "$binary" --to "$work/out" ${2:+--target "$2"}
 ok "packaged"
 check_archive
 check_debian_package
@@ -171,5 +171,5 @@ check_debug_information
 (check_npm_packages)
 (check_wheels)
 check_console
-(cd "$work" && env -i PATH=/usr/bin:/bin "$archive/bin/troupe" demo --seconds 2) || fail "the demo failed"
+tests/operations/installed.sh "$work/out" archive || fail "the demo failed"
 ok "the demo"

@@ -5,6 +5,10 @@ const { spawn } = require("node:child_process");
 const { constants } = require("node:os");
 
 function binary() {
+  if (process.platform === "win32") {
+    console.error("troupe: there is no binary for Windows; install the Linux packages in WSL 2");
+    process.exit(1);
+  }
   const name = `@troupe/cli-${process.platform}-${process.arch}`;
   try {
     return require.resolve(`${name}/troupe`);
