@@ -13,7 +13,7 @@ cd "$(dirname "$0")/../.."
 
 linter=${1:-}
 scripts='\.[cm]?[jt]s$'
-tests='\.test\.[a-z]+$|(^|/)test_[^/]*\.py$|./tests/|^tests/(agent|formats|generated|platform|released|suites|sdk/programs|bench/programs)/'
+tests='\.test\.[a-z]+$|(^|/)test_[^/]*\.py$|./tests/|^tests/(agent|formats|generated|model/project|platform|released|suites|sdk/programs|bench/programs)/'
 packages='^(node/console|sdk|node/src/templates/app|examples/agent)/'
 runtime=vm/compiler/runtime
 case $linter in
@@ -72,10 +72,11 @@ check() {
       # The runtime's files implement the globals that scripts see, and have globals of their own.
       "$tool" --pretty false --project "$runtime" || return
       # JavaScript has no syntax for parameter types, so they may be left out.
-      ! select_files "$(sources '\.[cm]?js$' | grep -v "^$runtime/")" || tsc --checkJs --noImplicitAny false || return
+      ! select_files "$(sources '\.[cm]?js$' | grep -vE "^($runtime|deploy)/")" ||
+        tsc --checkJs --noImplicitAny false node/src/testing/js/modules.d.ts || return
       # These scripts run in Node.js. The entry points beside them only re-export, and the bundler checks them.
       local modules=tests/.cache/typescript/node_modules
-      ! select_files "$(sources "^$runtime/libraries/.*\.mjs$")" ||
+      ! select_files "$(sources "^$runtime/libraries/.*\.mjs$|^deploy/.*\.cjs$")" ||
         "$tool" --pretty false --noEmit --strict --allowJs --checkJs --noImplicitAny false --skipLibCheck --target ES2024 \
           --module ES2022 --moduleResolution bundler --baseUrl "$modules" --typeRoots "$modules/@types" --types node "${files[@]}"
       ;;

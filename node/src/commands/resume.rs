@@ -45,7 +45,7 @@ fn resume_suspended(arguments: &InstanceArguments, at: Option<&str>) -> anyhow::
         );
     };
     let client = Client::new(&arguments.client);
-    let problems = match at {
+    let problems: Vec<_> = match at {
         // One line can have several error codes, and each is a group.
         Some(at) => groups_at(&client, name, at)?
             .into_iter()
@@ -54,7 +54,7 @@ fn resume_suspended(arguments: &InstanceArguments, at: Option<&str>) -> anyhow::
         None => vec![None],
     };
     let mut exit_code = ExitCode::SUCCESS;
-    for problem in problems {
+    for problem in problems.iter().cloned() {
         let filter = InstanceFilter {
             worker: Some(name.to_owned()),
             status: Some("suspended".to_owned()),
@@ -71,6 +71,15 @@ fn resume_suspended(arguments: &InstanceArguments, at: Option<&str>) -> anyhow::
         if jobs::run_batch(&client, &request, arguments.client.output)? != ExitCode::SUCCESS {
             exit_code = ExitCode::FAILURE;
         }
+    }
+    if exit_code == ExitCode::SUCCESS {
+        std::thread::sleep(pause::WATCH);
+        let is_selected =
+            |group: &ProblemGroup| at.is_none() || problems.contains(&Some(group.id.clone()));
+        ensure!(
+            !suspended::groups(&client, name).is_ok_and(|groups| groups.iter().any(is_selected)),
+            "runs of {name} are suspended again\nhint: `troupe problems {name}` shows why"
+        );
     }
     Ok(exit_code)
 }

@@ -52,6 +52,21 @@ test("a failure belongs to its instance and to the project", () => {
   expect(shop.failures.map(it => it.worker)).toEqual(["Purchase/1"]);
 });
 
+test("refusals have the lines of their steps", async () => {
+  await shop.answer(Bank, { charge: () => refuse(402, "declined") });
+  expect(shop.start(Purchase, 1, { ...cart, count: 11 }).error.stack[0]).toContain("purchase.js:13");
+  expect(shop.start(Purchase, 2, cart).error.stack[0]).toContain("purchase.js:14");
+});
+
+test("a caller's text cannot stand for a secret", async () => {
+  await shop.answer("Http", () => ({ status: 200 }));
+  const { remote } = shop.get("Customer", "ann");
+  for (const key of ["troupe_secret_0_3_sms", `Basic ${btoa("me:troupe_secret_0_3_sms")}`]) {
+    await expect(remote.notify(key)).rejects.toThrow("placeholder");
+  }
+  for (const key of ["a tenant's key", `Bearer ${process.env.SIGNING_SECRET}`, { secret: "sms" }]) expect(await remote.notify(key)).toBe(200);
+});
+
 test("only a worker that is left out can be mocked", async () => {
   expect(() => shop.answer(Stock, {})).toThrow("without");
   const other = deployProject({ without: [Stock] });

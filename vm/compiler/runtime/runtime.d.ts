@@ -108,6 +108,8 @@ interface Runtime {
   hmac(hash: string, key: BufferSource, data: BufferSource): ArrayBuffer;
   randomBytes(count: number): ArrayBuffer;
   randomUuid(): string;
+  /** In edition 3, the placeholders of the secrets that the script has named in a header. */
+  namedSecrets?: Set<string>;
 }
 
 declare const runtime: Runtime;

@@ -11,6 +11,7 @@ use vm::{CallId, Data, Intent};
 use super::record::OriginalCall;
 use super::services::PendingCall;
 use super::{TestError, TestWorker, address, json, listed};
+use crate::Event;
 
 /// The sender of calls that a test makes.
 const CALLER: &str = "caller";
@@ -222,6 +223,33 @@ impl TestWorker {
         };
         self.settle()?;
         Ok(was_open)
+    }
+}
+
+/// Returns the answer to a call of the test that a dead letter stands for: a reply, or the refusal of an ended workflow.
+pub(super) fn reply_in(event: &Event) -> Option<(CallId, Data)> {
+    let Event::DeadLetter {
+        intent,
+        message,
+        cause,
+        ..
+    } = event
+    else {
+        return None;
+    };
+    match intent {
+        Intent::Reply(call) if call.run == CALLER_RUN => Some((*call, message.clone())),
+        Intent::Call(call) if call.run == CALLER_RUN && cause.code == cluster::codes::ENDED => {
+            let fields = [("code", &cause.code), ("message", &cause.message)];
+            let fields = fields
+                .into_iter()
+                .map(|(name, text)| (name.into(), Data::text(text.as_str())));
+            Some((
+                *call,
+                Data::error(vm::data::ErrorKind::Error, fields.collect()).ok()?,
+            ))
+        }
+        _ => None,
     }
 }
 

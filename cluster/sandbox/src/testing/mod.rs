@@ -62,7 +62,7 @@ use vm::data::JsonError;
 use vm::{Data, Intent, Limits, Program, ScriptError};
 
 use crate::run::{RunError, named_worker};
-use crate::{Event, InjectedMessage, SandboxError};
+use crate::{InjectedMessage, SandboxError};
 
 pub use calls::{CALLER_RUN, OpenCall};
 pub use options::TestOptions;
@@ -361,14 +361,8 @@ impl TestWorker {
                 let functions = &running.sandbox.services().functions.clone();
                 for event in running.sandbox.take_events() {
                     if let Some(project) = &mut self.project {
-                        if let Event::DeadLetter {
-                            intent: Intent::Reply(call),
-                            message,
-                            ..
-                        } = &event
-                            && call.run == CALLER_RUN
-                        {
-                            self.record.replies.push((*call, message.clone()));
+                        if let Some(reply) = calls::reply_in(&event) {
+                            self.record.replies.push(reply);
                             continue;
                         }
                         project.add(&running.root, &event);

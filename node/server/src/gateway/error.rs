@@ -262,6 +262,9 @@ impl GatewayError {
             GatewayError::ReplayDiffers(_) => {
                 "this is a bug in Troupe; please report it with the instance's history"
             }
+            GatewayError::DiskFull { .. } => {
+                "free some space; the setting `disk_reserve_mib` is how much must stay free"
+            }
             GatewayError::BadBody(_) => "correct the body; a message is a single JSON value",
             GatewayError::TooLarge { .. } => {
                 "store large data externally and send a reference to it; the setting `message_kib_max` limits a message, up to 8 MiB"

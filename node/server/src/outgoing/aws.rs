@@ -12,6 +12,7 @@ use aws_sigv4::http_request::{
 use aws_sigv4::sign::v4::SigningParams;
 use cluster_raft::ports::http::{HttpError, HttpRequest};
 use hyper::header::{HeaderName, HeaderValue};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
 use url::Url;
 
 use super::policy::EgressPolicy;
@@ -104,6 +105,18 @@ fn select(
     Ok(secrets.into_keys().next())
 }
 
+/// Returns the path that S3 verifies: the object's key, encoded again. Only the official SDKs already send that form.
+fn canonical_s3_path(path: &str) -> String {
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'/')
+        .remove(b'-')
+        .remove(b'.')
+        .remove(b'_')
+        .remove(b'~');
+    let key = Vec::from_iter(percent_decode_str(&path.replace('+', " ")));
+    percent_encode(&key, ESCAPED).to_string()
+}
+
 fn signature_headers(
     scope: &Scope<'_>,
     key: String,
@@ -111,7 +124,9 @@ fn signature_headers(
     hop: &Hop,
 ) -> Result<Vec<(HeaderName, HeaderValue)>, HttpError> {
     let mut settings = SigningSettings::default();
+    let mut url = url.clone();
     if scope.service == "s3" || scope.service.starts_with("s3-") {
+        url.set_path(&canonical_s3_path(url.path()));
         settings.percent_encoding_mode = PercentEncodingMode::Single;
         settings.uri_path_normalization_mode = UriPathNormalizationMode::Disabled;
     }
@@ -164,4 +179,15 @@ fn signature_headers(
         ))
     };
     signed.output().headers().map(typed).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn an_object_key_is_signed_in_one_form() {
+        let canonical = "/b/%281%29//a%3Db%20%2B%C3%A9~.txt";
+        for path in ["/b/(1)/%2Fa=b+%2b%c3%a9~.txt", canonical] {
+            assert_eq!(super::canonical_s3_path(path), canonical);
+        }
+    }
 }

@@ -75,7 +75,9 @@ pub(in crate::commands) fn run(arguments: &DoctorArguments) -> anyhow::Result<Ex
                 checks.extend(secrets::all(directory));
             }
             let node = &arguments.node;
-            let has_address = node.http.is_some() || node.config.is_some();
+            // Only flags take precedence over `TROUPE_URL`, which selects the cluster for every other command.
+            let has_address = node.http.is_some() && node.http != std::env::var("TROUPE_HTTP").ok()
+                || node.config.is_some();
             checks.extend(match url_from_environment()? {
                 Some(url) if !has_address => [cluster::at(&url), of_data(&url)].concat(),
                 _ => [cluster::all(&config), of_data(&cluster::url(&config))].concat(),

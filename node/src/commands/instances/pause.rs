@@ -1,5 +1,7 @@
 //! `troupe pause` and `troupe resume`. While an instance is paused, its messages and due timers are held back.
 
+use std::time::{Duration, Instant};
+
 use api::InstanceView;
 
 use super::all_instances;
@@ -7,9 +9,14 @@ use crate::arguments::{InstanceArguments, Output};
 use crate::client::{Client, instance_path};
 use crate::output;
 
+/// How long a resumed run is watched. Its step first repeats a request, which may be refused again.
+pub(in crate::commands) const WATCH: Duration = Duration::from_secs(1);
+
 pub(in crate::commands) fn run(arguments: &InstanceArguments) -> anyhow::Result<()> {
     let view = post(arguments, "pause", "", None)?;
-    if arguments.client.output == Output::Table {
+    if arguments.client.output == Output::Json {
+        output::json(&view)?;
+    } else {
         let (name, key) = (&view.name, &view.key);
         output::line(&format!(
             "paused    {name}/{key}: {} messages queued; resume with `troupe resume {name}/{key}`",
@@ -34,7 +41,10 @@ pub(in crate::commands) fn resume(
         },
         decision,
     )?;
-    if arguments.client.output == Output::Table {
+    let view = suspension_of(arguments, &view).unwrap_or(view);
+    if arguments.client.output == Output::Json {
+        output::json(&view)?;
+    } else {
         output::line(&format!("resumed   {}/{}", view.name, view.key));
         output::line(&format!("status    {}", view.status));
     }
@@ -46,7 +56,7 @@ pub(in crate::commands) fn resume(
         let hint = if error.message.contains("`troupe resume`") {
             ""
         } else {
-            "\nhint: fix the script, deploy it, and resume again"
+            "\nhint: deploy a fix or remove the cause, and resume again"
         };
         anyhow::bail!(
             "the run was suspended again: {}{hint}",
@@ -54,6 +64,19 @@ pub(in crate::commands) fn resume(
         );
     }
     Ok(())
+}
+
+/// Returns the run if it is soon suspended again. The client may lack the permission to read it.
+fn suspension_of(arguments: &InstanceArguments, resumed: &InstanceView) -> Option<InstanceView> {
+    let (client, started) = (Client::new(&arguments.client), Instant::now());
+    while resumed.edition >= Some(3) && resumed.status == "waiting" && started.elapsed() < WATCH {
+        std::thread::sleep(WATCH / 10);
+        let view: InstanceView = client.get(&instance_path(&arguments.instance)).ok()?;
+        if view.status != "waiting" {
+            return (view.status == "suspended").then_some(view);
+        }
+    }
+    None
 }
 
 fn post(
@@ -64,10 +87,5 @@ fn post(
 ) -> anyhow::Result<InstanceView> {
     let path = format!("{}/{action}{query}", instance_path(&arguments.instance));
     let view = Client::new(&arguments.client).post(&path, &decision, None);
-    let view: InstanceView =
-        view.map_err(|error| all_instances::suggest(error, action, &arguments.instance))?;
-    if arguments.client.output == Output::Json {
-        output::json(&view)?;
-    }
-    Ok(view)
+    view.map_err(|error| all_instances::suggest(error, action, &arguments.instance))
 }

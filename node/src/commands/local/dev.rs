@@ -248,7 +248,10 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool, runs_service
                 }
             }
             let workers = deployed.iter().flat_map(|each| each.program.workers());
-            let names: Vec<&str> = workers.map(|worker| worker.name.as_str()).collect();
+            let mut names: Vec<&str> = workers.map(|worker| worker.name.as_str()).collect();
+            // A program also contains the workers that it imports.
+            let mut seen = std::collections::BTreeSet::new();
+            names.retain(|name| seen.insert(*name));
             let served = node.components.gateway.names(&namespace);
             let served: Vec<&str> = served.iter().map(|(name, _)| name.as_str()).collect();
             if let Some(left) = left(&served, &names) {

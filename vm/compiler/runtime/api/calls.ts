@@ -1,12 +1,13 @@
 // The functions that reach services, other workers and HTTP servers. Outside steps, a request is a step of its own.
 
 import { describeCall, describeHttp, isSame } from "./contents.ts";
-import { isCancellation, mark, misuse } from "./errors.ts";
+import { isCancellation, locate, mark, misuse } from "./errors.ts";
 import { takeRevival } from "./operator.ts";
 import { NO_OPTIONS, readKey, readOptions } from "./options.ts";
 import type { Options } from "./options.ts";
 import type { CallOptions, Message, Outgoing, Step, Task } from "./records.ts";
 import { request } from "./requests.ts";
+import { checkPlaceholders } from "./secrets.ts";
 import { currentTask, nextRequestId, scheduler } from "./tasks.ts";
 import { execute } from "./tries.ts";
 
@@ -60,6 +61,7 @@ async function callWorker(caller: Task, kind: string, send: (options: object) =>
     return result;
   } catch (error) {
     if (takeRevival()) return callWorker(caller, kind, send);
+    locate(error);
     throw isCancellation(error) && (error as Message).passing === undefined && !(error as Message).value ? error : mark(error, "refusal");
   }
 }
@@ -78,6 +80,7 @@ function callHttp(to: Address, message: Message, options: CallOptions & { key?: 
   if (key !== undefined || Object.keys(retry ?? {}).length > 0) {
     misuse("E0207", '`key` and `retry` are options of a step, not of `fetch`; write `step("charge", () => fetch(…), { key })`');
   }
+  checkPlaceholders(message?.headers);
   const caller = currentTask();
   const steps = caller.step ? [caller.step] : (caller.frame.aborted ?? []);
   const isKnownKey = (key: string): boolean => steps.some(({ log }) => log?.requests.findLast(it => it.libraryKey === key));

@@ -5,6 +5,7 @@ import { scheduler } from "./tasks.ts";
 
 const isDeploying = native("isDeploying");
 const KIND = Symbol("kind");
+const FRAME = "\n    at ";
 const CAUSES_MAX = 16;
 const THROWN_MAX = 16;
 
@@ -28,6 +29,14 @@ export function mark<Thrown>(error: Thrown, kind: ErrorKind, frame?: Frame): Thr
     frame.thrown = [[error, kind] as [unknown, ErrorKind], ...(frame.thrown ?? [])].slice(0, THROWN_MAX);
   }
   return error;
+}
+
+/** Gives an error without a stack, such as that of a reply, the calls that await the current one. */
+export function locate(error: unknown): void {
+  if (!(error instanceof Error) || isCancellation(error) || String(error.stack).includes(FRAME)) return;
+  const here = String(new Error().stack);
+  const at = here.indexOf(FRAME);
+  if (at >= 0) Reflect.defineProperty(error, "stack", { value: `${error}${here.slice(at)}`, writable: true, configurable: true });
 }
 
 /** Marks an error as handled. The VM would otherwise suspend the run for one of its own that only the runtime has caught. */

@@ -1,6 +1,6 @@
 // Runs the function of a step until it has a result, is refused, or must stop.
 
-import { FinalError, coded, dismiss, isCancellation, kindOf, mark, messageOf } from "./errors.ts";
+import { FinalError, coded, dismiss, isCancellation, kindOf, locate, mark, messageOf } from "./errors.ts";
 import { beginTry, discard, forEachRequest, hasSucceeded, isUnsettled, mayHaveActed, reportUnknown, sourceOfToken } from "./log.ts";
 import { labelOf, resumes, suspend } from "./operator.ts";
 import { DEFAULT_RETRY } from "./options.ts";
@@ -172,6 +172,7 @@ export async function execute(step: Step): Promise<unknown> {
     scheduler("endTask", scope);
     return value;
   } catch (error) {
+    locate(error);
     if (kindOf(error, step.caller.frame) === "refusal") refuse(step, step.log!, error);
     else interrupt(step, error);
     scheduler("endTask", scope, error);

@@ -304,7 +304,7 @@ fn nodes(view: &ClusterView) -> Check {
             ),
             silence_hint(
                 view,
-                "start them; if one is permanently lost, use `troupe cluster drain` and `troupe cluster remove`",
+                "start them; if one is permanently lost, use `troupe cluster drain` and `troupe cluster remove`, or without a quorum `troupe cluster recover`",
             ),
         )
     }

@@ -76,8 +76,22 @@ pub(in crate::commands) fn run_batch(
     request: &StartBatch,
     form: Output,
 ) -> anyhow::Result<ExitCode> {
+    if let Some(worker) = request.filter.as_ref().and_then(|it| it.worker.as_ref()) {
+        anyhow::ensure!(
+            !is_unknown(client, worker),
+            "there is no worker `{worker}`\nhint: `troupe list --count` lists the workers"
+        );
+    }
     let started: BatchView = client.post("/batches", request, None)?;
     follow(client, started, form)
+}
+
+/// Returns whether a worker certainly is not deployed and has no instances, so that its name is probably misspelt.
+fn is_unknown(client: &Client, worker: &str) -> bool {
+    let deployed = client.get::<api::DeployedWorkerPage>("/programs");
+    let counted = || client.get::<api::CountPage>("/instances/counts");
+    deployed.is_ok_and(|page| page.workers.iter().all(|it| it.worker.name != worker))
+        && counted().is_ok_and(|page| page.workers.iter().all(|it| it.name != worker))
 }
 
 pub(in crate::commands) fn run(arguments: &JobsArguments) -> anyhow::Result<ExitCode> {

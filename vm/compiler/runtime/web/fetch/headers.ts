@@ -43,7 +43,9 @@ function headerValue(value: unknown): HeaderValue {
 /** A secret reads as its placeholder, which the node also replaces, so that a copy of the header works. */
 function textOf(value: HeaderValue): string {
   if (typeof value === "string") return value;
-  return `${value.prefix ?? ""}troupe_secret_0_${value.secret.length}_${value.secret}`;
+  const placeholder = `troupe_secret_0_${value.secret.length}_${value.secret}`;
+  runtime.namedSecrets?.add(placeholder);
+  return `${value.prefix ?? ""}${placeholder}`;
 }
 
 export function joinValues(values: string | HeaderValue[], name: string): string {
