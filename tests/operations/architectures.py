@@ -5,6 +5,7 @@
   data       the arm64 binary opens and continues the data of each release
   cluster    one arm64 and two x86-64 nodes have the same state hashes, also after restarts
 
+Use optimized binaries: under emulation, the nodes of a debug build can miss the deadlines of the checks.
 Exit code: 0 if the test passed, 1 if it failed, 3 if a tool is not available.
 """
 
@@ -58,8 +59,7 @@ def language(testbed: Testbed, native: Path, emulated: Path) -> None:
         for path, text in {**case.files, "messages": case.blocks.get("messages", "")}.items():
             (directory / path).parent.mkdir(parents=True, exist_ok=True)
             (directory / path).write_text(text)
-        # `troupe run` cannot lower a limit, so the cases that do so run with the defaults.
-        flags = [f"{name}={value}" for name, value in case.flags.items() if name != "--limits"]
+        flags = [f"{name}={value}" for name, value in case.flags.items()]
         command = ["run", "--messages", "messages", *flags] if "output" in case.blocks else ["check"]
         results = []
         for binary in (native, emulated):
@@ -117,27 +117,22 @@ class MixedCluster:
 
     def compare(self, instance: str, status: str = "waiting") -> None:
         until(f"{instance} to be {status}", partial(self.has_status, instance, status), PATIENCE_S)
-        shards = until("the replicas to reach the same log index", self.shards_at_one_index, PATIENCE_S)
-        hashes = [shard["state_hash"] for shard in shards]
-        if len(set(hashes)) > 1:
-            raise Failure(f"the replicas differ after {instance}: {hashes}")
-        # A replica that diverged is rebuilt from the others, and then has their hash.
+        shard = until(f"equal state hashes after {instance}", partial(self.agreed_shard, instance), PATIENCE_S)
+        print(f"cluster: {instance}: {shard['state_hash']} at index {shard['applied']}", flush=True)
+
+    def agreed_shard(self, instance: str) -> Any:
+        shards = self.shards_at_one_index() or []
+        # A busy replica reports the hash of an earlier checkpoint, so only the nodes' own comparison proves a
+        # difference. It must be noticed here, because the replica is then rebuilt from the others.
         for node in self.nodes:
             if lines := re.findall(r".*(?:diverge|panic).*", node.log.read_text()):
                 raise Failure(f"{node.name}, after {instance}: {lines[0]}")
-        print(f"cluster: {instance}: {hashes[0]} at index {shards[0]['applied']}", flush=True)
+        hashes = {shard["state_hash"] for shard in shards}
+        return shards[0] if len(hashes) == 1 and all(hashes) else None
 
 
 def cluster(testbed: Testbed, native: Path, emulated: Path) -> None:
     mixed = MixedCluster(testbed, native, emulated)
-    samples = shutil.copytree(ROOT / "tests/platform", testbed.directory / "samples")
-    for sample in SAMPLES:
-        (samples / "entry.js").write_text(SAMPLE_WORKER % sample)
-        instance = f"Sample/{sample.replace('/', '-')}"
-        mixed.command("deploy", samples / "entry.js")
-        mixed.start(instance)
-        mixed.compare(instance, "completed")
-
     mixed.command("deploy", Path(__file__).with_suffix(".js"))
     for negate in (True, False):
         instances = [f"{worker}/{'negated' if negate else 'plain'}" for worker in ("Numbers", "NanInTree", "NanInStep")]
@@ -152,6 +147,14 @@ def cluster(testbed: Testbed, native: Path, emulated: Path) -> None:
             for instance in instances:
                 mixed.command("send", instance, json.dumps({"seed": seed}))
                 mixed.compare(instance)
+
+    samples = shutil.copytree(ROOT / "tests/platform", testbed.directory / "samples")
+    for sample in SAMPLES:
+        (samples / "entry.js").write_text(SAMPLE_WORKER % sample)
+        instance = f"Sample/{sample.replace('/', '-')}"
+        mixed.command("deploy", samples / "entry.js")
+        mixed.start(instance)
+        mixed.compare(instance, "completed")
 
 
 def test(testbed: Testbed) -> None:
