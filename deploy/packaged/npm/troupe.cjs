@@ -23,11 +23,11 @@ const [path, words] = [binary(), process.argv.slice(2)];
 process.execve?.(path, [path, ...words], process.env);
 
 const child = spawn(path, words, { stdio: "inherit" });
-for (const signal of ["SIGTERM", "SIGHUP"]) process.on(signal, () => child.kill(signal));
+for (const signal of ["SIGTERM", "SIGHUP"]) process.on(signal, received => child.kill(received));
 // A terminal sends SIGINT to the binary too, and a second one would cut its shutdown short.
 process.on("SIGINT", () => process.stdin.isTTY || process.stderr.isTTY || child.kill("SIGINT"));
 child.on("error", error => {
   console.error(`troupe: cannot run ${path}: ${error.message}`);
   process.exit(1);
 });
-child.on("exit", (code, signal) => process.exit(code ?? 128 + constants.signals[signal]));
+child.on("exit", (code, signal) => process.exit(signal ? 128 + constants.signals[signal] : code));
