@@ -136,7 +136,7 @@ pub struct RecordArguments {
     /// Write NAME.test.js and NAME.story.json [default: named after the first instance]
     #[arg(long, value_name = "NAME", value_hint = ValueHint::FilePath)]
     pub to: Option<PathBuf>,
-    /// Start recording at this step number or time (see `troupe replay --help`) [default: the start of the history]
+    /// Start recording at this step number or time (see `troupe replay --help`) [default: the start of the history, or the last migration]
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
     pub from: Option<String>,
     /// Stop recording at this step number or time

@@ -1,6 +1,7 @@
 //! Tests operator tasks: pausing, counting, metrics, `troupe doctor`, loss of quorum, and the gateway's limits.
 
 mod console;
+mod declined;
 mod details;
 mod erasure;
 mod handovers;

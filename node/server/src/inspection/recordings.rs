@@ -202,18 +202,7 @@ impl Inspection {
             return Err(too_long(&format!("more than {INSTANCES_MAX} instances")));
         }
         let shard = self.gateway.shard_of(&part.of)?;
-        let mut replayed = self.replay_part(shard, part).await?;
-        let moved = replayed
-            .steps
-            .iter()
-            .rev()
-            .find(|(_, record)| is_migration(record));
-        if let Some((moved, _)) = moved {
-            // Steps before a migration ran a different program, so the current one cannot replay them.
-            replayed.part.first = moved + 1;
-            replayed.part.may_grow = false;
-            replayed = self.replay_part(shard, replayed.part).await?;
-        }
+        let mut replayed = self.replay_last_program(shard, part).await?;
         let initial = match replayed.steps.first() {
             Some((_, first)) if !starts_run(first) => {
                 self.initial_step(gathered, shard, &replayed).await
@@ -259,6 +248,32 @@ impl Inspection {
         }
         gathered.histories.insert(replayed.part.of, steps);
         Ok(())
+    }
+
+    /// Replays the end of a range, from the last migration that a step follows. One program cannot replay those of another.
+    async fn replay_last_program(
+        &self,
+        shard: ShardId,
+        part: Part,
+    ) -> Result<ReplayedPart, GatewayError> {
+        let replayed = self.replay_part(shard, part).await?;
+        if !replayed
+            .steps
+            .iter()
+            .any(|(_, record)| is_migration(record))
+        {
+            return Ok(replayed);
+        }
+        let (mut part, mut steps) = (replayed.part, replayed.steps.iter().rev());
+        if let Some((last, _)) = steps.clone().find(|(_, record)| !is_migration(record)) {
+            part.last = *last;
+        }
+        if let Some((moved, _)) =
+            steps.find(|(step, record)| *step <= part.last && is_migration(record))
+        {
+            (part.first, part.may_grow) = (moved + 1, false);
+        }
+        self.replay_part(shard, part).await
     }
 
     /// Builds the initial step of a recording that starts mid-run, from the state before the range.
@@ -523,6 +538,17 @@ async fn compute(gathered: &Gathered, hide: Vec<String>) -> Result<Recording, Ga
             .values()
             .any(|program| program.sources().iter().any(has_secret))
         {
+            if let Some(step) = recording
+                .steps
+                .iter()
+                .find(|it| it.input.in_progress().is_some())
+            {
+                return Err(RecordingError::LateStart(format!(
+                    "a recording of {} from step {} needs its program, which has a readable secret; record from the start of \
+                     the run, with --until before its first migration, or test a change with `troupe replay --with`",
+                    step.of, step.step
+                )));
+            }
             recording.scripts.clear();
         }
         Ok::<_, RecordingError>(recording)

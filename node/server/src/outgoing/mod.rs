@@ -91,6 +91,14 @@ impl OutgoingClient {
         OutgoingClient { responses, ..self }
     }
 
+    fn pools_for(&self, request: &HttpRequest, url: &Url) -> Result<&Pools, HttpError> {
+        Ok(match self.egress.check(&request.namespace, url)? {
+            AddressScope::Public => &self.public,
+            AddressScope::Private => &self.private,
+            AddressScope::Any => &self.any,
+        })
+    }
+
     /// Sends a request and follows its redirects.
     async fn exchange(
         &self,
@@ -111,20 +119,24 @@ impl OutgoingClient {
         }
         .apply(&mut url, &mut hop)?;
         aws::sign(egress, request, &url, &mut hop)?;
-        let mut redirects = 0;
+        let (mut redirects, mut may_have_written) = (0, false);
         loop {
-            let pools = match self.egress.check(&request.namespace, &url)? {
-                AddressScope::Public => &self.public,
-                AddressScope::Private => &self.private,
-                AddressScope::Any => &self.any,
+            let failed = move |error| {
+                if may_have_written {
+                    after_write(error, options)
+                } else {
+                    error
+                }
             };
+            let pools = self.pools_for(request, &url).map_err(failed)?;
             let pool = pools.select(options.is_standard && url.scheme() == "https");
             let message = message(&url, &hop)?;
             let response = if options.is_at_most_once {
-                body::within(options, pool.send(message)).await?
+                body::within(options, pool.send(message)).await
             } else {
-                body::within(options, pool.send_repeatable(message)).await?
-            };
+                body::within(options, pool.send_repeatable(message)).await
+            }
+            .map_err(failed)?;
             let next = match request.redirects_max {
                 Some(max) => redirect::next(&url, &response)?.map(|next| (next, max)),
                 None => None,
@@ -150,6 +162,7 @@ impl OutgoingClient {
                     "a redirect would send a secret to another origin, {next}"
                 )));
             }
+            may_have_written |= !hop.method.is_safe() && response.status().as_u16() < 307;
             hop = hop.redirected(&url, &next, response.status())?;
             url = next;
         }
@@ -187,6 +200,22 @@ impl HttpClient for OutgoingClient {
             response.body = budget::attach(response.body, reservation);
             Ok((response, rest.map(|rest| rest.into_stream(redactor))))
         })
+    }
+}
+
+/// Converts the error of a request that follows a redirected write, so that the write does not count as unsent.
+fn after_write(error: HttpError, options: ReadOptions) -> HttpError {
+    match error {
+        HttpError::Unreachable(reason) => {
+            HttpError::Connection(format!("after a redirect: {reason}"))
+        }
+        // Earlier editions document the code of the refusal.
+        error if error.is_refusal() && (options.is_standard || options.is_at_most_once) => {
+            HttpError::Redirect(format!(
+                "the server received the request and redirected it, but {error}"
+            ))
+        }
+        error => error,
     }
 }
 

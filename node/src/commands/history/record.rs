@@ -32,6 +32,7 @@ pub(in crate::commands) fn run(arguments: &RecordArguments) -> anyhow::Result<()
         }
     }
     let recording = fetch(arguments)?;
+    check_range(&recording)?;
     write(&story, &format!("{recording}\n"))?;
     write(&test, &text(arguments, &name))?;
     for child in missing_children(&recording) {
@@ -78,6 +79,28 @@ fn fetch(arguments: &RecordArguments) -> anyhow::Result<JsonText> {
         _ => "/recordings".to_owned(),
     };
     client.post(&path, &request, None)
+}
+
+/// Rejects a recording whose test could not fail, and reports the instances whose first turns it lacks.
+fn check_range(recording: &JsonText) -> anyhow::Result<()> {
+    let Ok(recording) = sandbox::recording::read(recording.as_str()) else {
+        return Ok(());
+    };
+    anyhow::ensure!(
+        !recording.steps.is_empty(),
+        "the range has no turns; see `troupe history` for --from and --until"
+    );
+    for step in recording
+        .steps
+        .iter()
+        .filter(|it| it.input.in_progress().is_some())
+    {
+        eprintln!(
+            "note: the recording of {} begins after step {}; a recording never spans a migration",
+            step.of, step.step
+        );
+    }
+    Ok(())
 }
 
 /// Returns the children that recorded instances spawned but that the recording lacks.

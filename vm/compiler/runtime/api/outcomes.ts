@@ -7,6 +7,8 @@ import { scheduler } from "./tasks.ts";
 const QUOTE_MAX = 200;
 /** The codes with which a node declines to send a request. */
 const NOT_SENT = /^(E-service-request|E-http-not-allowed|E-secret-.*|E0303)$/;
+/** Those of them whose cause is a setting or a secret of the node. */
+const DECLINED = /^(E-http-not-allowed|E-secret-(unknown|host|place))$/;
 /** In response to a resend, these say nothing about the first request. */
 const UNSETTLING = [400, 401, 403, 409, 422];
 
@@ -65,6 +67,18 @@ function retryAfterOf(answer: Message): number | undefined {
   return delay > 0 ? delay : undefined;
 }
 
+/** A server may redirect after it has performed a write, so the status of the later response says nothing about that. */
+function isRedirectedWrite({ type, first }: Request, answer: Message): boolean {
+  if (type !== "http" || !first || answer.status === undefined || typeof answer.url !== "string") return false;
+  const [sent, received] = [String((first as Message).url), answer.url].map(url => url.split("?", 1)[0].replace(/\/$/, ""));
+  return sent !== received && !sent.includes("troupe_secret_");
+}
+
+/** Returns whether the node has declined a request for a reason that an operator can remove. */
+export function isDeclined(request: Request | undefined): boolean {
+  return request?.outcome?.failure === "bug" && DECLINED.test(String((request.outcome.value as Message | undefined)?.code));
+}
+
 /** Records how an attempt has ended. A request that was in doubt stays so until it has a definite answer. */
 export function record(request: Request, value: unknown, isThrown: boolean, wasInDoubt: boolean): Outcome {
   const { repeated, status } = request.type === "http" ? ((value ?? {}) as Message) : ({} as Message);
@@ -78,7 +92,7 @@ export function record(request: Request, value: unknown, isThrown: boolean, wasI
     outcome.status = typeof answer.status === "number" ? answer.status : undefined;
     outcome.retryAfter = retryAfterOf(answer);
   }
-  request.state = state === "unsent" && isResent ? "unknown" : state;
+  request.state = state === "unsent" && (isResent || isRedirectedWrite(request, value as Message)) ? "unknown" : state;
   if (request.state !== "unknown") request.doubtSince = undefined;
   request.obstacle = obstacle;
   return (request.outcome = outcome);

@@ -4,7 +4,7 @@ import { FinalError, coded, dismiss, isCancellation, kindOf, locate, mark, messa
 import { beginTry, discard, forEachRequest, hasSucceeded, isUnsettled, mayHaveActed, reportUnknown, sourceOfToken } from "./log.ts";
 import { labelOf, resumes, suspend } from "./operator.ts";
 import { DEFAULT_RETRY } from "./options.ts";
-import { describeFailure } from "./outcomes.ts";
+import { describeFailure, isDeclined } from "./outcomes.ts";
 import type { ErrorKind, Log, Step, Task } from "./records.ts";
 import { applyDecision, withdrawRefusal } from "./requests.ts";
 import { save } from "./results.ts";
@@ -41,7 +41,8 @@ function checkLastRequest(step: Step, log: Log): void {
   const hasNotUndone = step.isUndo && !last.isRead && !GONE.includes(status!);
   // The code after the step may have suspended the run over this answer, and the operator has since fixed a setting or a secret.
   const mayBeFixed = failure === "bug" && log.resumes !== resumes;
-  if (mustRepeat || hasNotUndone || mayBeFixed) throw mark(new Error(describeFailure(last)), failure);
+  const mustStop = step.name === "" && isDeclined(last);
+  if (mustRepeat || hasNotUndone || mayBeFixed || mustStop) throw mark(new Error(describeFailure(last)), failure);
 }
 
 /** Decides the kind of an error by the last request, unless it has one. */
@@ -96,7 +97,10 @@ async function tryUntilSettled(step: Step): Promise<unknown> {
       scheduler("endTask", scope, thrown);
       if (log.last?.isRevived) dismiss(thrown);
       const error = log.last?.isRevived ? withdrawRefusal(log.last) : thrown;
-      const kind = classify(step, log, error);
+      const classified = classify(step, log, error);
+      // A declined request stops at its step, like one without attempts left, so that no `finally` block runs before the resume.
+      const needsOperator = classified === "bug" && isDeclined(log.last);
+      const kind = needsOperator ? "transient" : classified;
       // The operator may have removed the cause of a bug, such as a wrong secret, so the step tries once more.
       const isResumed = log.resumes !== resumes;
       if (kind === "bug" && !isResumed) throw mark(error, kind, caller.frame);
@@ -106,8 +110,8 @@ async function tryUntilSettled(step: Step): Promise<unknown> {
       await runtime.cancelScope(scope).finally(() => (attempt.isAbandoned = true));
       if (kind === "refusal") throw mark(error, kind, caller.frame);
       if (isResumed) failures = 0;
-      else if (failures < (options.retry ?? DEFAULT_RETRY).attempts) await scheduler("backOff", backoff(step, log, failures));
-      else if (options.otherwise) throw mark(error, kind, caller.frame);
+      else if (!needsOperator && failures < (options.retry ?? DEFAULT_RETRY).attempts) await scheduler("backOff", backoff(step, log, failures));
+      else if (!needsOperator && options.otherwise) throw mark(error, kind, caller.frame);
       else {
         const given = await awaitResume(step, log, error, failures);
         if (given) return given[0];

@@ -73,8 +73,13 @@ export function receivedResponse(outcome: Outcome, request: Target, stream?: Bod
     if (!headers.has("content-type")) headers.set("content-type", "application/json");
     payload = payloadOf(JSON.stringify(body));
   }
-  const redirected = url !== request.url;
+  const redirected = url !== request.url && withoutSecrets(url) !== withoutSecrets(request.url);
   return withState({ status, statusText, type: "basic", url, redirected, hasFrozenHeaders: true, headers, payload });
+}
+
+/** The URL of a response has a secret in its redacted form, and that of its request has the placeholder. */
+function withoutSecrets(url: string): string {
+  return url.split(/([=&/?])/).map(part => (part.includes("troupe_secret_") || part.includes("[secret]") ? "" : part)).join("");
 }
 
 function withState(state: ResponseState): Response {
