@@ -567,7 +567,7 @@ pub struct GetArguments {
     /// Read from the contacted node's own replica instead of the shard's leader; the result may be slightly stale
     #[arg(long)]
     pub local: bool,
-    /// Also print the run's id, position in history, program, edition, shard and size
+    /// Also print the run's id, position in history, program, edition, shard and size; implied before edition 3
     #[arg(long, short)]
     pub verbose: bool,
     /// Print the result of this query, a read-only function that the worker defines in its `query` option

@@ -183,11 +183,15 @@ impl Cluster {
             .iter()
             .map(|(name, source)| json!({ "name": name, "source": source }))
             .collect();
-        self.any()
-            .http()
-            .post("/v1/programs", &json!({ "files": files }))
-            .expect(200)
-            .body
+        // On a busy machine, a leader can change during a deploy. Deploying again completes it.
+        let response = until("a deploy with a known outcome", TIMEOUT, || {
+            let response = self
+                .any()
+                .http()
+                .post("/v1/programs", &json!({ "files": files }));
+            (response.body["code"] != "E-outcome-unknown").then_some(response)
+        });
+        response.expect(200).body
     }
 
     /// Deploys all examples.

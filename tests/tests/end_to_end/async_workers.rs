@@ -78,7 +78,7 @@ fn a_class_replies_to_the_clients_that_wait() {
             .json(),
         10
     );
-    let shown = troupe("get Counter/apples --verbose").expect_code(0);
+    let shown = troupe("get Counter/apples").expect_code(0);
     shown.prints(&[
         r#"{"total":5}"#,
         "size=large",

@@ -15,7 +15,7 @@ pub(in crate::commands) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
         path.push_str("?consistency=local");
     }
     let client = &arguments.instance.client;
-    let view: InstanceView = Client::new(client).get(&path)?;
+    let mut view: InstanceView = Client::new(client).get(&path)?;
     if client.output == Output::Json {
         return output::json(&view);
     }
@@ -30,19 +30,23 @@ pub(in crate::commands) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
         output::line("undoing   the completed steps of a saga");
     }
     unresolved(&view.unresolved);
-    if view.mailbox > 0 || arguments.verbose {
-        output::line(&format!("mailbox   {}", view.mailbox));
+    // Scripts may read these lines for the instances of earlier editions.
+    if arguments.verbose || view.edition < Some(3) {
+        print_internals(&view);
+    } else {
+        view.size = None;
+        if view.mailbox > 0 {
+            output::line(&format!("mailbox   {}", view.mailbox));
+        }
     }
     print_values(&view);
-    if arguments.verbose {
-        print_internals(&view);
-    }
     Ok(())
 }
 
 fn print_internals(view: &InstanceView) {
     output::line(&format!("run       {}", view.run));
     output::line(&format!("step      {}", view.step));
+    output::line(&format!("mailbox   {}", view.mailbox));
     output::line(&format!("program   {}", view.program));
     if let Some(edition) = view.edition {
         output::line(&format!("edition   {edition}"));
@@ -53,9 +57,6 @@ fn print_internals(view: &InstanceView) {
         .map(|node| format!(" on {node}"))
         .unwrap_or_default();
     output::line(&format!("shard     {}{node}", view.shard));
-    if let Some(size) = &view.size {
-        print_size(size);
-    }
 }
 
 fn print_values(view: &InstanceView) {
@@ -67,6 +68,9 @@ fn print_values(view: &InstanceView) {
             "state"
         };
         output::line(&format!("{label:<10}{state}"));
+    }
+    if let Some(size) = &view.size {
+        print_size(size);
     }
     if !view.labels.is_empty() {
         let labels = view.labels.iter();

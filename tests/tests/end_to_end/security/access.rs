@@ -87,7 +87,7 @@ fn every_route_rejects_unauthorized_clients() {
                 // This route is authorized by the token in its path rather than by a header, and this token is invalid.
                 "/v1/answers/{answer}" => (404, 404),
                 // Each webhook has its own authentication, and this one does not exist.
-                "/v1/webhooks/{webhook}" => (404, 404),
+                "/v1/webhooks/{webhook}" | "/v1/ns/shop/webhooks/{webhook}" => (404, 404),
                 // Users call this route to obtain a token, and this provider does not exist.
                 "/v1/sign-in/{provider}/token" => (404, 404),
                 _ => (401, 403),
