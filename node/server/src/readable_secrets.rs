@@ -141,6 +141,18 @@ pub fn redact(text: &str) -> Cow<'_, str> {
     redactor().map_or(Cow::Borrowed(text), |redactor| redactor.text(text))
 }
 
+/// Like [`redact`], for a description that a shard has cut off without an ellipsis if it was long.
+pub(crate) fn redact_summary(text: &str) -> String {
+    /// The shortest limit, less the rest of a character.
+    const CUT_BYTES_MIN: usize = 197;
+    if text.len() < CUT_BYTES_MIN {
+        return text.to_owned();
+    }
+    let mut text = redact(&format!("{text}…")).into_owned();
+    text.pop();
+    text
+}
+
 /// Hides the values that the cluster has recorded, and those of later deploys.
 pub(crate) fn follow(mut states: watch::Receiver<Arc<SystemState>>) -> JoinHandle<()> {
     let update = |state: &SystemState| state.secrets.iter().for_each(|it| hide(&it.readable));
@@ -154,6 +166,17 @@ pub(crate) fn follow(mut states: watch::Receiver<Arc<SystemState>>) -> JoinHandl
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn a_secret_is_hidden_wherever_a_summary_is_cut() {
+        super::hide(&["Zq8Lm2/Xv9Tb4Nc7Rk1".to_owned()]);
+        let (path, encoded) = ("a/".repeat(100), "Zq8Lm2%2FXv9Tb4Nc7Rk1");
+        for cut in 4..=encoded.len() {
+            let shown = super::redact_summary(&format!("{path}{}", &encoded[..cut]));
+            assert!(shown.starts_with(&format!("{path}[secret]")), "{shown}");
+        }
+        assert_eq!(super::redact_summary(&path), path);
+    }
+
     #[test]
     fn the_private_parts_of_a_value_are_hidden_too() {
         for (value, password) in [

@@ -12,6 +12,8 @@ const EQUALS: [&[u8]; 2] = [b"=", b"\\u003d"];
 
 /// A shorter start of a secret reveals little, and is often a public prefix.
 const START_BYTES_MIN: usize = 16;
+/// The same before an ellipsis, which shows that the text was cut there.
+const CUT_BYTES_MIN: usize = 4;
 
 static ASCII_FORMS: LazyLock<Vec<Vec<String>>> =
     LazyLock::new(|| (0..128).map(|byte| forms(char::from(byte))).collect());
@@ -101,7 +103,17 @@ impl Secret {
             let is_end = text
                 .get(end)
                 .is_none_or(|next| !next.is_ascii_alphanumeric() && !b"+/=-_%".contains(next));
-            if self.hides_start && end >= START_BYTES_MIN && is_end {
+            // The cut may be within a percent-encoded character.
+            let escape = if text.get(end) == Some(&b'%') { 2 } else { 0 };
+            let is_cut = || {
+                (end..=end + escape).any(|at| {
+                    text.get(at..)
+                        .is_some_and(|it| it.starts_with("…".as_bytes()))
+                })
+            };
+            if self.hides_start
+                && (end >= START_BYTES_MIN && is_end || end >= CUT_BYTES_MIN && is_cut())
+            {
                 Match::Whole(end)
             } else {
                 Match::None

@@ -166,7 +166,7 @@ fn problem_view(
         worker: key.worker.name().to_owned(),
         status: key.kind.as_str().to_owned(),
         code: key.code,
-        message: latest.message.clone(),
+        message: crate::readable_secrets::redact_summary(&latest.message),
         file,
         line,
         instances,
