@@ -51,6 +51,28 @@ enum Kind {
     Ignored,
     /// Ignored by programs, but given to the processes of `troupe dev`.
     ForProcesses,
+    /// Ignored, because its value includes the line of a secret.
+    Unclosed,
+}
+
+/// Returns whether a later line of a value assigns a secret. A quote that is not closed extends to the next one.
+fn includes_secret(value: &str, declared: &Declarations) -> bool {
+    let mut assignments = value
+        .lines()
+        .skip(1)
+        .filter_map(|line| line.split_once('='));
+    assignments.any(|(name, value)| {
+        let name = name.trim().trim_start_matches("export ");
+        // The last line of a PEM key also has an `=`.
+        let looks_secret =
+            is_name(name) && !value.trim_matches('=').is_empty() && is_secret(name, value);
+        looks_secret
+            || declared.required.get(name) == Some(&Required::ReadableSecret)
+            || declared
+                .values
+                .get(name)
+                .is_some_and(|it| placeholder::find(it).is_some())
+    })
 }
 
 /// The variables from the command line.
@@ -94,6 +116,9 @@ impl Variables {
     fn classify(&self, name: &str, value: &str, declared: &Declarations) -> (Kind, bool) {
         let default = declared.values.get(name);
         match declared.required.get(name) {
+            _ if declared.edition.has_workflows() && includes_secret(value, declared) => {
+                (Kind::Unclosed, false)
+            }
             Some(Required::Plain) => (Kind::Plain, false),
             Some(Required::ReadableSecret) => (Kind::ReadableSecret, false),
             None if default.is_some_and(|it| placeholder::find(it).is_some()) => {
@@ -124,7 +149,7 @@ impl Variables {
                 Kind::Secret => {
                     placeholder::new(&secret_name(name, declared), public_prefix(name, value))
                 }
-                Kind::Ignored | Kind::ForProcesses => return None,
+                Kind::Ignored | Kind::ForProcesses | Kind::Unclosed => return None,
             };
             Some((name.clone(), value))
         };
@@ -171,6 +196,10 @@ impl Variables {
         let labels = [
             (Kind::Plain, "variables, stored with the program"),
             (Kind::Secret, "secrets, not uploaded"),
+            (
+                Kind::Unclosed,
+                "warning: ignored, because an unclosed quote makes the line of a secret part of their values",
+            ),
             (
                 Kind::ForProcesses,
                 "only for processes, because `variables` does not declare them",
@@ -319,6 +348,23 @@ mod tests {
             values: env_file::parse(text),
             ..Variables::default()
         }
+    }
+
+    #[test]
+    fn an_unclosed_quote_does_not_upload_the_next_secret() {
+        let variables = Variables {
+            values: env_file::parse("TEXT='one\nsize=2'\nA=\"oops\nAPI_KEY=abc123\nB=\"b\""),
+            ..Variables::default()
+        };
+        let declared = Declarations {
+            edition: vm::Edition::Third,
+            required: ["A", "TEXT"]
+                .map(|name| (name.to_owned(), Required::Plain))
+                .into(),
+            ..Declarations::default()
+        };
+        assert!(variables.public(&declared).keys().eq(["TEXT"]));
+        assert!(variables.notes().concat().contains("unclosed quote"));
     }
 
     #[test]
