@@ -268,7 +268,7 @@ fn a_write_in_doubt_keeps_its_key_when_a_deploy_changes_its_step() {
         });
         format!(
             "import {{ actor, forEach, instanceKey, step }} from 'troupe';
-const retry = {{ attempts: Infinity, backoff: 200, most: 200 }};
+const retry = {{ attempts: Infinity, backoff: 200, most: 5000 }};
 const charge = async () => (await fetch(`http://{}/${{instanceKey()}}`, {{ method: 'POST' }})).status;
 {}",
             bank.host(),
