@@ -6,6 +6,7 @@ mod waits;
 
 use std::io::Read;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
@@ -30,6 +31,7 @@ const MIGRATION_TIMEOUT: Duration = Duration::from_secs(3600);
 const UNPARSABLE: &str = "cannot parse the node's response; it may run a different version";
 
 /// An HTTP client that sends all requests to one node.
+#[derive(Clone)]
 pub struct Client {
     agent: ureq::Agent,
     url: String,
@@ -37,7 +39,7 @@ pub struct Client {
     /// The preference that requests with a body state.
     preference: &'static str,
     /// The length of a long poll, which shrinks to fit the timeout of a proxy.
-    wait_ms: AtomicU64,
+    wait_ms: Arc<AtomicU64>,
 }
 
 /// The environment variable with the path of this client's token file.
@@ -115,7 +117,7 @@ impl Client {
             url: arguments.url.trim_end_matches('/').to_owned(),
             namespace: arguments.namespace.clone(),
             preference: waits::SHORT_WAIT,
-            wait_ms: AtomicU64::new(waits::WAIT_MS_MAX),
+            wait_ms: Arc::new(AtomicU64::new(waits::WAIT_MS_MAX)),
         }
     }
 

@@ -322,3 +322,42 @@ export const Order = workflow(cents => step('pay', () => retrying(it => remote(B
     shop.troupe("resume Order/1").expect_code(0);
     assert_eq!(shop.await_status("Order/1", "completed")["result"], 5);
 }
+
+#[test]
+fn a_waiting_command_says_why_its_instance_has_stalled() {
+    let broken = SHOP.replace("await until(", "cents.a.b; await until(");
+    let shop = Shop::with(&broken);
+    shop.call("Stock/1 add 1");
+    shop.troupe("pause Stock/1").expect_code(0);
+    let waits = [
+        (
+            r#"start Order --key 7 --input {"cents":5} --wait outcome"#,
+            "is suspended: [E0301] TypeError",
+        ),
+        ("result Order/7 --wait", "troupe resume Order/7"),
+        ("call Stock/1 add 1", "Stock/1, which is paused"),
+    ];
+    let log = shop.1.path().join("log");
+    let commands = waits.map(|(words, note)| {
+        let mut command = Command::new(troupe_binary());
+        command
+            .env("TROUPE_URL", shop.0.any().url())
+            .args(words.split(' '));
+        let _ = std::fs::remove_file(&log);
+        let child = command.stderr(std::fs::File::create(&log).unwrap()).spawn();
+        until(note, TIMEOUT, || {
+            std::fs::read_to_string(&log)
+                .unwrap()
+                .contains(note)
+                .then_some(())
+        });
+        child.unwrap()
+    });
+    shop.troupe("resume Stock/1").expect_code(0);
+    shop.deploy(SHOP).expect_code(0);
+    shop.troupe("resume Order/7").expect_code(0);
+    shop.call("Order/7 pack");
+    for mut command in commands {
+        assert!(command.wait().unwrap().success());
+    }
+}

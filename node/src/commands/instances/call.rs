@@ -28,7 +28,8 @@ pub(super) fn print_reply(
     timeout_ms: Option<u64>,
 ) -> anyhow::Result<()> {
     let deadline = timeout_ms.and_then(|ms| Instant::now().checked_add(Duration::from_millis(ms)));
-    let view = match super::waiting::await_message(client, id, Wait::Reply, deadline) {
+    let wait = || super::waiting::await_message(client, id, Wait::Reply, deadline);
+    let view = match super::stalled::report_during(client, to, wait) {
         Err(_) if deadline.is_some_and(|deadline| deadline <= Instant::now()) => bail!(
             "timed out waiting for a reply from {}; the message was accepted, and `troupe trace {id}` shows its \
              progress\nhint: `troupe message {id} --reply` continues to wait",

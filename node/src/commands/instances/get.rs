@@ -95,19 +95,24 @@ fn print_values(view: &InstanceView) {
         output::line(&format!("error     {}", failure(error)));
     }
     if view.status == "suspended" {
-        let remedy = match view.error.as_ref().map(|error| error.code.as_str()) {
-            Some("E0361") => "remove the cause of the failures",
-            Some("E0362" | "E0364") => "choose `--resend`, `--answer` or `--fail`",
-            Some(
-                "E-secret-host" | "E-secret-place" | "E-secret-unknown" | "E-http-not-allowed",
-            ) => "change the secret or the setting that the error names",
-            _ => "deploy a fix or remove the cause",
-        };
-        output::line(&format!(
-            "hint      {remedy}, then run `troupe resume {}/{}`",
-            view.name, view.key
-        ));
+        output::line(&format!("hint      {}", resume_hint(view)));
     }
+}
+
+/// Returns what a suspended instance needs in order to continue.
+pub(super) fn resume_hint(view: &InstanceView) -> String {
+    let remedy = match view.error.as_ref().map(|error| error.code.as_str()) {
+        Some("E0361") => "remove the cause of the failures",
+        Some("E0362" | "E0364") => "choose `--resend`, `--answer` or `--fail`",
+        Some("E-secret-host" | "E-secret-place" | "E-secret-unknown" | "E-http-not-allowed") => {
+            "change the secret or the setting that the error names"
+        }
+        _ => "deploy a fix or remove the cause",
+    };
+    format!(
+        "{remedy}, then run `troupe resume {}/{}`",
+        view.name, view.key
+    )
 }
 
 fn print_wait(view: &InstanceView) {

@@ -14,6 +14,7 @@ pub(super) mod pause;
 pub(super) mod restart;
 pub(super) mod result;
 pub(super) mod send;
+mod stalled;
 pub(super) mod start;
 pub(super) mod waiting;
 pub(super) mod watch;

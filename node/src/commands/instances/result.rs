@@ -41,14 +41,17 @@ pub(super) fn await_end(
     mut run: Option<String>,
 ) -> anyhow::Result<RunResult> {
     let path = format!("{}/result", instance_path(instance));
-    loop {
-        let query = |wait_ms: u64| [("run", run.clone()), ("wait", Some(wait_ms.to_string()))];
-        let result: RunResult = client.poll(|wait_ms| with_query(&path, query(wait_ms)), None)?;
-        if result.has_ended() {
-            return Ok(result);
+    super::stalled::report_during(client, instance, || {
+        loop {
+            let query = |wait_ms: u64| [("run", run.clone()), ("wait", Some(wait_ms.to_string()))];
+            let result: RunResult =
+                client.poll(|wait_ms| with_query(&path, query(wait_ms)), None)?;
+            if result.has_ended() {
+                return Ok(result);
+            }
+            run = Some(result.run);
         }
-        run = Some(result.run);
-    }
+    })
 }
 
 pub(super) fn has_ended(view: &InstanceView) -> bool {

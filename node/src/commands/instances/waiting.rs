@@ -36,10 +36,17 @@ pub(super) fn await_outcome(
     if delivery.wait == Wait::Commit || accepted.outcome.is_some() {
         return Ok(());
     }
-    let mut outcome = await_message(client, &accepted.message, delivery.wait, None)?.outcome;
+    let await_one = |id| {
+        let wait = || await_message(client, id, delivery.wait, None);
+        match &accepted.instance {
+            Some(instance) => super::stalled::report_during(client, instance, wait),
+            None => wait(),
+        }
+    };
+    let mut outcome = await_one(&accepted.message)?.outcome;
     let continues = outcome.as_ref().is_some_and(|it| it.status == "waiting");
     if let (Wait::Turn, true, Some(first)) = (delivery.wait, continues, &accepted.first) {
-        outcome = await_message(client, first, Wait::Turn, None)?.outcome;
+        outcome = await_one(first)?.outcome;
     }
     accepted.outcome = outcome;
     Ok(())

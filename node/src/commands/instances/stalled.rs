@@ -1,0 +1,51 @@
+//! Tells the user when a command waits for an instance that only an operator can continue.
+
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+
+use api::InstanceView;
+
+use crate::client::{Client, instance_path};
+
+/// The delay before a lookup doubles between these bounds, so that a short wait costs no request.
+const DELAY_MIN: Duration = Duration::from_secs(1);
+const DELAY_MAX: Duration = Duration::from_secs(16);
+
+/// Runs `wait`, and prints a note whenever `instance` is found to have stalled meanwhile.
+pub(super) fn report_during<T>(client: &Client, instance: &str, wait: impl FnOnce() -> T) -> T {
+    let (client, path) = (client.clone(), instance_path(instance));
+    let (_waiting, ended) = mpsc::channel::<()>();
+    // The thread is not joined, because a slow lookup must not delay the result.
+    std::thread::spawn(move || {
+        let (mut delay, mut printed) = (DELAY_MIN, None);
+        while ended.recv_timeout(delay) == Err(RecvTimeoutError::Timeout) {
+            delay = DELAY_MAX.min(delay * 2);
+            // The wait reports its own errors, and does not require the permission to read the instance.
+            let Ok(view) = client.get(&path) else {
+                continue;
+            };
+            let current = note(&view);
+            if let Some(note) = current.as_ref().filter(|_| current != printed) {
+                eprintln!("{note}");
+            }
+            printed = current;
+        }
+    });
+    wait()
+}
+
+fn note(view: &InstanceView) -> Option<String> {
+    let name = format!("{}/{}", view.name, view.key);
+    match (view.status.as_str(), &view.error) {
+        ("suspended", Some(error)) => Some(format!(
+            "note: waiting for {name}, which is suspended: {}\nhint: {}",
+            super::get::failure(error),
+            super::get::resume_hint(view)
+        )),
+        ("paused", _) => Some(format!(
+            "note: waiting for {name}, which is paused\nhint: run `troupe resume {name}`, or `troupe resume --all {}` for the whole worker",
+            view.name
+        )),
+        _ => None,
+    }
+}
