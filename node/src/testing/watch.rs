@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::Context;
 use notify::{RecommendedWatcher, RecursiveMode, Watcher};
 
-use super::discovery::{find, plain};
+use super::discovery::find;
 use super::outcome::FileOutcome;
 use crate::output;
 use crate::sources::{is_module, is_test};
@@ -66,17 +66,20 @@ fn directories(paths: &[PathBuf], known: &[FileOutcome]) -> BTreeSet<PathBuf> {
     } else {
         paths.to_vec()
     };
-    let read = known
-        .iter()
-        .flat_map(|outcome| outcome.read.iter().cloned());
+    let read = known.iter().flat_map(|outcome| {
+        outcome
+            .read
+            .iter()
+            .flat_map(|read| [read.clone(), resolved(read)])
+    });
     named
         .into_iter()
         .chain(read)
         .map(|path| {
             if path.is_dir() {
-                path
+                resolved(&path)
             } else {
-                directory_of(&path)
+                resolved(&directory_of(&path))
             }
         })
         .collect()
@@ -105,12 +108,16 @@ fn gather(changes: &Receiver<Vec<PathBuf>>) -> anyhow::Result<BTreeSet<PathBuf>>
             Err(error) => return Err(error.into()),
         }
     }
-    let here = std::env::current_dir()?;
-    let own = |path: PathBuf| match path.strip_prefix(&here) {
-        Ok(inside) => plain(inside),
-        Err(_) => plain(&path),
-    };
-    Ok(changed.into_iter().map(own).collect())
+    Ok(changed.iter().map(|path| resolved(path)).collect())
+}
+
+/// Resolves symbolic links, as macOS does in the paths of its events. The end of the path may have been deleted.
+fn resolved(path: &Path) -> PathBuf {
+    match (path.canonicalize(), path.file_name()) {
+        (Ok(real), _) => real,
+        (Err(_), Some(name)) => resolved(&directory_of(path)).join(name),
+        (Err(_), None) => path.to_owned(),
+    }
 }
 
 /// Returns the tests that the changed files affect.
@@ -128,12 +135,13 @@ fn affected_by(
             else {
                 return true;
             };
-            let directory = directory_of(test);
-            let near = |path: &PathBuf| {
-                let inside = directory == Path::new(".") || path.starts_with(&directory);
-                inside && is_module(path) && !is_test(path)
-            };
-            outcome.read.iter().any(|read| changed.contains(read))
+            let directory = resolved(&directory_of(test));
+            let near =
+                |path: &PathBuf| path.starts_with(&directory) && is_module(path) && !is_test(path);
+            outcome
+                .read
+                .iter()
+                .any(|read| changed.contains(&resolved(read)))
                 || (outcome.discovered_scripts && changed.iter().any(near))
         })
         .collect()

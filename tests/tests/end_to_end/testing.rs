@@ -485,8 +485,11 @@ fn watch_reruns_only_the_affected_tests() {
             "apart.test.js",
             "import { one } from './lib.mjs';\ntest('apart', () => { expect(one).toBe(1); });\n",
         ),
-        ("lib.mjs", "export const one = 1;\n"),
     ]);
+    // The events of a linked file have the path of its target, like all events on macOS.
+    let shared = Project::new(&[("lib.mjs", "export const one = 1;\n")]);
+    let [target, link] = [&shared, &directory].map(|it| it.0.path().join("lib.mjs"));
+    std::os::unix::fs::symlink(target, link).unwrap();
     let log = directory.0.path().join("log");
     let mut child = Command::new(troupe_binary())
         .args(["test", "--watch"])
