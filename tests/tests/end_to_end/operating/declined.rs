@@ -5,6 +5,7 @@ use std::net::TcpListener;
 use std::sync::mpsc;
 
 use tests::cluster::{Cluster, Options, troupe};
+use tests::services::HttpServer;
 use tests::wait::{TIMEOUT, until};
 
 const SCRIPT: &str = r#"import { saga, step, workflow } from "troupe";
@@ -75,4 +76,51 @@ fn a_declined_request_is_sent_once_after_the_fix_and_never_after_a_cancel() {
         Vec::from_iter(paths.try_iter()),
         ["/redirect", "/work", "/cleanup"]
     );
+}
+
+#[test]
+fn a_write_is_not_repeated_when_the_target_of_its_redirect_fails() {
+    let closed = TcpListener::bind("127.0.0.1:0")
+        .unwrap()
+        .local_addr()
+        .unwrap();
+    let bank = HttpServer::start(move |request| {
+        let head = match request.path.strip_prefix("/pay") {
+            Some("/closed") => format!("303 See Other\r\nlocation: http://{closed}/"),
+            Some(status) => format!("303 See Other\r\nlocation: {status}"),
+            None => format!("{} Refused", &request.path[1..]),
+        };
+        Some(format!(
+            "HTTP/1.1 {head}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n"
+        ))
+    });
+    let script = r#"import { instanceKey, step, workflow } from "troupe";
+export const Order = workflow(() => step("pay", async () => {
+  const response = await fetch(`http://HOST/pay/${instanceKey()}`, { method: "POST" });
+  if (!response.ok) throw new Error(`status ${response.status}`);
+}, { idempotent: false }));"#;
+    let cluster = Cluster::single(&Options {
+        settings: format!("http_allow = ['{}', '{closed}']\n", bank.host()),
+        ..Options::default()
+    });
+    cluster.deploy(&[("a.js", &script.replace("HOST", &bank.host()))]);
+    let url = cluster.any().url();
+    let run = |words: &[&str]| troupe(&[words, &["--url", &url]].concat());
+    for target in ["closed", "401", "403", "429"] {
+        let order = format!("Order/{target}");
+        let await_suspension = || {
+            until(&order, TIMEOUT, || {
+                (run(&["get", &order, "-o", "json"]).json()["status"] == "suspended").then_some(())
+            });
+        };
+        run(&["start", "Order", "--key", target]).expect_code(0);
+        await_suspension();
+        run(&["resume", &order]);
+        await_suspension();
+        let writes = bank
+            .requests()
+            .into_iter()
+            .filter(|it| it.path == format!("/pay/{target}"));
+        assert_eq!(writes.count(), 1, "{target}");
+    }
 }
