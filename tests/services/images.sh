@@ -22,15 +22,6 @@ get_images() { # images
   done
 }
 
-# Prints the Debian mirror that this machine uses.
-debian_mirror() {
-  local uri
-  uri=$(sed -n 's/^URIs: *\([^ ]*\).*/\1/p' /etc/apt/sources.list.d/debian.sources 2>/dev/null | head -n 1)
-  [ -n "$uri" ] || uri=$(sed -n 's/^deb \(\[[^]]*\] \)\{0,1\}\([^ ]*\) .*/\2/p' /etc/apt/sources.list 2>/dev/null | head -n 1)
-  [ -n "$uri" ] || unavailable "cannot build substitute images: no Debian mirror is configured"
-  printf '%s\n' "$uri"
-}
-
 build_context() { mktemp -d "$cache_dir/.image.XXXXXX"; }
 
 build_image() { # image, directory

@@ -94,3 +94,12 @@ conda_install() { # name, version, binary (default: the name)
   run_logged "installing $1 $2 from conda-forge" \
     micromamba create --yes --root-prefix "$cache_dir/conda" --prefix "$prefix" --override-channels --channel conda-forge "$1=$2"
 }
+
+# Prints the Debian mirror that this machine uses.
+debian_mirror() {
+  local uri
+  uri=$(sed -n 's/^URIs: *\([^ ]*\).*/\1/p' /etc/apt/sources.list.d/debian.sources 2>/dev/null | head -n 1)
+  [ -n "$uri" ] || uri=$(sed -n 's/^deb \(\[[^]]*\] \)\{0,1\}\([^ ]*\) .*/\2/p' /etc/apt/sources.list 2>/dev/null | head -n 1)
+  [ -n "$uri" ] || unavailable "no Debian mirror is configured"
+  printf '%s\n' "$uri"
+}
