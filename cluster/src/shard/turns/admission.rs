@@ -132,14 +132,21 @@ impl Routing {
         let Ok(old) = self.installed(program)? else {
             return Ok(program);
         };
-        // Two unrelated scripts may each have an unexported child with this name. Redirect only if the old program
-        // exported a worker that the new program now serves, which shows that it is an earlier version.
-        let is_earlier = self.programs.active_names().any(|(namespace, name)| {
-            namespace == target.namespace()
-                && old.worker(name).is_some_and(|facts| facts.exported)
-                && Address::bare(namespace.clone(), name.as_str())
-                    .is_ok_and(|name| self.programs.active(&name) == Some(to))
-        });
+        // Two unrelated scripts may each have an unexported child with this name. Redirect only if both programs
+        // export the same worker, which shows that they are versions of one script.
+        let was_exported = |name: &String| old.worker(name).is_some_and(|facts| facts.exported);
+        let is_earlier = if self.records.semantics.follows_deploys_on_demand() {
+            self.installed(to)?
+                .is_ok_and(|new| new.exported().iter().any(was_exported))
+        } else {
+            // With these semantics, a later deploy or undeploy ends the redirection.
+            self.programs.active_names().any(|(namespace, name)| {
+                namespace == target.namespace()
+                    && was_exported(name)
+                    && Address::bare(namespace.clone(), name.as_str())
+                        .is_ok_and(|name| self.programs.active(&name) == Some(to))
+            })
+        };
         Ok(if is_earlier { to } else { program })
     }
 

@@ -450,8 +450,8 @@ fn a_paused_worker_keeps_its_work_in_order_across_a_restart() {
     assert_eq!(states(&bench, "Log/new"), ["[4]"]);
 }
 
-#[test]
-fn queued_starts_take_the_program_of_a_migration() {
+/// Migrates a worker that spawns without end to a program that spawns nothing, while its starts are queued.
+fn migrated_tree() -> Bench {
     let mut bench = bench();
     receipt(try_start(&mut bench, "Tree"));
     deploy(
@@ -477,6 +477,31 @@ fn queued_starts_take_the_program_of_a_migration() {
         operation,
         ControlChange::Close(open.time),
     );
+    bench
+}
+
+#[test]
+fn queued_starts_take_the_program_of_a_migration() {
+    assert!(drain(&mut migrated_tree(), 100));
+}
+
+#[test]
+fn queued_starts_stay_migrated_after_another_deploy_or_an_undeploy() {
+    let mut bench = migrated_tree();
+    deploy(
+        &mut bench,
+        "test.js",
+        "export const Tree = act(() => sequence([noop()]));",
+    );
+    assert!(drain(&mut bench, 100));
+
+    let mut bench = migrated_tree();
+    bench.one(Command::Activate(crate::command::Activate {
+        namespace: Namespace::default(),
+        version: 99,
+        names: Vec::new(),
+        removed: vec!["Tree".into()],
+    }));
     assert!(drain(&mut bench, 100));
 }
 
