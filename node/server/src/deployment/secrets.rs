@@ -1,5 +1,7 @@
 //! Prepares the secrets of a deploy: the salt of its placeholders, and the readable values that nodes must hide.
 
+use std::collections::BTreeSet;
+
 use cluster::system::{Secrets, SystemCommand};
 use compiler::modules::{MANIFEST, Project, Required};
 use vm::Semantics;
@@ -51,10 +53,15 @@ fn survey(scripts: &Scripts) -> Result<(Vec<String>, bool), GatewayError> {
         .iter()
         .filter_map(|entry| Project::of(entry, &scripts.files).ok()?);
     let (projects, mut readable) = (Vec::from_iter(projects), Vec::new());
-    for (name, kind) in projects.iter().flat_map(|project| &project.required) {
+    let required = || projects.iter().flat_map(|project| &project.required);
+    for (name, kind) in required() {
         let Some(value) = given.get(name) else {
+            let names = required().map(|(name, _)| name.as_str());
+            let missing = BTreeSet::from_iter(names.filter(|name| !given.contains_key(*name)));
             return Err(GatewayError::BadRequest(format!(
-                "{MANIFEST} declares `{name}` without a value; pass `--env-file .env` or `--env {name}=…`"
+                "{MANIFEST} declares `{}` without a value; set each in `.env`, which `troupe dev` and `--env-file .env` \
+                 read, or pass `--env {name}=…`",
+                Vec::from_iter(missing).join("`, `")
             )));
         };
         if *kind == Required::ReadableSecret && !readable.contains(value) {
