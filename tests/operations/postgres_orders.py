@@ -34,8 +34,8 @@ REQUEST_SECONDS = 180
 CRASHES = 12
 # The words that the error for each mistake must contain.
 MISTAKES = {
-    "Pg": ["its own `name`", "not a single `Client`", "rolled back by itself", "BigInt"],
-    "Alchemy": ["its own `name`", "sessionmaker", "AUTOCOMMIT", "cannot serialize"],
+    "Pg": ["its own `name`", "not a single `Client`", "rolled back by itself", "BigInt", "limit"],
+    "Alchemy": ["its own `name`", "sessionmaker", "AUTOCOMMIT", "cannot serialize", "limit", "rolled it back", "await"],
 }
 
 

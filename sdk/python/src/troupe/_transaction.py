@@ -6,9 +6,16 @@ sdk/typescript/src/host/transaction.ts uses the same table and statements for Po
 import importlib
 import inspect
 import json
+import sys
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import (
+    AbstractAsyncContextManager,
+    AbstractContextManager,
+    asynccontextmanager,
+    contextmanager,
+    nullcontext,
+)
 from typing import Any
 
 from troupe._context import context
@@ -127,7 +134,9 @@ class _Record:
 
 def _serialized(result: object) -> bytes:
     try:
-        return encode(result, "result")
+        # A result that is too large for the answer must fail before the commit. A test's context has no limit.
+        data: bytes = getattr(context(), "_encode", encode)(result, "result")
+        return data
     except InvalidValue as error:
         raise FinalError(str(error), status=422) from error
 
@@ -200,19 +209,28 @@ def _statement(database: Any, text: str) -> Any:
 
 @contextmanager
 def _begin(database: Any) -> Iterator[Any]:
-    if _is_pool(database):
-        with database.connection() as connection, connection.transaction():
-            yield connection
-    else:
-        with database.begin() as handle:
-            yield handle
+    manager = database.connection() if _is_pool(database) else database.begin()
+    if not isinstance(manager, AbstractContextManager):
+        raise TypeError("an asynchronous database needs `await troupe.async_transaction(…)`")
+    with manager as handle, handle.transaction() if _is_pool(database) else nullcontext(), _no_silent_rollback():
+        yield handle
 
 
 @asynccontextmanager
 async def _begin_async(database: Any) -> AsyncIterator[Any]:
-    if _is_pool(database):
-        async with database.connection() as connection, connection.transaction():
-            yield connection
-    else:
-        async with database.begin() as handle:
+    manager = database.connection() if _is_pool(database) else database.begin()
+    if not isinstance(manager, AbstractAsyncContextManager):
+        raise TypeError("a synchronous database needs `troupe.transaction(…)`")
+    async with manager as handle, handle.transaction() if _is_pool(database) else nullcontext():
+        with _no_silent_rollback():
             yield handle
+
+
+@contextmanager
+def _no_silent_rollback() -> Iterator[None]:
+    """psycopg swallows its `Rollback`, so the request would succeed without its writes."""
+    rollback: Any = getattr(sys.modules.get("psycopg"), "Rollback", ())
+    try:
+        yield
+    except rollback as error:
+        raise FinalError("the function of the transaction rolled it back", status=422) from error

@@ -30,6 +30,9 @@ export const RETURNED: unique symbol = Symbol.for("@troupe/sdk/returned");
 /** The name of the service that has received the request. */
 export const SERVICE: unique symbol = Symbol.for("@troupe/sdk/service");
 
+/** The key of the largest size of an answer, in the context of a real request. */
+export const MAX_BYTES: unique symbol = Symbol.for("@troupe/sdk/max-bytes");
+
 const STORAGE: unique symbol = Symbol.for("@troupe/sdk/context");
 type Storage = AsyncLocalStorage<Context & { [RETURNED]?: boolean }>;
 

@@ -7,7 +7,7 @@ import { encode } from "../json.js";
 import { inSpan, isTracing } from "../tracing.js";
 import type { Deferred } from "../types.js";
 import { ChunkBuffer } from "./chunks.js";
-import { RETURNED, SERVICE, type Context } from "./context.js";
+import { MAX_BYTES, RETURNED, SERVICE, type Context } from "./context.js";
 import type { RequestFrame } from "./frames.js";
 import type { Link, Logger } from "./link.js";
 import type { Service } from "./service.js";
@@ -182,7 +182,7 @@ export class Execution {
   #invoke(): unknown {
     const { service } = this.#owner;
     const { request } = this;
-    const ctx = new HandlerContext(this, service.name);
+    const ctx = new HandlerContext(this, this.#owner);
     if (!isTracing()) return service.handle(request.body, ctx);
     const attributes = { "troupe.service": service.name, "troupe.key": request.key, "troupe.attempt": request.attempt };
     return inSpan(this.#name, attributes, request, () => service.handle(request.body, ctx));
@@ -250,17 +250,21 @@ class HandlerContext implements Context {
   readonly key: string;
   readonly attempt: number;
   readonly #execution: Execution;
-  readonly #service: string;
+  readonly #owner: Owner;
 
-  constructor(execution: Execution, service: string) {
-    this.#service = service;
+  constructor(execution: Execution, owner: Owner) {
+    this.#owner = owner;
     this.key = execution.request.key;
     this.attempt = execution.request.attempt;
     this.#execution = execution;
   }
 
+  get [MAX_BYTES](): number {
+    return this.#owner.maxBytes;
+  }
+
   get [SERVICE](): string {
-    return this.#service;
+    return this.#owner.service.name;
   }
 
   get [RETURNED](): boolean {

@@ -5,7 +5,7 @@
 import { FinalError, TroupeError, messageOf } from "../errors.js";
 import { encode } from "../json.js";
 import type { Json } from "../types.js";
-import { type Context, SERVICE, context } from "./context.js";
+import { type Context, MAX_BYTES, SERVICE, context } from "./context.js";
 
 export interface TransactionOptions {
   /** Distinguishes several transactions of one handler. */
@@ -85,14 +85,16 @@ export async function transaction(
   if (!Number.isSafeInteger(retentionMs) || retentionMs <= 0) {
     throw new TroupeError("E-setting", "`retentionMs` must be a positive integer");
   }
-  const request: Context & { [SERVICE]?: string } = context();
+  const request: Context & { [SERVICE]?: string; [MAX_BYTES]?: number } = context();
   const names = usedNames.get(request) ?? new Set();
   if (names.has(name)) throw new TroupeError("E-setting", "each `transaction` of one handler needs its own `name`");
   usedNames.set(request, names.add(name));
   // A worker can send one explicit key to several services that share a database.
   const key = literal(JSON.stringify([request[SERVICE] ?? "", request.key, name]));
+  // A result that cannot be the answer must fail before the commit.
+  const run = async (handle: unknown): Promise<string> => serialized(await work(handle), request[MAX_BYTES]);
   try {
-    return await begin(database, handle => once(queryOf(handle), { key, retentionMs }, () => work(handle)));
+    return await begin(database, handle => once(queryOf(handle), { key, retentionMs }, () => run(handle)));
   } catch (error) {
     names.delete(name);
     throw error;
@@ -100,7 +102,7 @@ export async function transaction(
 }
 
 async function once(
-  query: Query, { key, retentionMs }: { key: string; retentionMs: number }, work: () => Promise<unknown>,
+  query: Query, { key, retentionMs }: { key: string; retentionMs: number }, work: () => Promise<string>,
 ): Promise<unknown> {
   await query(PREPARE);
   // This waits for a concurrent delivery to commit or roll back.
@@ -112,7 +114,7 @@ async function once(
     if (!stored) throw new TroupeError("E-setting", "the database connection is not in a transaction");
     return JSON.parse(stored.result ?? endedEarly());
   }
-  const result = serialized(await work());
+  const result = await work();
   const saved = await query(
     `UPDATE troupe.transactions SET result = ${literal(result)} WHERE key = ${key} AND ${IN_TRANSACTION} RETURNING key`,
   );
@@ -123,9 +125,9 @@ function endedEarly(): never {
   throw new FinalError("the function of `transaction` committed or rolled back by itself, so its writes may be incomplete", { status: 422 });
 }
 
-function serialized(result: unknown): string {
+function serialized(result: unknown, maxBytes?: number): string {
   try {
-    return encode(result, "the result of `transaction`");
+    return encode(result, "the result of `transaction`", maxBytes);
   } catch (cause) {
     throw new FinalError(messageOf(cause), { status: 422, cause });
   }

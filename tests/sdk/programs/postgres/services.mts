@@ -35,6 +35,7 @@ const Pg = service("Pg", {
       transaction(new pg.Client() as any, write, { name: "client" }),
       transaction(pool, async client => void (await client.query("ROLLBACK")), { name: "ends" }),
       transaction(pool, client => write(client).then(() => 1n), { name: "result" }),
+      transaction(pool, client => write(client).then(() => "x".repeat(9e6)), { name: "size" }),
     ];
     return Promise.all(attempts.map(attempt => attempt.then(() => "accepted", error => error.message)));
   },

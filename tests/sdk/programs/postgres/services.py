@@ -2,6 +2,7 @@
 
 import os
 
+import psycopg
 import sqlalchemy
 import troupe
 from psycopg.rows import dict_row
@@ -69,6 +70,10 @@ def mistakes():
     def write(session):
         session.execute(ALCHEMY_INSERT, {"id": -1})
 
+    def roll_back(connection):
+        connection.execute(INSERT, [-1])
+        raise psycopg.Rollback
+
     def failure(database, work, name):
         try:
             troupe.transaction(database, work, name=name)
@@ -82,6 +87,9 @@ def mistakes():
         failure(sessions(), write, "session"),
         failure(engine.execution_options(isolation_level="AUTOCOMMIT"), write, "autocommit"),
         failure(sessions, lambda session: write(session) or object(), "result"),
+        failure(sessions, lambda session: write(session) or "x" * 9_000_000, "size"),
+        failure(pool, roll_back, "rollback"),
+        failure(async_engine, write, "async"),
     ]
 
 
