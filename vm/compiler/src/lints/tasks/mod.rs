@@ -81,6 +81,7 @@ pub(crate) fn check(graph: &Graph, module: &Module, workers: &[Worker]) -> Findi
 fn check_workflows(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
     let mut found = unawaited::check(script);
     found.extend(step_names::check(script));
+    found.extend(options::check_durations(script));
     found.extend(step_traps::random_keys(script));
     found.extend(module_state::check(script));
     found

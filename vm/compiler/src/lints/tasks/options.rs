@@ -55,6 +55,42 @@ pub(super) fn check(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
     checker.lints
 }
 
+/// Checks the durations of edition 3, whose functions have other options.
+pub(super) fn check_durations(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
+    let mut checker = Checker {
+        script,
+        lints: Vec::new(),
+    };
+    for call in &script.calls {
+        let (at, names): (usize, &[&str]) = match (script.callee(call), script.global_method(call))
+        {
+            (Some("sleep" | "setTimeout" | "setInterval"), _)
+            | (_, Some(("AbortSignal", "timeout"))) => {
+                checker.call(call);
+                continue;
+            }
+            (Some("until" | "service"), _) => (1, &["timeout"]),
+            (Some("spawn" | "call"), _) => (2, &["timeout"]),
+            (Some("cancel"), _) => (2, &["within"]),
+            (Some("step"), _) => (2, &["timeout", "keyLifetime", "retention"]),
+            (_, Some(("schedule", "set"))) => (1, &["every", "after"]),
+            _ => continue,
+        };
+        let options = argument(call, at);
+        let retry = script.given(options, "retry");
+        let values = names.iter().map(|name| script.given(options, name));
+        let delays = ["backoff", "most"].map(|name| script.given(retry, name));
+        for value in values
+            .chain(delays)
+            .flatten()
+            .filter(|it| text(it).is_some())
+        {
+            checker.duration(value);
+        }
+    }
+    checker.lints
+}
+
 struct Checker<'x, 's, 'w, 'a> {
     script: &'x Script<'s, 'w, 'a>,
     lints: Vec<Diagnostic>,
