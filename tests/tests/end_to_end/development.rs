@@ -206,3 +206,32 @@ fn the_code_of_an_imported_service_stays_out_of_the_program() {
         .expect_code(2)
         .reports(&["only the services of this file"]);
 }
+
+#[test]
+fn a_webhook_for_a_workflow_waits_if_it_is_early_and_is_kept_if_it_is_late() {
+    let rule = json!({ "worker": "Sale", "scheme": "token", "id": { "field": "id" }, "key": "a" });
+    let project = Project::new("webhooks", &json!({ "bank": rule }));
+    project.write(
+        "inbox.js",
+        "import { until, workflow } from 'troupe';
+export const Sale = workflow(class {
+  async run() { await until(() => this.id); return this.id; }
+  webhook({ body }) { this.id = body.id; }
+});",
+    );
+    let _dev = project.dev();
+    let command = |words: &[&str]| run(&mut project.command(words)).expect_code(0);
+    let post = |id: &str| {
+        let client = HttpClient::new(&format!("http://{}", project.address));
+        let response = client.post_with("/v1/webhooks/bank", &[], &json!({ "id": id }).to_string());
+        assert_eq!(response.status, 200, "{}", response.body);
+        response.body["duplicate"] == true
+    };
+    command(&["list"]);
+    assert!(!post("early"));
+    command(&["start", "Sale", "--key", "a"]);
+    assert_eq!(command(&["result", "Sale/a", "--wait"]).json(), "early");
+    assert_eq!(["early", "late", "late"].map(post), [true, false, true]);
+    let letters = command(&["dead-letters", "list"]).stdout;
+    assert_eq!(letters.matches("E-ended").count(), 1, "{letters}");
+}

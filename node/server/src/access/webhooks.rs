@@ -200,7 +200,7 @@ impl Table {
             // The message does not quote the value, which is probably the secret itself.
             ensure!(
                 !secret.starts_with("whsec_") && check_secret_name(secret).is_ok(),
-                "`secret` must be the name of a file or variable that holds the secret; use only letters, digits, `-` and `_`"
+                "`secret` must be the name of a file or variable that holds the secret, not the secret itself; a name has only letters, digits, `-` and `_`"
             );
         }
         let is_pattern =

@@ -51,22 +51,28 @@ impl Gateway {
         self.require_receiver(&call.to).await?;
         let (to, body) = (call.to, self.body(call.body)?);
         let key = call.id.as_deref().map(Idempotency::of_webhook);
-        let send = || async {
-            let gateway = self.header(call.trace.as_ref(), key.clone())?;
+        let (to, body, key, trace) = (&to, &body, &key, call.trace.as_ref());
+        let send = |command: fn(SendRequest) -> Command| async move {
+            let gateway = self.header(trace, key.clone())?;
             let stamp = gateway.stamp.clone();
-            let command = Command::Send(SendRequest {
+            let command = command(SendRequest {
                 gateway,
                 to: to.clone(),
                 from: None,
                 body: body.clone(),
             });
-            self.admit(&to, &Delivery::default(), stamp, command).await
+            self.admit(to, &Delivery::default(), stamp, command).await
         };
-        let sent = send().await;
-        if self.arrived_since(&sent, &to).await {
-            send().await
-        } else {
-            sent
+        let mut sent = send(Command::Send).await;
+        if self.arrived_since(&sent, to).await {
+            sent = send(Command::Send).await;
+        }
+        match sent {
+            // A provider would retry a late event for days, and then disable the endpoint. It becomes a dead letter.
+            Err(GatewayError::Refused(refusal)) if refusal.code == cluster::codes::ENDED => {
+                send(Command::BusMessage).await
+            }
+            sent => sent,
         }
     }
 
