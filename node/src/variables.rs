@@ -82,6 +82,8 @@ pub(crate) struct Variables {
     values: BTreeMap<String, String>,
     /// The names that `--env` has given.
     flags: BTreeSet<String>,
+    /// The probable mistakes in the file.
+    mistakes: Vec<String>,
     /// The decisions for the programs compiled so far, each with whether it is a guess.
     decisions: RefCell<BTreeMap<String, (Kind, bool)>>,
 }
@@ -94,7 +96,13 @@ impl Variables {
                 std::fs::read(path).with_context(|| format!("cannot read `{}`", path.display()))?;
             let text =
                 vm::data::decode_text(&bytes).unwrap_or_else(|_| String::from_utf8_lossy(&bytes));
-            variables.values = env_file::parse(&text);
+            let (values, mistakes) = env_file::parse(&text);
+            variables.values = values;
+            variables.mistakes = Vec::from_iter(
+                mistakes
+                    .iter()
+                    .map(|it| format!("warning: {}: {it}", path.display())),
+            );
         }
         for assignment in &arguments.variables {
             let (name, value) = (assignment.split_once('=').filter(|(name, _)| is_name(name)))
@@ -233,7 +241,7 @@ impl Variables {
             ((Kind::Secret, _), value) if value.is_empty() => Some(format!("warning: the secret {name} is empty, so its uses fail")),
             _ => None,
         });
-        lists.chain(warnings).collect()
+        lists.chain(warnings).chain(self.mistakes.clone()).collect()
     }
 
     /// Prints what has become of each variable, or only the warnings.
@@ -345,7 +353,7 @@ mod tests {
 
     fn of_file(text: &str) -> Variables {
         Variables {
-            values: env_file::parse(text),
+            values: env_file::parse(text).0,
             ..Variables::default()
         }
     }
@@ -353,7 +361,7 @@ mod tests {
     #[test]
     fn an_unclosed_quote_does_not_upload_the_next_secret() {
         let variables = Variables {
-            values: env_file::parse("TEXT='one\nsize=2'\nA=\"oops\nAPI_KEY=abc123\nB=\"b\""),
+            values: env_file::parse("TEXT='one\nsize=2'\nA=\"oops\nAPI_KEY=abc123\nB=\"b\"").0,
             ..Variables::default()
         };
         let declared = Declarations {

@@ -3,11 +3,23 @@
 
 use std::collections::BTreeMap;
 
-pub(super) fn parse(text: &str) -> BTreeMap<String, String> {
+/// Returns the values, and warnings about probable mistakes. These never quote a value.
+pub(super) fn parse(text: &str) -> (BTreeMap<String, String>, Vec<String>) {
+    let mut warnings = Vec::new();
     let (text, mut values) = (text.replace('\r', ""), BTreeMap::new());
     let mut rest = text.trim_start_matches('\u{feff}');
     while !rest.is_empty() {
         let (line, mut next) = rest.split_once('\n').unwrap_or((rest, ""));
+        let words = line.trim().trim_start_matches("export ");
+        if let Some((name, after)) = words.split_once([':', ' ', '\t'])
+            && super::is_name(name)
+            && name == name.to_ascii_uppercase()
+            && !after.trim_start().starts_with('=')
+        {
+            warnings.push(format!(
+                "{name} is not set, because no `=` follows its name"
+            ));
+        }
         if let Some((name, value)) = line
             .split_once('=')
             .filter(|_| !line.trim_start().starts_with('#'))
@@ -18,7 +30,13 @@ pub(super) fn parse(text: &str) -> BTreeMap<String, String> {
                     next = after.split_once('\n').unwrap_or_default().1;
                     inside
                 }
-                None if from_value.starts_with(['"', '\'', '`']) => value.trim().to_owned(),
+                None if from_value.starts_with(['"', '\'', '`']) => {
+                    warnings.push(format!(
+                        "the quote of {} is not closed, so it is part of the value",
+                        name.trim()
+                    ));
+                    value.trim().to_owned()
+                }
                 None => value
                     .split('#')
                     .next()
@@ -38,7 +56,7 @@ pub(super) fn parse(text: &str) -> BTreeMap<String, String> {
         rest = next;
     }
     values.remove("");
-    values
+    (values, warnings)
 }
 
 /// Returns the contents of the quotation marks with which a text starts, and what follows them.
@@ -62,7 +80,20 @@ mod tests {
     fn a_file_is_read_as_node_reads_it() {
         let text = "\u{feff}# note\r\nexport A = one two # note\r\nB='p$a#s'\nC=\"x\\ny\nz\" # note\nD=\n[section]\n\
                     E.F-G=a=b\n=nameless\n  # H=1\nI=\"open";
-        let values = Vec::from_iter(super::parse(text).into_values());
+        let values = Vec::from_iter(super::parse(text).0.into_values());
         assert_eq!(values, ["one two", "p$a#s", "x\ny\nz", "", "a=b", "\"open"]);
+    }
+
+    #[test]
+    fn probable_mistakes_get_a_warning() {
+        let (_, warnings) =
+            super::parse("A = 1\nB='x\nC: y'\n# D: 1\nURL: db://hidden?a=b\nKEY=\"hidden\nE=a b");
+        assert_eq!(
+            warnings,
+            [
+                "URL is not set, because no `=` follows its name",
+                "the quote of KEY is not closed, so it is part of the value"
+            ]
+        );
     }
 }

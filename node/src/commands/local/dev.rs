@@ -183,7 +183,7 @@ async fn deploy(
         }
         Err(rejected) => {
             crate::commands::deploys::check::print(&rejected);
-            output::line("not deployed; the previous version keeps running");
+            output::line("not deployed; any previous version keeps running");
             announce(node, None);
             None
         }
@@ -284,7 +284,7 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool, runs_service
             for diagnostic in diagnostics {
                 eprintln!("{}\n", server::readable_secrets::redact(&diagnostic));
             }
-            output::line("not deployed; the previous version keeps running");
+            output::line("not deployed; any previous version keeps running");
         }
         Err(error) => output::error(&anyhow::Error::new(error.problem())),
     }

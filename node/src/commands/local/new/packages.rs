@@ -111,6 +111,7 @@ impl Packages {
                         &format!("vendor/{sdk}\n./vendor/{binary} ; {marker}"),
                     );
                 }
+                ("README.md", _) => *text = text.replace(SOURCE, "vendor"),
                 _ => {}
             }
         }

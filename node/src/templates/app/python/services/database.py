@@ -2,6 +2,7 @@
 
 import os
 import re
+import sys
 from pathlib import Path
 
 from sqlalchemy import Engine, create_engine, text
@@ -28,7 +29,8 @@ def connect() -> Engine:
     url = os.environ.get("DATABASE_URL")
     if not url:
         Path(".data").mkdir(exist_ok=True)
-        url = "sqlite:///.data/shop.db"
+        url = "sqlite:///.data/shop.db?timeout=60"  # writers wait for each other
+        print("DATABASE_URL is not set; using SQLite in .data/", file=sys.stderr)
     engine = create_engine(re.sub("^postgres(ql)?:", "postgresql+psycopg:", url), pool_pre_ping=True)
     with engine.begin() as connection:
         # Several processes can start at once.

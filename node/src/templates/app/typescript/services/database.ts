@@ -17,6 +17,7 @@ END $$`);
 
 async function open(url?: string): Promise<{ database: SqlDatabase; close(): Promise<void> }> {
   if (!url || url === "memory://") {
+    if (!url) console.warn("DATABASE_URL is not set; using PGlite in .data/");
     const { inMemory, onDisk } = await import("./embedded.ts");
     const embedded = await (url ? inMemory() : onDisk(".data"));
     return { database: embedded, close: () => embedded.close() };
