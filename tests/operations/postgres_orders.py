@@ -35,6 +35,7 @@ CRASHES = 12
 # The words that the error for each mistake must contain.
 MISTAKES = {
     "Pg": ["its own `name`", "not a single `Client`", "rolled back by itself", "BigInt", "limit"],
+    "Drizzle": ["begin", "accepted"],
     "Alchemy": ["its own `name`", "sessionmaker", "AUTOCOMMIT", "cannot serialize", "limit", "rolled it back", "await"],
 }
 

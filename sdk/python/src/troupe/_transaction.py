@@ -28,9 +28,13 @@ _PREPARE = """DO $$ BEGIN
   PERFORM set_config('troupe.in_transaction', 'on', true);
   IF to_regclass('troupe.transactions') IS NULL THEN
     PERFORM pg_advisory_xact_lock(hashtext('troupe.transactions'));
-    CREATE SCHEMA IF NOT EXISTS troupe;
-    CREATE TABLE IF NOT EXISTS troupe.transactions (key text PRIMARY KEY, result text, expires_at timestamptz NOT NULL);
-    CREATE INDEX IF NOT EXISTS transactions_expires_at ON troupe.transactions (expires_at);
+    BEGIN
+      CREATE SCHEMA IF NOT EXISTS troupe;
+      CREATE TABLE troupe.transactions (key text PRIMARY KEY, result text, expires_at timestamptz NOT NULL);
+      CREATE INDEX transactions_expires_at ON troupe.transactions (expires_at);
+    EXCEPTION WHEN unique_violation OR duplicate_schema OR duplicate_table THEN
+      NULL; -- The previous holder of the lock has created them.
+    END;
   ELSIF random() < 0.01 THEN
     DELETE FROM troupe.transactions WHERE key IN
       (SELECT key FROM troupe.transactions WHERE expires_at < now() LIMIT 1000 FOR UPDATE SKIP LOCKED);

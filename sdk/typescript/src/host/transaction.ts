@@ -51,9 +51,13 @@ const PREPARE = `DO $$ BEGIN
   PERFORM set_config('troupe.in_transaction', 'on', true);
   IF to_regclass('troupe.transactions') IS NULL THEN
     PERFORM pg_advisory_xact_lock(hashtext('troupe.transactions'));
-    CREATE SCHEMA IF NOT EXISTS troupe;
-    CREATE TABLE IF NOT EXISTS troupe.transactions (key text PRIMARY KEY, result text, expires_at timestamptz NOT NULL);
-    CREATE INDEX IF NOT EXISTS transactions_expires_at ON troupe.transactions (expires_at);
+    BEGIN
+      CREATE SCHEMA IF NOT EXISTS troupe;
+      CREATE TABLE troupe.transactions (key text PRIMARY KEY, result text, expires_at timestamptz NOT NULL);
+      CREATE INDEX transactions_expires_at ON troupe.transactions (expires_at);
+    EXCEPTION WHEN unique_violation OR duplicate_schema OR duplicate_table THEN
+      NULL; -- The previous holder of the lock has created them.
+    END;
   ELSIF random() < 0.01 THEN
     DELETE FROM troupe.transactions WHERE key IN
       (SELECT key FROM troupe.transactions WHERE expires_at < now() LIMIT 1000 FOR UPDATE SKIP LOCKED);
@@ -127,10 +131,17 @@ function endedEarly(): never {
 
 function serialized(result: unknown, maxBytes?: number): string {
   try {
-    return encode(result, "the result of `transaction`", maxBytes);
+    return encode(withoutParsers(result), "the result of `transaction`", maxBytes);
   } catch (cause) {
     throw new FinalError(messageOf(cause), { status: 422, cause });
   }
+}
+
+/** Reduces a query result of pg, which also holds its type parsers, to its documented fields. */
+function withoutParsers(result: any): unknown {
+  if (!result?._types || !Array.isArray(result.rows)) return result;
+  const { command, rowCount, oid, rows, fields } = result;
+  return { command, rowCount, oid, rows, fields };
 }
 
 /** The drivers have no common syntax for parameters, and hexadecimal digits need no quoting under any setting. */
@@ -154,20 +165,32 @@ async function begin(
   if (typeof source?.connect === "function" && !("totalCount" in source)) {
     throw new TroupeError("E-setting", "`transaction` needs a `Pool` of pg, not a single `Client`");
   }
+  const session: any = (database as any)?.session;
+  if (session?.client === source && typeof source?.connect === "function") {
+    // Drizzle never releases a connection whose BEGIN fails, so a database crash would exhaust its pool.
+    return withClient(source, client => Object.create(session, { client: { value: client } }).transaction(work));
+  }
   if (typeof (database as any)?.transaction === "function") return (database as Database<unknown>).transaction(work);
   if (typeof source?.connect !== "function") {
     throw new TroupeError("E-setting", "`transaction` expects a `Pool` of pg, or a database of Drizzle or PGlite");
   }
-  const client = await (database as Pool<PoolClient>).connect();
+  return withClient(source, async client => {
+    await client.query("BEGIN");
+    const result = await work(client);
+    await client.query("COMMIT");
+    return result;
+  });
+}
+
+/** Borrows a connection. After a failure, it returns to the pool only if it can roll back. */
+async function withClient(pool: Pool<PoolClient>, use: (client: PoolClient) => Promise<unknown>): Promise<unknown> {
+  const client = await pool.connect();
   // Without a listener, a lost connection would end the process. The statement that it interrupts fails too.
   const ignore = (): void => {};
   client.on("error", ignore);
   let isBroken = false;
   try {
-    await client.query("BEGIN");
-    const result = await work(client);
-    await client.query("COMMIT");
-    return result;
+    return await use(client);
   } catch (error) {
     await client.query("ROLLBACK").catch(() => (isBroken = true));
     throw error;

@@ -1,4 +1,5 @@
 // The TypeScript services of tests/operations/postgres_orders.py.
+import assert from "node:assert/strict";
 import { RetryableError, context, serve, service, transaction } from "@troupe/sdk";
 import { drizzle } from "drizzle-orm/node-postgres";
 import { integer, pgTable, serial } from "drizzle-orm/pg-core";
@@ -29,7 +30,8 @@ const Pg = service("Pg", {
 
   async mistakes() {
     const write = async (client: pg.PoolClient) => void (await client.query("INSERT INTO orders (id) VALUES (-1)"));
-    await transaction(pool, async () => 1);
+    const { rows } = await transaction(pool, client => client.query("SELECT 1 AS one"));
+    assert.deepEqual(rows, [{ one: 1 }]);
     const attempts = [
       transaction(pool, write),
       transaction(new pg.Client() as any, write, { name: "client" }),
@@ -48,6 +50,14 @@ const Drizzle = service("Drizzle", {
       return { line, note: NOTE };
     });
     return reply(id, saved satisfies { line: number });
+  },
+
+  /** Loses the only connection of a pool just before BEGIN. The next transaction must get a new one. */
+  async mistakes() {
+    const single = new pg.Pool({ connectionString: process.env.DATABASE_URL, max: 1, connectionTimeoutMillis: 20_000 });
+    single.once("acquire", client => void (client as unknown as pg.Client).end());
+    const attempt = () => transaction(drizzle(single), async () => "accepted").catch(error => error.message);
+    return [await attempt(), await attempt()];
   },
 });
 
