@@ -145,6 +145,10 @@ check_npm_packages() {
   troupe new shop >/dev/null
   troupe test shop >/dev/null || fail "the tests of a new project fail with the npm packages"
   [ "$(troupe no-such-command 2>/dev/null || echo $?)" = 2 ] || fail "the launcher loses the exit status"
+  # The pipe closes only when the binary has ended too.
+  sh -c 'echo $$ && exec troupe dev --http 127.0.0.1:0' |
+    { read -r launcher && read -r && kill -KILL "$launcher" && timeout 60 cat >/dev/null && touch ended; } || true
+  [ -f ended ] || fail "the binary outlives its launcher"
   env -u TROUPE_BINARY node --input-type=module --eval '
     import { startTroupe } from "@troupe/sdk/testing";
     const troupe = await startTroupe({ scripts: ["shop/counter.js"] });

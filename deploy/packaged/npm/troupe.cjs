@@ -23,6 +23,11 @@ const [path, words] = [binary(), process.argv.slice(2)];
 process.execve?.(path, [path, ...words], process.env);
 
 const child = spawn(path, words, { stdio: "inherit" });
+// SIGKILL cannot be forwarded. This shell sees its input close, and kills the binary.
+const script = 'read -r _; kill -KILL "$0"';
+const watchdog = child.pid && spawn("/bin/sh", ["-c", script, child.pid], { stdio: ["pipe", "ignore", "ignore"], detached: true });
+// An image without a shell can still run the binary.
+watchdog?.on("error", () => {});
 for (const signal of ["SIGTERM", "SIGHUP"]) process.on(signal, received => child.kill(received));
 // A terminal sends SIGINT to the binary too, and a second one would cut its shutdown short.
 process.on("SIGINT", () => process.stdin.isTTY || process.stderr.isTTY || child.kill("SIGINT"));
@@ -30,4 +35,7 @@ child.on("error", error => {
   console.error(`troupe: cannot run ${path}: ${error.message}`);
   process.exit(1);
 });
-child.on("exit", (code, signal) => process.exit(signal ? 128 + constants.signals[signal] : code));
+child.on("exit", (code, signal) => {
+  if (watchdog?.pid) watchdog.kill("SIGKILL");
+  process.exit(signal ? 128 + constants.signals[signal] : code);
+});
