@@ -225,7 +225,7 @@ typescript_project() {
   npm test
   [ "$long" = 1 ] || return 0
   expect_type_error workers/order.ts 'charge\.id' charge.di npm run check
-  expect_type_error web/app.ts 'handlers\.ship' handlers.shop npm run check
+  expect_type_error web/app.ts '\.ship(' '.shop(' npm run check
   # This creates the database, which on a busy machine takes longer than an order may.
   expect_charges '' query_pglite
   drive_in_development development

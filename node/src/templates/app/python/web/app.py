@@ -4,7 +4,7 @@ import logging
 import pathlib
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
 import troupe
 from fastapi import Depends, FastAPI, Header, Path, Request, Response
@@ -38,12 +38,15 @@ async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, troupe.AsyncClient]]
         yield {"troupe": client}
 
 
-async def find_order(request: Request, id: Annotated[str, Path(pattern="^[A-Za-z0-9_-]{1,64}$")]) -> troupe.AsyncWorker:
+Handle = troupe.AsyncWorkflow[Any, Any]
+
+
+async def find_order(request: Request, id: Annotated[str, Path(pattern="^[A-Za-z0-9_-]{1,64}$")]) -> Handle:
     client: troupe.AsyncClient = request.state.troupe
-    return client.worker("Order", id)
+    return client.workflow("Order", id)
 
 
-Order = Annotated[troupe.AsyncWorker, Depends(find_order)]
+Order = Annotated[Handle, Depends(find_order)]
 app = FastAPI(lifespan=lifespan)
 
 
@@ -70,7 +73,7 @@ async def ship(order: Order, parcel: Parcel) -> Parcel:
     await order.attach()  # raises if there is no such order
     # With this key, a repeated request gets the first reply.
     key = f"ship-{order.key}"
-    return await order.handlers.ship(parcel, result_type=Parcel, start=False, idempotency_key=key, timeout=WAIT_SECONDS)
+    return await order.remote.ship(parcel, result_type=Parcel, idempotency_key=key, timeout=WAIT_SECONDS)
 
 
 @app.get("/orders/{id}/receipt")

@@ -16,7 +16,7 @@ const Parcel = z.object({ tracking: z.string().min(1).max(64) });
 export function createApp(troupe: Client<typeof workers>): Hono {
   const app = new Hono();
   const page = readFileSync(new URL("index.html", import.meta.url), "utf8");
-  const order = (id: string) => troupe.worker("Order", Id.parse(id));
+  const order = (id: string) => troupe.workflow("Order", Id.parse(id));
 
   app.get("/", c => c.html(page));
 
@@ -38,8 +38,8 @@ export function createApp(troupe: Client<typeof workers>): Hono {
     const parcel = Parcel.parse(await c.req.json());
     await order(id).attach(); // throws if there is no such order
     // With this key, a repeated request gets the first reply.
-    const options = { existing: true, idempotencyKey: `ship-${id}`, signal: AbortSignal.timeout(WAIT_MS) };
-    return c.json(await order(id).with(options).handlers.ship(parcel));
+    const options = { idempotencyKey: `ship-${id}`, signal: AbortSignal.timeout(WAIT_MS) };
+    return c.json(await order(id).remoteWith(options).ship(parcel));
   });
 
   app.get("/orders/:id/receipt", async c => {
