@@ -293,6 +293,12 @@ const charge = async () => (await fetch(`http://{}/${{instanceKey()}}`, {{ metho
         until("the charge", TIMEOUT, || keys(name).pop_first());
     }
 
+    until("the cause of the retries", TIMEOUT, || {
+        shop.troupe("get Keyed/Keyed")
+            .stdout
+            .contains("[step pay] failed: ")
+            .then_some(())
+    });
     shop.deploy(&source(true)).expect_code(0);
     is_up.store(true, Ordering::SeqCst);
     for (name, _) in edits {
