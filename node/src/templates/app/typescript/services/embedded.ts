@@ -15,7 +15,7 @@ export async function onDisk(directory: string): Promise<PGlite> {
   const [data, draft] = [`${directory}/postgres`, `${directory}/draft`];
   await lock(`${directory}/lock`);
   if (!existsSync(data)) {
-    console.log(`creating a database in ${data}`);
+    console.warn(`creating a database in ${data}`);
     // An interrupted first start must not leave half a database.
     rmSync(draft, { recursive: true, force: true });
     await (await PGlite.create(draft)).close();
