@@ -14,7 +14,7 @@ test("shows what a message caused, and all states at one moment", async ({ page,
   await expect(state("Order/3")).toContainText('"phase": "shipping"');
 
   const messages = page.getByRole("table", { name: "Messages" });
-  await messages.getByText("reserve", { exact: true }).click();
+  await messages.getByText("Stock.reserve", { exact: true }).click();
   await expect(page.getByRole("region", { name: "Viewing the past" })).toBeVisible();
   await expect(state("Order/3")).toContainText('"phase": "reserving"');
   await expect(state("Stock/backpack")).toContainText('"available": 998');

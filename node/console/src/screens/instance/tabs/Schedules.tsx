@@ -17,8 +17,8 @@ interface Schedule {
 }
 
 function isSchedule(value: unknown): value is Omit<Schedule, "name"> {
-  const { method, id, next } = (value ?? {}) as Record<string, unknown>;
-  return typeof method === "string" && typeof id === "string" && (next === null || typeof next === "string");
+  const { method, args, next } = (value ?? {}) as Record<string, unknown>;
+  return typeof method === "string" && Array.isArray(args) && (next === null || typeof next === "string");
 }
 
 /** Returns the schedules in a state, or `undefined` if it is another state. A script may use the same name. */
