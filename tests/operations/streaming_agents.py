@@ -197,7 +197,7 @@ class Drill:
             node.stop()
             check_directory(node.data)
         check_hidden("the logs", (server.log.read_bytes() for server in self.cluster.testbed.servers), None)
-        check_hidden("the traces", self.traces.exports, "Http")
+        check_hidden("the traces", self.traces.exports, "/chat/completions")
 
 
 def test(testbed: Testbed, options: argparse.Namespace) -> None:
