@@ -367,3 +367,40 @@ fn a_waiting_command_says_why_its_instance_has_stalled() {
         assert!(command.wait().unwrap().success());
     }
 }
+
+#[test]
+fn a_bad_message_leaves_the_calls_and_children_of_a_workflow_alone() {
+    let shop = Shop::with(
+        "import { actor, remote, saga, spawn, step, workflow } from 'troupe';
+export const Bank = actor(class { cents = 0; add(cents) { return this.cents += cents; } });
+const charge = () => saga(async () => {
+  await step('charge', () => remote(Bank, 1).add(5), { undo: () => remote(Bank, 1).add(-5) });
+  await step('ship', () => remote(Bank, 'slow').add(1));
+});
+const Payment = workflow(async () => await charge());
+export const Order = workflow(class {
+  async run({ inChild }) { await (inChild ? spawn(Payment) : charge()); }
+  note({ text }) { this.text = text; }
+});",
+    );
+    shop.call("Bank/slow add 0");
+    shop.troupe("pause Bank/slow").expect_code(0);
+    for key in [true, false] {
+        shop.troupe(&format!(
+            r#"start Order --key {key} --input {{"inChild":{key}}}"#
+        ))
+        .expect_code(0);
+        for method in ["unknown", "note"] {
+            shop.troupe(&format!("send Order/{key} {method}"))
+                .expect_code(0);
+        }
+    }
+    shop.troupe("resume Bank/slow").expect_code(0);
+    for key in [true, false] {
+        shop.troupe(&format!("result Order/{key} --wait"))
+            .expect_code(0);
+    }
+    assert_eq!(shop.call("Bank/1 add 0"), 10);
+    let problems = shop.troupe("problems").stdout;
+    assert!(!problems.contains("unresolved"), "{problems}");
+}

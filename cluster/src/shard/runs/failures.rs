@@ -28,15 +28,11 @@ impl Workers {
         thrown: Thrown,
     ) -> Result<(), ShardError> {
         let facts = program.worker(&instance.record.worker).unwrap_or_default();
-        let is_message = matches!(
-            trigger.input,
-            TurnInput::Message { .. } | TurnInput::Progress { .. }
-        );
         let restarts = facts.restarts
             && !facts.restarts_from_start
             && self.routing.records.carries_over()
             && !self.is_fatal(program, instance, &thrown);
-        if !(is_message && (restarts || facts.workflow)) {
+        if !(trigger.is_message_or_progress() && (restarts || facts.workflow)) {
             return self.back_off_or_fail(program, instance, trigger, thrown);
         }
         self.routing

@@ -20,9 +20,9 @@ impl Records {
         instance: &Instance,
         trigger: &TurnTrigger,
         ran: &mut TurnResult,
-        restarts: bool,
+        survives_error: bool,
     ) -> Result<bool, ShardError> {
-        let fails = matches!(ran.end, End::Trapped(_)) && !restarts;
+        let fails = matches!(ran.end, End::Trapped(_)) && !survives_error;
         let must_undo = fails
             && self.semantics.tracks_sagas()
             && !matches!(trigger.input, TurnInput::Cancel { .. })

@@ -17,6 +17,14 @@ pub(crate) struct TurnTrigger {
 }
 
 impl TurnTrigger {
+    /// Returns whether a run can continue without this input if its turn throws.
+    pub(in crate::shard) fn is_message_or_progress(&self) -> bool {
+        matches!(
+            self.input,
+            TurnInput::Message { .. } | TurnInput::Progress { .. }
+        )
+    }
+
     /// Wraps an input that is not a message.
     pub(crate) fn input(stamp: Stamp, input: TurnInput) -> TurnTrigger {
         TurnTrigger {

@@ -178,8 +178,9 @@ impl Workers {
         let survivor = survivor(&facts, copy.as_deref(), instance.run.as_deref());
         let abandoned = records.abandoned_calls(copy.as_deref(), &ran, survivor);
         let revival = BeforeFailure::of(&instance, trigger, &ran, copy.as_deref());
+        let survives = facts.restarts || facts.workflow && trigger.is_message_or_progress();
         // It may add lines to the history record.
-        let must_undo = records.prepare_end(&instance, trigger, &mut ran, facts.restarts)?;
+        let must_undo = records.prepare_end(&instance, trigger, &mut ran, survives)?;
         self.record_turn(&mut instance, trigger, &before, &mut ran, outcome)?;
         // A withdrawal must follow the request that it withdraws, which this turn may have sent.
         self.routing.send_withdrawals(&instance.record, abandoned)?;
