@@ -25,9 +25,9 @@ process.execve?.(path, [path, ...words], process.env);
 const child = spawn(path, words, { stdio: "inherit" });
 // SIGKILL cannot be forwarded. This shell sees its input close, and kills the binary.
 const script = 'read -r _; kill -KILL "$0"';
-const watchdog = child.pid && spawn("/bin/sh", ["-c", script, child.pid], { stdio: ["pipe", "ignore", "ignore"], detached: true });
+const watchdog = spawn("/bin/sh", ["-c", script, String(child.pid)], { stdio: ["pipe", "ignore", "ignore"], detached: true });
 // An image without a shell can still run the binary.
-watchdog?.on("error", () => {});
+watchdog.on("error", () => {});
 for (const signal of ["SIGTERM", "SIGHUP"]) process.on(signal, received => child.kill(received));
 // A terminal sends SIGINT to the binary too, and a second one would cut its shutdown short.
 process.on("SIGINT", () => process.stdin.isTTY || process.stderr.isTTY || child.kill("SIGINT"));
@@ -36,6 +36,6 @@ child.on("error", error => {
   process.exit(1);
 });
 child.on("exit", (code, signal) => {
-  if (watchdog?.pid) watchdog.kill("SIGKILL");
+  if (watchdog.pid) watchdog.kill("SIGKILL");
   process.exit(signal ? 128 + constants.signals[signal] : code);
 });
