@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks that an arm64 binary, which runs under qemu-user, computes the same as an x86-64 binary of the same commit.
 
-  language   every case of tests/lang has the same output, diagnostics and exit status
+  language   every case of tests/lang with default limits has the same output, diagnostics and exit status
   data       the arm64 binary opens and continues the data of each release
   cluster    one arm64 and two x86-64 nodes have the same state hashes, also after restarts
 
@@ -55,6 +55,9 @@ def language(testbed: Testbed, native: Path, emulated: Path) -> None:
     counts: Counter[str] = Counter()
     problems = []
     for number, case in enumerate(all_cases()):
+        if any(name.startswith("--limits") for name in case.flags):
+            counts["skipped, because `troupe run` cannot lower a limit"] += 1
+            continue
         directory = testbed.directory / "cases" / str(number)
         for path, text in {**case.files, "messages": case.blocks.get("messages", "")}.items():
             (directory / path).parent.mkdir(parents=True, exist_ok=True)
@@ -66,11 +69,11 @@ def language(testbed: Testbed, native: Path, emulated: Path) -> None:
             words = [str(binary), *command, case.entry]
             done = subprocess.run(words, cwd=directory, env=environment(), capture_output=True, timeout=PATIENCE_S)
             results.append((done.returncode, done.stdout, done.stderr))
-        if results[0] != results[1] or (command[0] == "run" and not done.stdout):
+        if results[0] != results[1] or b"Usage: troupe" in done.stderr:
             problems.append(f"{case.title}\n  x86-64: {results[0]}\n  arm64: {results[1]}")
         counts[command[0]] += 1
-    print(f"language: compared {dict(counts)}")
-    if problems or not counts:
+    print(f"language: {dict(counts)}")
+    if problems or not counts["run"]:
         raise Failure("\n".join(problems) or "no case has run")
 
 
