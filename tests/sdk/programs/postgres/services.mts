@@ -57,7 +57,9 @@ const Drizzle = service("Drizzle", {
     const single = new pg.Pool({ connectionString: process.env.DATABASE_URL, max: 1, connectionTimeoutMillis: 20_000 });
     single.once("acquire", client => void (client as unknown as pg.Client).end());
     const attempt = () => transaction(drizzle(single), async () => "accepted").catch(error => error.message);
-    return [await attempt(), await attempt()];
+    const outcomes = [await attempt(), await attempt()];
+    await single.end();
+    return outcomes;
   },
 });
 
