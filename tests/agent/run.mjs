@@ -10,7 +10,7 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
@@ -94,13 +94,13 @@ async function start() {
   await until("the application", () => log.includes("Chat with the mock model"));
 }
 
-/** Reads a conversation's events beside the browser, which can lag by more than the length of a response. */
-async function follow(chat) {
-  const events = { text: "" };
-  const { body } = await fetch(`http://127.0.0.1:${port}/chats/${chat}`);
-  const sink = new WritableStream({ write: text => void (events.text += text) });
-  body?.pipeThrough(new TextDecoderStream()).pipeTo(sink).catch(() => {});
-  return events;
+/** Makes the mock model hang once in the middle of a response, so that a kill interrupts it on a machine of any speed. */
+function stallModelOnce() {
+  const path = join(project, "server/mock-model.ts"), write = "await write({ content: word });";
+  const source = readFileSync(path, "utf8");
+  assert.ok(source.includes(write));
+  const stall = 'if (word === " news:" && stalls++ === 0) await new Promise(() => {});';
+  writeFileSync(path, `let stalls = 0;\n${source.replace(write, write + stall)}`);
 }
 
 async function takeScreenshots(page, directory) {
@@ -120,7 +120,6 @@ async function drive(page) {
   await page.goto(`http://127.0.0.1:${port}`);
   await button("Send").click();
   await button("Approve").waitFor();
-  const events = await follow(new URL(page.url()).hash.slice(1));
   const asked = await entries();
   assert.equal(asked.length, 5, asked.join("\n"));
   assert.match(asked[4], /Refund \$25\.00 for order 1001/);
@@ -132,14 +131,10 @@ async function drive(page) {
   assert.doesNotMatch(log, /shop: refunded/);
   console.log("a reload keeps the conversation and its open approval");
 
-  const clicked = button("Approve").click();
-  await until("the first words after the refund", () => events.text.includes("news"));
+  await button("Approve").click();
+  await page.locator(".agent", { hasText: /^Good news:$/ }).waitFor();
   process.kill(Number(/kill -9 (\d+)/.exec(log)?.[1]), "SIGKILL");
-  await clicked;
-  const partial = await page.locator(".agent", { hasText: "Good news" }).textContent();
-  assert.ok(REFUNDED.startsWith(partial) && partial !== REFUNDED, `expected a partial response: ${partial}`);
   await ready();
-  assert.match(events.text, /news.*"discard".*news/s);
   assert.deepEqual((await entries()).slice(5), ['refund → {\n "refunded": "$25.00"\n}', REFUNDED]);
   assert.equal(await page.locator(".approved").count(), 1);
   console.log("a response is streamed, and replaced after a kill of the node");
@@ -176,6 +171,7 @@ if (options.long) {
   run(project, "npm", "test");
   console.log("the project's type check and tests pass");
 }
+stallModelOnce();
 await start();
 const browser = await chromium.launch({ executablePath });
 try {

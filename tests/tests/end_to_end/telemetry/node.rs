@@ -84,6 +84,8 @@ fn the_nodes_own_work_is_traced() {
 
     assert_snapshots_are_traced(&jaeger, &mut cluster, leader);
 
+    // The large snapshot can cause an election, and a transfer to the current leader is no move.
+    let leader = cluster.leader_of_shard(0);
     let target = json!({ "to": cluster.nodes[(leader + 2) % 3].name });
     http.post("/v1/cluster/shards/0/transfer", &target)
         .expect(200);
