@@ -116,9 +116,11 @@ fn delivery(
 ) -> anyhow::Result<Option<(Address, WebhookMessage)>> {
     let unknown = || format!("troupe.project.json declares no webhook `{name}`");
     let project = bundle.project.as_ref().with_context(unknown)?;
-    let rules = Webhook::of_project(&Namespace::default(), project, &|worker| {
-        bundle.script_of(worker).is_some()
-    })?;
+    let programs: Vec<&vm::Program> = bundle
+        .deployed_scripts()
+        .map(|(_, it)| &**it.script.program())
+        .collect();
+    let rules = Webhook::of_project(&Namespace::default(), project, &programs, &|_| false)?;
     let rule = rules.get(name).with_context(unknown)?;
     let mut headers = HeaderMap::new();
     for (name, value) in given {

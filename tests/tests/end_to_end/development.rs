@@ -234,4 +234,19 @@ export const Sale = workflow(class {
     assert_eq!(["early", "late", "late"].map(post), [true, false, true]);
     let letters = command(&["dead-letters", "list"]).stdout;
     assert_eq!(letters.matches("E-ended").count(), 1, "{letters}");
+
+    for (field, value, error) in [
+        ("type", json!("paid"), "no method `paid`"),
+        ("type", json!("run"), "no method `run`"),
+        ("key", json!(null), "`key` must select the run"),
+    ] {
+        let mut undeliverable = rule.clone();
+        undeliverable[field] = value;
+        project.declare("webhooks", &json!({ "bank": undeliverable }));
+        for name in ["check", "deploy"] {
+            run(&mut project.command(&[name]))
+                .expect_code(1)
+                .reports(&[error]);
+        }
+    }
 }

@@ -8,6 +8,7 @@ use compiler::modules::{MANIFEST, Project};
 use hyper::header::{self, HeaderName};
 use serde::Deserialize;
 use transport::{Address, Namespace};
+use vm::{Program, WorkerDefinition};
 
 use super::namespaces::check_secret_name;
 use super::one_or_more::OneOrMore;
@@ -129,20 +130,27 @@ impl Webhook {
     /// Reads all rules of a project.
     ///
     /// # Errors
-    /// If a rule is invalid, or names a worker for which `exists` is false.
+    /// If a rule is invalid, or its worker cannot receive its events, or is neither in `programs` nor elsewhere.
     pub fn of_project(
         namespace: &Namespace,
         project: &Project,
-        exists: &dyn Fn(&str) -> bool,
+        programs: &[&Program],
+        is_elsewhere: &dyn Fn(&str) -> bool,
     ) -> anyhow::Result<BTreeMap<String, Webhook>> {
         let read = |name: &str, json: &str| {
             ensure!(project.name.is_some(), "the manifest needs a `name`");
             let rule = Webhook::declared(namespace, name, json)?;
             let worker = rule.worker.name();
-            ensure!(
-                exists(worker),
-                "the project's `entries` define no worker `{worker}`"
-            );
+            let mut definitions = programs
+                .iter()
+                .filter_map(|it| Some((*it, it.worker(worker)?)));
+            match definitions.find(|(_, it)| it.exported) {
+                Some((program, definition)) => rule.check_receiver(program, definition)?,
+                None => ensure!(
+                    is_elsewhere(worker),
+                    "the project's `entries` define no worker `{worker}`"
+                ),
+            }
             Ok(rule)
         };
         let rules = project.webhooks.iter().map(|(name, json)| {
@@ -151,6 +159,22 @@ impl Webhook {
             Ok((name.clone(), rule))
         });
         rules.collect()
+    }
+
+    /// Fails if every event would become a dead letter, which the provider would take for a success.
+    fn check_receiver(&self, program: &Program, worker: &WorkerDefinition) -> anyhow::Result<()> {
+        let (name, method) = (&worker.name, &self.message_type);
+        ensure!(
+            worker
+                .class()
+                .is_none_or(|class| class.handlers.contains(method)),
+            "`{name}` has no method `{method}` to receive events; add it, or name another with `type`"
+        );
+        ensure!(
+            !program.is_workflow(worker) || self.key.is_some() || worker.options.keyed(),
+            "`{name}` is a workflow, so `key` must select the run, as in {{ \"field\": \"data.order\" }}"
+        );
+        Ok(())
     }
 
     /// Returns whether the worker receives events of this name.

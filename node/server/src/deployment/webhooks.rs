@@ -20,19 +20,13 @@ impl Deployment {
     ) -> Result<(), GatewayError> {
         let system = self.gateway.system();
         let id = |name: &str| (namespace.clone(), name.to_owned());
-        let defines = |name: &str| {
-            programs
-                .iter()
-                .any(|it| it.program.worker(name).is_some_and(|it| it.exported))
-        };
+        let compiled: Vec<&vm::Program> = programs.iter().map(|it| &it.program).collect();
         let is_partial = !scripts.is_whole_project && !scripts.prunes;
-        let exists = |name: &str| {
-            is_partial
-                || defines(name)
-                || !scripts.is_whole_project && system.names.contains_key(&id(name))
+        let is_elsewhere = |name: &str| {
+            is_partial || !scripts.is_whole_project && system.names.contains_key(&id(name))
         };
         for project in programs.iter().filter_map(|it| it.project.as_ref()) {
-            let rules = Webhook::of_project(namespace, project, &exists);
+            let rules = Webhook::of_project(namespace, project, &compiled, &is_elsewhere);
             let rules = rules.map_err(|error| GatewayError::BadRequest(format!("{error:#}")))?;
             if !rules.is_empty() && !self.gateway.supports(Semantics::stores_webhooks) {
                 return Err(self.gateway.needs_upgrade("a webhook in the manifest"));

@@ -90,17 +90,14 @@ fn check_webhooks(
     entries: &[String],
     programs: Option<&[Program]>,
 ) -> anyhow::Result<()> {
-    let exists = |name: &str| {
-        programs.is_none_or(|all| {
-            all.iter()
-                .any(|it| it.worker(name).is_some_and(|it| it.exported))
-        })
-    };
+    let compiled: Vec<&Program> = programs.into_iter().flatten().collect();
     for project in entries
         .iter()
         .filter_map(|entry| Project::of(entry, files).ok()?)
     {
-        Webhook::of_project(&Namespace::default(), &project, &exists)?;
+        Webhook::of_project(&Namespace::default(), &project, &compiled, &|_| {
+            programs.is_none()
+        })?;
     }
     Ok(())
 }
