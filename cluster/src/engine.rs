@@ -271,6 +271,8 @@ pub struct TurnResult {
 pub struct Remarks {
     /// The error because of which a step waits for an operator, and the run must be suspended.
     pub needs_operator: Option<Failure>,
+    /// The errors of the steps that are being retried, if the turn has changed them.
+    pub retrying: Option<Vec<Failure>>,
     /// Whether the run waits in `upgrade()`.
     pub is_at_upgrade: bool,
     /// Descriptions of the side effects whose outcome is unknown or that were not undone.

@@ -49,7 +49,9 @@ pub use js::text::closest;
 pub use js::time_zones;
 pub use program::{Program, ProgramError, ProgramHash, WorkerDefinition};
 pub use protocol::reserved;
-pub use protocol::{CallContext, Cause, FailedMessage, HandlerFailure, KeyOrigin, Renewal};
+pub use protocol::{
+    BackingOffCall, CallContext, Cause, FailedMessage, HandlerFailure, KeyOrigin, Renewal,
+};
 pub use snapshot::SnapshotError;
 pub use turn::{
     Command, Effect, Input, Labels, Note, Notes, Outcome, TracedTurn, Turn, TurnContext, Used,

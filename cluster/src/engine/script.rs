@@ -396,6 +396,7 @@ fn add_note(ran: &mut TurnResult, note: vm::Note) {
             let error = remarks.needs_operator.insert(failure(&error));
             truncate_message(&mut error.message);
         }
+        vm::Note::Retrying(errors) => remarks.retrying = Some(errors.iter().map(failure).collect()),
         vm::Note::AtUpgrade => remarks.is_at_upgrade = true,
         vm::Note::Suspended | vm::Note::Ignored => {}
     }

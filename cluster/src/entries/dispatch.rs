@@ -45,6 +45,13 @@ pub struct Dispatch {
 }
 
 impl Dispatch {
+    /// Returns the attempt number for the service, which includes the earlier tries of a step.
+    #[must_use]
+    pub fn overall_attempt(&self) -> u32 {
+        self.attempt
+            .saturating_add(self.call.map_or(0, CallId::earlier_sends))
+    }
+
     /// Returns the deadline of a call that has a `timeout` of its own.
     #[must_use]
     pub fn own_deadline_ms(&self) -> Option<u64> {

@@ -20,15 +20,18 @@ pub enum ProblemKind {
     HandlerFailed = 64,
     /// A side effect was not undone, or its outcome is unknown.
     Unresolved = 65,
+    /// A step has failed, and is tried again.
+    Retrying = 66,
 }
 
 impl ProblemKind {
-    const ALL: [ProblemKind; 5] = [
+    const ALL: [ProblemKind; 6] = [
         Self::BackingOff,
         Self::Failed,
         Self::Suspended,
         Self::HandlerFailed,
         Self::Unresolved,
+        Self::Retrying,
     ];
 
     /// Returns the kind of problem that every instance with this status has.
@@ -48,6 +51,7 @@ impl ProblemKind {
             Self::Suspended => "suspended",
             Self::HandlerFailed => "handler-failed",
             Self::Unresolved => "unresolved",
+            Self::Retrying => "retrying",
         }
     }
 }

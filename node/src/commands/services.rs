@@ -67,7 +67,9 @@ fn requests(client: &Client, name: &str, arguments: &ServicesArguments) -> anyho
         ]
     });
     if all.requests.is_empty() {
-        eprintln!("{name} has no open requests");
+        eprintln!(
+            "{name} has no open requests; `troupe problems` shows the steps that wait for a retry"
+        );
     } else {
         output::table(
             &[

@@ -550,8 +550,8 @@ fn emitted(all: &[Emitted]) -> String {
             Intent::Step(key) | Intent::Repeat(key) | Intent::OneWay(Some(key), _) => {
                 format!(",\"key\":\"{}\"", hex(key))
             }
-            Intent::Request(_, terms) => {
-                let attempt = terms.attempt;
+            Intent::Request(call, terms) => {
+                let attempt = terms.attempt + call.earlier_sends();
                 format!(",\"key\":\"{}\",\"attempt\":{attempt}", hex(terms.key))
             }
             _ => String::new(),

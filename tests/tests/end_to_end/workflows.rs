@@ -9,6 +9,8 @@ use tests::cluster::{Cluster, CommandOutput, Options, run, troupe_binary};
 use tests::services::HttpServer;
 use tests::wait::{TIMEOUT, until};
 
+mod backoffs;
+
 const SHOP: &str =
     "import { FinalError, actor, remote, sleep, step, until, upgrade, workflow } from 'troupe';
 export const Stock = actor(class {
@@ -296,7 +298,7 @@ const charge = async () => (await fetch(`http://{}/${{instanceKey()}}`, {{ metho
     until("the cause of the retries", TIMEOUT, || {
         shop.troupe("get Keyed/Keyed")
             .stdout
-            .contains("[step pay] failed: ")
+            .contains("step \"pay\": POST")
             .then_some(())
     });
     shop.deploy(&source(true)).expect_code(0);

@@ -47,6 +47,25 @@ impl CallId {
     pub(crate) const LOW_PRIORITY: u64 = 1 << 57;
     /// Set if the service does not recognise a repeated request, so that not even a new leader may send it again.
     pub(crate) const AT_MOST_ONCE: u64 = 1 << 56;
+    /// The position of the byte that counts how often earlier tries of a step have sent the request.
+    pub(crate) const EARLIER_SENDS_SHIFT: u32 = 48;
+    /// Set if the id stands for a request between two tries of its step, which has no open call.
+    const BACKOFF: u64 = 1 << 63;
+
+    pub(crate) fn of_backoff(run: [u8; 16], request: u32) -> CallId {
+        let number = CallId::BACKOFF | u64::from(request);
+        CallId { run, number }
+    }
+
+    /// Returns the id of the request if this is the id of a [`BackingOffCall`](super::BackingOffCall).
+    pub fn backoff_request(self) -> Option<u32> {
+        (self.number ^ CallId::BACKOFF).try_into().ok()
+    }
+
+    /// Returns how often earlier tries of its step have sent the request, up to 255.
+    pub fn earlier_sends(self) -> u32 {
+        u32::from((self.number >> CallId::EARLIER_SENDS_SHIFT) as u8)
+    }
 
     /// Adds flags to a call number. The flags travel with the request, so the callee needs to deduplicate only the
     /// calls that can be retried.
@@ -61,7 +80,8 @@ impl CallId {
     /// Returns the sequence number without flags.
     pub(crate) const fn sequence(number: u64) -> u64 {
         number
-            & !(CallId::RETRIED
+            & !(0xff << CallId::EARLIER_SENDS_SHIFT
+                | CallId::RETRIED
                 | CallId::HANDLES_ERRORS
                 | CallId::ANSWERED
                 | CallId::ABORTS_ATTEMPTS

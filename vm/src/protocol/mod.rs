@@ -32,7 +32,7 @@ pub(crate) use invariants::{are_distinct, require};
 pub use key::key_text;
 pub(crate) use key::{child_key, key_text_for};
 pub(crate) use renewals::{Renewals, Scope};
-pub use reports::{CallContext, FailedMessage, HandlerFailure, KeyOrigin};
+pub use reports::{BackingOffCall, CallContext, FailedMessage, HandlerFailure, KeyOrigin};
 pub(crate) use requests::{
     HTTP_FIELDS, explicit_key, is_read, recorded_key, request_of, step_hash, target_of,
 };

@@ -32,6 +32,25 @@ pub struct CallContext {
     pub key_origin: KeyOrigin,
 }
 
+/// A failed request that its step will send again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BackingOffCall {
+    /// The id under which an operator can decide about it.
+    pub call: super::CallId,
+    /// The name of the service.
+    pub service: String,
+    /// The number of failed attempts.
+    pub attempts: u32,
+    /// The time of the last failure.
+    pub failed_ms: u64,
+    /// The time of the next try.
+    pub next_retry_ms: u64,
+    /// The code of the last error.
+    pub code: String,
+    /// Its message.
+    pub message: String,
+}
+
 /// A handler that has ended with an error, unless its turn trapped.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HandlerFailure {

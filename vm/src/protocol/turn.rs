@@ -366,6 +366,8 @@ pub enum Note {
     NeedsOperator(Box<ScriptError>),
     /// The run waits in `upgrade()`, so the host can move it to the deployed program.
     AtUpgrade,
+    /// The steps that are being retried have changed. These are the errors of the latest ones.
+    Retrying(Vec<ScriptError>),
 }
 
 /// The resources that a turn used.

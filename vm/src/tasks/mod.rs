@@ -3,6 +3,7 @@
 //! The state is a heap and the scheduler's [`Table`]. This module and `trees` never import each other; what they share
 //! is in `protocol`.
 
+mod backoffs;
 pub(crate) mod carried;
 pub(crate) mod inspect;
 mod invariants;

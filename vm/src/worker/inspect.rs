@@ -102,6 +102,12 @@ impl Worker {
         self.is_workflow(program) || self.tasks.as_deref().is_some_and(has_last_try)
     }
 
+    /// Returns the failed requests whose steps wait for their next try.
+    pub fn backing_off_calls(&self) -> Vec<crate::BackingOffCall> {
+        let tasks = self.tasks.as_deref();
+        tasks.map_or_else(Vec::new, |it| it.backing_off_calls(self.core.identity.run))
+    }
+
     /// Returns whether the worker is a workflow.
     pub fn is_workflow(&self, program: &Program) -> bool {
         let definition = program.definition(self.core.definition);

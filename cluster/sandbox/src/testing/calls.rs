@@ -259,7 +259,7 @@ fn open_call<'a>(open: &PendingCall, original: &'a OriginalCall) -> OpenCall<'a>
         to: &original.to,
         message: &original.message,
         call: open.call,
-        attempt: open.request.attempt,
+        attempt: open.request.overall_attempt(),
         is_due: open.is_due,
     }
 }

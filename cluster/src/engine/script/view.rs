@@ -79,6 +79,10 @@ impl<'a> RunView<'a> {
         self.read(|_, worker| worker.has_running_handler())
     }
 
+    pub(crate) fn is_backing_off(self, call: vm::CallId) -> bool {
+        self.read(|_, worker| worker.backing_off_calls().iter().any(|it| it.call == call))
+    }
+
     pub(crate) fn undoes(self) -> bool {
         self.read(|_, worker| worker.undoes())
     }

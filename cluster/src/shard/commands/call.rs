@@ -13,6 +13,9 @@ pub(crate) fn apply(shard: &mut Shard, request: &CallRequest) -> Result<Outcome,
     shard.own_request(gateway, Some(caller), |workers| {
         let call = (caller, request.call);
         let rejection = match &request.action {
+            action if request.call.backoff_request().is_some() => {
+                workers.decide_in_backoff(call, &gateway.stamp, action)?
+            }
             CallAction::Retry => workers.retry_call(request.call)?,
             CallAction::Answer(reply) => workers.resolve_call(
                 call,

@@ -1,4 +1,4 @@
-//! Incidents: the handler errors and unresolved side effects of an instance, which its status does not show.
+//! Incidents: the handler errors, retried steps and unresolved side effects of an instance, which its status does not show.
 //!
 //! Each makes the instance a member of a problem group, until it is resolved or dismissed, or the instance is removed.
 //! They are stored apart from the instance, so a turn without an incident reads and writes nothing here.
@@ -27,9 +27,30 @@ impl Records {
         record: &InstanceRecord,
         error: &Failure,
     ) -> Result<(), ShardError> {
+        self.add_error(record, ProblemKind::HandlerFailed, error)
+    }
+
+    /// Replaces the errors of the steps that are being retried.
+    pub(in crate::shard) fn set_retrying(
+        &mut self,
+        record: &InstanceRecord,
+        errors: &[Failure],
+    ) -> Result<(), ShardError> {
+        self.remove_incidents(record, |group| group.kind == ProblemKind::Retrying)?;
+        errors
+            .iter()
+            .try_for_each(|error| self.add_error(record, ProblemKind::Retrying, error))
+    }
+
+    fn add_error(
+        &mut self,
+        record: &InstanceRecord,
+        kind: ProblemKind,
+        error: &Failure,
+    ) -> Result<(), ShardError> {
         let group = ProblemKey {
             worker: record.address.without_key(),
-            kind: ProblemKind::HandlerFailed,
+            kind,
             code: truncated(&error.code).to_owned(),
             location: error
                 .stack

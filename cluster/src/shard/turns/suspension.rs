@@ -89,9 +89,10 @@ impl Workers {
             _ if has_steps && !self.routing.records.is_unstarted(&instance.record)? => decision,
             _ => return self.catch_up(handle, instance),
         };
-        let operator = Address::bare(address.namespace().clone(), vm::reserved::OPERATOR).ok();
-        let stamp = self.routing.records.own_stamp(Some(stamp));
-        let message = Message::new(stamp, operator, address.clone(), decision, Intent::Send);
+        let message = self
+            .routing
+            .records
+            .operator_message(address, stamp, decision);
         self.routing.load_for_input(&mut instance)?;
         self.turn(handle, instance, &TurnTrigger::message(message))?;
         match self.take(address)? {
@@ -164,6 +165,22 @@ impl Routing {
 }
 
 impl Records {
+    pub(in crate::shard) fn operator_message(
+        &mut self,
+        to: &Address,
+        cause: &Stamp,
+        decision: Body,
+    ) -> Message {
+        let operator = Address::bare(to.namespace().clone(), vm::reserved::OPERATOR).ok();
+        Message::new(
+            self.own_stamp(Some(cause)),
+            operator,
+            to.clone(),
+            decision,
+            Intent::Send,
+        )
+    }
+
     pub(super) fn mark_suspended(&mut self, instance: &mut Instance, failure: Failure) {
         self.emit_event(|| Event::Suspended {
             instance: instance.record.address.clone(),

@@ -173,6 +173,9 @@ impl Workers {
         // These read the turn's effects, which `record_turn` consumes, and the run, which `after_turn` may replace.
         let (records, facts, copy) = (&mut self.routing.records, before.facts, before.copy.take());
         records.note_unresolved(&instance, &before.unresolved)?;
+        if let Some(errors) = ran.remarks.retrying.take() {
+            records.set_retrying(&instance.record, &errors)?;
+        }
         let held_calls = std::mem::take(&mut before.held_calls);
         let open = records.unanswered_after(&instance, held_calls, trigger, &ran);
         let survivor = survivor(&facts, copy.as_deref(), instance.run.as_deref());

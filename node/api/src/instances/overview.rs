@@ -25,7 +25,7 @@ pub struct ProblemGroup {
     pub id: String,
     /// The worker's name.
     pub worker: String,
-    /// The status `failed`, `backing-off` or `suspended`; or, for any status, `handler-failed` or `unresolved`.
+    /// The status `failed`, `backing-off` or `suspended`; or, for any status, `retrying`, `handler-failed` or `unresolved`.
     pub status: String,
     /// The error code. For `unresolved`, the kind of side effect, such as `undo-failed`.
     pub code: String,

@@ -54,7 +54,7 @@ pub enum IdSource {
 #[serde(
     untagged,
     deny_unknown_fields,
-    expecting = "expected a string or { field = \"PATH\" }"
+    expecting = "expected a string or an object with the path in `field`"
 )]
 pub enum KeySource {
     /// One instance receives all deliveries.
@@ -227,8 +227,9 @@ impl Table {
                 "`secret` must be the name of a file or variable that holds the secret, not the secret itself; a name has only letters, digits, `-` and `_`"
             );
         }
-        let is_pattern =
-            |it: &String| !it.is_empty() && !it.strip_suffix('*').unwrap_or(it).contains('*');
+        let is_pattern = |it: &String| {
+            !it.is_empty() && !it.contains(',') && !it.strip_suffix('*').unwrap_or(it).contains('*')
+        };
         ensure!(
             self.events
                 .as_ref()

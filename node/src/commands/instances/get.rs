@@ -4,7 +4,6 @@ use api::{ErrorView, FrameView, InstanceView, QueryResultView, SizeView, StackVi
 
 use crate::arguments::{GetArguments, Output};
 use crate::client::{Client, instance, instance_path, segment};
-use crate::commands::services::calls::{listing, records};
 use crate::{output, timestamps};
 
 pub(in crate::commands) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
@@ -23,16 +22,9 @@ pub(in crate::commands) fn run(arguments: &GetArguments) -> anyhow::Result<()> {
     output::line(&format!("instance  {}/{}", view.name, view.key));
     output::line(&format!("status    {}", view.status));
     print_wait(&view);
-    listing::print(&view.calls);
-    if view.edition.is_some()
-        && !arguments.local
-        && let Ok(page) = records::read(&arguments.instance)
-    {
-        // Earlier editions retry within one call, whose error is listed above.
-        if view.edition >= Some(3) && view.status == "waiting" {
-            records::print_last_failure(&page);
-        }
-        records::print_inherited_keys(&page);
+    crate::commands::services::calls::listing::print(&view.calls);
+    if view.edition.is_some() && !arguments.local {
+        crate::commands::services::calls::records::print_inherited_keys(&arguments.instance);
     }
     if view.undoes {
         output::line("undoing   the completed steps of a saga");

@@ -140,7 +140,8 @@ export function service(named: string | Message, options?: object): unknown {
 
 export function remote(target: unknown, key: unknown, options?: object): unknown {
   if (key === undefined || typeof key === "object") {
-    misuse("E0206", '`remote` expects a worker and a key, as in `remote(Account, "ann")`; for a service, use `service(name)`');
+    const problem = `but the key is ${key ? "an object" : key}`;
+    misuse("E0206", `\`remote\` expects a worker and a key, as in \`remote(Account, "ann")\`, ${problem}; for a service, use \`service(name)\``);
   }
   return new Proxy({ target, key: readKey(key, "a key"), options: readOptions("remote", options, ["wait"]) }, STUB);
 }

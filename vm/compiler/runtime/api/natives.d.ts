@@ -17,7 +17,9 @@ interface Scheduler {
   (operation: "awaitUpgrade"): Promise<void>;
   /** Undoes this turn and suspends the run. Returns false, and does nothing, while the run is being cancelled. */
   (operation: "suspendTurn", error: unknown): boolean;
-  (operation: "backOff", milliseconds: number): Promise<void>;
+  (operation: "backOff", failure: Error, step: Promise<unknown> | undefined, body: unknown): Promise<unknown>;
+  /** Says that a step which has backed off has ended. */
+  (operation: "endRetries"): void;
 
   /** Lists an unresolved side effect. One with a key stays until `resolveReport`. */
   (operation: "report", kind: "open-call" | "not-undone" | "ambiguous", at: string, detail: string, key?: string): void;

@@ -98,6 +98,7 @@ export interface Step {
   isUndoing?: boolean;
   /** Whether a keyed step has stopped storing its log at each write. */
   hasLongLog?: boolean;
+  hasBackedOff?: boolean;
   promise?: Promise<unknown>;
   scope?: Scope;
   shield?: Scope;
@@ -173,6 +174,8 @@ export interface Request extends Pick<Outgoing, "type" | "kind" | "text" | "isRe
   /** The first and the last try that have made it. */
   firstTry: number;
   usedIn: number;
+  /** How often it has been sent to a service or an HTTP server. */
+  sends?: number;
   /** The first message, for as long as it may be resent. */
   first?: unknown;
   /** When it was first sent without a definite answer. */

@@ -95,7 +95,8 @@ function send(step: Step, request: Request, outgoing: Outgoing, listener: Listen
   const options: Message = { key: request.key, step: step.name || undefined, isUndo: inherited(step, it => it.isUndo), timeout };
   if (request.type !== "worker") {
     request.isSentOnce = !request.isRead && option(step, "idempotent") === false;
-    Object.assign(options, { isResent, priority, once: request.isSentOnce });
+    Object.assign(options, { isResent, priority, once: request.isSentOnce, sends: request.sends });
+    request.sends = (request.sends ?? 0) + 1;
     // The step retries, so the shard must not.
     if (request.type === "service") options.retry = ONE_ATTEMPT;
     if (listener.progress) options.progress = (part: unknown): void => receivePart(request, part);

@@ -1,5 +1,6 @@
 // Runs the function of a step until it has a result, is refused, or must stop.
 
+import { backOff } from "./backoff.ts";
 import { FinalError, coded, dismiss, isCancellation, kindOf, locate, mark, messageOf } from "./errors.ts";
 import { beginTry, discard, forEachRequest, hasSucceeded, isUnsettled, mayHaveActed, reportUnknown, sourceOfToken } from "./log.ts";
 import { labelOf, resumes, suspend } from "./operator.ts";
@@ -10,8 +11,6 @@ import { applyDecision, withdrawRefusal } from "./requests.ts";
 import { save } from "./results.ts";
 import { scheduler } from "./tasks.ts";
 
-/** A delay varies by this share in each direction, so that runs which have failed together do not retry together. */
-const JITTER = 0.2;
 /** The statuses with which a receiver says that there is nothing left to undo. */
 const GONE = [404, 410];
 
@@ -54,13 +53,6 @@ function classify(step: Step, log: Log, error: unknown): ErrorKind {
   const source = last?.outcome?.failure === "bug" && sourceOfToken(log, last);
   if (source) discard(log, source);
   return source && source.firstTry < log.tries ? "transient" : "bug";
-}
-
-function backoff(step: Step, log: Log, failures: number): number {
-  const { backoff, most } = step.options.retry ?? DEFAULT_RETRY;
-  const delay = Math.min(most, backoff * 2 ** Math.min(failures - 1, 60)) * (1 - JITTER + 2 * JITTER * Math.random());
-  // Nothing is gained by waiting before an operator is asked.
-  return log.last?.obstacle ? 0 : Math.max(delay, log.last?.outcome?.retryAfter ?? 0);
 }
 
 /** Suspends the run until an operator lets the step try again, or ends it. Returns the step's result if the operator gives it. */
@@ -110,7 +102,7 @@ async function tryUntilSettled(step: Step): Promise<unknown> {
       await runtime.cancelScope(scope).finally(() => (attempt.isAbandoned = true));
       if (kind === "refusal") throw mark(error, kind, caller.frame);
       if (isResumed) failures = 0;
-      else if (!needsOperator && failures < (options.retry ?? DEFAULT_RETRY).attempts) await scheduler("backOff", backoff(step, log, failures));
+      else if (!needsOperator && failures < (options.retry ?? DEFAULT_RETRY).attempts) await backOff(step, log, error, failures);
       else if (!needsOperator && options.otherwise) throw mark(error, kind, caller.frame);
       else {
         const given = await awaitResume(step, log, error, failures);
@@ -182,6 +174,7 @@ export async function execute(step: Step): Promise<unknown> {
     scheduler("endTask", scope, error);
     throw error;
   } finally {
+    if (step.hasBackedOff) scheduler("endRetries");
     save(step);
     step.hasLongLog &&= false;
     const state = step.state as Step["state"];

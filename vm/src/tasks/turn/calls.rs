@@ -61,7 +61,11 @@ impl<'p> Scheduler<'_, 'p> {
             timeout_ms,
             recorded,
         };
-        let flags = self.call_flags(&options)?;
+        let sends = options
+            .get("sends")
+            .and_then(|it| it.as_number())
+            .map_or(0, |it| it as u8);
+        let flags = self.call_flags(&options)? | u64::from(sends) << CallId::EARLIER_SENDS_SHIFT;
         let prepared = self.prepare_request(&to, outgoing)?;
         self.note_saga_step(&to, &message, prepared.key.as_ref())?;
         let sequence = self.next_call();

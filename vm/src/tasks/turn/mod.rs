@@ -130,6 +130,8 @@ struct Changes {
     cause: Option<Cause>,
     /// `new_handler`, until it has a key space.
     handler_without_space: Option<HeapId>,
+    /// Whether a step has begun a backoff, or has ended after one.
+    has_new_retries: bool,
     renewals: Option<Arc<Vec<crate::protocol::Renewal>>>,
     draws: Option<Box<randomness::Draws>>,
     /// Whether records of the ledger may have become unnecessary.
@@ -185,6 +187,7 @@ impl Changes {
             notes: Notes::new(),
             cause: None,
             handler_without_space: None,
+            has_new_retries: false,
             renewals: core.renewals.clone(),
             draws: None,
             must_prune: false,

@@ -34,9 +34,10 @@ impl<'p> Scheduler<'_, 'p> {
             "awaitOperator" => self.await_operator(first, second, third),
             "awaitUpgrade" => self.await_upgrade(),
             "suspendTurn" => Ok(self.request_bug(&first).into()),
-            "backOff" => {
-                self.expect_backoff_span();
-                self.sleep(first)
+            "backOff" => self.back_off(first, second, third),
+            "endRetries" => {
+                self.changes.has_new_retries = true;
+                Ok(Value::Undefined)
             }
             "duration" => {
                 (self.duration(&text_of(&first), &second)).map(|ms| Value::number(ms as f64))

@@ -1,18 +1,22 @@
-//! The waits that the host must know of: for an operator's decision, and for a newer program.
+//! The waits that the host must know of: for an operator's decision, for the next try of a step, and for a newer program.
 //!
-//! Both are sleeps with a detail. The suspension follows from the open waits after every turn, so nothing that lifts
+//! All are sleeps with a detail. The suspension follows from the open waits after every turn, so nothing that lifts
 //! it, such as a cancellation, can leave a step waiting unseen.
 
 use super::{Abort, Scheduler, Step};
 use crate::protocol::Note;
 use crate::protocol::reserved::REVIVED;
 use crate::spans::Ending;
+use crate::tasks::backoffs::{FAILURE, request_id};
 use js::data::Data;
 use js::data::value::{HeapId, Value};
-use js::error::StackFrame;
+use js::error::{ScriptError, StackFrame};
 use js::image::Slot;
 use js::image::layout::wait;
 use js::machine::standard::Completion;
+
+/// The number of retrying steps that a turn reports.
+const RETRIES_REPORTED: usize = 16;
 
 impl<'p> Scheduler<'_, 'p> {
     /// Returns the promise of the operator's decision. `error` gets the stack of the code that awaits `step`, whose
@@ -28,6 +32,41 @@ impl<'p> Scheduler<'_, 'p> {
         }
         let terms = [Slot::Undefined, Slot::Undefined, body.into(), error.into()];
         self.new_wait(wait::SLEEP, terms).map(Value::Node)
+    }
+
+    /// Sleeps for the `delay` of `failure`, or until an operator decides about its request.
+    pub(super) fn back_off(
+        &mut self,
+        failure: Value<'p>,
+        step: Value<'p>,
+        body: Value<'p>,
+    ) -> Completion<'p> {
+        let mut delay = Value::Undefined;
+        if let Some(failure) = failure.as_node() {
+            delay = self.machine.get(failure, "delay")?;
+            if let Some(step) = step.as_node() {
+                self.machine.capture_awaiters(failure, step);
+            }
+        }
+        let deadline = self.setting.context.now_ms as f64 + self.duration("sleep", &delay)? as f64;
+        let terms = [
+            deadline.into(),
+            Slot::Undefined,
+            body.into(),
+            Slot::Undefined,
+            failure.into(),
+        ];
+        let promise = self.new_wait(wait::SLEEP, terms)?;
+        self.expect_backoff_span();
+        self.classify_sleep_span(promise);
+        self.changes.has_new_retries = true;
+        Ok(Value::Node(promise))
+    }
+
+    /// Returns the promises and the errors of the open backoffs.
+    fn backoffs(&self) -> Vec<(HeapId, HeapId)> {
+        let failure = |(promise, _)| Some((promise, self.term(promise, FAILURE).as_node()?));
+        self.sleeps().filter_map(failure).collect()
     }
 
     /// Ends the turn, so that the host can migrate the run.
@@ -64,16 +103,28 @@ impl<'p> Scheduler<'_, 'p> {
         })
     }
 
+    fn step_error(&mut self, sleep: HeapId, error: Value<'p>) -> ScriptError {
+        let mut error = self.machine.uncaught(&error);
+        // Code that returns the promise of a step has no call that waits for it.
+        if error.stack.is_empty() {
+            error
+                .stack
+                .extend(self.frame_of(self.term(sleep, wait::FUNCTION)));
+        }
+        error
+    }
+
     pub(super) fn note_special_waits(&mut self) {
         let operator = self.sleeps().find(|(_, detail)| detail.as_node().is_some());
+        if self.changes.has_new_retries || operator.is_some() {
+            let latest = self.backoffs().into_iter().rev().take(RETRIES_REPORTED);
+            let errors = latest
+                .map(|(sleep, error)| self.step_error(sleep, Value::Node(error)))
+                .collect();
+            self.changes.notes.push(Note::Retrying(errors));
+        }
         if let Some((promise, error)) = operator {
-            let mut error = Box::new(self.machine.uncaught(&error));
-            // Code that returns the promise of a step has no call that waits for it.
-            if error.stack.is_empty() {
-                error
-                    .stack
-                    .extend(self.frame_of(self.term(promise, wait::FUNCTION)));
-            }
+            let error = Box::new(self.step_error(promise, error));
             self.changes.notes.push(Note::NeedsOperator(error));
         } else if self.sleeps().any(|(_, detail)| !detail.is_undefined()) {
             self.changes.notes.push(Note::AtUpgrade);
@@ -89,19 +140,32 @@ impl<'p> Scheduler<'_, 'p> {
             self.renew_attempts();
             return Ok(Step::Continue);
         }
+        if let Some(Data::Number(request)) = decision.property("request") {
+            let is_meant =
+                |failure| request_id(self.machine.node(failure)) == Some(*request as u32);
+            if let Some((promise, _)) = self.backoffs().into_iter().find(|it| is_meant(it.1)) {
+                let decision = self.machine.thaw(decision)?;
+                self.wake(promise, decision)?;
+            }
+            return Ok(Step::Continue);
+        }
         let waiting = self
             .sleeps()
             .filter(|(_, detail)| detail.as_node().is_some());
         let waiting: Vec<HeapId> = waiting.map(|(promise, _)| promise).collect();
         let mut decision = self.machine.thaw(decision)?;
         for promise in waiting {
-            let mut waits = self.changes.table.waits.iter();
-            if let Some(at) = waits.position(|open| open.promise == promise) {
-                self.close_wait(at, Ending::Finished);
-            }
-            let own = std::mem::replace(&mut decision, Value::Undefined);
-            self.machine.settle(promise, Ok(own))?;
+            self.wake(promise, std::mem::replace(&mut decision, Value::Undefined))?;
         }
         Ok(self.runtime_callback("resumed")?)
+    }
+
+    fn wake(&mut self, sleep: HeapId, decision: Value<'p>) -> Result<(), Abort> {
+        let mut waits = self.changes.table.waits.iter();
+        if let Some(at) = waits.position(|open| open.promise == sleep) {
+            self.close_wait(at, Ending::Finished);
+        }
+        self.machine.settle(sleep, Ok(decision))?;
+        Ok(())
     }
 }

@@ -75,7 +75,7 @@ impl<'p> Scheduler<'_, 'p> {
     ) -> Result<(Options<'p>, Recorded), Trap> {
         const RECORDED: &[&str] = &[
             "key", "step", "isUndo", "isResent", "once", "timeout", "retry", "progress",
-            "priority", "result",
+            "priority", "result", "sends",
         ];
         if !self.edition().records_steps() {
             return Ok((self.options(owner, value, known)?, Recorded::default()));

@@ -214,9 +214,9 @@ fn headers(
     let mut headers =
         crate::leadership::program_spans::headers_of(parts, &request.stamp, &request.body)?;
     let attempt = if request.may_repeat || is_repeat {
-        request.attempt.max(2)
+        request.overall_attempt().max(2)
     } else {
-        request.attempt
+        request.overall_attempt()
     };
     let key = transport::MessageId(request.key.0).to_string();
     headers.set(IDEMPOTENCY_KEY, key)?;

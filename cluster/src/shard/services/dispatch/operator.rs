@@ -6,9 +6,11 @@
 use transport::{Address, Stamp};
 use vm::{CallId, Data, Intent};
 
+use crate::entries::dispatch::CallAction;
 use crate::entries::outcome::Rejection;
 use crate::message::{Body, Message};
 use crate::record::{InstanceStatus, RequestState};
+use crate::shard::turns::trigger::TurnTrigger;
 use crate::shard::{ShardError, Workers};
 
 /// The error code for a call that is not open.
@@ -65,6 +67,53 @@ impl Workers {
         Ok(None)
     }
 
+    /// Passes the action to a step that waits for its next try. Only the run knows its request then.
+    pub(crate) fn decide_in_backoff(
+        &mut self,
+        (caller, call): (&Address, CallId),
+        cause: &Stamp,
+        action: &CallAction,
+    ) -> Result<Option<Rejection>, ShardError> {
+        let gone = || {
+            Rejection::new(
+                NOT_FOUND,
+                format!("{caller} is no longer waiting to retry this call"),
+            )
+        };
+        let Some(decision) = decision(call, action) else {
+            return Ok(Some(Rejection::new(
+                "E-bad-request",
+                "the reply is invalid",
+            )));
+        };
+        let Some((handle, mut instance)) = self.take(caller)? else {
+            return Ok(Some(gone()));
+        };
+        let rejection = if instance.record.status != InstanceStatus::Running {
+            Some(gone())
+        } else if instance.record.holds_inputs() {
+            Some(Rejection::new(
+                "E-bad-request",
+                format!("{caller} is paused or suspended; resume it first"),
+            ))
+        } else if let Some(paused) = self.routing.worker_paused(caller) {
+            Some(paused)
+        } else {
+            self.routing.load_for_input(&mut instance)?;
+            (!instance.view().is_backing_off(call)).then(gone)
+        };
+        if rejection.is_some() {
+            self.cache.put(handle, instance);
+        } else {
+            let message = self
+                .routing
+                .records
+                .operator_message(caller, cause, decision);
+            self.turn(handle, instance, &TurnTrigger::message(message))?;
+        }
+        Ok(rejection)
+    }
+
     /// Withdraws a call that has no reply yet, and returns its service.
     fn withdraw_open_call(
         &mut self,
@@ -90,4 +139,17 @@ impl Workers {
         self.cache.put(handle, instance);
         Ok(service)
     }
+}
+
+/// Returns an action in the form that `backoff.ts` expects.
+fn decision(call: CallId, action: &CallAction) -> Option<Body> {
+    let (action, detail) = match action {
+        CallAction::Retry => ("retry", ("value", Data::Null)),
+        CallAction::Answer(reply) => ("answer", ("value", reply.data().ok()?)),
+        CallAction::Fail(reason) => ("fail", ("message", Data::text(reason.as_str()))),
+    };
+    let request = Data::Number(call.backoff_request()?.into());
+    Data::object_from([("request", request), ("action", Data::text(action)), detail])
+        .ok()
+        .map(Body::from_data)
 }

@@ -52,6 +52,7 @@ impl Inspection {
             .into_iter()
             .flatten()
             .filter(|call| !is_suspended || call.status != "no-request")
+            .chain(run.backing_off_calls().into_iter().map(backoff_view))
             .collect()
     }
 
@@ -158,8 +159,8 @@ impl Inspection {
         }
         let (call, service) = self.find_call(caller, id).await?;
         let target = match action {
-            CallAction::Retry => holder(caller, &service),
-            CallAction::Answer(_) | CallAction::Fail(_) => caller,
+            CallAction::Retry if call.backoff_request().is_none() => holder(caller, &service),
+            _ => caller,
         };
         let gateway = self.gateway.header(delivery.trace.as_ref(), None)?;
         let stamp = gateway.stamp.clone();
@@ -194,6 +195,13 @@ impl Inspection {
         let is_running = view.status == InstanceStatus::Running;
         let snapshot = view.snapshot.as_ref().filter(|_| is_running);
         let run = snapshot.and_then(|snapshot| script::run(&program, snapshot).ok());
+        let mut backing_off = run.iter().flat_map(Worker::backing_off_calls);
+        if let Some(found) = backing_off.find(|it| call_id(&it.call) == id) {
+            return Ok((
+                found.call,
+                Address::bare(caller.namespace().clone(), found.service)?,
+            ));
+        }
         let services = run.map(|run| calls_by_service(caller, &run));
         let found = services.into_iter().flatten().find_map(|(service, calls)| {
             let call = calls.into_iter().find(|call| call_id(call) == id)?;
@@ -253,11 +261,28 @@ fn bare_view(call: &CallId, service: &Address, status: &str) -> CallView {
 fn request_view(call: &CallId, service: &Address, request: RequestStatus) -> CallView {
     let (status, next_retry_ms) = outcomes::request_state(&request);
     CallView {
-        attempts: request.attempts,
+        attempts: request.attempts + call.earlier_sends(),
         last_error: request.last_error.map(outcomes::attempt_error),
         next_retry_ms,
         expires_ms: Some(request.expires_ms),
         ..bare_view(call, service, status)
+    }
+}
+
+fn backoff_view(call: vm::BackingOffCall) -> CallView {
+    CallView {
+        id: call_id(&call.call),
+        service: call.service,
+        status: "backing-off".to_owned(),
+        attempts: call.attempts,
+        last_error: Some(CallErrorView {
+            at_ms: call.failed_ms,
+            code: call.code,
+            status: None,
+            message: call.message,
+        }),
+        next_retry_ms: Some(call.next_retry_ms),
+        ..CallView::default()
     }
 }
 

@@ -67,10 +67,12 @@ pub(in crate::commands) fn run(arguments: &CheckArguments) -> anyhow::Result<Exi
         against::print(&waits);
     }
     if arguments.output == Output::Table {
-        let workers = programs
+        // A program also contains the workers that it imports.
+        let names = programs
             .iter()
-            .map(|program| program.workers().count())
-            .sum();
+            .flat_map(Program::workers)
+            .map(|it| &it.name);
+        let workers = names.collect::<std::collections::BTreeSet<_>>().len();
         eprintln!(
             "{}, {}: no errors, {}",
             count(entries.len(), "file"),

@@ -38,22 +38,9 @@ pub(super) fn list(arguments: &InstanceArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Prints the call that ended last if it failed, which explains the backoff of a step.
-pub(in crate::commands) fn print_last_failure(page: &CallRecordPage) {
-    if let Some(call) = page.calls.iter().max_by_key(|call| call.ended_ms)
-        && let Some(error) = &call.error
-    {
-        let message = output::shortened(&error.message, 400);
-        output::line(&format!(
-            "last call {} failed: {message}",
-            describe(&call.request)
-        ));
-    }
-}
-
-/// Prints the calls that took over the key of an earlier one.
-pub(in crate::commands) fn print_inherited_keys(page: &CallRecordPage) {
-    for call in &page.calls {
+/// Prints the calls that took over the key of an earlier one, if history can be read.
+pub(in crate::commands) fn print_inherited_keys(arguments: &InstanceArguments) {
+    for call in read(arguments).into_iter().flat_map(|page| page.calls) {
         if let (Some(key), Some("inherited")) =
             (&call.request.key, call.request.key_origin.as_deref())
         {

@@ -1,0 +1,99 @@
+//! An operator finds a step that waits for its next try, and retries, answers or fails its request.
+
+use super::*;
+
+const ORDER: &str = "import { actor, remote, saga, step, workflow } from 'troupe';
+export const Seats = actor(class { held = 0; add(count) { return this.held += count; } });
+const retry = { backoff: '1h', most: '1h' };
+const charge = async () => (await fetch('http://BANK/', { method: 'POST' })).json();
+export const Order = workflow(() => saga(async () => {
+  await step('seat', () => remote(Seats, 1).add(1), { undo: () => remote(Seats, 1).add(-1) });
+  const paid = await step('pay', charge, { retry, undo: () => remote(Seats, 'refunds').add(1) });
+  return paid.id;
+}));";
+
+fn await_backoff(shop: &Shop, key: &str, attempts: u32) -> String {
+    until("the backoff", TIMEOUT, || {
+        let view = shop.troupe(&format!("get Order/{key} -o json")).json();
+        let call = &view["calls"][0];
+        (call["status"] == "backing-off" && call["attempts"] == attempts)
+            .then(|| call["id"].as_str().unwrap().to_owned())
+    })
+}
+
+fn retrying(shop: &Shop) -> u64 {
+    let page = shop.troupe("problems -o json").json();
+    let groups = page["problems"].as_array().unwrap().iter();
+    groups
+        .filter(|it| it["status"] == "retrying")
+        .map(|it| {
+            assert_eq!(it["line"], 7, "{it}");
+            it["instances"].as_u64().unwrap()
+        })
+        .sum()
+}
+
+#[test]
+fn a_request_between_two_tries_is_a_call_like_any_other() {
+    let bank = HttpServer::start(|_| {
+        Some(
+            "HTTP/1.1 503 Unavailable\r\ncontent-length: 0\r\nconnection: close\r\n\r\n".to_owned(),
+        )
+    });
+    let options = Options {
+        settings: format!("http_allow = [\"{}\"]\n", bank.host()),
+        ..Options::default()
+    };
+    let source = ORDER.replace("BANK", &bank.host());
+    let mut shop = Shop::with_options(&source, &options);
+    let [id, ..] = ["answered", "cancelled", "killed"].map(|key| {
+        shop.troupe(&format!("start Order --key {key}"))
+            .expect_code(0);
+        await_backoff(&shop, key, 1)
+    });
+    assert_eq!(retrying(&shop), 3);
+
+    shop.troupe("calls retry Order/answered").expect_code(0);
+    assert_eq!(await_backoff(&shop, "answered", 2), id);
+    shop.deploy(
+        &source
+            .replace("add(1), {", "add(2 - 1), {")
+            .replace("paid.id", "paid.id + 1"),
+    )
+    .expect_code(0);
+    shop.troupe("migrate Order").expect_code(0);
+    shop.0.nodes[0].kill();
+    shop.0.nodes[0].start();
+    assert_eq!(await_backoff(&shop, "answered", 2), id);
+
+    shop.troupe(&format!("calls fail Order/killed --call {id}"))
+        .expect_code(1);
+    shop.troupe("pause Order/answered").expect_code(0);
+    shop.troupe("calls fail Order/answered")
+        .expect_code(1)
+        .reports(&["resume it first"]);
+    shop.troupe("resume Order/answered").expect_code(0);
+    shop.troupe(r#"calls answer Order/answered {"status":200,"body":{"id":7}}"#)
+        .expect_code(0);
+    assert_eq!(shop.troupe("result Order/answered --wait").json(), 8);
+    assert_eq!((retrying(&shop), bank.requests().len()), (2, 4));
+
+    // The undo first has to learn whether the payment was made.
+    shop.troupe("cancel Order/cancelled").expect_code(0);
+    await_backoff(&shop, "cancelled", 2);
+    shop.troupe("calls fail Order/cancelled declined")
+        .expect_code(0);
+    until("the undo", TIMEOUT, || {
+        (shop.call("Seats/1 add 0") == 2).then_some(())
+    });
+    assert_eq!(shop.call("Seats/refunds add 0"), 0);
+
+    shop.troupe("kill Order/killed").expect_code(0);
+    assert_eq!(retrying(&shop), 0);
+    let requests = bank.requests();
+    let keys: BTreeSet<_> = requests
+        .iter()
+        .map(|it| it.header("idempotency-key").unwrap())
+        .collect();
+    assert_eq!(keys.len(), 3);
+}

@@ -1,0 +1,49 @@
+// Waits between two tries of a step. Meanwhile, an operator sees the failed request as a call, and can retry, answer or fail it.
+
+import { FinalError, messageOf } from "./errors.ts";
+import { labelOf } from "./operator.ts";
+import { DEFAULT_RETRY } from "./options.ts";
+import { describeFailure, record } from "./outcomes.ts";
+import type { Decision } from "./outcomes.ts";
+import type { Log, Message, Request, Step } from "./records.ts";
+import { applyDecision, settle } from "./requests.ts";
+import { scheduler } from "./tasks.ts";
+
+/** A delay varies by this share in each direction, so that runs which have failed together do not retry together. */
+const JITTER = 0.2;
+const REASON_LENGTH_MAX = 500;
+
+function delayOf(step: Step, log: Log, failures: number): number {
+  const { backoff, most } = step.options.retry ?? DEFAULT_RETRY;
+  const delay = Math.min(most, backoff * 2 ** Math.min(failures - 1, 60)) * (1 - JITTER + 2 * JITTER * Math.random());
+  // Nothing is gained by waiting before an operator is asked.
+  return log.last?.obstacle ? 0 : Math.max(delay, log.last?.outcome?.retryAfter ?? 0);
+}
+
+/** Returns the error that describes a backoff. `vm/src/tasks/backoffs.rs` reads its properties. */
+function describe(step: Step, request: Request | undefined, error: unknown): Error {
+  const cause = request ? request.outcome!.value : error;
+  const reason = request?.type === "http" ? describeFailure(request) : `${request ? `${request.kind}: ` : ""}${messageOf(cause)}`;
+  return Object.assign(new Error(`${labelOf(step)}: ${reason.slice(0, REASON_LENGTH_MAX)}`), {
+    code: (cause as Message | undefined)?.code ?? "E-service-error",
+    key: request?.key,
+    service: request?.type === "http" ? "Http" : request?.kind.split(".", 1)[0],
+    failedAt: Date.now(),
+  });
+}
+
+export async function backOff(step: Step, log: Log, error: unknown, failures: number): Promise<void> {
+  const request = log.last?.outcome?.failure && log.last.state !== "answered" && log.last.type !== "worker" ? log.last : undefined;
+  const failure = Object.assign(describe(step, request, error), { attempts: request?.sends, delay: delayOf(step, log, failures) });
+  step.hasBackedOff = true;
+  const decision = (await scheduler("backOff", failure, step.promise, step.body)) as Decision | undefined;
+  if (decision?.action === "answer") {
+    request!.parts = undefined;
+    record(request!, decision.value, false, request!.doubtSince !== undefined);
+    if (request!.state === "answered") settle(request!);
+    log.kept = log.requests.length;
+  } else if (decision?.action === "fail") {
+    applyDecision(request!, decision, { raw: true });
+    throw new FinalError(decision.message, { cause: error });
+  }
+}
