@@ -93,6 +93,13 @@ describe("transient failures are retried", () => {
     expect(careless.result).toBe(7);
   });
 
+  test("and the service learns the number of the attempt", async () => {
+    const [loop, attempts] = [new Loop({ input: { repeat: true } }), []];
+    await loop.answer("Bank", (_, { attempt }) => (attempts.push(attempt) < 4 ? refuse(503) : "paid"));
+    await loop.advance("1h");
+    expect(attempts).toEqual([1, 2, 3, 4, 1]);
+  });
+
   test("unless the step has `otherwise`", async () => {
     const rate = new Rate();
     await serve(rate, () => 429);

@@ -72,11 +72,13 @@ impl<O: ExternalServices> Sandbox<O> {
             migration,
         };
         self.turns = 0;
-        self.apply_entry(vec![match decision {
-            Some(decision) => Command::Decide(request, cluster::Body::from_data(decision)),
-            None => Command::Resume(request),
-        }])?;
-        self.settle()
+        let Some(decision) = decision.map(cluster::Body::from_data) else {
+            self.apply_entry(vec![Command::Resume(request)])?;
+            return self.settle();
+        };
+        self.apply_entry(vec![Command::Decide(request, decision)])?;
+        // The step continues from a timer without delay, once the decision is committed.
+        self.advance(self.clock_ms)
     }
 
     /// Makes the shard decode a worker from its stored bytes for every entry, until the next failover.

@@ -111,6 +111,8 @@ pub enum BatchAction {
     Kill,
     /// Remove each instance's handler errors and unresolved side effects from the problems
     Dismiss,
+    /// Resend the calls of each instance that wait for a retry, with the same idempotency keys
+    Retry,
 }
 
 /// The body of `POST /v1/batches`. It must have exactly one of `filter`, `instances` and `selection`.

@@ -8,7 +8,7 @@ use js::image::layout::{promise, wait};
 /// The slot of a sleep's terms that holds the error.
 pub(super) const FAILURE: usize = wait::DETAIL + 1;
 
-fn text(failure: &HeapNode, name: &str) -> Option<String> {
+pub(super) fn text(failure: &HeapNode, name: &str) -> Option<String> {
     Some(
         failure
             .properties

@@ -123,6 +123,7 @@ impl Workers {
         if let End::Suspended(thrown) = &ran.end {
             let thrown = thrown.clone();
             self.record_turn(&mut instance, trigger, &before, &mut ran, outcome)?;
+            self.routing.records.set_retrying(&instance.record, &[])?;
             self.suspend(handle, instance, trigger, thrown);
             return Ok(());
         }

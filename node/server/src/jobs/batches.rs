@@ -55,6 +55,8 @@ impl Jobs {
     ) -> Result<BatchView, GatewayError> {
         if start.action == BatchAction::Dismiss
             && !self.gateway.supports(Semantics::reports_failures)
+            || start.action == BatchAction::Retry
+                && !self.gateway.supports(Semantics::shares_services)
         {
             return Err(self.gateway.upgrade_in_progress());
         }
@@ -278,6 +280,11 @@ impl Jobs {
                     .as_ref()
                     .and_then(|filter| filter.problem.clone());
                 self.gateway.dismiss(&target, problem, &delivery).await
+            }
+            BatchAction::Retry => {
+                Inspection::new(Arc::clone(&self.gateway))
+                    .retry_calls(&target)
+                    .await
             }
             BatchAction::Restart => self.gateway.restart(&target, &delivery).await,
             BatchAction::Cancel | BatchAction::Kill => {

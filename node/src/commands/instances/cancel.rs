@@ -132,7 +132,8 @@ fn end_within(
             let accepted: Accepted = client.delete(path)?;
             killed = accepted.left.map(|remaining| Killed {
                 undos: remaining.undos,
-                at: view.waits_at.take(),
+                // Edition 3 runs an undo outside the code that waits. Its warning names the line.
+                at: view.waits_at.take().filter(|_| view.edition < Some(3)),
             });
         } else {
             std::thread::sleep(remaining.min(POLL_INTERVAL));

@@ -33,8 +33,7 @@ fn retrying(shop: &Shop) -> u64 {
         .sum()
 }
 
-#[test]
-fn a_request_between_two_tries_is_a_call_like_any_other() {
+fn failing_bank() -> (HttpServer, Options) {
     let bank = HttpServer::start(|_| {
         Some(
             "HTTP/1.1 503 Unavailable\r\ncontent-length: 0\r\nconnection: close\r\n\r\n".to_owned(),
@@ -44,6 +43,12 @@ fn a_request_between_two_tries_is_a_call_like_any_other() {
         settings: format!("http_allow = [\"{}\"]\n", bank.host()),
         ..Options::default()
     };
+    (bank, options)
+}
+
+#[test]
+fn a_request_between_two_tries_is_a_call_like_any_other() {
+    let (bank, options) = failing_bank();
     let source = ORDER.replace("BANK", &bank.host());
     let mut shop = Shop::with_options(&source, &options);
     let [id, ..] = ["answered", "cancelled", "killed"].map(|key| {
@@ -96,4 +101,59 @@ fn a_request_between_two_tries_is_a_call_like_any_other() {
         .map(|it| it.header("idempotency-key").unwrap())
         .collect();
     assert_eq!(keys.len(), 3);
+}
+
+#[test]
+fn an_answer_survives_a_bug_after_its_step() {
+    let (bank, options) = failing_bank();
+    let source = ORDER
+        .replace("BANK", &bank.host())
+        .replace("most: '1h'", "most: '1h', attempts: 3");
+    let shop = Shop::with_options(&source.replace("paid.id", "paid.no.id"), &options);
+    for key in ["early", "late"] {
+        shop.troupe(&format!("start Order --key {key}"))
+            .expect_code(0);
+        await_backoff(&shop, key, 1);
+    }
+    shop.troupe("batch retry Order/early Order/late")
+        .expect_code(0);
+    await_backoff(&shop, "early", 2);
+    await_backoff(&shop, "late", 2);
+    shop.troupe(r#"calls answer Order/early {"id":7}"#)
+        .expect_code(1)
+        .reports(&["status"]);
+    shop.troupe(r#"calls answer Order/early {"status":200,"body":{"id":7}}"#)
+        .expect_code(0);
+    shop.troupe("calls retry Order/late").expect_code(0);
+    shop.await_status("Order/late", "suspended");
+    let _suspended_again = shop.troupe(r#"resume Order/late --answer {"id":7}"#);
+    for key in ["early", "late"] {
+        shop.await_status(&format!("Order/{key}"), "suspended");
+    }
+    assert_eq!(retrying(&shop), 0);
+
+    shop.deploy(&source).expect_code(0);
+    for key in ["early", "late"] {
+        shop.troupe(&format!("resume Order/{key}")).expect_code(0);
+        assert_eq!(
+            shop.await_status(&format!("Order/{key}"), "completed")["result"],
+            7
+        );
+    }
+    assert_eq!(bank.requests().len(), 5);
+}
+
+#[test]
+fn a_failing_undo_is_found_at_its_line() {
+    let (bank, options) = failing_bank();
+    let source = ORDER
+        .replace("BANK", &bank.host())
+        .replace("'pay', charge", "'pay', () => 1")
+        .replace("remote(Seats, 'refunds').add(1)", "charge()")
+        .replace("{ actor,", "{ FinalError, actor,")
+        .replace("return paid.id", "throw new FinalError('sold out')");
+    let shop = Shop::with_options(&source, &options);
+    shop.troupe("start Order --key a").expect_code(0);
+    await_backoff(&shop, "a", 1);
+    assert_eq!(retrying(&shop), 1);
 }

@@ -1,7 +1,7 @@
 // Waits between two tries of a step. Meanwhile, an operator sees the failed request as a call, and can retry, answer or fail it.
 
 import { FinalError, messageOf } from "./errors.ts";
-import { labelOf } from "./operator.ts";
+import { commitDecision, labelOf } from "./operator.ts";
 import { DEFAULT_RETRY } from "./options.ts";
 import { describeFailure, record } from "./outcomes.ts";
 import type { Decision } from "./outcomes.ts";
@@ -36,14 +36,16 @@ export async function backOff(step: Step, log: Log, error: unknown, failures: nu
   const request = log.last?.outcome?.failure && log.last.state !== "answered" && log.last.type !== "worker" ? log.last : undefined;
   const failure = Object.assign(describe(step, request, error), { attempts: request?.sends, delay: delayOf(step, log, failures) });
   step.hasBackedOff = true;
-  const decision = (await scheduler("backOff", failure, step.promise, step.body)) as Decision | undefined;
+  const decision = (await scheduler("backOff", failure, step.promise, step.source ?? step.body)) as Decision | undefined;
   if (decision?.action === "answer") {
     request!.parts = undefined;
     record(request!, decision.value, false, request!.doubtSince !== undefined);
     if (request!.state === "answered") settle(request!);
     log.kept = log.requests.length;
+    await commitDecision();
   } else if (decision?.action === "fail") {
     applyDecision(request!, decision, { raw: true });
+    await commitDecision();
     throw new FinalError(decision.message, { cause: error });
   }
 }

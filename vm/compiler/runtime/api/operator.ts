@@ -36,7 +36,12 @@ export function labelOf(step: Step): string {
 /** Returns `undefined` if the operator has resumed the run without a decision. */
 export async function suspend(step: Step, code: string, problem: string): Promise<Decision | undefined> {
   const error = coded(new Error(`${labelOf(step)} ${problem}`), code);
-  return ((await scheduler("awaitOperator", error, step.promise, step.body)) ?? undefined) as Decision | undefined;
+  return ((await scheduler("awaitOperator", error, step.promise, step.source ?? step.body)) ?? undefined) as Decision | undefined;
+}
+
+/** Ends the turn. Otherwise a bug in later code would roll the decision back, and the next try would send the request after all. */
+export function commitDecision(): Promise<unknown> {
+  return runtime.api.sleep(0);
 }
 
 /** Suspends the run again until there is a decision, so that resuming many runs at once repeats no write. */

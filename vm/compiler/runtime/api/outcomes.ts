@@ -40,7 +40,7 @@ function judgeStatus(status: number, answer: Message, isResent: boolean): Verdic
 function judgeError(error: Message): Verdict {
   if (NOT_SENT.test(String(error.code))) return { state: "unsent", failure: "bug" };
   if (error.sent === false) return { state: "unsent", failure: "transient" };
-  if (error.passing === false) return { state: "unknown", failure: "transient", obstacle: messageOf(error) };
+  if (error.passing === false) return { state: "unknown", failure: "transient", obstacle: `its last attempt has ended with: ${messageOf(error)}` };
   return { state: "unknown", failure: "transient" };
 }
 

@@ -99,6 +99,8 @@ export interface Step {
   /** Whether a keyed step has stopped storing its log at each write. */
   hasLongLog?: boolean;
   hasBackedOff?: boolean;
+  /** The script's function, if `body` only wraps it. Errors name its line. */
+  source?: unknown;
   promise?: Promise<unknown>;
   scope?: Scope;
   shield?: Scope;

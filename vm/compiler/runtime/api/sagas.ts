@@ -61,6 +61,7 @@ async function undo(step: Step): Promise<void> {
       id: `${step.id}\0${step.generation}\0undo`,
       generation: 0,
       body: () => undo!(value),
+      source: undo,
       options: { retry, timeout, idempotent, keyLifetime },
       caller: { frame: caller.frame, names: caller.names },
       state: "new",

@@ -3,7 +3,7 @@
 import { backOff } from "./backoff.ts";
 import { FinalError, coded, dismiss, isCancellation, kindOf, locate, mark, messageOf } from "./errors.ts";
 import { beginTry, discard, forEachRequest, hasSucceeded, isUnsettled, mayHaveActed, reportUnknown, sourceOfToken } from "./log.ts";
-import { labelOf, resumes, suspend } from "./operator.ts";
+import { commitDecision, labelOf, resumes, suspend } from "./operator.ts";
 import { DEFAULT_RETRY } from "./options.ts";
 import { describeFailure, isDeclined } from "./outcomes.ts";
 import type { ErrorKind, Log, Step, Task } from "./records.ts";
@@ -66,6 +66,7 @@ async function awaitResume(step: Step, log: Log, error: unknown, attempts: numbe
   // A reply may have arrived in the meantime.
   if (decision && request && !hasSucceeded(request)) applyDecision(request, decision, request.first ?? { raw: true });
   if (decision?.action === "answer") log.kept = log.requests.length;
+  if (decision && decision.action !== "resend") await commitDecision();
   if (decision?.action === "fail") throw new FinalError(decision.message, { cause: error });
   return undefined;
 }

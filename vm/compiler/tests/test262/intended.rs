@@ -43,6 +43,7 @@ const REASONS: &[Reason] = &[
         "there is no global code: a file is a module or the body of a CommonJS function",
         &[
             "language/global-code/",
+            "using-not-allowed-at-top-level-of-script.js",
             "language/statements/variable/S12.2_A11.js",
             "language/statements/variable/S12.2_A9.js",
             "language/types/object/S8.6.2_A5_T3.js",

@@ -7,7 +7,7 @@ use super::{Abort, Scheduler, Step};
 use crate::protocol::Note;
 use crate::protocol::reserved::REVIVED;
 use crate::spans::Ending;
-use crate::tasks::backoffs::{FAILURE, request_id};
+use crate::tasks::backoffs::{FAILURE, request_id, text};
 use js::data::Data;
 use js::data::value::{HeapId, Value};
 use js::error::{ScriptError, StackFrame};
@@ -119,7 +119,11 @@ impl<'p> Scheduler<'_, 'p> {
         if self.changes.has_new_retries || operator.is_some() {
             let latest = self.backoffs().into_iter().rev().take(RETRIES_REPORTED);
             let errors = latest
-                .map(|(sleep, error)| self.step_error(sleep, Value::Node(error)))
+                .map(|(sleep, failure)| {
+                    let mut error = self.step_error(sleep, Value::Node(failure));
+                    error.code = text(self.machine.node(failure), "code").unwrap_or(error.code);
+                    error
+                })
                 .collect();
             self.changes.notes.push(Note::Retrying(errors));
         }

@@ -157,9 +157,60 @@ impl Inspection {
         if !self.gateway.supports(Semantics::tracks_calls) {
             return Err(self.gateway.upgrade_in_progress());
         }
-        let (call, service) = self.find_call(caller, id).await?;
+        let (_, run, edition) = self.running(caller).await?;
+        let calls = run.map(|run| calls_by_id(caller, &run));
+        let Some((call, service)) = calls.and_then(|mut calls| calls.remove(id)) else {
+            return Err(GatewayError::NotFound(format!(
+                "{caller} has no open call `{id}`; `troupe get {caller}` shows its open calls"
+            )));
+        };
+        // A step records its answer, so a mistake could not be corrected.
+        if let CallAction::Answer(reply) = &action
+            && edition.records_steps()
+            && BuiltIn::of(service.name()) == Some(BuiltIn::Http)
+            && !reply
+                .data()
+                .is_ok_and(|it| matches!(it.property("status"), Some(Data::Number(_))))
+        {
+            let detail =
+                r#"the reply to an HTTP request must have the form { "status": 200, "body": … }"#;
+            return Err(GatewayError::BadRequest(detail.to_owned()));
+        }
+        self.act_on_call((caller, call, &service), action, delivery)
+            .await
+    }
+
+    /// Resends the calls of an instance that are backing off.
+    pub(crate) async fn retry_calls(&self, caller: &Address) -> Result<(), GatewayError> {
+        let (view, Some(run), _) = self.running(caller).await? else {
+            return Ok(());
+        };
+        let (calls, delivery) = (calls_by_id(caller, &run), Delivery::default());
+        for shown in self.open_calls(&view, &run).await {
+            if shown.status == "backing-off"
+                && let Some((call, service)) = calls.get(&shown.id)
+            {
+                match self
+                    .act_on_call((caller, *call, service), CallAction::Retry, &delivery)
+                    .await
+                {
+                    // Its backoff has ended in the meantime.
+                    Err(GatewayError::NotFound(_)) => {}
+                    result => result?,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn act_on_call(
+        &self,
+        (caller, call, service): (&Address, CallId, &Address),
+        action: CallAction,
+        delivery: &Delivery,
+    ) -> Result<(), GatewayError> {
         let target = match action {
-            CallAction::Retry if call.backoff_request().is_none() => holder(caller, &service),
+            CallAction::Retry if call.backoff_request().is_none() => holder(caller, service),
             _ => caller,
         };
         let gateway = self.gateway.header(delivery.trace.as_ref(), None)?;
@@ -178,11 +229,11 @@ impl Inspection {
         }
     }
 
-    async fn find_call(
+    /// Returns an instance, its run unless that has ended, and its edition.
+    async fn running(
         &self,
         caller: &Address,
-        id: &str,
-    ) -> Result<(CallId, Address), GatewayError> {
+    ) -> Result<(InstanceView, Option<Worker>, vm::Edition), GatewayError> {
         let Some(shown) = self
             .gateway
             .instance(caller, Consistency::Linearisable)
@@ -195,24 +246,24 @@ impl Inspection {
         let is_running = view.status == InstanceStatus::Running;
         let snapshot = view.snapshot.as_ref().filter(|_| is_running);
         let run = snapshot.and_then(|snapshot| script::run(&program, snapshot).ok());
-        let mut backing_off = run.iter().flat_map(Worker::backing_off_calls);
-        if let Some(found) = backing_off.find(|it| call_id(&it.call) == id) {
-            return Ok((
-                found.call,
-                Address::bare(caller.namespace().clone(), found.service)?,
-            ));
-        }
-        let services = run.map(|run| calls_by_service(caller, &run));
-        let found = services.into_iter().flatten().find_map(|(service, calls)| {
-            let call = calls.into_iter().find(|call| call_id(call) == id)?;
-            Some((call, service))
-        });
-        found.ok_or_else(|| {
-            GatewayError::NotFound(format!(
-                "{caller} has no open call `{id}`; `troupe get {caller}` shows its open calls"
-            ))
-        })
+        Ok((shown.view, run, program.edition()))
     }
+}
+
+/// Returns the calls that an operator can act on, with their services, by public id.
+fn calls_by_id(caller: &Address, run: &Worker) -> BTreeMap<String, (CallId, Address)> {
+    let open = calls_by_service(caller, run)
+        .into_iter()
+        .flat_map(|(service, calls)| calls.into_iter().map(move |call| (call, service.clone())));
+    let backing_off = run.backing_off_calls().into_iter().filter_map(|it| {
+        Some((
+            it.call,
+            Address::bare(caller.namespace().clone(), it.service).ok()?,
+        ))
+    });
+    open.chain(backing_off)
+        .map(|it| (call_id(&it.0), it))
+        .collect()
 }
 
 fn calls_by_service(caller: &Address, run: &Worker) -> BTreeMap<Address, Vec<CallId>> {

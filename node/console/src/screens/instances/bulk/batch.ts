@@ -1,6 +1,6 @@
 // The actions of a batch, its command line, and the requests that follow and apply it.
 import { useQuery, type UseMutationResult, type UseQueryResult } from "@tanstack/react-query";
-import { Ban, Check, type LucideIcon, OctagonX, Pause, Play, RotateCcw } from "lucide-react";
+import { Ban, Check, type LucideIcon, OctagonX, Pause, Play, RotateCcw, RotateCw } from "lucide-react";
 import { api, type Schemas } from "../../../api/client";
 import { POLL_MS } from "../../../api/queries";
 import { useAction } from "../../../api/useAction";
@@ -29,6 +29,12 @@ export const ACTIONS: Record<BatchAction, { label: string; icon: LucideIcon; dan
     danger: false,
     effect:
       "Each paused or suspended instance processes the inputs that it holds. A suspended run first migrates to the deployed script.",
+  },
+  retry: {
+    label: "Retry",
+    icon: RotateCw,
+    danger: false,
+    effect: "Each call that waits for a retry is resent now, with the same idempotency key.",
   },
   dismiss: {
     label: "Dismiss",
