@@ -33,6 +33,8 @@ pub(crate) struct ScriptRoot {
     named: BTreeSet<String>,
     /// The real directory of each package that has been found, by the path at which it is mounted.
     packages: RefCell<BTreeMap<String, PathBuf>>,
+    /// The files and packages that were looked for, and did not exist.
+    missing: RefCell<BTreeSet<PathBuf>>,
     /// The selected environment of the project manifest.
     environment: Option<String>,
     /// The variables from the command line.
@@ -40,6 +42,11 @@ pub(crate) struct ScriptRoot {
 }
 
 impl ScriptRoot {
+    /// Returns the paths whose creation may repair a failed compilation.
+    pub(crate) fn take_missing(&self) -> BTreeSet<PathBuf> {
+        self.missing.take()
+    }
+
     /// Like [`ScriptRoot::of`], with an environment. Without files, selects the entry files of the current project.
     pub(crate) fn select(
         files: &[PathBuf],
@@ -96,6 +103,7 @@ impl ScriptRoot {
         let packages = RefCell::default();
         Ok((
             ScriptRoot {
+                missing: RefCell::default(),
                 root,
                 named,
                 packages,
@@ -112,6 +120,7 @@ impl ScriptRoot {
             root: PathBuf::from("/"),
             named: BTreeSet::new(),
             packages: RefCell::default(),
+            missing: RefCell::default(),
             environment: None,
             variables: Variables::default(),
         }
@@ -208,7 +217,11 @@ impl Files for ScriptRoot {
             _ => FileError::Unreadable(error.to_string()),
         };
         let (directory, inside) = self.split(path);
-        let absolute_path = std::fs::canonicalize(directory.join(inside)).map_err(unreadable)?;
+        let wanted = directory.join(inside);
+        let absolute_path = std::fs::canonicalize(&wanted).map_err(|error| {
+            self.missing.borrow_mut().insert(wanted);
+            unreadable(error)
+        })?;
         if !absolute_path.starts_with(&directory) && !self.named.contains(path) {
             return Err(FileError::Outside);
         }
@@ -246,10 +259,16 @@ impl Files for ScriptRoot {
 
     fn package(&self, directory: &str, name: &str) -> Option<String> {
         let importer = std::fs::canonicalize(self.path(directory)).ok()?;
-        let mut candidates = importer
+        let candidates = importer
             .ancestors()
             .map(|parent| parent.join("node_modules").join(name));
-        let found = std::fs::canonicalize(candidates.find(|path| path.is_dir())?).ok()?;
+        let Some(found) = candidates.clone().find(|path| path.is_dir()) else {
+            self.missing
+                .borrow_mut()
+                .extend(candidates.map(|path| path.join("package.json")));
+            return None;
+        };
+        let found = std::fs::canonicalize(found).ok()?;
         let mut packages = self.packages.borrow_mut();
         if let Some((known, _)) = packages.iter().find(|(_, real)| **real == found) {
             return Some(known.clone());

@@ -250,3 +250,23 @@ export const Sale = workflow(class {
         }
     }
 }
+
+#[test]
+fn a_missing_import_is_deployed_once_it_appears() {
+    for (import, directory) in [
+        ("./lib/new/index.js", "lib/new"),
+        ("words", "node_modules/words"),
+    ] {
+        let project = Project::new("variables", &json!({}));
+        project.write("inbox.js", &format!("import '{import}';\n{INBOX}"));
+        let dev = project.dev();
+        line(&dev, "not deployed");
+        std::fs::create_dir_all(project.directory.path().join(directory)).unwrap();
+        project.write(
+            &format!("{directory}/package.json"),
+            r#"{ "type": "module" }"#,
+        );
+        project.write(&format!("{directory}/index.js"), "export const word = 1;");
+        line(&dev, "deployed Inbox");
+    }
+}

@@ -54,6 +54,11 @@ pub(in crate::commands) fn run(arguments: &CancelArguments) -> anyhow::Result<()
             "undoing   {name} ends when its saga steps are undone; `troupe history {name}` shows the progress"
         )
     });
+    if view.edition >= Some(3) && view.calls.iter().any(|call| call.attempts > 0) {
+        output::line(&format!(
+            "note      a failing call is still retried; if it has had no effect, end it with `troupe calls fail {name}`"
+        ));
+    }
     if view.is_class && !keeps_fields(view.edition) {
         output::line(&format!(
             "warning   {DISCARDS_FIELDS}; to keep them, run `troupe restart {name}` before its next message"

@@ -66,12 +66,12 @@ pub(in crate::commands) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
                     signal?;
                     break;
                 }
-                Some(()) = changes.recv() => {
-                    tokio::time::sleep(DEBOUNCE).await;
-                    while changes.try_recv().is_ok() {}
-                    before = deploy(&node, arguments, &mut watched, before).await;
-                }
+                Some(()) = changes.recv() => {}
+                () = watched.import_appears() => {}
             }
+            tokio::time::sleep(DEBOUNCE).await;
+            while changes.try_recv().is_ok() {}
+            before = deploy(&node, arguments, &mut watched, before).await;
         }
         drop(reports);
         output::line("stopping");
@@ -128,6 +128,7 @@ async fn deploy(
     before: Option<Scripts>,
 ) -> Option<Scripts> {
     let files = &arguments.files;
+    watched.set_missing(std::collections::BTreeSet::new());
     watched.watch(manifest_of(".").as_slice());
     if files.is_empty() && project_entries().is_ok_and(|entries| entries.is_empty()) {
         // Scripts that the user deploys by hand need the secrets too.
@@ -182,6 +183,7 @@ async fn deploy(
             Some(scripts)
         }
         Err(rejected) => {
+            watched.set_missing(directory.take_missing());
             crate::commands::deploys::check::print(&rejected);
             output::line("not deployed; any previous version keeps running");
             announce(node, None);

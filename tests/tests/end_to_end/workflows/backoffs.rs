@@ -144,6 +144,23 @@ fn an_answer_survives_a_bug_after_its_step() {
 }
 
 #[test]
+fn a_script_catches_the_failure_as_that_of_a_service() {
+    let (bank, options) = failing_bank();
+    let source = ORDER.replace("BANK", &bank.host()).replace(
+        "add(1) });",
+        "add(1) }).catch(error => ({ id: error.code }));",
+    );
+    let shop = Shop::with_options(&source, &options);
+    shop.troupe("start Order --key a").expect_code(0);
+    await_backoff(&shop, "a", 1);
+    shop.troupe("calls fail Order/a").expect_code(0);
+    assert_eq!(
+        shop.await_status("Order/a", "completed")["result"],
+        "E-service-error"
+    );
+}
+
+#[test]
 fn a_failing_undo_is_found_at_its_line() {
     let (bank, options) = failing_bank();
     let source = ORDER

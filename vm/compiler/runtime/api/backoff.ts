@@ -1,6 +1,6 @@
 // Waits between two tries of a step. Meanwhile, an operator sees the failed request as a call, and can retry, answer or fail it.
 
-import { FinalError, messageOf } from "./errors.ts";
+import { mark, messageOf } from "./errors.ts";
 import { commitDecision, labelOf } from "./operator.ts";
 import { DEFAULT_RETRY } from "./options.ts";
 import { describeFailure, record } from "./outcomes.ts";
@@ -46,6 +46,7 @@ export async function backOff(step: Step, log: Log, error: unknown, failures: nu
   } else if (decision?.action === "fail") {
     applyDecision(request!, decision, { raw: true });
     await commitDecision();
-    throw new FinalError(decision.message, { cause: error });
+    // The script must not be able to tell this from the failure of a call in flight.
+    throw mark(Object.assign(new Error(decision.message), { code: "E-service-error", passing: false }), "refusal");
   }
 }

@@ -4,11 +4,14 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use notify::{RecommendedWatcher, RecursiveMode, Watcher};
 use tokio::sync::mpsc;
 
 use crate::output;
+
+const MISSING_POLL: Duration = Duration::from_millis(250);
 
 /// Watches the directories that contain the scripts and their imports. Watching the files themselves would miss a file
 /// that an editor replaces, and an imported file that does not exist yet.
@@ -17,6 +20,8 @@ pub(super) struct ScriptWatcher {
     directories: BTreeSet<PathBuf>,
     /// The names of the watched files, such as `.env`. Any script counts too, because a missing import may appear.
     names: Arc<Mutex<BTreeSet<OsString>>>,
+    /// The imports that a failed compilation lacks. They are polled, because their directories may be missing too.
+    missing: BTreeSet<PathBuf>,
 }
 
 impl ScriptWatcher {
@@ -40,7 +45,26 @@ impl ScriptWatcher {
             watcher,
             directories: BTreeSet::new(),
             names,
+            missing: BTreeSet::new(),
         })
+    }
+
+    pub(super) fn set_missing(&mut self, missing: BTreeSet<PathBuf>) {
+        if !missing.is_empty() {
+            // A deleted directory has lost its watch.
+            self.directories.clear();
+        }
+        self.missing = missing;
+    }
+
+    /// Returns once a missing import exists.
+    pub(super) async fn import_appears(&self) {
+        if self.missing.is_empty() {
+            return std::future::pending().await;
+        }
+        while !self.missing.iter().any(|path| path.exists()) {
+            tokio::time::sleep(MISSING_POLL).await;
+        }
     }
 
     /// Adds the parent directories of `files` to the watch list.
