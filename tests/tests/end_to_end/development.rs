@@ -270,3 +270,12 @@ fn a_missing_import_is_deployed_once_it_appears() {
         line(&dev, "deployed Inbox");
     }
 }
+
+#[test]
+fn a_renamed_field_gets_the_advice_of_a_deploy() {
+    let project = Project::new("variables", &json!({}));
+    let dev = project.dev();
+    project.seen();
+    project.write("inbox.js", &INBOX.replace("seen", "received"));
+    assert!(line(&dev, "  Inbox (1").contains("formerly"));
+}

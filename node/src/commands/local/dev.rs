@@ -261,6 +261,9 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool, runs_service
             }
             output::line(&format!("deployed {}", names.join(", ")));
             crate::commands::deploys::migration_report::show(&migrated);
+            if !migrated.is_empty() {
+                warn_of_missing_decisions(node, &namespace, &deployed).await;
+            }
             let calendar = schedules::Calendar::of(&node.components.gateway);
             for line in calendar.next_runs(deployed.iter().map(|each| &each.program)) {
                 output::line(&line);
@@ -291,6 +294,20 @@ async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool, runs_service
         Err(error) => output::error(&anyhow::Error::new(error.problem())),
     }
     announce(node, None);
+}
+
+/// Prints what the source must say so that all actors can follow. Unlike `troupe deploy`, this refuses nothing.
+async fn warn_of_missing_decisions(node: &Node, namespace: &Namespace, deployed: &[Deployed]) {
+    let check = node
+        .components
+        .deployment
+        .check_followers(namespace, deployed, false);
+    if let Err(GatewayError::Refused(refusal)) = check.await
+        && refusal.code == cluster::codes::UNDECIDED
+        && let Some((_, decisions)) = refusal.message.split_once('\n')
+    {
+        eprintln!("warning: `troupe deploy` would refuse this change:\n{decisions}");
+    }
 }
 
 /// With `--output json`, reports the deployed workers, or that the deploy failed.
