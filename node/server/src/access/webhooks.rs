@@ -309,7 +309,7 @@ mod tests {
             (format!("{valid}\nevents = []"), "omit it"),
             (format!("{valid}\nevents = ['*.paid']"), "only at the end"),
             (format!("{valid}\ntolerance = '1m'"), "no timestamp"),
-            (format!("{valid}\nkey = {{ header = 'a' }}"), "field = "),
+            (format!("{valid}\nkey = {{ header = 'a' }}"), "in `field`"),
         ] {
             let error = Rules::read(&format!("[webhook.a]\n{table}")).unwrap_err();
             let error = format!("{error:#}");
