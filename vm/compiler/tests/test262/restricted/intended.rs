@@ -40,6 +40,7 @@ const REASONS: &[Reason] = &[
             "Cannot use `await` as an identifier",
             "value-await-non-module",
             "language/global-code/",
+            "using-not-allowed-at-top-level-of-script",
         ],
     ),
     (
