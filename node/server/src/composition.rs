@@ -38,6 +38,7 @@ use crate::gateway::{Gateway, GatewayLimits, serve_bus, serve_queries};
 use crate::http::{Components, Context, Encryption, Hosts, RequestLatencies, Server, SharedState};
 use crate::jobs::run_jobs;
 use crate::outgoing::{EgressPolicy, OutgoingClient};
+use crate::program_cache::ProgramCache;
 use crate::restore;
 use crate::subscriptions::serve_subscriptions;
 use crate::telemetry::{self, ConsoleExport, OtlpSink};
@@ -104,7 +105,15 @@ impl Node {
         let bus = Arc::clone(&buses.traffic);
         let outgoing = (client(config, http, &egress, &bodies), Arc::clone(&egress));
         let mut settings = groups_config(config, http)?;
-        let ports = ports(config, buses, outgoing, sink.clone(), &settings.latencies)?;
+        let engine = Arc::new(ProgramCache::default());
+        let ports = ports(
+            config,
+            buses,
+            outgoing,
+            sink.clone(),
+            &settings.latencies,
+            &engine,
+        )?;
         (settings.startup, settings.test_clock, settings.bodies) = (startup, test_clock, bodies);
         settings.console = console.clone().map(|it| it as Arc<dyn ConsoleSink>);
         settings.program_spans = sink.clone().map(|it| it as Arc<dyn ProgramSpanSink>);
@@ -117,7 +126,7 @@ impl Node {
         check_bus(&*bus)?;
         let of_turns = config.turn_limits()?.unwrap_or_default();
         let limits = gateway_limits(config);
-        let gateway = Gateway::new(groups.clone(), bus, sink.clone(), limits, of_turns);
+        let gateway = Gateway::new(groups.clone(), bus, sink.clone(), limits, of_turns, engine);
         let gateway = Arc::new(gateway);
         serve_queries(&gateway);
         let bus_gateway = serve_bus(&gateway).await?;
@@ -286,6 +295,7 @@ fn ports(
     (client, egress): (OutgoingClient, Arc<EgressPolicy>),
     sink: Option<Arc<OtlpSink>>,
     latencies: &Latencies,
+    engine: &Arc<ProgramCache>,
 ) -> anyhow::Result<Ports> {
     let folder = |name: &str| subdirectory(&config.data, name);
     let stores = DiskSettings {
@@ -311,7 +321,7 @@ fn ports(
         spool_disk: Arc::new(FileDisk::open(&folder("received")?)?),
         payload_disk: Arc::new(FileDisk::open(&folder("payloads")?)?),
         stores: Arc::new(stores),
-        engine: Arc::new(crate::program_cache::ProgramCache::default()),
+        engine: Arc::<ProgramCache>::clone(engine),
         apply: ThreadPool::start(cores())?,
         http: Arc::new(client),
         bus_permissions: egress,

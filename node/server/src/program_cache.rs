@@ -1,4 +1,4 @@
-//! Shares large programs between the shards of a node.
+//! Shares large programs between the shards of a node and its gateway.
 //!
 //! A program with npm packages takes long to verify and occupies megabytes, and every shard installs it at the same
 //! time. Small programs are not shared, so their shards do not contend for one pool of turn memory.
@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
 
-use cluster::engine::script::ScriptEngine;
+use cluster::engine::script::{self, ScriptEngine};
 use cluster::engine::{Engine, Program};
 use cluster::message::ProgramId;
 use parking_lot::Mutex;
@@ -20,9 +20,16 @@ const RECENT_MAX: usize = 4;
 /// The script engine, with a cache of the large programs that are new, or that some shard still uses.
 #[derive(Default)]
 pub(crate) struct ProgramCache {
-    programs: Mutex<BTreeMap<ProgramId, Weak<dyn Program>>>,
+    programs: Mutex<BTreeMap<ProgramId, Weak<vm::Program>>>,
     /// Its lock is held during a load, so that other shards wait for it instead of repeating it.
-    recent: Mutex<VecDeque<Arc<dyn Program>>>,
+    recent: Mutex<VecDeque<Arc<vm::Program>>>,
+}
+
+impl ProgramCache {
+    /// Returns a large program that is loaded.
+    pub(crate) fn shared(&self, id: ProgramId) -> Option<Arc<vm::Program>> {
+        self.programs.lock().get(&id).and_then(Weak::upgrade)
+    }
 }
 
 impl Engine for ProgramCache {
@@ -38,18 +45,17 @@ impl Engine for ProgramCache {
         if let Some(program) = self.loaded(id) {
             return Ok(program);
         }
-        let program = ScriptEngine.load(bytes)?;
+        let program = Arc::new(script::decode(bytes)?);
         recent.push_front(Arc::clone(&program));
         recent.truncate(RECENT_MAX);
         let mut programs = self.programs.lock();
         programs.retain(|_, known| known.strong_count() > 0);
         programs.insert(id, Arc::downgrade(&program));
-        Ok(program)
+        Ok(script::decoded(program))
     }
 
     fn loaded(&self, id: ProgramId) -> Option<Arc<dyn Program>> {
-        let programs = self.programs.lock();
-        programs.get(&id).and_then(Weak::upgrade)
+        self.shared(id).map(script::decoded)
     }
 }
 
@@ -69,12 +75,13 @@ mod tests {
         );
         let bytes = compiled.unwrap().program.encode();
         let cache = ProgramCache::default();
-        let (first, second) = (cache.load(&bytes).unwrap(), cache.load(&bytes).unwrap());
-        assert!(Arc::ptr_eq(&first, &second));
-        let weak = Arc::downgrade(&first);
-        drop((first, second));
-        assert!(weak.upgrade().is_some());
+        let id = ProgramId(blake3::hash(&bytes).into());
+        drop(cache.load(&bytes).unwrap());
+        let weak = Arc::downgrade(&cache.shared(id).unwrap());
+        let second = cache.load(&bytes).unwrap();
         cache.recent.lock().clear();
+        assert!(weak.upgrade().is_some());
+        drop(second);
         assert!(weak.upgrade().is_none());
         assert!(cache.load(&bytes).unwrap().worker("Big").is_some());
     }

@@ -92,12 +92,13 @@ pub struct Gateway {
 impl Gateway {
     /// Creates a gateway. `of_turns` are the limits under which this node runs scripts.
     #[must_use]
-    pub fn new(
+    pub(crate) fn new(
         groups: Groups,
         bus: Arc<dyn Bus>,
         spans: Option<Arc<crate::telemetry::OtlpSink>>,
         limits: GatewayLimits,
         of_turns: vm::Limits,
+        engine: Arc<crate::program_cache::ProgramCache>,
     ) -> Gateway {
         Gateway {
             groups,
@@ -107,7 +108,7 @@ impl Gateway {
             budget_max: limits.budget_max,
             message_bytes_max: limits.message_bytes_max,
             admission: admission::Admission::new(limits),
-            programs: program_cache::ProgramCache::default(),
+            programs: program_cache::ProgramCache::new(move |id| engine.shared(id)),
             expressions: queries::expression::ExpressionCache::default(),
             sequence: AtomicU64::new(1),
             clock: AtomicU64::new(0),

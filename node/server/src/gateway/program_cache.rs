@@ -14,6 +14,8 @@ const BYTES_MAX: usize = 32 << 20;
 
 pub(crate) struct ProgramCache<T> {
     state: Mutex<CacheState<T>>,
+    /// Finds a program that the node's shards have loaded. Decoding it again would stall the other requests of a thread.
+    shared: Box<dyn Fn(ProgramId) -> Option<Arc<T>> + Send + Sync>,
 }
 
 struct CacheState<T> {
@@ -28,8 +30,10 @@ struct Entry<T> {
     used: u64,
 }
 
-impl<T> Default for ProgramCache<T> {
-    fn default() -> ProgramCache<T> {
+impl<T> ProgramCache<T> {
+    pub(super) fn new(
+        shared: impl Fn(ProgramId) -> Option<Arc<T>> + Send + Sync + 'static,
+    ) -> ProgramCache<T> {
         let state = CacheState {
             programs: BTreeMap::new(),
             bytes: 0,
@@ -37,13 +41,13 @@ impl<T> Default for ProgramCache<T> {
         };
         ProgramCache {
             state: Mutex::new(state),
+            shared: Box::new(shared),
         }
     }
-}
 
-impl<T> ProgramCache<T> {
     pub(super) fn known(&self, id: ProgramId) -> Option<Arc<T>> {
-        self.state.lock().used(id)
+        let cached = self.state.lock().used(id);
+        cached.or_else(|| (self.shared)(id))
     }
 
     /// Returns the program, calling `decode` on a cache miss. `decode` returns the program and its encoded size, or
@@ -53,7 +57,7 @@ impl<T> ProgramCache<T> {
         id: ProgramId,
         decode: impl FnOnce() -> Result<Option<(T, usize)>, E>,
     ) -> Result<Option<Arc<T>>, E> {
-        if let Some(known) = self.state.lock().used(id) {
+        if let Some(known) = self.known(id) {
             return Ok(Some(known));
         }
         // Decode outside the lock, so that cache hits are not blocked.
@@ -112,7 +116,7 @@ mod tests {
 
     #[test]
     fn a_program_is_decoded_once() {
-        let programs = ProgramCache::default();
+        let programs = ProgramCache::new(|_| None);
         assert!(get(&programs, 1, 10));
         assert!(!get(&programs, 1, 10));
         assert!(get(&programs, 2, 10));
@@ -123,8 +127,15 @@ mod tests {
     }
 
     #[test]
+    fn a_program_that_a_shard_has_loaded_is_not_decoded() {
+        let programs = ProgramCache::new(|id| (id == ProgramId([1; 32])).then(|| Arc::new(1)));
+        assert!(!get(&programs, 1, 10));
+        assert!(get(&programs, 2, 10));
+    }
+
+    #[test]
     fn the_least_recently_used_program_is_evicted() {
-        let programs = ProgramCache::default();
+        let programs = ProgramCache::new(|_| None);
         for number in 0..COUNT_MAX as u8 {
             get(&programs, number, 1);
         }
