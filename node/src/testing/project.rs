@@ -44,9 +44,10 @@ pub(super) fn install<'js>(
     let own = shared.clone();
     let start = move |ctx: Ctx<'js>, id: u32, input: Option<String>| {
         let input = input.map(|json| data(&ctx, &json)).transpose()?;
-        own.with(&ctx, id, |project| {
+        let started = own.with(&ctx, id, |project| {
             project.start_selected(input.unwrap_or_default())
-        })
+        });
+        started.inspect_err(|_| own.accept_refused_input(id))
     };
     define(ctx, native, "startSelected", start)?;
     let (own, delivered) = (shared.clone(), RefCell::new(BTreeSet::new()));

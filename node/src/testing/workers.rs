@@ -118,6 +118,16 @@ impl Shared {
         }
     }
 
+    /// Marks the refusal of the selected run's input as seen, because the test receives it as an exception.
+    pub(super) fn accept_refused_input(&self, id: u32) {
+        if let Some(tested) = self.workers.borrow_mut().get_mut(id as usize) {
+            let refusal = tested.worker.all_failures().iter().rposition(|it| {
+                tested.worker.covers(&it.worker) && it.error.code == vm::reserved::INVALID_INPUT
+            });
+            tested.seen.extend(refusal);
+        }
+    }
+
     /// Calls `act` on a worker, then prints the worker's new log lines.
     pub(super) fn with<T>(
         &self,

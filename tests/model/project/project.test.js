@@ -31,6 +31,12 @@ test("a start attaches or conflicts, and gets an early message", async () => {
   expect(charges).toEqual([300]);
 });
 
+test("an input that is refused throws, and leaves the key free", () => {
+  expect(() => shop.start(Purchase, 1, { ...cart, count: 0 })).toThrow("the cart is empty");
+  shop.start(Purchase, 1, cart);
+  expect(charges).toEqual([300]);
+});
+
 test("a cancelled run undoes its call of another worker", async () => {
   await shop.start(Purchase, 1, cart).cancel();
   expect(apples.getState()).toEqual({ count: 10 });
@@ -54,8 +60,8 @@ test("a failure belongs to its instance and to the project", () => {
 
 test("refusals have the lines of their steps", async () => {
   await shop.answer(Bank, { charge: () => refuse(402, "declined") });
-  expect(shop.start(Purchase, 1, { ...cart, count: 11 }).error.stack[0]).toContain("purchase.js:13");
-  expect(shop.start(Purchase, 2, cart).error.stack[0]).toContain("purchase.js:14");
+  expect(shop.start(Purchase, 1, { ...cart, count: 11 }).error.stack[0]).toContain("purchase.js:15");
+  expect(shop.start(Purchase, 2, cart).error.stack[0]).toContain("purchase.js:16");
 });
 
 test("a caller's text cannot stand for a secret", async () => {

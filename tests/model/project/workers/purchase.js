@@ -4,6 +4,8 @@ import { Stock } from "./stock.js";
 
 export const PRICE = 100;
 
+const Cart = { "~standard": { validate: value => (value.count !== 0 ? { value } : { issues: [{ message: "the cart is empty" }] }) } };
+
 export const Purchase = workflow(class {
   shipped = false;
 
@@ -19,4 +21,4 @@ export const Purchase = workflow(class {
   }
 
   ship() { this.shipped = true; }
-});
+}, { input: Cart });
