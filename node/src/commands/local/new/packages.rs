@@ -97,6 +97,7 @@ impl Packages {
                         npm_binary()
                     );
                     *text = text
+                        .replace(&format!(", \"file:{SOURCE}\": true"), "")
                         .replace(SOURCE, &format!("vendor/{sdk}"))
                         .replace(start, &added);
                 }
