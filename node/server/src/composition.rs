@@ -105,15 +105,7 @@ impl Node {
         let bus = Arc::clone(&buses.traffic);
         let outgoing = (client(config, http, &egress, &bodies), Arc::clone(&egress));
         let mut settings = groups_config(config, http)?;
-        let engine = Arc::new(ProgramCache::default());
-        let ports = ports(
-            config,
-            buses,
-            outgoing,
-            sink.clone(),
-            &settings.latencies,
-            &engine,
-        )?;
+        let (ports, engine) = ports(config, buses, outgoing, sink.clone(), &settings.latencies)?;
         (settings.startup, settings.test_clock, settings.bodies) = (startup, test_clock, bodies);
         settings.console = console.clone().map(|it| it as Arc<dyn ConsoleSink>);
         settings.program_spans = sink.clone().map(|it| it as Arc<dyn ProgramSpanSink>);
@@ -289,14 +281,14 @@ fn http_context(
     }))
 }
 
+/// Returns the ports of the raft groups, and their engine, which the gateway shares.
 fn ports(
     config: &Config,
     buses: Buses,
     (client, egress): (OutgoingClient, Arc<EgressPolicy>),
     sink: Option<Arc<OtlpSink>>,
     latencies: &Latencies,
-    engine: &Arc<ProgramCache>,
-) -> anyhow::Result<Ports> {
+) -> anyhow::Result<(Ports, Arc<ProgramCache>)> {
     let folder = |name: &str| subdirectory(&config.data, name);
     let stores = DiskSettings {
         cache_bytes: config.store_cache_mib << 20,
@@ -310,7 +302,8 @@ fn ports(
     } else {
         DiskStores::open_or_replace(&folder("state")?, stores)?
     };
-    Ok(Ports {
+    let engine = Arc::new(ProgramCache::default());
+    let ports = Ports {
         buses,
         clock: Arc::new(SystemClock),
         entropy: Arc::new(SystemEntropy),
@@ -321,7 +314,7 @@ fn ports(
         spool_disk: Arc::new(FileDisk::open(&folder("received")?)?),
         payload_disk: Arc::new(FileDisk::open(&folder("payloads")?)?),
         stores: Arc::new(stores),
-        engine: Arc::<ProgramCache>::clone(engine),
+        engine: Arc::<ProgramCache>::clone(&engine),
         apply: ThreadPool::start(cores())?,
         http: Arc::new(client),
         bus_permissions: egress,
@@ -329,7 +322,8 @@ fn ports(
             Some(sink) => sink,
             None => Arc::new(NoSpans),
         },
-    })
+    };
+    Ok((ports, engine))
 }
 
 fn client(

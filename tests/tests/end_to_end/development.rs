@@ -120,14 +120,27 @@ fn processes_restart_after_changes_and_crashes_and_end_with_dev() {
     assert!(dev.last_output().contains("[a] clean"));
 }
 
+fn rule(worker: &str) -> Value {
+    json!({ "hub": { "worker": worker, "scheme": "github", "secret": "HUB", "events": ["issues.opened", "pu*"], "key": { "field": "user" } } })
+}
+
 #[test]
-fn a_declared_webhook_verifies_filters_and_deduplicates_without_a_secrets_directory() {
-    let rule = |worker: &str| json!({ "hub": { "worker": worker, "scheme": "github", "secret": "HUB", "events": ["issues.opened", "pu*"], "key": { "field": "user" } } });
+fn a_webhook_that_cannot_be_delivered_is_rejected() {
     let project = Project::new("webhooks", &rule("Inbx"));
     run(&mut project.command(&["check"]))
         .expect_code(1)
         .reports(&["no worker `Inbx`"]);
-    project.declare("webhooks", &rule("Inbox"));
+    let mut without_path = rule("Inbox");
+    without_path["hub"]["key"]["field"] = json!("");
+    project.declare("webhooks", &without_path);
+    run(&mut project.command(&["check"]))
+        .expect_code(1)
+        .reports(&["`field` must be a path"]);
+}
+
+#[test]
+fn a_declared_webhook_verifies_filters_and_deduplicates_without_a_secrets_directory() {
+    let project = Project::new("webhooks", &rule("Inbox"));
     project.write(".env", "HUB=octocat");
     let post = |secret: &str, id: &str, event: &str, body: &str| {
         let tag = hmac::sign(
@@ -158,6 +171,20 @@ fn a_declared_webhook_verifies_filters_and_deduplicates_without_a_secrets_direct
         post("octocat", "2", "issues", r#"{ "action": "closed" }"#).body["ignored"],
         true
     );
+
+    // A failed deploy leaves the running rule its secret, even if the manifest no longer declares it.
+    project.write("troupe.project.json", "{");
+    line(&dev, "not deployed");
+    post("octocat", "1", "issues", opened).expect(200);
+    project.declare(
+        "webhooks",
+        &json!({ "hub": { "worker": "Inbx", "scheme": "token" } }),
+    );
+    until("the refusal", TIMEOUT, || {
+        dev.last_output().contains("no worker `Inbx`").then_some(())
+    });
+    post("octocat", "1", "issues", opened).expect(200);
+    project.declare("webhooks", &rule("Inbox"));
 
     // The script no longer compiles, so the rule can only come from the stored state.
     dev.kill();

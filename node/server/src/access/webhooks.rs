@@ -123,6 +123,11 @@ impl Webhook {
             !table.worker.contains('/'),
             "`worker` must be only a name, such as \"Payments\""
         );
+        ensure!(
+            !matches!(&table.key, Some(KeySource::Field { field }) if field.trim().is_empty())
+                && !matches!(&table.id, Some(IdSource::Field(field)) if field.trim().is_empty()),
+            "`field` must be a path in the body, such as \"data.order\""
+        );
         table.worker = format!("{namespace}/{}", table.worker);
         table.read(name)
     }
@@ -261,7 +266,7 @@ fn tolerance(text: Option<&str>, scheme: Scheme) -> anyhow::Result<Duration> {
         "`tolerance` has no effect, because this scheme has no timestamp"
     );
     let time_ms = vm::duration_ms(text).filter(|time_ms| *time_ms > 0);
-    let time_ms = time_ms.context("`tolerance` must be a duration such as \"5m\"")?;
+    let time_ms = time_ms.context("`tolerance` must be a positive duration such as \"5m\"")?;
     Ok(Duration::from_millis(time_ms))
 }
 

@@ -6,6 +6,7 @@ mod bus;
 mod fingerprints;
 mod process;
 mod script_watcher;
+mod secrets;
 mod supervisor;
 
 use std::path::PathBuf;
@@ -56,7 +57,8 @@ pub(in crate::commands) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
         let (changed, mut changes) = mpsc::unbounded_channel();
         let mut watched = ScriptWatcher::new(changed)?;
         let reports = super::live_logs::follow(&node.components.gateway);
-        let mut before = deploy(&node, arguments, &mut watched, None).await;
+        let mut declared = secrets::DeclaredSecrets::default();
+        let mut before = deploy(&node, arguments, &mut watched, &mut declared, None).await;
         node.release_requests();
         let supervisor = manifest_for_processes(arguments)
             .map(|manifest| Supervisor::start(manifest, &arguments.project, &node.url));
@@ -71,7 +73,7 @@ pub(in crate::commands) fn run(arguments: &DevArguments) -> anyhow::Result<()> {
             }
             tokio::time::sleep(DEBOUNCE).await;
             while changes.try_recv().is_ok() {}
-            before = deploy(&node, arguments, &mut watched, before).await;
+            before = deploy(&node, arguments, &mut watched, &mut declared, before).await;
         }
         drop(reports);
         output::line("stopping");
@@ -125,6 +127,7 @@ async fn deploy(
     node: &Node,
     arguments: &DevArguments,
     watched: &mut ScriptWatcher,
+    declared: &mut secrets::DeclaredSecrets,
     before: Option<Scripts>,
 ) -> Option<Scripts> {
     let files = &arguments.files;
@@ -132,8 +135,9 @@ async fn deploy(
     watched.watch(manifest_of(".").as_slice());
     if files.is_empty() && project_entries().is_ok_and(|entries| entries.is_empty()) {
         // Scripts that the user deploys by hand need the secrets too.
+        let project = manifest_of(".").and_then(|manifest| project_of(&manifest));
         match Variables::read(&with_env_file(arguments, watched)) {
-            Ok(variables) => set_secrets(node, arguments, &variables, &declared_here()),
+            Ok(variables) => set_secrets(node, arguments, &variables, declared, project),
             Err(error) => output::error(&error),
         }
         announce(node, Some(&[]));
@@ -154,10 +158,7 @@ async fn deploy(
         .and_then(|entry| Project::of(entry, &directory).ok()?);
     let runs_services = manifest_for_processes(arguments).is_some()
         && project.as_ref().is_some_and(|it| !it.processes.is_empty());
-    let declared = project
-        .map(|it| it.declarations(it.edition))
-        .unwrap_or_default();
-    set_secrets(node, arguments, &directory.variables, &declared);
+    set_secrets(node, arguments, &directory.variables, declared, project);
     let gathered = directory.gather(&directory.programs(&entries));
     if runs_services {
         directory.variables.give_rest_to_processes();
@@ -197,19 +198,15 @@ fn set_secrets(
     node: &Node,
     arguments: &DevArguments,
     variables: &Variables,
-    declared: &compiler::modules::Declarations,
+    declared: &mut secrets::DeclaredSecrets,
+    project: Option<Project>,
 ) {
-    let secrets = variables.secrets(declared);
-    for (name, value) in declared
-        .values
-        .iter()
-        .filter(|_| arguments.secrets.is_none())
-    {
-        if vm::placeholder::find(value)
-            .is_some_and(|(_, secret)| !secrets.values.contains_key(secret))
-        {
-            eprintln!("warning: the secret {name} has no value, so its uses fail; add it to .env");
-        }
+    if let Some(project) = project {
+        declared.add(&project);
+    }
+    let secrets = declared.values(variables);
+    if arguments.secrets.is_none() {
+        declared.warn_of_missing(&secrets);
     }
     node.egress.set_development_secrets(secrets);
 }
@@ -221,14 +218,6 @@ fn with_env_file(arguments: &DevArguments, watched: &mut ScriptWatcher) -> Proje
         .clone()
         .unwrap_or_else(default_env_file)]);
     with_default_env_file(&arguments.project)
-}
-
-/// Returns the variables of the current directory's manifest, if it has a valid one.
-fn declared_here() -> compiler::modules::Declarations {
-    let project = manifest_of(".").and_then(|manifest| project_of(&manifest));
-    project
-        .map(|it| it.declarations(it.edition))
-        .unwrap_or_default()
 }
 
 async fn install(node: &Node, scripts: &Scripts, is_redeploy: bool, runs_services: bool) {
