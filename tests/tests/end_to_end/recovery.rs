@@ -96,6 +96,10 @@ fn an_outdated_survivor_names_the_node_to_recover_from() {
     };
     cluster.grow(2);
     let [current, outdated] = [3, 4].map(|at| cluster.nodes[at].url());
+    // A crash loses the commit index of the last write. If that were node-5's only write, it would know no members.
+    cluster.nodes[4].stop();
+    cluster.nodes[4].start();
+    cluster.nodes[4].await_ready();
     // Without the restart, the bus would buffer the entries for the paused node.
     cluster.nodes[4].pause();
     cluster.bus().restart();
