@@ -415,6 +415,11 @@ pub(crate) fn of_instance(family: u8, address: &Address) -> Vec<u8> {
     Key::new(family).address(address).bytes(&[0, 0]).0
 }
 
+/// The prefix of the early messages to an instance, or to all instances of a name.
+pub(crate) fn early_to(address: &Address) -> Vec<u8> {
+    Key::new(EARLY).address(address).0
+}
+
 pub(crate) fn early(address: &Address, number: u64) -> Vec<u8> {
     Key(of_instance(EARLY, address)).number(number).0
 }

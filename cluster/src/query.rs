@@ -44,7 +44,7 @@ pub use kinds::kind;
 pub(crate) use labels::labels_of_slot;
 pub use labels::{Label, labelled, labels};
 pub(crate) use listing::index_progress;
-pub use mailbox::{QueuedMessage, mailbox};
+pub use mailbox::{QueuedMessage, early_messages, mailbox};
 pub use messages::{
     WebhookSecret, WebhookSecrets, is_open_request, message, reply, story, webhook_secrets,
 };

@@ -126,7 +126,7 @@ pub enum Command {
     Schedules(SchedulesArguments),
     /// Start a run of a deployed worker
     Start(StartArguments),
-    /// Send a JSON message to an instance, starting a run if none is active
+    /// Send a JSON message to an instance; this starts an actor, but not a workflow
     Send(SendArguments),
     /// Send a message and print the worker's reply or result
     Call(CallArguments),
@@ -173,7 +173,7 @@ pub enum Command {
     /// List the runs of an instance, newest first
     Runs(PageArguments),
     /// List the messages that an instance has not processed yet
-    Mailbox(PageArguments),
+    Mailbox(MailboxArguments),
     /// Print the outbox (the output stream for clients) of a top-level instance
     Outbox(OutboxArguments),
     /// Show past states of an instance, after each step or at a point in time
@@ -606,6 +606,16 @@ pub struct PageArguments {
     /// Maximum number of entries to print
     #[arg(long, default_value_t = 100, value_name = "N")]
     pub limit: usize,
+}
+
+/// `troupe mailbox`
+#[derive(Debug, Args)]
+pub struct MailboxArguments {
+    #[command(flatten)]
+    pub page: PageArguments,
+    /// List the messages that wait for the start of a workflow; `NAME` alone then means all keys
+    #[arg(long)]
+    pub early: bool,
 }
 
 /// `troupe outbox`

@@ -7,7 +7,7 @@ use super::instances::summary;
 use crate::keys::{self, QueryError, decode, number_of};
 use crate::limits::PAGE_ROWS_MAX;
 use crate::message::Message;
-use crate::store::{Pair, StateRead};
+use crate::store::{Pair, StateRead, prefix_end};
 
 /// A message in a mailbox.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,4 +51,24 @@ pub fn mailbox(
         None => false,
     };
     Ok(Some((messages, has_more)))
+}
+
+/// Returns a page of the messages that wait for the start of `to`, or of any of its runs if it has no key. Each has a
+/// number, and the page begins `after` an instance and such a number.
+pub fn early_messages(
+    reader: &dyn StateRead,
+    to: &Address,
+    after: Option<&(Address, u64)>,
+    limit: usize,
+) -> Result<Vec<(u64, Message)>, QueryError> {
+    let prefix = keys::early_to(to);
+    let until = prefix_end(&prefix);
+    let from = after.map(|(instance, number)| keys::early(instance, number.saturating_add(1)));
+    let from = from.filter(|it| it.starts_with(&prefix)).unwrap_or(prefix);
+    let page = super::page(reader, &from, until.as_deref(), limit.min(PAGE_ROWS_MAX))?;
+    let numbered = |(key, bytes): &Pair| {
+        let (_expires_ms, message): (u64, Message) = decode(key, bytes)?;
+        Ok((number_of(key)?, message))
+    };
+    page.iter().map(numbered).collect()
 }

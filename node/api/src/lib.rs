@@ -77,7 +77,10 @@ pub use replay::{
     MomentRequest, MomentView, PastPage, PastStep, QueryPage, QueryRequest, QueryRowView,
     RecordRequest, SentView, StepSearchView, StepView, TurnView, VerificationView,
 };
-pub use runs::{Erasure, MailboxMessage, MailboxPage, RunPage, RunResult, RunView};
+pub use runs::{
+    EarlyMessage, EarlyMessagePage, Erasure, MailboxMessage, MailboxPage, RunPage, RunResult,
+    RunView,
+};
 pub use schedules::{BackfillRequest, MissedView, SchedulePage, ScheduleView, ScheduledRuns};
 pub use services::{
     ServiceFailure, ServicePage, ServiceRequestPage, ServiceRequestView, ServiceView, socket,

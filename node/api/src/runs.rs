@@ -31,6 +31,29 @@ pub struct MailboxMessage {
     pub deferred: bool,
 }
 
+/// A page of the messages that wait for the start of a workflow's runs. Those for one key are in their order of arrival.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct EarlyMessagePage {
+    /// The messages.
+    pub messages: Vec<EarlyMessage>,
+    /// The cursor of the next page; absent on the last page.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
+}
+
+/// A message that waits for the start of a run.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct EarlyMessage {
+    /// The message id.
+    pub id: String,
+    /// The key of the run.
+    pub key: String,
+    /// The time at which the message was sent, in Unix milliseconds.
+    pub at_ms: u64,
+    /// The message body.
+    pub message: JsonText,
+}
+
 /// A page of an instance's runs.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RunPage {

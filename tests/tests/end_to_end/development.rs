@@ -265,6 +265,7 @@ export const Sale = workflow(class {
     for (field, value, error) in [
         ("type", json!("paid"), "no method `paid`"),
         ("type", json!("run"), "no method `run`"),
+        ("key", json!("data.id"), "to read the key from the body"),
         ("key", json!(null), "`key` must select the run"),
     ] {
         let mut undeliverable = rule.clone();
@@ -276,6 +277,41 @@ export const Sale = workflow(class {
                 .reports(&[error]);
         }
     }
+}
+
+#[test]
+fn early_messages_are_listed_until_their_run_starts() {
+    let project = Project::new("webhooks", &json!({}));
+    project.write(
+        "inbox.js",
+        "import { workflow } from 'troupe';
+export const Sale = workflow(class { async run() {} pay() {} });
+export const Sales = workflow(class { async run() {} pay() {} });",
+    );
+    let mut dev = project.dev();
+    let command = |words: &[&str]| run(&mut project.command(words));
+    let early = |to: &str| {
+        let page = command(&["mailbox", to, "--early", "-o", "json"])
+            .expect_code(0)
+            .json();
+        let messages = page["messages"].as_array().unwrap().iter();
+        let mut keys = Vec::from_iter(messages.map(|it| it["key"].as_str().unwrap()));
+        keys.sort_unstable();
+        keys.join(" ")
+    };
+    for to in ["Sale/a", "Sale/a", "Sale/a.b&c", "Sale/d", "Sales/e"] {
+        command(&["send", to, "pay"]).expect_code(0);
+    }
+    dev.kill();
+    let _dev = project.dev();
+    assert_eq!(
+        ["Sale", "Sale/a", "Sale/a.b&c"].map(early),
+        ["a a a.b&c d", "a a", "a.b&c"]
+    );
+    command(&["get", "Sale/a"]).reports(&["`troupe mailbox Sale --early`"]);
+    command(&["mailbox", "Sael", "--early"]).reports(&["E-unknown-worker"]);
+    command(&["start", "Sale", "--key", "a"]).expect_code(0);
+    assert_eq!(early("Sale"), "a.b&c d");
 }
 
 #[test]

@@ -179,6 +179,13 @@ impl Webhook {
             !program.is_workflow(worker) || self.key.is_some() || worker.options.keyed(),
             "`{name}` is a workflow, so `key` must select the run, as in {{ \"field\": \"data.order\" }}"
         );
+        if let Some(KeySource::Fixed(key)) = &self.key {
+            // An actor of that key would be visible at once, but these events would only wait.
+            ensure!(
+                !program.is_workflow(worker) || !key.contains('.'),
+                "all events would wait for the run `{name}/{key}`; to read the key from the body, write {{ \"field\": \"{key}\" }}"
+            );
+        }
         Ok(())
     }
 

@@ -265,7 +265,7 @@ impl GatewayError {
             GatewayError::DiskFull { .. } => {
                 "free some space; the setting `disk_reserve_mib` is how much must stay free"
             }
-            GatewayError::BadBody(_) => "correct the body; a message is a single JSON value",
+            GatewayError::BadBody(_) => "correct the body, and send it again",
             GatewayError::TooLarge { .. } => {
                 "store large data externally and send a reference to it; the setting `message_kib_max` limits a message, up to 8 MiB"
             }

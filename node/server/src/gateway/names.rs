@@ -190,6 +190,10 @@ impl Gateway {
                         "{name} can have many instances; specify one as {name}/KEY, or list them with `troupe \
                          list {name}`"
                     ),
+                    _ if self.is_workflow(address).await => format!(
+                        "`troupe list {name}` shows the runs that have been started, and `troupe mailbox {name} --early` \
+                         the messages that wait for a start"
+                    ),
                     _ => format!("`troupe list {name}` shows its instances"),
                 }
             }

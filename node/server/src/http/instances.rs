@@ -1,6 +1,7 @@
 //! `…/instances`: reads, pauses, resumes, restarts and kills instances.
 
 pub(super) mod dead_letters;
+pub(super) mod early_messages;
 pub(super) mod erasure;
 pub(super) mod lists;
 pub(super) mod messages;

@@ -105,6 +105,8 @@ fn instance_routes() -> Vec<Route> {
                 getResult "Returns the result of a run, or 202 if it has not ended." [also::<202>];
             get "/workers/{name}/instances/{key}/mailbox" Read => instances::runs::mailbox,
                 getMailbox "Lists the messages that an instance has not processed yet.";
+            get "/workers/{name}/early-messages" Read => instances::early_messages::list,
+                listEarlyMessages "Lists the messages that wait for the start of a workflow's runs.";
             get "/workers/{name}/instances/{key}/runs" Read => instances::runs::list,
                 listRuns "Lists the runs of an instance, newest first.";
             delete "/workers/{name}/instances/{key}" Operate => instances::kill,

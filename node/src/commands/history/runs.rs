@@ -1,14 +1,15 @@
 //! `troupe runs` and `troupe mailbox`: list the runs of an instance, and the messages queued for it.
 
-use api::{MailboxPage, RunPage};
+use api::{EarlyMessagePage, MailboxPage, RunPage};
 use serde::de::DeserializeOwned;
 
-use crate::arguments::{Output, PageArguments};
-use crate::client::{Client, instance_path, segment};
+use crate::arguments::{MailboxArguments, Output, PageArguments};
+use crate::client::{Client, instance, instance_path, segment};
 use crate::{output, timestamps};
 
 pub(in crate::commands) fn runs(arguments: &PageArguments) -> anyhow::Result<()> {
-    let (runs, next) = read(arguments, "runs", |page: RunPage| (page.runs, page.next))?;
+    let path = format!("{}/runs?", instance_path(&arguments.instance.instance));
+    let (runs, next) = read(arguments, &path, |page: RunPage| (page.runs, page.next))?;
     if arguments.instance.client.output == Output::Json {
         return output::json(&RunPage { runs, next });
     }
@@ -28,8 +29,45 @@ pub(in crate::commands) fn runs(arguments: &PageArguments) -> anyhow::Result<()>
     Ok(())
 }
 
-pub(in crate::commands) fn mailbox(arguments: &PageArguments) -> anyhow::Result<()> {
-    let (messages, next) = read(arguments, "mailbox", |page: MailboxPage| {
+pub(in crate::commands) fn mailbox(arguments: &MailboxArguments) -> anyhow::Result<()> {
+    if arguments.early {
+        early_messages(&arguments.page)
+    } else {
+        queued_messages(&arguments.page)
+    }
+}
+
+fn early_messages(arguments: &PageArguments) -> anyhow::Result<()> {
+    let (name, key) = instance(&arguments.instance.instance);
+    let key = key
+        .map(|key| format!("key={}&", segment(key)))
+        .unwrap_or_default();
+    let path = format!("/workers/{}/early-messages?{key}", segment(name));
+    let (messages, next) = read(arguments, &path, |page: EarlyMessagePage| {
+        (page.messages, page.next)
+    })?;
+    if arguments.instance.client.output == Output::Json {
+        return output::json(&EarlyMessagePage { messages, next });
+    }
+    if messages.is_empty() {
+        eprintln!("no message waits for a start");
+        return Ok(());
+    }
+    let rows = messages.into_iter().map(|early| {
+        vec![
+            format!("{name}/{}", early.key),
+            timestamps::iso(early.at_ms),
+            output::shortened(early.message.as_str(), 60),
+        ]
+    });
+    output::table(&["instance", "time", "message"], rows);
+    note_more(next.as_deref());
+    Ok(())
+}
+
+fn queued_messages(arguments: &PageArguments) -> anyhow::Result<()> {
+    let path = format!("{}/mailbox?", instance_path(&arguments.instance.instance));
+    let (messages, next) = read(arguments, &path, |page: MailboxPage| {
         (page.messages, page.next)
     })?;
     if arguments.instance.client.output == Output::Json {
@@ -57,18 +95,17 @@ pub(in crate::commands) fn mailbox(arguments: &PageArguments) -> anyhow::Result<
     Ok(())
 }
 
-/// Reads pages of a route of the instance up to `--limit`. Returns the items and the cursor of the rest.
+/// Reads pages of `path`, which ends with `?` or `&`, up to `--limit`. Returns the items and the cursor of the rest.
 fn read<Page: DeserializeOwned, Item>(
     arguments: &PageArguments,
-    route: &str,
+    path: &str,
     split: impl Fn(Page) -> (Vec<Item>, Option<String>),
 ) -> anyhow::Result<(Vec<Item>, Option<String>)> {
     let client = Client::new(&arguments.instance.client);
-    let base = format!("{}/{route}", instance_path(&arguments.instance.instance));
     let (mut all, mut cursor) = (Vec::new(), String::new());
     loop {
         let limit = arguments.limit.saturating_sub(all.len());
-        let (items, next) = split(client.get(&format!("{base}?limit={limit}{cursor}"))?);
+        let (items, next) = split(client.get(&format!("{path}limit={limit}{cursor}"))?);
         all.extend(items);
         match next {
             Some(next) if all.len() < arguments.limit => {

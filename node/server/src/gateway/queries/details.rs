@@ -1,6 +1,6 @@
 //! Queries for the details of an instance and the versions of a worker. They require `Semantics::exposes_details`.
 
-use cluster::message::{Body, ProgramId};
+use cluster::message::{Body, Message, ProgramId};
 use cluster::query::{self, InstanceLinks, QueuedMessage};
 use serde::{Deserialize, Serialize};
 use transport::{Address, MessageId};
@@ -29,6 +29,21 @@ pub struct Mailbox {
 
 query!(Mailbox -> Option<(Vec<QueuedMessage>, bool)>, tags(90, 90), |this, _, reader| {
     query::mailbox(reader, &this.address, this.from, this.limit)
+});
+
+/// Queries a page of the messages that wait for the start of a workflow. Requires semantics version 6.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct EarlyMessages {
+    /// An instance, or the name of the workflow.
+    pub to: Address,
+    /// The receiver and the number of the last message on the previous page.
+    pub after: Option<(Address, u64)>,
+    /// The maximum number of rows.
+    pub limit: usize,
+}
+
+query!(EarlyMessages -> Vec<(u64, Message)>, tags(202, 202), |this, _, reader| {
+    query::early_messages(reader, &this.to, this.after.as_ref(), this.limit)
 });
 
 /// Queries the parent and timers of an instance.

@@ -62,7 +62,7 @@ pub use listing::{
 };
 use migration_check::MigrationTarget;
 
-pub use details::{Deploys, LatestRun, Links, Mailbox, RequestBodies, SendTimes};
+pub use details::{Deploys, EarlyMessages, LatestRun, Links, Mailbox, RequestBodies, SendTimes};
 pub use flow::{Missed, WaitsFor};
 pub use migration_check::CheckMigration;
 pub use programs::{ProgramsInUse, RecentPrograms, RunningByProgram, SharedProgram};
