@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 pub struct Semantics(u32);
 
 /// The newest version that this binary supports.
-pub const LATEST: Semantics = Semantics(6);
+pub const LATEST: Semantics = Semantics(7);
 
 /// The oldest version that this binary supports.
 pub const OLDEST: Semantics = Semantics(1);
