@@ -9,7 +9,6 @@
 
 pub(crate) mod exit;
 pub(crate) mod legacy;
-#[cfg(any(test, feature = "model"))]
 pub mod model;
 pub mod script;
 

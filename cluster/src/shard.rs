@@ -203,7 +203,7 @@ pub(crate) struct Records {
     /// Error replies that the current command owes to calls that will never be answered.
     pub(crate) error_replies: Vec<Message>,
     pub(crate) tracked: Option<TrackedRequest>,
-    #[cfg(feature = "mutants")]
+    #[cfg(debug_assertions)]
     pub(crate) mutant: Option<Mutant>,
 }
 
@@ -219,7 +219,7 @@ pub(crate) struct TrackedRequest {
 }
 
 /// A seeded bug, used to prove that the simulation detects it.
-#[cfg(feature = "mutants")]
+#[cfg(debug_assertions)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
     /// Accepts duplicate parcels.
@@ -264,7 +264,7 @@ pub enum Mutant {
     RecoveredParentKeepsShards,
 }
 
-#[cfg(feature = "mutants")]
+#[cfg(debug_assertions)]
 impl Mutant {
     /// Returns the bug that [`Shard::mutate_all`] last seeded, for code outside a shard.
     #[must_use]
@@ -279,7 +279,7 @@ impl Mutant {
     }
 }
 
-#[cfg(feature = "mutants")]
+#[cfg(debug_assertions)]
 fn every_shard() -> parking_lot::MutexGuard<'static, Option<Mutant>> {
     static EVERY_SHARD: parking_lot::Mutex<Option<Mutant>> = parking_lot::Mutex::new(None);
     EVERY_SHARD.lock()
@@ -319,7 +319,7 @@ impl Records {
             actions: Vec::new(),
             error_replies: Vec::new(),
             tracked: None,
-            #[cfg(feature = "mutants")]
+            #[cfg(debug_assertions)]
             mutant: *every_shard(),
             meta,
             store,
@@ -363,7 +363,7 @@ impl Records {
         }
     }
 
-    #[cfg(feature = "mutants")]
+    #[cfg(debug_assertions)]
     pub(crate) fn is_mutant(&self, mutant: Mutant) -> bool {
         self.mutant == Some(mutant)
     }
@@ -509,13 +509,13 @@ impl Shard {
     }
 
     /// Seeds a bug in every shard that this process opens from now on, for tests that do not open shards themselves.
-    #[cfg(feature = "mutants")]
+    #[cfg(debug_assertions)]
     pub fn mutate_all(mutant: Option<Mutant>) {
         *every_shard() = mutant;
     }
 
     /// Seeds a bug.
-    #[cfg(feature = "mutants")]
+    #[cfg(debug_assertions)]
     pub fn mutate(&mut self, mutant: Option<Mutant>) {
         self.workers.routing.records.mutant = mutant;
     }

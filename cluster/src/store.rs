@@ -3,7 +3,6 @@
 //! Changes are committed in atomic batches called units, one per log index, and become durable later. A crash preserves
 //! a prefix of the units, and the log replays the rest. The adapters are `memory` here and fjall in `cluster-store`.
 
-#[cfg(any(test, feature = "conformance"))]
 pub mod conformance;
 mod error;
 mod key_range;

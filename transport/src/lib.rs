@@ -11,7 +11,6 @@ pub mod address;
 pub mod bus;
 pub mod clock;
 pub mod codec;
-#[cfg(feature = "conformance")]
 pub mod conformance;
 pub mod envelope;
 pub mod headers;

@@ -221,7 +221,7 @@ pub struct DriverLimits {
     /// The maximum number of concurrent service calls per shard. Default 256.
     pub service_calls_max: usize,
     /// A seeded bug for the simulation: the leader sends queued requests whose calls have ended.
-    #[cfg(feature = "mutants")]
+    #[cfg(debug_assertions)]
     pub sends_withdrawn: bool,
     /// The interval between checkpoints (state hashes) of an active shard. Default 30,000 ms.
     pub checkpoint_ms: u64,
@@ -266,7 +266,7 @@ impl Default for DriverLimits {
             http_long_requests_per_host: 512,
             http_redirects_max: 5,
             service_calls_max: 256,
-            #[cfg(feature = "mutants")]
+            #[cfg(debug_assertions)]
             sends_withdrawn: false,
             checkpoint_ms: 30_000,
             agreement_ms: 60_000,

@@ -44,7 +44,7 @@ impl Shard {
         let records = &mut self.workers.routing.records;
         records.set_time(stamp.time_ms)?;
         records.entropy = stamp.entropy;
-        #[cfg(feature = "mutants")]
+        #[cfg(debug_assertions)]
         if let Some(crate::shard::Mutant::ForeignEntropy(salt)) = records.mutant {
             records.entropy[0] ^= salt;
         }
@@ -250,7 +250,7 @@ impl Workers {
             incarnations,
             ..
         } = &mut self.routing;
-        #[cfg(feature = "mutants")]
+        #[cfg(debug_assertions)]
         if records.is_mutant(crate::shard::Mutant::DropQueue) {
             while queue.pop(&mut *records.store).is_some() {}
         }

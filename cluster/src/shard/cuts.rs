@@ -58,7 +58,7 @@ impl Shard {
         let makes = |command: &Command| matches!(command, Command::Cut(cut) if *cut >= number);
         let at = entry.commands.iter().position(makes);
         let end = at.unwrap_or(entry.commands.len());
-        #[cfg(feature = "mutants")]
+        #[cfg(debug_assertions)]
         let end = match self.workers.routing.records.mutant {
             Some(crate::shard::Mutant::DropTail) => 0,
             _ => end,

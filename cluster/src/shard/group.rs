@@ -198,7 +198,7 @@ impl ShardGroup {
         threads: Threads<'_>,
     ) -> Result<Outcome, ShardError> {
         let has_neighbours = self.members.len() > 1;
-        #[cfg(feature = "mutants")]
+        #[cfg(debug_assertions)]
         let shard = match self.shards().next_back() {
             Some(last)
                 if shard.0 > last && crate::shard::Mutant::ParentAcceptsCommand.is_seeded() =>
@@ -264,7 +264,7 @@ impl ShardGroup {
     }
 
     fn cut(&mut self, number: u64) -> Result<Outcome, ShardError> {
-        #[cfg(feature = "mutants")]
+        #[cfg(debug_assertions)]
         if crate::shard::Mutant::CutCoversOneShard.is_seeded() && !self.members.is_empty() {
             return self.execute(0, &Command::Cut(number));
         }

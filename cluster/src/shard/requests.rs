@@ -52,7 +52,7 @@ impl Shard {
         let known = self
             .gateways
             .lookup(&*records.store, gateway.origin, width)?;
-        #[cfg(feature = "mutants")]
+        #[cfg(debug_assertions)]
         let known = if records.is_mutant(crate::shard::Mutant::SkipGatewayDedup) {
             Lookup::New
         } else {

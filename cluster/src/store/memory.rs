@@ -57,7 +57,7 @@ impl MemoryStores {
 
     /// Crashes the node like a faulty store: in a group with several unflushed units, the first is lost and the others
     /// survive.
-    #[cfg(feature = "mutants")]
+    #[cfg(debug_assertions)]
     pub fn crash_out_of_order(&self, seed: u64) {
         for group in self.groups.lock().values() {
             let mut group = group.lock();
@@ -72,7 +72,7 @@ impl MemoryStores {
 
     /// Crashes the node like a store that flushes ranges separately: unflushed units survive without their changes to
     /// the keys from `lost` on.
-    #[cfg(feature = "mutants")]
+    #[cfg(debug_assertions)]
     pub fn crash_partly(&self, lost: &[u8]) {
         for group in self.groups.lock().values() {
             let mut group = group.lock();

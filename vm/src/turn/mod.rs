@@ -35,7 +35,6 @@ pub fn turn(
 }
 
 /// Like [`turn`], but serialises and restores all branches before each instruction. For tests.
-#[cfg(feature = "pieces")]
 pub fn turn_in_pieces(
     program: &Program,
     worker: &mut Worker,

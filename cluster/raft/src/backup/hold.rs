@@ -310,7 +310,7 @@ fn inline_payload(payloads: &PayloadStore, data: Bytes) -> Result<Bytes, HoldErr
 /// after which the upper shards would make their cut in another log.
 fn contains_cut(entry: &[u8], cut: u64) -> Result<bool, HoldError> {
     let entry = Entry::decode(entry).map_err(HoldError::new)?;
-    #[cfg(feature = "mutants")]
+    #[cfg(debug_assertions)]
     let entry = {
         let mut entry = entry;
         let is_hidden = cluster::shard::Mutant::BackupSpansSplit.is_seeded();

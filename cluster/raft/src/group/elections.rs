@@ -126,7 +126,7 @@ impl Elections {
     async fn step(&self, round: &mut Round, candidacy: Candidacy) -> Result<(), Fatal<Config>> {
         let contact = self.lease.contact();
         let leader = self.leader(contact);
-        #[cfg(feature = "mutants")]
+        #[cfg(debug_assertions)]
         if let Leader::Absent(_) = leader {
             self.end_lease_if_mutated(round.vote).await?;
         }
@@ -181,7 +181,7 @@ impl Elections {
         self.raft.trigger().elect(!candidacy.is_sole_voter).await
     }
 
-    #[cfg(feature = "mutants")]
+    #[cfg(debug_assertions)]
     async fn end_lease_if_mutated(&self, vote: Vote) -> Result<(), Fatal<Config>> {
         use crate::replication::leases::LeaseMutant;
         if vote.committed && self.timing.network.mutant == Some(LeaseMutant::ProbeEndsLease) {

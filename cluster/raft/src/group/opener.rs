@@ -196,7 +196,7 @@ impl Opener {
         log.purge(last).await.map_err(failed)?;
         let leader = last.committed_leader_id();
         let vote = Vote::new(leader.term, leader.node_id);
-        #[cfg(feature = "mutants")]
+        #[cfg(debug_assertions)]
         let vote = if cluster::shard::Mutant::ChildStartsAtTermZero.is_seeded() {
             Vote::new(0, leader.node_id)
         } else {

@@ -104,7 +104,7 @@ impl Timing {
                 snapshot_bytes_per_second: 64 << 20,
                 snapshot_bytes_max: 1 << 40,
                 spool_free_bytes_min: 128 << 20,
-                #[cfg(feature = "mutants")]
+                #[cfg(debug_assertions)]
                 mutant: None,
             },
         }

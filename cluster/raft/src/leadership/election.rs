@@ -36,7 +36,7 @@ pub(crate) async fn begin_incarnation(parts: Arc<DriverParts>) {
                 is_repeated: true,
             })
         });
-        #[cfg(feature = "mutants")]
+        #[cfg(debug_assertions)]
         let splits =
             splits.filter(|_| !cluster::shard::Mutant::RecoveredParentKeepsShards.is_seeded());
         let commands = splits.chain([Command::BeginIncarnation(parts.incarnation)]);

@@ -104,7 +104,7 @@ impl Requests {
 
     /// Aborts a request that the shard no longer needs.
     pub(super) fn abort(&mut self, request: MessageId) {
-        #[cfg(feature = "mutants")]
+        #[cfg(debug_assertions)]
         if self.parts.limits.sends_withdrawn {
             return;
         }

@@ -18,7 +18,7 @@ use crate::types::{LogId, ReplicaId, group_of};
 impl Replicas {
     /// Returns whether a split created the group, and this node has never taken part in it.
     pub(super) fn is_new_child(&self, state: &SystemState, first: ShardId) -> bool {
-        #[cfg(feature = "mutants")]
+        #[cfg(debug_assertions)]
         if cluster::shard::Mutant::ChildLosesVote.is_seeded() {
             return state.layout().founding_shards(first).is_empty();
         }
@@ -46,7 +46,7 @@ impl Replicas {
         let (group, local) = (group_of(first), self.local());
         // Check this before the store, which the parent may create at any moment.
         let is_pending = assignment.replicas.contains(&local) && self.is_in_parent(state, first);
-        #[cfg(feature = "mutants")]
+        #[cfg(debug_assertions)]
         let is_pending = is_pending && !cluster::shard::Mutant::ChildOpensEarly.is_seeded();
         let Some((child, last)) = self.origin(first).await? else {
             // An empty source would pass for the group's state, and no other copy could replace it.

@@ -23,7 +23,7 @@ use super::{CallError, Member, Network, PROBE_DEADLINE};
 use crate::types::{NodeId, Vote};
 
 /// A seeded bug for the simulation.
-#[cfg(feature = "mutants")]
+#[cfg(debug_assertions)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LeaseMutant {
     /// A follower whose probe fails starts an election at once, and the voters ignore their leases.
@@ -136,7 +136,7 @@ impl Network {
 
     /// Returns whether every leader in the cluster limits its reads to the short lease.
     pub(crate) fn has_short_leases(&self) -> bool {
-        #[cfg(feature = "mutants")]
+        #[cfg(debug_assertions)]
         if self.timing.mutant == Some(LeaseMutant::IgnoresOldLeaders) {
             return true;
         }

@@ -81,7 +81,7 @@ pub struct NetworkTiming {
     /// share a disk.
     pub spool_free_bytes_min: u64,
     /// A seeded bug for the simulation.
-    #[cfg(feature = "mutants")]
+    #[cfg(debug_assertions)]
     pub mutant: Option<leases::LeaseMutant>,
 }
 

@@ -430,7 +430,7 @@ impl Router {
             let deadline = Duration::from_millis(self.limits.request_ms);
             self.linearise(local.id, &local, deadline).await?;
         }
-        #[cfg(feature = "mutants")]
+        #[cfg(debug_assertions)]
         if cluster::shard::Mutant::ParentAnswersRead.is_seeded() {
             let prefix = local.extent.layout().prefix(shard);
             return Ok(Arc::new(prefix.within(Arc::clone(&local.store))));

@@ -125,14 +125,14 @@ impl Splits {
             let (first, at) = (child.split.at, KeyPrefix::of(child.split.at).key(&[]));
             // This runs at every opening. The keys are the only record of whether the division has happened.
             let is_done = store.scan(&at, None, 1)?.is_empty();
-            #[cfg(feature = "mutants")]
+            #[cfg(debug_assertions)]
             let is_done = is_done && !cluster::shard::Mutant::RemovedChildReturns.is_seeded();
             if is_done {
                 continue;
             }
             // A replica that was added after the split replays it too, but is no member of the child.
             let is_member = child.voters.contains(&self.own);
-            #[cfg(feature = "mutants")]
+            #[cfg(debug_assertions)]
             let is_member = is_member || cluster::shard::Mutant::LearnerCreatesChild.is_seeded();
             let is_kept = store.split(&at, is_member.then(|| (group_of(first), child.unit)))?;
             tracing::info!(group = %self.first, new_group = %first, is_kept, "the group has split");

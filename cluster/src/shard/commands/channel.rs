@@ -7,7 +7,7 @@ use crate::shard::{ShardError, Workers};
 pub(crate) fn apply(workers: &mut Workers, acked: &ChannelAcked) -> Result<Outcome, ShardError> {
     let ends = (acked.target, acked.target_incarnation);
     let through = acked.through;
-    #[cfg(feature = "mutants")]
+    #[cfg(debug_assertions)]
     let through = if workers
         .routing
         .records

@@ -56,7 +56,7 @@ fn check_incarnations(routing: &Routing, deliver: &Deliver) -> Option<Rejection>
 fn enqueue(routing: &mut Routing, deliver: &Deliver) -> Result<(), DecodeError> {
     let source = (deliver.source, deliver.source_incarnation);
     let skipped = routing.channels.expects(source).checked_sub(deliver.first);
-    #[cfg(feature = "mutants")]
+    #[cfg(debug_assertions)]
     let skipped = if routing
         .records
         .is_mutant(crate::shard::Mutant::SkipChannelDedup)

@@ -10,7 +10,7 @@ use super::parallel::Threads;
 use crate::entries::action::Action;
 use crate::entries::command::{Command, Slice, Work};
 use crate::entries::outcome::Outcome;
-#[cfg(feature = "mutants")]
+#[cfg(debug_assertions)]
 use crate::shard::Mutant;
 use crate::shard::{Routing, ShardError};
 
@@ -20,7 +20,7 @@ impl ShardGroup {
     pub(super) fn deliver_from(&mut self, origin: usize) -> Result<u64, ShardError> {
         let records = &self.members[origin].shard.workers.routing.records;
         let (spent, slice) = (records.budget.spent(), records.budget.slice);
-        #[cfg(feature = "mutants")]
+        #[cfg(debug_assertions)]
         let spent = match records.mutant.and_then(|_| Mutant::seeded()) {
             Some(Mutant::BudgetReadsClock(now_ms)) => now_ms % 2 * 1_000_000,
             _ => spent,
@@ -67,13 +67,13 @@ impl ShardGroup {
             let sender = routing.records.identity;
             let target = &mut target.enter(self.stamp, 1)?.workers.routing;
             let sender = (sender.shard, sender.incarnation);
-            #[cfg(feature = "mutants")]
+            #[cfg(debug_assertions)]
             let number = number - u64::from(target.records.is_mutant(Mutant::LocalSkipsNumber));
-            #[cfg(feature = "mutants")]
+            #[cfg(debug_assertions)]
             let hybrid = target.records.meta.hybrid;
             target.channels.mark_received(sender, number);
             target.receive(parcel);
-            #[cfg(feature = "mutants")]
+            #[cfg(debug_assertions)]
             if target.records.is_mutant(Mutant::LocalSkipsHybridTime) {
                 target.records.meta.hybrid = hybrid;
             }
@@ -100,11 +100,11 @@ impl ShardGroup {
         let mut spent = 0;
         while !self.agreement().is_stopped() {
             let all = (start..self.members.len()).chain(0..start);
-            #[cfg(feature = "mutants")]
+            #[cfg(debug_assertions)]
             let starved = Mutant::BacklogStarvesShard
                 .is_seeded()
                 .then_some(self.members.len() - 1);
-            #[cfg(feature = "mutants")]
+            #[cfg(debug_assertions)]
             let all = all.filter(|at| Some(*at) != starved);
             let round: Vec<usize> = all
                 .filter(|at| self.routing(*at).has_runnable_jobs())

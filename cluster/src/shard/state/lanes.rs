@@ -31,7 +31,7 @@ impl Routing {
     }
 
     pub(in crate::shard) fn push_to_lane(&mut self, lane: &Lane, job: &Job) {
-        #[cfg(feature = "mutants")]
+        #[cfg(debug_assertions)]
         if self.records.is_mutant(crate::shard::Mutant::DropQueue) {
             return;
         }

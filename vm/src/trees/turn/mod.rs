@@ -18,7 +18,6 @@ mod items;
 mod migrated;
 mod operand;
 mod parallel;
-#[cfg(feature = "pieces")]
 mod pieces;
 mod progress;
 mod react;

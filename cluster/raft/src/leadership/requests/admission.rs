@@ -37,7 +37,7 @@ pub(super) async fn admit(parts: &DriverParts, request: &Dispatch) -> Result<(),
     let Some(call) = &request.call else {
         return Ok(());
     };
-    #[cfg(feature = "mutants")]
+    #[cfg(debug_assertions)]
     if parts.limits.sends_withdrawn {
         return Ok(());
     }
