@@ -23,8 +23,9 @@ from transfers import SCRIPT as ACCOUNTS
 from transfers import RoamingClient, Transfers
 from upgrade import read_options, released_binary
 
-RELEASE, HELD_VERSION = "15f80d26", 5
+RELEASE, HELD_VERSION = "531bb650", 6
 ORDERS = Path(__file__).with_name("rollback_orders.js")
+WORKFLOWS = Path(__file__).with_name("rollback_workflows.ts")
 HOLD = "TROUPE_HOLD_UPGRADE=true"
 FINALIZE = "troupe cluster finalize"
 GROUPS, RATE, ORDERS_PER_STEP = 2, 25, 5
@@ -34,6 +35,11 @@ def from_manual(text: str) -> str:
     if text not in (ROOT / "docs/upgrade.md").read_text():
         raise Failure(f"docs/upgrade.md lacks `{text}`")
     return text
+
+
+def instances(order: int) -> str:
+    """Returns the route of an order's worker. Every third order runs on edition 1, and the others are workflows."""
+    return f"/v1/workers/{'Purchase' if order % 3 else 'Order'}/instances"
 
 
 class Bank(http.server.ThreadingHTTPServer):
@@ -64,6 +70,7 @@ class Drill:
         self.client, self.transfers = RoamingClient(self.cluster), Transfers(self.cluster, RATE)
         self.placed = self.shipped = self.revision = 0
         self.cluster.command("deploy", ORDERS)
+        self.cluster.command("deploy", WORKFLOWS)
 
     def run(self, command: str) -> str:
         return self.cluster.command(*from_manual(command).split()[1:])
@@ -80,7 +87,7 @@ class Drill:
 
     def ship(self, end: int) -> None:
         for order in range(self.shipped, end):
-            self.client.insist("POST", f"/v1/workers/Order/instances/{order}/messages", {"type": "ship"}, f"s{order}")
+            self.client.insist("POST", f"{instances(order)}/{order}/messages", {"type": "ship", "args": []}, f"s{order}")
         self.shipped = end
 
     def trade(self) -> None:
@@ -88,7 +95,7 @@ class Drill:
         for order in range(self.placed, self.placed + ORDERS_PER_STEP):
             config = {"url": f"http://{self.bank.address}", "order": order}
             start = {"key": str(order), "config": config}
-            self.client.insist("POST", "/v1/workers/Order/instances", start, f"p{order}")
+            self.client.insist("POST", instances(order), start, f"p{order}")
         self.placed += ORDERS_PER_STEP
         self.ship(max(0, self.placed - 4 * ORDERS_PER_STEP))
 
@@ -126,6 +133,9 @@ class Drill:
         path.write_text(text)
         return path
 
+    def revised(self, script: Path) -> Path:
+        return self.write(script.name, script.read_text().replace("REVISION = 0", f"REVISION = {self.revision}"))
+
     def operate_held(self) -> None:
         """Does a held cluster's daily work, with the features of the last release."""
         cluster = self.cluster
@@ -136,13 +146,14 @@ class Drill:
         if FINALIZE not in cluster.command("doctor", "--url", f"https://{HOST}:{cluster.nodes[0].port}"):
             raise Failure("`troupe doctor` does not show the hold")
         self.revision += 1
-        orders = self.write(ORDERS.name, ORDERS.read_text().replace("REVISION = 0", f"REVISION = {self.revision}"))
+        orders = self.revised(ORDERS)
         cluster.command("deploy", orders)
         accounts = ACCOUNTS.read_text().replace("daemon: true", f'daemon: true, retention: "{self.revision + 1}d"')
         cluster.command("deploy", "--migrate", self.write(ACCOUNTS.name, accounts))
         self.trade()
         # The old release must be able to apply the plan and its verdicts.
         cluster.command("deploy", "--migrate", orders)
+        cluster.command("deploy", "--migrate", self.revised(WORKFLOWS))
         cluster.command("deploy", self.second_edition())
         cluster.command("start", "Second", "--key", str(self.revision))
         self.compare_replicas()
@@ -155,7 +166,7 @@ class Drill:
             raise Failure(f"semantics version {active} is active instead of {version}")
 
     def await_order(self, order: int) -> None:
-        path = f"/v1/workers/Order/instances/{order}"
+        path = f"{instances(order)}/{order}"
         until(f"order {order}", lambda: self.client.insist("GET", path)["status"] == "completed")
 
     def verify_orders(self) -> None:
@@ -229,7 +240,7 @@ def roll_back(testbed: Testbed, options: argparse.Namespace) -> None:
             drill.replace(node, drill.old, holds=True)
         cluster.troupe = drill.old
         drill.expect_version(HELD_VERSION)
-        print(cluster.command("verify", "Order", "Charge", "Stock").strip())
+        print(cluster.command("verify", "Order", "Charge", "Stock", "Purchase", "Shelf").strip())
 
         finalize(drill)
         transfers.stop()

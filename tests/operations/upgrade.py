@@ -13,22 +13,22 @@ import subprocess
 from pathlib import Path
 
 from steps import await_redundancy, back_up, check_logs, crash, restore, settle
-from testbed import Cluster, Failure, Testbed, Unavailable, main, until
+from testbed import ROOT, Cluster, Failure, Testbed, Unavailable, main, until
 from transfers import Transfers
 
 SHARDS = 8
 RATE = 40
 
 
-def released_binary(commit: str) -> Path:
-    result = subprocess.run([Path(__file__).with_name("released.sh"), commit], stdout=subprocess.PIPE, text=True)
+def released_binary(commit: str, *options: str) -> Path:
+    result = subprocess.run([ROOT / "tests/released/binary.sh", *options, commit], stdout=subprocess.PIPE, text=True)
     if result.returncode != 0:
         raise (Unavailable if result.returncode == 3 else Failure)(f"the release {commit} could not be built")
     return Path(result.stdout.splitlines()[-1])
 
 
 def upgrade(testbed: Testbed, options: argparse.Namespace) -> None:
-    cluster = Cluster(testbed, options.old or released_binary("5399c47e"), {"shards": SHARDS}, {})
+    cluster = Cluster(testbed, options.old or released_binary("5399c47e", "--debug"), {"shards": SHARDS}, {})
     transfers, semantics = Transfers(cluster, RATE), cluster.status()["semantics"]
     transfers.start()
     with transfers.phase(f"the old release, semantics version {semantics}"):
@@ -65,7 +65,7 @@ def upgrade(testbed: Testbed, options: argparse.Namespace) -> None:
 def read_options(description: str | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--troupe", type=Path, required=True, help="the new binary")
-    parser.add_argument("--old", type=Path, help="the old binary (default: the one that released.sh builds)")
+    parser.add_argument("--old", type=Path, help="the old binary (default: from tests/released/binary.sh)")
     options = parser.parse_args()
     for path in (options.troupe, options.old):
         if path and not path.is_file():
