@@ -2,6 +2,7 @@
 
 mod builtins;
 mod control;
+mod costs;
 mod effect_locations;
 mod machine;
 mod migration;
