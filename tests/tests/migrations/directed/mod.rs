@@ -5,6 +5,7 @@ mod functions;
 mod modules;
 mod random;
 mod replays;
+mod secrets;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

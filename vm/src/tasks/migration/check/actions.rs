@@ -1,5 +1,6 @@
 //! [`Action`]: an effect of a turn that others can observe, in a form that can be compared between programs.
 
+use super::secrets::{is_same_data, is_same_text};
 use crate::protocol::{
     CallId, Effect, Intent, Note, StepKey, Target, Turn, is_read, reserved, target_of,
 };
@@ -215,7 +216,7 @@ fn has_same_amounts(old: &Data, new: &Data, may_grow: bool) -> bool {
                     .zip(new)
                     .all(|(old, new)| has_same_amounts(old, new, false))
         }
-        (Data::Text(old), Data::Text(new)) => digits(old) == digits(new),
+        (Data::Text(old), Data::Text(new)) => is_same_text(old, new) || digits(old) == digits(new),
         _ => old == new,
     }
 }
@@ -257,13 +258,31 @@ impl Action {
 
     /// Returns whether a receiver could not tell two actions of one form and target apart.
     pub(super) fn equals(&self, other: &Action) -> bool {
+        self.equals_by(other, is_same_data)
+    }
+
+    /// Like `equals`, but placeholders must have the same tags, as they must for the hashes by which a run finds its keys.
+    pub(super) fn is_identical(&self, other: &Action) -> bool {
+        self.equals_by(other, Data::eq)
+    }
+
+    fn equals_by(&self, other: &Action, is_same: fn(&Data, &Data) -> bool) -> bool {
         let is_same_field =
-            |name: &&str| self.message.property(name) == other.message.property(name);
+            |name: &&str| match (self.message.property(name), other.message.property(name)) {
+                (Some(own), Some(other)) => is_same(own, other),
+                (own, other) => own == other,
+            };
+        let has_same_headers = || {
+            let [own, other] = [self, other].map(|action| action.headers(false));
+            let mut pairs = own.iter().zip(&other);
+            own.len() == other.len()
+                && pairs.all(|(own, other)| own.0 == other.0 && is_same(own.1, other.1))
+        };
         (self.to == other.to || self.form == Form::Child)
-            && (self.message == other.message
+            && (is_same(&self.message, &other.message)
                 || (self.is_http()
                     && crate::protocol::HTTP_FIELDS.iter().all(is_same_field)
-                    && self.headers(false) == other.headers(false)))
+                    && has_same_headers()))
     }
 
     pub(super) fn has_same_amounts(&self, new: &Action) -> bool {

@@ -11,6 +11,7 @@ mod past;
 mod policy;
 mod remainder;
 mod replay;
+mod secrets;
 mod variables;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::actions::excerpts;
+use super::secrets::is_same_text;
 use crate::protocol::migration::{Difference, DifferenceKind};
 use crate::tasks::Tasks;
 use crate::tasks::migration::bodies::{Body, Renames, key};
@@ -319,6 +320,7 @@ impl<'a> Comparison<'a> {
             .flat_map(|plan| &plan.checks)
             .flat_map(|checks| &checks.shapes.members);
         old == new
+            || matches!((old, new), (Slot::Text(old), Slot::Text(new)) if is_same_text(old, new))
             || [old, new]
                 .iter()
                 .all(|value| value.as_number().is_some_and(f64::is_nan))

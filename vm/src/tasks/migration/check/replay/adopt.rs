@@ -94,7 +94,7 @@ impl Replay<'_> {
                 "would retry it with another idempotency key"
             } else if is_explicit || !(is_retried || was_retried) {
                 return None;
-            } else if !old.equals(new) {
+            } else if !(old.is_identical(new) || is_adopted && old.equals(new)) {
                 "would retry it with other contents"
             } else if !is_retried {
                 return None;

@@ -1,0 +1,55 @@
+//! A run whose program has the placeholders of an earlier release moves to one with those of its cluster.
+
+use vm::placeholder;
+
+use super::{function, outcome};
+
+fn script(body: &str, key: &str, result: u32) -> String {
+    let worker = function(&format!("{body}; await receive(); return {result}"));
+    let manifest = serde_json::json!({ "edition": 2, "variables": { "KEY": key } });
+    format!("{worker}\n//// troupe.project.json\n{manifest}")
+}
+
+#[test]
+fn only_another_secret_is_a_difference() {
+    let post = |fields: &str| {
+        format!("call(Http, {{ url: 'https://bank.test/pay', method: 'POST', {fields} }})")
+    };
+    let bearer = post("headers: { authorization: 'Bearer ' + process.env.KEY }");
+    let form = post("body: 'secret=' + process.env.KEY");
+    for (body, inputs) in [
+        (format!("await {bearer}"), "reply | 0"),
+        (format!("await {form}"), "reply | 0"),
+        (
+            format!(
+                "await {}",
+                post("headers: { authorization: 'Basic ' + btoa(process.env.KEY + ':') }")
+            ),
+            "reply | 0",
+        ),
+        (
+            format!("await {}", post("base64: btoa(process.env.KEY)")),
+            "reply | 0",
+        ),
+        (
+            format!("await step('pay', () => {form}, {{ retry: {{ attempts: 3 }} }})"),
+            "| reply 0",
+        ),
+        (
+            "const client = { key: process.env.KEY }; await receive(); if (!client.key) return"
+                .to_owned(),
+            "| 0 0",
+        ),
+    ] {
+        let migrate_to = |secret: &str| {
+            let tagged = placeholder::with_tags(&placeholder::new(secret, ""), &[1; 16]);
+            let scripts = [
+                script(&body, &placeholder::new("pay", ""), 1),
+                script(&body, &tagged, 2),
+            ];
+            outcome(&scripts, "", inputs)
+        };
+        assert_eq!(migrate_to("pay"), "=2", "{body}");
+        assert!(migrate_to("tax").starts_with("stays: "), "{body}");
+    }
+}
