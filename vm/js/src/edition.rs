@@ -57,6 +57,8 @@ predicates! {
     Second => {
         /// Scripts can use `step`.
         has_steps,
+        /// A retry of `attempt` or `step` waits for the `retryAfter` of its error, even beyond its longest backoff.
+        waits_beyond_backoff,
         /// Keys are renewed only by an undo that is known to cover them. If a key is ambiguous, the run is suspended.
         never_guesses_keys,
         /// The random `Idempotency-Key` of a library is replaced with the request's key, which survives a restore.

@@ -1,6 +1,8 @@
 //! Semantics versions. A version fixes what a shard computes from its log: script behaviour, limits, hashes and stored
 //! error messages. Replicas that disagreed on any of these would diverge.
 //!
+//! The costs of instructions and built-ins belong to a version too, because they decide where a long turn is divided.
+//!
 //! A released version never changes. New behaviour gets a predicate under [`LATEST`], and the old behaviour remains for
 //! log entries written under earlier versions. The system group agrees on the active version, and each shard switches
 //! to it at a `SetSemantics` entry in its own log.
@@ -328,5 +330,9 @@ predicates! {
         configures_aws_clients,
         /// The system group stores the incoming webhooks that projects declare.
         stores_webhooks,
+    }
+    7 => {
+        /// In edition 1, the `retryAfter` of an error delays an `attempt` by at most its longest backoff.
+        bounds_retry_after,
     }
 }

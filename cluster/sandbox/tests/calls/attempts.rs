@@ -150,3 +150,27 @@ fn an_http_write_is_not_retried_after_its_key_may_have_expired() {
         assert_eq!(world.requests().len(), requests);
     }
 }
+
+#[test]
+fn retry_after_exceeds_the_longest_backoff_only_from_edition_2() {
+    let script = |retry_after_ms: u64| {
+        format!(
+            "export const Main = act(async () => attempt(async () => {{
+                await call(Job, Date.now());
+                throw Object.assign(new Error('limited'), {{ retryAfter: {retry_after_ms} }});
+            }}, {{ retry: {{ backoff: 500, most: 1000 }} }}))"
+        )
+    };
+    for (semantics, edition, retry_after_ms, expected_ms) in [
+        (7, 1, 5000, 1000),
+        (7, 1, 700, 700),
+        (7, 2, 5000, 5000),
+        (6, 1, 5000, 5000),
+        (5, 1, 5000, 500),
+    ] {
+        let scripts = [(edition, &*script(retry_after_ms))];
+        let mut world = World::with(Semantics::new(semantics), &scripts, |_| Some(answer("1")));
+        assert_eq!(world.at(expected_ms - 1).requests().len(), 1);
+        assert_eq!(world.at(expected_ms).requests().len(), 2);
+    }
+}

@@ -89,7 +89,12 @@ impl<'p> Scheduler<'_, 'p> {
                 .set_flag(TRACKS_LATE_STEPS, true);
         }
         let delay_ms = policy.backoff.delay_ms(failures) as f64;
-        Ok(Value::number(delay_ms.max(self.requested_delay_ms(error))))
+        let mut requested_ms = self.requested_delay_ms(error);
+        // Scripts of edition 1 predate `retryAfter`, and their own errors may have a time under that name.
+        if self.machine.semantics.bounds_retry_after() && !self.edition().waits_beyond_backoff() {
+            requested_ms = requested_ms.min(policy.backoff.max_ms as f64);
+        }
+        Ok(Value::number(delay_ms.max(requested_ms)))
     }
 
     /// Gives the attempts that are in their last try as many tries again, because an operator has resumed the failed run.
