@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use oxc_ast::AstKind;
 use oxc_ast::ast::{
     Argument, AssignmentExpression, AssignmentTarget, BinaryExpression, BinaryOperator,
-    BindingPattern, Expression, Program, PropertyKey, TSType, TemplateLiteral, UnaryOperator,
-    VariableDeclaration, VariableDeclarator,
+    BindingPattern, Expression, Function, Program, PropertyKey, Statement, TSType, TemplateLiteral,
+    UnaryOperator, VariableDeclaration, VariableDeclarator,
 };
 use oxc_ast_visit::Visit;
 use oxc_span::{GetSpan, Span};
@@ -24,6 +24,9 @@ const NEW_TIMER: &str = "(timer)";
 const TIMER_OBJECT: &str = "Timeout.close";
 /// The methods of a timer that have an effect in a worker, which `ref` and `unref` do not.
 const TIMER_METHODS: [&str; 3] = ["refresh", "hasRef", "close"];
+
+/// The functions that return a proxy of a worker or a service, which has a method of every name.
+const PROXY_FACTORIES: [&str; 2] = ["remote", "service"];
 
 /// `Function`, and the names that scripts give to the constructors that have no global.
 const FUNCTION_CONSTRUCTORS: [&str; 4] = [
@@ -42,11 +45,28 @@ pub(super) struct Findings {
     /// The names whose value may reach another variable.
     pub(super) aliased: BTreeSet<&'static str>,
     /// The methods and properties that a class or an object literal declares.
-    pub(super) declared: BTreeSet<&'static str>,
+    declared: BTreeSet<&'static str>,
     /// The names that a computed string can spell.
     pub(super) assembled: BTreeSet<&'static str>,
     /// The names that the script's own files use as classes.
     pub(super) classes: BTreeSet<String>,
+    /// The variables, properties and functions of the script's own files that hold or return a proxy.
+    proxies: BTreeSet<String>,
+    /// The methods that a file calls without arguments, a test or `await`, each with the name from which its receiver
+    /// comes in the script's own files.
+    bare_calls: BTreeSet<(&'static str, Option<String>)>,
+}
+
+impl Findings {
+    /// Returns whether the program may call this method on an object of the runtime.
+    pub(super) fn may_call_built_in(&self, method: &str) -> bool {
+        let is_proxy = |name: &str| PROXY_FACTORIES.contains(&name) || self.proxies.contains(name);
+        let mut calls = self.bare_calls.iter();
+        !self.declared.contains(method)
+            && calls.any(|(called, receiver)| {
+                *called == method && !receiver.as_deref().is_some_and(is_proxy)
+            })
+    }
 }
 
 /// What the parent of an expression does with its value.
@@ -74,6 +94,10 @@ struct Scanner<'f, 'a> {
     excused: BTreeSet<&'static str>,
     /// The methods that the file calls without arguments, each with the name of its receiver.
     called: BTreeSet<(&'static str, Option<&'a str>)>,
+    /// The candidates for `Findings::bare_calls`.
+    bare_calls: BTreeSet<(&'static str, Option<&'a str>)>,
+    /// The receivers of the calls whose result is awaited.
+    awaited: BTreeSet<Span>,
     /// The variables and properties to which the file assigns a new timer.
     timers: BTreeSet<&'a str>,
     /// The variables and properties whose value, if it is a timer, must be an object although no method is called.
@@ -95,6 +119,8 @@ pub(super) fn scan(program: &Program<'_>, is_own: bool, findings: &mut Findings,
         used: BTreeSet::new(),
         excused: BTreeSet::new(),
         called: BTreeSet::new(),
+        bare_calls: BTreeSet::new(),
+        awaited: BTreeSet::new(),
         timers: BTreeSet::from([NEW_TIMER]),
         examined: BTreeSet::new(),
         probed: BTreeSet::new(),
@@ -107,7 +133,10 @@ pub(super) fn scan(program: &Program<'_>, is_own: bool, findings: &mut Findings,
         (scanner.used).extend(scanner.strings.iter().filter_map(|text| word(text)));
     }
     let Findings {
-        forms, required, ..
+        forms,
+        required,
+        bare_calls,
+        ..
     } = scanner.findings;
     required.extend(scanner.used.difference(&scanner.excused));
     // A package that tests for a method has a fallback, but the script's own code may not: `timer.refresh?.()`.
@@ -115,11 +144,15 @@ pub(super) fn scan(program: &Program<'_>, is_own: bool, findings: &mut Findings,
         forms.insert(TIMER_OBJECT.to_owned());
     }
     for (method, receiver) in &scanner.called {
+        if !scanner.probed.contains(method)
+            && receiver.is_some_and(|name| scanner.timers.contains(name))
+        {
+            forms.insert(format!("Timeout.{method}"));
+        }
+    }
+    for (method, receiver) in scanner.bare_calls {
         if !scanner.probed.contains(method) {
-            forms.insert(format!(".{method}()"));
-            if receiver.is_some_and(|name| scanner.timers.contains(name)) {
-                forms.insert(format!("Timeout.{method}"));
-            }
+            bare_calls.insert((method, receiver.map(str::to_owned)));
         }
     }
 }
@@ -163,6 +196,36 @@ fn receiver_name<'a>(expression: &Expression<'a>) -> Option<&'a str> {
         Expression::PrivateFieldExpression(field) => Some(field.field.name.as_str()),
         other => name_of(other).or_else(|| other.get_member_expr()?.static_property_name()),
     }
+}
+
+/// Returns the last name of the variable, property or function from which a value comes.
+fn source_name<'a>(expression: &Expression<'a>) -> Option<&'a str> {
+    match expression.get_inner_expression() {
+        Expression::CallExpression(call) => receiver_name(&call.callee),
+        other => receiver_name(other),
+    }
+}
+
+/// Returns whether an expression is a new proxy, or a function that returns one.
+fn makes_proxy(expression: &Expression<'_>) -> bool {
+    match expression.get_inner_expression() {
+        Expression::CallExpression(call) => {
+            name_of(&call.callee).is_some_and(|name| PROXY_FACTORIES.contains(&name))
+        }
+        Expression::ArrowFunctionExpression(arrow) => {
+            arrow.get_expression().is_some_and(makes_proxy)
+        }
+        Expression::FunctionExpression(function) => returns_proxy(function),
+        _ => false,
+    }
+}
+
+fn returns_proxy(function: &Function<'_>) -> bool {
+    let last = function
+        .body
+        .as_ref()
+        .and_then(|body| body.statements.last());
+    matches!(last, Some(Statement::ReturnStatement(it)) if it.argument.as_ref().is_some_and(makes_proxy))
 }
 
 fn is_global_object(expression: &Expression<'_>) -> bool {
@@ -215,6 +278,14 @@ impl<'a> Scanner<'_, 'a> {
         add_property(name, usage, self.findings);
         if TIMER_METHODS.contains(&name) {
             self.examined.extend(receiver_name(object));
+        }
+        if usage == Usage::Called(0) && !self.awaited.contains(&object.span()) {
+            let receiver = if self.is_own {
+                source_name(object)
+            } else {
+                None
+            };
+            self.bare_calls.insert((name, receiver));
         }
         match usage {
             Usage::Called(0) => self.called.insert((name, receiver_name(object))),
@@ -369,6 +440,30 @@ impl<'a> Scanner<'_, 'a> {
         if value.and_then(receiver_name) == Some(NEW_TIMER) {
             self.timers.extend(target);
         }
+        if self.is_own && value.is_some_and(makes_proxy) {
+            self.findings.proxies.extend(target.map(str::to_owned));
+        }
+    }
+
+    /// Notes the other declarations of proxies in one of the script's own files, and its awaited calls.
+    fn proxy_uses(&mut self, node: AstKind<'a>) {
+        let name = match node {
+            AstKind::Function(it) if returns_proxy(it) => it.name().map(|name| name.to_string()),
+            AstKind::MethodDefinition(it) if returns_proxy(&it.value) => {
+                it.key.name().map(Cow::into_owned)
+            }
+            AstKind::ObjectProperty(it) if makes_proxy(&it.value) => {
+                it.key.name().map(Cow::into_owned)
+            }
+            AstKind::AwaitExpression(it) if let Expression::CallExpression(call) = &it.argument => {
+                let method = call.callee.get_member_expr();
+                self.awaited
+                    .extend(method.map(|method| method.object().span()));
+                None
+            }
+            _ => None,
+        };
+        self.findings.proxies.extend(name);
     }
 
     fn assignment(&mut self, assignment: &AssignmentExpression<'a>) {
@@ -439,6 +534,9 @@ impl<'a> Scanner<'_, 'a> {
 impl<'a> Visit<'a> for Scanner<'_, 'a> {
     fn enter_node(&mut self, node: AstKind<'a>) {
         self.tags.visit(node, self.is_own);
+        if self.is_own {
+            self.proxy_uses(node);
+        }
         match node {
             AstKind::IdentifierReference(it) if let Some(name) = word(&it.name) => {
                 self.identifier(name, it.span);

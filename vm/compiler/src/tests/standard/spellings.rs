@@ -189,6 +189,24 @@ fn timers_are_objects_only_if_the_program_needs_that() {
 }
 
 #[test]
+fn a_method_of_another_worker_does_not_make_timers_objects() {
+    for call in [
+        "remote('Tokens', 'all').refresh()",
+        "const tokens = remote('Tokens'); tokens.ref()",
+        "const tokens = id => remote('Tokens', id); tokens(1).refresh()",
+        "function tokens() { return remote('Tokens') } tokens().unref()",
+        "const peers = { tokens: remote('Tokens') }; peers.tokens.refresh()",
+        "class A { #tokens = remote('Tokens'); f() { this.#tokens.refresh() } }",
+        "const renew = async peer => { await peer.refresh() }",
+    ] {
+        let body = format!("if (name) {{ {call} }} return typeof setTimeout(() => {{}}, 5)");
+        assert_eq!(evaluate(&body, ""), "number", "{call}");
+        let with_timer = format!("const extend = timer => timer.refresh(); {body}");
+        assert_eq!(evaluate(&with_timer, ""), "object", "{call}");
+    }
+}
+
+#[test]
 fn a_test_for_a_missing_global_selects_the_fallback() {
     assert_results(&[
         ("return typeof WebAssembly", "undefined"),
