@@ -28,17 +28,28 @@ export function refuseSecret(data: BufferSource, use: string): void {
   if (name !== undefined) throw secretError(name, use);
 }
 
-/** Throws if data that is to be hashed is a placeholder or, from edition 3 on, contains one of the program's own. */
-export function checkData(data: BufferSource, use: string): void {
-  refuseSecret(data, use);
-  if (edition < 3 || data.byteLength > SEARCHED_BYTES_MAX) return;
+/** Returns the name of one of the program's own secrets if the data contains its placeholder. */
+function containedSecret(data: BufferSource): string | undefined {
+  if (data.byteLength > SEARCHED_BYTES_MAX) return undefined;
   const text = runtime.decodeLatin1(data);
   // The node signs a request to AWS again, with the real session token.
-  if (!text.includes("troupe_secret_") || text.includes("x-amz-security-token:")) return;
+  if (!text.includes("troupe_secret_") || text.includes("x-amz-security-token:")) return undefined;
   for (const value of Object.values((runtime.process as { env?: object } | undefined)?.env ?? {}) as string[]) {
     const name = PLACEHOLDER.exec(value)?.[3];
-    if (name !== undefined && text.includes(value)) throw secretError(name, use);
+    if (name !== undefined && text.includes(value)) return name;
   }
+  return undefined;
+}
+
+/** Throws if data that is to be hashed is a placeholder or, from edition 3 on, contains one. Earlier editions warn. */
+export function checkData(data: BufferSource, use: string): void {
+  refuseSecret(data, use);
+  const name = containedSecret(data);
+  if (name === undefined) return;
+  const error = secretError(name, use);
+  if (edition >= 3) throw error;
+  // A released program may use such a digest only as the key of a cache, which works.
+  console.warn(`W0052: ${error.message}`);
 }
 
 /** Throws if a key contains a placeholder, or was decoded from one as if it were base64. */

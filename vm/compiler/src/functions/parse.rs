@@ -151,13 +151,17 @@ fn compile_file(
         super::environment::check(&built.semantic, &mut linked);
         super::secret_uses::check(&built.semantic, &mut linked);
     }
-    linked.facts.scan(&crate::portability::File {
+    let scanned = crate::portability::File {
         semantic: &built.semantic,
         index: file.index,
         source,
         sources: &linked.code.sources,
         targets: file.imports,
-    });
+    };
+    linked.facts.scan(&scanned);
+    if !linked.linking.secrets.is_empty() && !source.is_runtime() {
+        linked.facts.hashed_secrets.scan(&scanned);
+    }
     let variables = Variables::new(&built.semantic, twins);
     linked = Compiler::new(file, names, limits, &variables, linked).compile(&program);
     linked

@@ -73,6 +73,7 @@ pub(super) fn check(semantic: &Semantic<'_>, linker: &mut Linker) {
     let is_error = linking.declares_variables;
     for (name, found) in uses.into_iter().take(REPORTS_MAX) {
         linker.report(diagnostic(&name, found, is_error));
+        linker.facts.hashed_secrets.reported.insert(name);
     }
 }
 

@@ -8,9 +8,11 @@ mod browser_builds;
 mod built_ins;
 mod file;
 mod generated_code;
+mod hashed_secrets;
 mod known_packages;
 mod locales;
 mod names;
+mod node_branches;
 mod program;
 mod random_keys;
 mod system;
@@ -31,6 +33,7 @@ pub(crate) struct Facts {
     browser_builds: browser_builds::Facts,
     generated_code: generated_code::Facts,
     built_ins: built_ins::Facts,
+    pub(crate) hashed_secrets: hashed_secrets::Facts,
     pub(crate) random_keys: random_keys::Facts,
 }
 
@@ -62,6 +65,7 @@ impl Facts {
         lints.extend(self.browser_builds.check(program, &self.system));
         lints.extend(self.generated_code.check(program));
         lints.extend(self.built_ins.check(program));
+        lints.extend(self.hashed_secrets.check(program));
         lints.extend(known_packages::check(program));
         lints
     }

@@ -2,15 +2,17 @@
 //!
 //! Many SDKs contain such code for a proxy, a credential helper or an upload from disk, and work without it. They have
 //! in common that they send HTTP requests. Such a package is therefore reported only if it opens sockets itself, and
-//! its dependencies are not reported.
+//! its dependencies are not reported, unless they mistake a worker for Node.js.
 
 use std::collections::BTreeSet;
 
 use oxc_ast::AstKind;
 use vm::codes;
+use vm::source::Span;
 use vm::source::diagnostic::Diagnostic;
 
 use super::file::{File, ModuleUse, Site};
+use super::node_branches::selecting_property;
 use super::program::Program;
 use crate::modules::{Package, is_empty};
 
@@ -53,6 +55,34 @@ struct Need {
     /// The function, such as `net.connect`.
     function: String,
     site: Site,
+    /// The property of `process` because of which this code runs instead of a portable alternative.
+    selected_by: Option<String>,
+}
+
+impl Need {
+    fn package_lint(
+        &self,
+        program: &Program<'_>,
+        package: Package<'_>,
+        import: Span,
+    ) -> Diagnostic {
+        let message = format!(
+            "the package `{package}` needs {}, which workers do not have",
+            self.resource.name()
+        );
+        let note = format!(
+            "{} uses `{}`, which throws",
+            program.location(self.site.span),
+            self.function
+        );
+        let lint = Diagnostic::lint(codes::NEEDS_SERVICE, import, message).with_note(note);
+        match &self.selected_by {
+            Some(name) => lint
+                .with_note(format!("it chooses its code for Node.js because `process.{name}` exists"))
+                .with_hint(format!("first import a file that runs `delete process.{name}`, or use the package in a service")),
+            None => lint.with_hint("move the code that uses it into a service, and `call` that service from the worker"),
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -93,6 +123,7 @@ impl Facts {
                     resource,
                     function: format!("{module}.{member}"),
                     site: file.site_of(it.node),
+                    selected_by: selecting_property(file, it.node).map(str::to_owned),
                 });
             }
         }
@@ -139,22 +170,16 @@ impl Facts {
                 continue;
             };
             let is_optional = need.resource != Resource::Sockets && clients.contains(&package);
-            let Some(import) =
-                origins[site.file].filter(|_| !is_optional && program.is_reachable(site))
-            else {
-                continue;
+            let import = match need.selected_by {
+                Some(_) => program.origin(site.file),
+                None if is_optional => None,
+                None => origins[site.file],
             };
-            if reported.insert(import) {
-                let message =
-                    format!("the package `{package}` needs {resource}, which workers do not have");
-                let note = format!(
-                    "{} uses `{}`, which throws",
-                    program.location(site.span),
-                    need.function
-                );
-                let hint = "move the code that uses it into a service, and `call` that service from the worker";
-                let lint = Diagnostic::lint(codes::NEEDS_SERVICE, import, message);
-                lints.push(lint.with_note(note).with_hint(hint));
+            if let Some(import) = import
+                && program.is_reachable(site)
+                && reported.insert(import)
+            {
+                lints.push(need.package_lint(program, package, import));
             }
         }
         lints

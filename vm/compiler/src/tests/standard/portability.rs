@@ -369,3 +369,67 @@ fn code_that_needs_a_service() {
         &["«W0040 net.connect»(1); return isIP(net.isIPv4(''))"],
     );
 }
+
+#[test]
+fn a_secret_is_followed_to_a_hash_in_a_package() {
+    let manifest = r#"{ "edition": 2, "variables": { "KEY": { "secret": "key" }, "ID": "7" } }"#;
+    let package = "import { createHash } from 'node:crypto';
+        function hex(text) { const hash = createHash('sha1'); hash.update(text); return hash.digest('hex') }
+        export const sign = (query, secret) => hex(query + secret), md5 = text => text.length;
+        export const upload = ({ body, token }) => [hex(body), token];
+        export default class Client {
+            constructor(secret) { this.secret = secret }
+            sign(query) { return crypto.subtle.digest('SHA-1', new TextEncoder().encode(`${query}${this.secret}`)) }
+        }";
+    for (call, is_reported) in [
+        ("p.sign('a', process.env.KEY)", true),
+        ("renamed('a', process.env.KEY)", true),
+        ("new Sdk(process.env.KEY).sign('a')", true),
+        ("p.md5('a' + process.env.KEY)", true),
+        ("p.upload({ body: process.env.KEY })", true),
+        ("p.upload({ body: 'a', token: process.env.KEY })", false),
+        ("p.sign('a', process.env.ID)", false),
+    ] {
+        let main = format!(
+            "import * as p from 'p'; import Sdk, {{ sign as renamed }} from 'p'; export const Main = act(async () => {call});"
+        );
+        let found = diagnostics(&[("main.ts", &main), (INDEX, package), (MANIFEST, manifest)]);
+        let expected = is_reported.then_some("W0052 process.env.KEY");
+        assert_eq!(found, Vec::from_iter(expected), "{call}");
+    }
+}
+
+#[test]
+fn a_client_that_mistakes_a_worker_for_node_is_reported() {
+    for (body, is_reported) in [
+        (
+            "return typeof process !== 'undefined' && process.version ? READ : 0",
+            true,
+        ),
+        (
+            "const isNode = !!globalThis.process?.versions; if (isNode) return READ",
+            true,
+        ),
+        (
+            "if (typeof process.cwd !== 'function') return 0; return READ",
+            true,
+        ),
+        (
+            "return process.versions && process.versions.node ? READ : 0",
+            false,
+        ),
+        ("return process.platform === 'win32' && READ", false),
+        ("return process.version ? 0 : READ", false),
+    ] {
+        let body = body.replace("READ", "require('fs').readFileSync('a')");
+        let found = calling(&[(
+            INDEX,
+            &format!("exports.f = () => {{ fetch('a'); {body} }}"),
+        )]);
+        assert_eq!(
+            found,
+            Vec::from_iter(is_reported.then_some("W0040 'p'")),
+            "{body}"
+        );
+    }
+}

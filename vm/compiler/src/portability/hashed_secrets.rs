@@ -1,0 +1,386 @@
+//! Reports a secret that reaches a hash through other functions, as when an SDK signs the parameters of an upload.
+//!
+//! Values are followed backwards from each hash. Within a package, functions and properties are matched by name. Return
+//! values are not followed; the runtime's `crypto/secrets.ts` notices those uses when they happen.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use oxc_ast::AstKind;
+use oxc_ast::ast::{Argument, AssignmentTarget, BindingPattern, Expression, ObjectExpression};
+use oxc_semantic::{NodeId, SymbolId};
+use oxc_span::GetSpan;
+use vm::codes;
+use vm::source::diagnostic::Diagnostic;
+use vm::source::{Source, Span};
+
+use super::file::{File, STEPS_MAX, bound};
+use super::program::Program;
+use crate::modules::Package;
+use crate::syntax::required_specifier;
+
+/// Libraries implement these in JavaScript, so the runtime never sees their input.
+const HASH_FUNCTIONS: [&str; 5] = ["md5", "sha1", "sha256", "sha384", "sha512"];
+/// The functions whose result contains their receiver and their first argument.
+const CONVERSIONS: [&str; 9] = [
+    "String",
+    "concat",
+    "encode",
+    "encodeURIComponent",
+    "from",
+    "join",
+    "sort",
+    "toString",
+    "trim",
+];
+const DEFAULT_EXPORT: &str = "default";
+
+/// Something that holds a value. `package` is empty for the script's own files.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Holder {
+    /// The input of a hash.
+    Hash,
+    Parameter {
+        package: String,
+        function: String,
+        position: usize,
+    },
+    Property {
+        package: String,
+        name: String,
+    },
+}
+
+#[derive(Debug)]
+enum Origin {
+    Holder(Holder),
+    /// A read of `process.env`.
+    Variable {
+        name: String,
+        file: usize,
+        span: Span,
+    },
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Facts {
+    /// The origins of the values of each holder.
+    flows: BTreeMap<Holder, Vec<Origin>>,
+    /// The secrets whose direct use already has a diagnostic.
+    pub(crate) reported: BTreeSet<String>,
+}
+
+impl Facts {
+    pub(crate) fn scan(&mut self, file: &File<'_, '_>) {
+        let package = package_of(file.source);
+        for (_, kind) in file.kinds() {
+            match kind {
+                AstKind::CallExpression(it) => self.call(file, &it.callee, &it.arguments),
+                AstKind::NewExpression(it) => self.call(file, &it.callee, &it.arguments),
+                AstKind::ObjectExpression(it) => self.object(file, package, it),
+                AstKind::AssignmentExpression(it)
+                    if let AssignmentTarget::StaticMemberExpression(target) = &it.left
+                        && let Some(holder) = property(package, &target.property.name) =>
+                {
+                    self.add(file, holder, &it.right);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn add<'a>(&mut self, file: &File<'_, 'a>, holder: Holder, value: &Expression<'a>) {
+        let origins = origins_of(file, value);
+        if !origins.is_empty() {
+            self.flows.entry(holder).or_default().extend(origins);
+        }
+    }
+
+    fn object<'a>(&mut self, file: &File<'_, 'a>, package: &str, object: &ObjectExpression<'a>) {
+        for entry in object.properties.iter().filter_map(|it| it.as_property()) {
+            let name = entry.key.static_name();
+            if let Some(holder) = name.and_then(|name| property(package, &name)) {
+                self.add(file, holder, &entry.value);
+            }
+        }
+    }
+
+    fn call<'a>(
+        &mut self,
+        file: &File<'_, 'a>,
+        callee: &Expression<'a>,
+        arguments: &[Argument<'a>],
+    ) {
+        let Some(name) = last_name(callee) else {
+            return;
+        };
+        let hashed = match name {
+            "update" if is_hash_object(file, callee) => Some(0),
+            "digest" => Some(1),
+            _ if HASH_FUNCTIONS
+                .iter()
+                .any(|it| it.eq_ignore_ascii_case(name)) =>
+            {
+                Some(0)
+            }
+            _ => None,
+        };
+        let package = package_of(defining_file(file, callee).unwrap_or(file.source));
+        let function = imported_name(file, callee).unwrap_or(name);
+        for (position, argument) in arguments.iter().enumerate() {
+            match argument.as_expression() {
+                Some(value) if hashed == Some(position) => self.add(file, Holder::Hash, value),
+                Some(Expression::ObjectExpression(options)) => self.object(file, package, options),
+                Some(value) => self.add(file, parameter(package, function, position), value),
+                None => {}
+            }
+        }
+    }
+
+    pub(super) fn check(&self, program: &Program<'_>) -> Vec<Diagnostic> {
+        let is_secret = |name: &String| {
+            let value = program.graph.variables.get(name);
+            value.is_some_and(|value| vm::placeholder::find(value).is_some())
+        };
+        let mut secrets = BTreeMap::new();
+        let mut seen = BTreeSet::new();
+        let mut open = vec![&Holder::Hash];
+        while let Some(holder) = open.pop() {
+            for origin in self.flows.get(holder).into_iter().flatten() {
+                match origin {
+                    Origin::Holder(next) if seen.insert(next) => open.push(next),
+                    Origin::Variable { name, file, span }
+                        if is_secret(name) && !self.reported.contains(name) =>
+                    {
+                        secrets.insert(name, program.origin(*file).unwrap_or(*span));
+                    }
+                    _ => {}
+                }
+            }
+        }
+        secrets
+            .into_iter()
+            .map(|(name, span)| lint(name, span))
+            .collect()
+    }
+}
+
+fn lint(name: &str, span: Span) -> Diagnostic {
+    let message = format!(
+        "the secret `{name}` reaches a function that hashes it, but a worker has only its placeholder"
+    );
+    let hint = format!(
+        "declare `\"{name}\": {{ \"readableSecret\": true }}` under `variables` in `troupe.project.json`"
+    );
+    Diagnostic::lint(codes::SECRET_MAY_BE_USED, span, message)
+        .with_note("a signature that is made from the placeholder is wrong")
+        .with_hint(hint)
+}
+
+fn package_of(source: &Source) -> &str {
+    Package::of(&source.name).map_or("", |package| package.directory())
+}
+
+fn parameter(package: &str, function: &str, position: usize) -> Holder {
+    Holder::Parameter {
+        package: package.to_owned(),
+        function: function.to_owned(),
+        position,
+    }
+}
+
+/// The script's own files have too many unrelated properties of one name to match them.
+fn property(package: &str, name: &str) -> Option<Holder> {
+    (!package.is_empty()).then(|| Holder::Property {
+        package: package.to_owned(),
+        name: name.to_owned(),
+    })
+}
+
+fn last_name<'a>(callee: &Expression<'a>) -> Option<&'a str> {
+    match callee.get_inner_expression() {
+        Expression::Identifier(it) => Some(it.name.as_str()),
+        Expression::StaticMemberExpression(it) => Some(it.property.name.as_str()),
+        Expression::SequenceExpression(it) => last_name(it.expressions.last()?),
+        _ => None,
+    }
+}
+
+/// Iterates from `a.b().c` over `a.b()`, `a.b` and `a`, and continues with the initializer of `a`.
+fn chain<'e, 'a>(
+    file: &'e File<'_, 'a>,
+    start: &'e Expression<'a>,
+) -> impl Iterator<Item = &'e Expression<'a>> {
+    let links = std::iter::successors(Some(start), |link| match link.get_inner_expression() {
+        Expression::StaticMemberExpression(it) => Some(&it.object),
+        Expression::CallExpression(it) => Some(&it.callee),
+        Expression::NewExpression(it) => Some(&it.callee),
+        other => file
+            .kind(file.declaration(other)?)
+            .as_variable_declarator()?
+            .init
+            .as_ref(),
+    });
+    links.take(4 * STEPS_MAX)
+}
+
+fn is_hash_object<'a>(file: &File<'_, 'a>, callee: &Expression<'a>) -> bool {
+    chain(file, callee).any(|link| matches!(last_name(link), Some("createHash" | "createHmac")))
+}
+
+/// Returns the imported file from which a callee comes.
+fn defining_file<'f, 'a>(file: &'f File<'_, 'a>, callee: &Expression<'a>) -> Option<&'f Source> {
+    let specifier = chain(file, callee).find_map(|link| match link {
+        Expression::CallExpression(call) => required_specifier(call),
+        other => {
+            let statement = file.semantic.nodes().parent_kind(file.declaration(other)?);
+            Some(statement.as_import_declaration()?.source.value.as_str())
+        }
+    });
+    file.target(specifier?)
+}
+
+fn imported_name<'a>(file: &File<'_, 'a>, callee: &Expression<'a>) -> Option<&'a str> {
+    match file.kind(file.declaration(callee)?) {
+        AstKind::ImportSpecifier(it) => Some(it.imported.name().as_str()),
+        AstKind::ImportDefaultSpecifier(_) => Some(DEFAULT_EXPORT),
+        _ => None,
+    }
+}
+
+/// Returns the parameters, properties and variables of the environment from which a value is put together.
+fn origins_of<'a>(file: &File<'_, 'a>, value: &Expression<'a>) -> Vec<Origin> {
+    let mut origins = Vec::new();
+    let mut variables = BTreeSet::new();
+    let mut open = vec![value];
+    while let Some(part) = open.pop() {
+        match part.get_inner_expression() {
+            Expression::BinaryExpression(it) if it.operator.is_arithmetic() => {
+                open.extend([&it.left, &it.right])
+            }
+            Expression::LogicalExpression(it) => open.extend([&it.left, &it.right]),
+            Expression::ConditionalExpression(it) => open.extend([&it.consequent, &it.alternate]),
+            Expression::TemplateLiteral(it) => open.extend(&it.expressions),
+            Expression::ArrayExpression(it) => {
+                open.extend(it.elements.iter().filter_map(|it| it.as_expression()))
+            }
+            Expression::CallExpression(it)
+                if last_name(&it.callee).is_some_and(|name| CONVERSIONS.contains(&name)) =>
+            {
+                open.extend(it.callee.get_member_expr().map(|member| member.object()));
+                open.extend(it.arguments.first().and_then(Argument::as_expression));
+            }
+            Expression::StaticMemberExpression(it) => {
+                origins.extend(member(file, Some(&it.object), &it.property.name, it.span));
+            }
+            Expression::Identifier(name)
+                if let Some(symbol) = file.symbol(name)
+                    && variables.len() < 4 * STEPS_MAX
+                    && variables.insert(symbol) =>
+            {
+                let declaration = file.semantic.scoping().symbol_declaration(symbol);
+                match file.kind(declaration) {
+                    AstKind::VariableDeclarator(it) if bound(&it.id).is_some() => {
+                        open.extend(&it.init)
+                    }
+                    AstKind::VariableDeclarator(it) => {
+                        origins.extend(destructured(file, &it.id, it.init.as_ref(), symbol))
+                    }
+                    AstKind::FormalParameter(it) if bound(&it.pattern).is_some() => {
+                        origins.extend(
+                            parameters(file, declaration)
+                                .into_iter()
+                                .map(Origin::Holder),
+                        );
+                    }
+                    AstKind::FormalParameter(it) => {
+                        origins.extend(destructured(file, &it.pattern, None, symbol))
+                    }
+                    _ => {}
+                }
+            }
+            _ => {}
+        }
+    }
+    origins
+}
+
+fn member(
+    file: &File<'_, '_>,
+    object: Option<&Expression<'_>>,
+    name: &str,
+    span: oxc_span::Span,
+) -> Option<Origin> {
+    if object.is_some_and(|object| object.is_specific_member_access("process", "env")) {
+        return Some(Origin::Variable {
+            name: name.to_owned(),
+            file: file.index,
+            span: file.site(span).span,
+        });
+    }
+    property(package_of(file.source), name).map(Origin::Holder)
+}
+
+fn destructured(
+    file: &File<'_, '_>,
+    pattern: &BindingPattern<'_>,
+    object: Option<&Expression<'_>>,
+    symbol: SymbolId,
+) -> Option<Origin> {
+    let BindingPattern::ObjectPattern(pattern) = pattern else {
+        return None;
+    };
+    let entry = pattern
+        .properties
+        .iter()
+        .find(|it| bound(&it.value) == Some(symbol))?;
+    member(file, object, &entry.key.static_name()?, entry.span)
+}
+
+/// Returns a parameter under each name by which its function can be called.
+fn parameters(file: &File<'_, '_>, node: NodeId) -> Vec<Holder> {
+    let nodes = file.semantic.nodes();
+    let list = nodes.parent_id(node);
+    let AstKind::FormalParameters(all) = file.kind(list) else {
+        return Vec::new();
+    };
+    let start = file.kind(node).span().start;
+    let position = all.items.partition_point(|it| it.span.start < start);
+    let mut function = nodes.parent_id(list);
+    if matches!(nodes.parent_kind(function), AstKind::MethodDefinition(it) if it.kind.is_constructor())
+    {
+        // The method, the body of the class, and the class.
+        function = nodes.ancestor_ids(function).nth(2).unwrap_or(function);
+    }
+    let id = match file.kind(function) {
+        AstKind::Function(it) => it.id.as_ref(),
+        AstKind::Class(it) => it.id.as_ref(),
+        _ => None,
+    };
+    let symbol = id
+        .and_then(|id| id.symbol_id.get())
+        .or_else(|| file.written(nodes.parent_id(function)));
+    let uses = symbol.into_iter().flat_map(|symbol| file.reads(symbol));
+    let aliases = uses
+        .chain([function])
+        .filter_map(|node| assigned_name(file, node));
+    let names = aliases.chain(id.map(|id| id.name.to_string()));
+    names
+        .map(|name| parameter(package_of(file.source), &name, position))
+        .collect()
+}
+
+/// Returns the name of the variable, property or export that gets the value of a node.
+fn assigned_name(file: &File<'_, '_>, node: NodeId) -> Option<String> {
+    Some(match file.semantic.nodes().parent_kind(node) {
+        AstKind::VariableDeclarator(it) => it.id.get_identifier_name()?.to_string(),
+        AstKind::ObjectProperty(it) => it.key.static_name()?.into_owned(),
+        AstKind::MethodDefinition(it) => it.key.static_name()?.into_owned(),
+        AstKind::ExportSpecifier(it) => it.exported.name().to_string(),
+        AstKind::ExportDefaultDeclaration(_) => DEFAULT_EXPORT.to_owned(),
+        AstKind::AssignmentExpression(it) => match file.source.slice(it.left.span().into()) {
+            "module.exports" => DEFAULT_EXPORT.to_owned(),
+            target => target.rsplit('.').next()?.to_owned(),
+        },
+        _ => return None,
+    })
+}
