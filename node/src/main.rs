@@ -14,5 +14,6 @@ fn main() -> ExitCode {
         // SAFETY: no other thread exists yet, so nothing reads the environment concurrently.
         unsafe { std::env::set_var(name, value) };
     }
+    server::http::set_console_files(console::FILES);
     node::commands::run(&Arguments::of_process())
 }

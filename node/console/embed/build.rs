@@ -1,7 +1,6 @@
 //! Builds the web console with npm, in Cargo's output directory, and writes the table of its files.
 //!
-//! `TROUPE_CONSOLE_BUILD` selects what happens: by default, a console that cannot be built is left out with a warning;
-//! `require` makes that an error; `skip` leaves the console out without trying.
+//! `TROUPE_CONSOLE_BUILD=skip` leaves the console out. Otherwise a failure stops the build.
 
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
@@ -9,7 +8,7 @@ use std::process::Command;
 use std::{env, fs, io};
 
 const MODE: &str = "TROUPE_CONSOLE_BUILD";
-/// The inputs of the build, relative to the repository. A file that is generated among them would rebuild the server.
+/// The inputs of the build, relative to the repository. A file that is generated among them would rebuild the binary.
 const INPUTS: [&str; 7] = [
     "node/console/package.json",
     "node/console/package-lock.json",
@@ -34,19 +33,14 @@ fn main() -> io::Result<()> {
     let mut table = String::new();
     match env::var(MODE).unwrap_or_default().as_str() {
         "skip" => {}
-        mode @ ("" | "require") => match build(&repository, &output) {
+        "" | "require" => match build(&repository, &output) {
             Ok(built) => list(&built, &built, &mut table)?,
-            Err(error) if mode == "require" => {
-                for line in format!("cannot build the web console: {error}").lines() {
-                    println!("cargo::error={line}");
-                }
-            }
             Err(error) => {
-                let advice = format!(
-                    "Install Node.js 20.19 or newer, then build again with {MODE}=require."
+                let remedy = format!(
+                    "Install Node.js 20.19 or newer with npm, or set {MODE}=skip to build without the console."
                 );
-                for line in format!("building without the web console: {error}\n{advice}").lines() {
-                    println!("cargo::warning={line}");
+                for line in format!("cannot build the web console: {error}\n{remedy}").lines() {
+                    println!("cargo::error={line}");
                 }
             }
         },
@@ -136,22 +130,8 @@ fn list(root: &Path, directory: &Path, table: &mut String) -> io::Result<()> {
         if path.is_dir() {
             list(root, &path, table)?;
         } else if let Some(name) = relative.strip_suffix(".gz") {
-            let content_type = content_type(name);
-            writeln!(table, "File {{ path: {name:?}, content_type: {content_type:?}, gzip: include_bytes!({path:?}) }},")
-                .map_err(io::Error::other)?;
+            writeln!(table, "({name:?}, include_bytes!({path:?})),").map_err(io::Error::other)?;
         }
     }
     Ok(())
-}
-
-fn content_type(name: &str) -> &'static str {
-    match name.rsplit('.').next() {
-        Some("html") => "text/html; charset=utf-8",
-        Some("js") => "text/javascript; charset=utf-8",
-        Some("css") => "text/css; charset=utf-8",
-        Some("txt" | "md") => "text/plain; charset=utf-8",
-        Some("svg") => "image/svg+xml",
-        Some("woff2") => "font/woff2",
-        _ => "application/octet-stream",
-    }
 }

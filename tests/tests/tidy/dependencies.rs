@@ -1,7 +1,7 @@
 //! Checks crate dependencies from `cargo metadata` against the architecture. Bans on individual functions are in the
 //! `clippy.toml` of the deterministic crates.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 
 use serde::Deserialize;
@@ -32,7 +32,6 @@ const EDGES: [(&str, &[&str]); 20] = [
         "server",
         &[
             "api",
-            "console",
             "vm",
             "compiler",
             "transport",
@@ -50,6 +49,7 @@ const EDGES: [(&str, &[&str]); 20] = [
         &[
             "api",
             "bench",
+            "console",
             "vm",
             "compiler",
             "transport",
@@ -246,4 +246,32 @@ fn pure_crates_forbid_unsafe_code_and_carry_the_bans() {
         "the `clippy.toml` of pure crates differ"
     );
     assert!(bans[0].contains("\"f64::sin\"") && bans[0].contains("\"std::time::Instant\""));
+}
+
+/// Returns the packages that a build compiles, each with its features.
+fn resolved_features(selection: &[&str]) -> BTreeSet<String> {
+    let output = Command::new(env!("CARGO"))
+        .args(["tree", "--offline", "--prefix=none", "--format={p} {f}"])
+        .args(selection)
+        .current_dir(root())
+        .output()
+        .unwrap();
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    let text = String::from_utf8(output.stdout).unwrap();
+    text.lines().map(|line| line.replace(" (*)", "")).collect()
+}
+
+#[test]
+fn the_tests_reuse_the_build_of_the_binary() {
+    let binary = resolved_features(&["--edges=normal,build"]);
+    let tests = resolved_features(&["--workspace"]);
+    let rebuilt: Vec<String> = binary.difference(&tests).cloned().collect();
+    report(
+        "packages that tests compile again; enable their features in the workspace's Cargo.toml",
+        &rebuilt,
+    );
 }

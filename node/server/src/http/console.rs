@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 use std::io::Read;
+use std::sync::OnceLock;
 
 use api::{InfoView, NamespacePage, Problem, SignInProvider, SignInView};
 use axum::extract::State;
@@ -24,8 +25,37 @@ const NONCE_PLACEHOLDER: &str = "__CSP_NONCE__";
 
 const NOT_BUILT: &str = "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\"><title>Troupe</title>\
     <h1>This build has no console</h1><p>The binary was built without the web console, which needs Node.js 20.19 or \
-    newer and npm at build time. Install them and build Troupe again with <code>TROUPE_CONSOLE_BUILD=require</code>, \
+    newer and npm at build time. Install them and build Troupe again without <code>TROUPE_CONSOLE_BUILD=skip</code>, \
     or use a Troupe package or image. The HTTP API and the command line work without it.</p></html>";
+
+/// The path of the page that loads the console.
+const PAGE: &str = "index.html";
+
+static FILES: OnceLock<&[(&str, &[u8])]> = OnceLock::new();
+
+/// Sets the console's files for all nodes of this process: the path of each, and its content in gzip format.
+///
+/// `main` passes them, so that a change to the console or to an error page does not compile this crate again.
+pub fn set_console_files(files: &'static [(&str, &[u8])]) {
+    FILES.get_or_init(|| files);
+}
+
+fn compressed_file(path: &str) -> Option<&'static [u8]> {
+    let (_, gzip) = FILES.get()?.iter().find(|(known, _)| *known == path)?;
+    Some(gzip)
+}
+
+fn content_type(name: &str) -> &'static str {
+    match name.rsplit('.').next() {
+        Some("html") => "text/html; charset=utf-8",
+        Some("js") => "text/javascript; charset=utf-8",
+        Some("css") => "text/css; charset=utf-8",
+        Some("txt" | "md") => "text/plain; charset=utf-8",
+        Some("svg") => "image/svg+xml",
+        Some("woff2") => "font/woff2",
+        _ => "application/octet-stream",
+    }
+}
 
 pub(super) fn router() -> Router<Context> {
     let redirect = get(|| async { Redirect::temporary("/console/") });
@@ -39,8 +69,8 @@ pub(super) fn router() -> Router<Context> {
 /// Serves a file. Any other path outside `assets/` is a screen, which the page renders from its URL.
 async fn serve(State(context): State<Context>, uri: Uri, headers: HeaderMap) -> Response {
     let path = uri.path().strip_prefix("/console/").unwrap_or_default();
-    let mut response = match console::file(path).filter(|_| path != console::PAGE) {
-        Some(file) => static_file(file, &headers),
+    let mut response = match compressed_file(path).filter(|_| path != PAGE) {
+        Some(gzip) => static_file(path, gzip, &headers),
         None if path.starts_with("assets/") => problems::not_found(uri).await,
         None => page(&providers(&context).await),
     };
@@ -56,15 +86,15 @@ async fn serve(State(context): State<Context>, uri: Uri, headers: HeaderMap) -> 
     response
 }
 
-fn static_file(file: &'static console::File, request: &HeaderMap) -> Response {
+fn static_file(path: &str, gzip: &'static [u8], request: &HeaderMap) -> Response {
     // The names in `assets/` contain a content hash.
-    let caching = if file.path.starts_with("assets/") {
+    let caching = if path.starts_with("assets/") {
         "public, max-age=31536000, immutable"
     } else {
         "no-cache"
     };
     let headers = [
-        (header::CONTENT_TYPE, file.content_type),
+        (header::CONTENT_TYPE, content_type(path)),
         (header::CACHE_CONTROL, caching),
         (header::VARY, "accept-encoding"),
     ];
@@ -72,9 +102,9 @@ fn static_file(file: &'static console::File, request: &HeaderMap) -> Response {
         .get(header::ACCEPT_ENCODING)
         .and_then(|value| value.to_str().ok());
     if accepted.is_some_and(|accepted| accepted.split(',').any(|coding| coding.trim() == "gzip")) {
-        return (headers, [(header::CONTENT_ENCODING, "gzip")], file.gzip).into_response();
+        return (headers, [(header::CONTENT_ENCODING, "gzip")], gzip).into_response();
     }
-    match decompress(file) {
+    match decompress(gzip) {
         Ok(content) => (headers, content).into_response(),
         Err(error) => failure(&error),
     }
@@ -99,7 +129,7 @@ fn token_origins(providers: &[SignInProvider]) -> String {
 }
 
 fn page(providers: &[SignInProvider]) -> Response {
-    let html = match console::file(console::PAGE).map(decompress) {
+    let html = match compressed_file(PAGE).map(decompress) {
         Some(Ok(html)) => String::from_utf8_lossy(&html).into_owned(),
         Some(Err(error)) => return failure(&error),
         None => NOT_BUILT.to_owned(),
@@ -126,9 +156,9 @@ fn page(providers: &[SignInProvider]) -> Response {
         .into_response()
 }
 
-fn decompress(file: &console::File) -> std::io::Result<Vec<u8>> {
+fn decompress(gzip: &[u8]) -> std::io::Result<Vec<u8>> {
     let mut content = Vec::new();
-    flate2::read::GzDecoder::new(file.gzip).read_to_end(&mut content)?;
+    flate2::read::GzDecoder::new(gzip).read_to_end(&mut content)?;
     Ok(content)
 }
 

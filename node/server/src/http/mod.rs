@@ -42,6 +42,7 @@ use crate::subscriptions::Subscriptions;
 use crate::telemetry::SinkCounts;
 use crate::test_clock::StoredClock;
 pub use cluster::metrics::RequestLatencies;
+pub use console::set_console_files;
 pub use origin::Hosts;
 pub use routes::specification;
 pub use server::{ResponseCounts, Server};

@@ -1,7 +1,6 @@
 //! Bundles the runtime's libraries with npm, in Cargo's output directory, and writes the tables of the runtime's files.
 //!
-//! `TROUPE_CONSOLE_BUILD` applies to every step that needs npm: by default, libraries that cannot be built are left out
-//! with a warning; `require` makes that an error; `skip` does not try.
+//! `TROUPE_CONSOLE_BUILD=skip` leaves out everything that needs npm. Otherwise a failure stops the build.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -45,16 +44,14 @@ fn main() -> io::Result<()> {
         match bundle(&runtime.join("libraries"), &project) {
             Ok(()) => list(&project.join("dist"), &mut libraries)?,
             Err(error) => {
-                let level = if mode == "require" {
-                    "error"
-                } else {
-                    "warning"
-                };
-                let advice = "Programs cannot use streams, `Intl` or the modules of Node.js.";
+                let remedy = format!(
+                    "Install Node.js 20.19 or newer with npm, or set {MODE}=skip to build a binary in which programs \
+                     cannot use streams, `Intl` or the modules of Node.js."
+                );
                 for line in
-                    format!("cannot build the runtime's libraries: {error}\n{advice}").lines()
+                    format!("cannot build the runtime's libraries: {error}\n{remedy}").lines()
                 {
-                    println!("cargo::{level}={line}");
+                    println!("cargo::error={line}");
                 }
             }
         }
