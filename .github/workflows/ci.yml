@@ -20,7 +20,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          # ./test compares with earlier commits to decide whether to test docker-compose.yml.
+          # .ci/run compares with earlier commits to decide whether to test docker-compose.yml.
           fetch-depth: 0
       - name: Install Rust
         run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95

@@ -4,7 +4,7 @@
 #   tests/checks/lint.sh shellcheck|ruff|mypy|oxlint|tsc
 #
 # The type checkers (mypy, tsc) skip tests and their fixtures. They also skip the console, the SDKs and the applications
-# that use them, which need their own dependencies; ./test type-checks those after the build.
+# that use them, which need their own dependencies; their own suites type-check those.
 # All tools skip the subdirectories of tests/released, whose files are frozen data.
 # Exit code: 0 if the files pass, 1 if not, 2 for invalid usage, 3 if the tool is not available.
 

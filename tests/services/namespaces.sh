@@ -8,13 +8,13 @@ name=tnprobe$$
 trap 'ip link del "$name" 2>/dev/null; ip netns del "$name" 2>/dev/null' EXIT
 
 if ! command -v ip >/dev/null 2>&1; then
-  echo "\`ip\` is not installed; on Debian, install iproute2"
+  echo "\`ip\` is not installed; on Debian, install iproute2" >&2
 elif ! error=$(ip netns add "$name" 2>&1); then
-  echo "network namespaces need root on Linux: $error"
+  echo "network namespaces need root on Linux: $error" >&2
 elif ! error=$(ip link add "$name" type veth peer name eth0 netns "$name" 2>&1); then
-  echo "cannot create a veth link between namespaces: $error"
+  echo "cannot create a veth link between namespaces: $error" >&2
 elif ! error=$(ip -n "$name" link add bridge type bridge 2>&1); then
-  echo "cannot create a bridge: $error"
+  echo "cannot create a bridge: $error" >&2
 else
   exit 0
 fi

@@ -4,7 +4,6 @@
 #   tests/services/tool.sh ruff|mypy            from PyPI
 #   tests/services/tool.sh oxlint               from npm
 #   tests/services/tool.sh shellcheck|mdbook    from conda-forge if micromamba is installed, otherwise from the PATH
-#   tests/services/tool.sh cargo-nextest        the same
 #   tests/services/tool.sh TOOL --compile       for Rust tools: as a last resort with `cargo install`, which takes minutes
 #   tests/services/tool.sh helm|kube-apiserver|etcd|weed|age    from conda-forge or the PATH, like shellcheck
 #   tests/services/tool.sh nginx|valkey-server                  the same
@@ -19,7 +18,6 @@ case $tool in
   oxlint) version=1.99.0 ;;
   shellcheck) version=0.11.0 ;;
   mdbook) version=0.5.2 ;;
-  cargo-nextest) version=0.9.132 ;;
   helm) package=kubernetes-helm version=4.2.0 ;;
   kube-apiserver) package=kubernetes-server version=1.34.3 ;;
   etcd) version=3.4.16 ;;

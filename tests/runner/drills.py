@@ -1,0 +1,67 @@
+"""The drills, which put optimized nodes through an incident or an operation at a realistic size."""
+
+from __future__ import annotations
+
+import os
+from dataclasses import dataclass
+from pathlib import Path
+
+from .checks import Check
+from .context import Context
+from .tools import install
+
+TIMEOUT_SECONDS = 24 * 3600
+
+
+@dataclass(frozen=True)
+class Drill:
+    description: str
+    # The words of the command, in which {troupe} is the binary and {modules} the directory of the npm packages.
+    command: str
+    # The options that make it take minutes. Without them, it has its full size.
+    reduced: str = ""
+
+    def run(self, context: Context) -> None:
+        install("nats", "packages")
+        troupe = context.troupe_with_launcher("release")
+        modules = Path(os.environ["TROUPE_TEST_PACKAGES"]).with_name("node_modules")
+        command = [word.format(troupe=troupe, modules=modules) for word in self.command.split()]
+        if not context.options.is_full_size:
+            command += self.reduced.split()
+        command += context.options.drill_arguments
+        print(f"$ {' '.join(command)}\nIts output goes to {context.logs}.")
+        context.run_alone(Check(self.description, command, timeout_seconds=TIMEOUT_SECONDS))
+
+
+def script(name: str) -> str:
+    return f"python3 -u tests/operations/{name}.py --troupe {{troupe}}"
+
+
+DRILLS = {
+    "demo": Drill("The demo as a release build", "{troupe} demo"),
+    "resize": Drill("Growing to nine nodes and shrinking, with splits and kills", script("resize")),
+    "upgrade": Drill("A rolling upgrade from 5399c47e, without a hold", script("upgrade")),
+    "rollback": Drill("A held upgrade, and a return to the last release", script("rollback")),
+    "payments": Drill("Payments through leader kills, a bug and a restore", script("payments")),
+    "subscriptions": Drill("Twenty deploys of a subscription application", script("subscriptions")),
+    "migration": Drill("Migrations through node kills, and of long and busy loops", script("migration_drill")),
+    "stalled-turn": Drill("A turn that stalls all replicas, and its quarantine", script("stalled_turn")),
+    "metering": Drill("CPU time against metered cost", script("metering")),
+    "deploys": Drill("The storage and the delay that deploys cause", script("deploys")),
+    "recovery": Drill("Recovery from the newest copy", script("recovery_drill")),
+    "restores": Drill("A paused restore from an unreliable bucket", script("restores")),
+    "streaming-agents": Drill("Agents through leader kills and a migration", script("streaming_agents"), "--agents 200"),
+    "libraries": Drill("remark, LangGraph and Mastra through a kill of all nodes", script("libraries")),
+    "agent-sizes": Drill("Agents at large sizes", "node tests/agent/sizes/run.mjs {troupe}"),
+    "large-data": Drill(
+        "Maintenance of many workflows and documents; needs root, and with --full 50 GB",
+        script("large_data"),
+        "--workflows 20000 --gigabytes 0.25",
+    ),
+    "vendor-sdks": Drill("Vendor SDKs with secrets", "node tests/platform/sdks/run.mjs {troupe} {modules}"),
+    "postgres": Drill("Orders in PostgreSQL through crashes", script("postgres_orders"), "--orders 2000"),
+    "secret-rotation": Drill("The rotation of a secret under load", script("secret_rotation")),
+    "exhaustion": Drill("Full disks, few descriptors, slow readers and a lost quorum", script("exhaustion")),
+    "neighbours": Drill("Latency beside a worker that computes without end", script("neighbours")),
+    "soak": Drill("An hour of load, in which memory and disk use must level off", script("soak")),
+}

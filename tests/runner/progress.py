@@ -1,0 +1,41 @@
+"""Records the result of each suite of `./test all` with its commit, so that an interrupted run can continue."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from pathlib import Path
+
+from .checks import ROOT
+from .context import Options
+from .tools import output_of
+
+
+def revision(options: Options) -> str:
+    """Identifies what is tested: the commit, and a hash of the uncommitted changes and the options."""
+    digest = hashlib.sha256(f"{options}{output_of('git', 'diff', '--binary', 'HEAD')}".encode())
+    untracked = output_of("git", "ls-files", "-z", "--others", "--exclude-standard").split("\0")
+    for path in [*(ROOT / name for name in untracked), options.binary]:
+        if path and path.is_file():
+            digest.update(bytes(path) + path.read_bytes())
+    return f"{output_of('git', 'rev-parse', '--short', 'HEAD')}+{digest.hexdigest()[:8]}"
+
+
+class Progress:
+    def __init__(self, path: Path, revision: str) -> None:
+        self.path = path
+        self.revision = revision
+        self.results: dict[str, dict[str, object]] = {}
+        try:
+            self.results = dict(json.loads(path.read_text()))
+        except (FileNotFoundError, TypeError, ValueError):
+            pass  # Every suite runs again.
+
+    def has_passed(self, suite: str) -> bool:
+        return self.results.get(suite) == {"revision": self.revision, "passed": True}
+
+    def record(self, suite: str, has_passed: bool) -> None:
+        self.results[suite] = {"revision": self.revision, "passed": has_passed}
+        partial = self.path.with_suffix(".partial")
+        partial.write_text(json.dumps(self.results, indent=2) + "\n")
+        partial.replace(self.path)
