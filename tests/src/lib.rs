@@ -7,7 +7,6 @@ pub mod budget;
 pub mod cluster;
 pub mod machines;
 pub mod nats_client;
-mod optional;
 pub mod oracle;
 pub mod random;
 pub mod services;

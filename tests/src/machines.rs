@@ -6,27 +6,21 @@ use std::sync::Arc;
 
 use namespaces::Network;
 
-use crate::optional::allows_missing;
-
 /// The network location of a test process: the local host (the default) or a network namespace.
 #[derive(Clone, Debug, Default)]
 pub struct Host(Option<(Arc<Network>, u8)>);
 
 impl Host {
-    /// Creates a private network of `machines` namespaces. If that fails, panics, or returns `None` if
-    /// `TROUPE_TEST_ALLOW_MISSING` is set.
+    /// Creates a private network of `machines` namespaces. Panics if this machine does not allow that.
     #[must_use]
-    pub fn network(machines: u8) -> Option<Arc<Network>> {
-        match Network::new(machines) {
-            Ok(network) => Some(Arc::new(network)),
-            Err(error) if allows_missing() => {
-                eprintln!("not tested: network partitions: {error}");
-                None
-            }
-            Err(error) => {
-                panic!("cannot create network namespaces: {error}; run this test as root on Linux")
-            }
-        }
+    pub fn network(machines: u8) -> Arc<Network> {
+        let network = Network::new(machines).unwrap_or_else(|error| {
+            panic!(
+                "cannot create network namespaces: {error}. Run this test as root on Linux; \
+                 `tests/services/namespaces.sh` reports what is missing"
+            )
+        });
+        Arc::new(network)
     }
 
     /// Returns the host for namespace number `machine` of `network`.

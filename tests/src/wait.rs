@@ -8,23 +8,10 @@ pub const TIMEOUT: Duration = Duration::from_secs(30);
 const BETWEEN_TRIES: Duration = Duration::from_millis(20);
 
 /// Polls `attempt` until it returns a value. A running attempt is not interrupted.
-///
-/// After `timeout` it panics with the prefix `TIMEOUT: `, and `./test` retries the test once. If a timeout could mean a
-/// lost message or diverged replicas, use [`assert_eventually`].
+/// Panics after `timeout`.
 pub fn until<T>(description: &str, timeout: Duration, mut attempt: impl FnMut() -> Option<T>) -> T {
     try_until(timeout, &mut attempt)
-        .unwrap_or_else(|| panic!("TIMEOUT: waited {timeout:?} for {description}"))
-}
-
-/// Like [`until`], for a condition that Troupe guarantees, such as the arrival of an acknowledged message. A timeout
-/// may mean lost data, so the panic has no `TIMEOUT: ` prefix and `./test` does not retry the test.
-pub fn assert_eventually<T>(
-    description: &str,
-    timeout: Duration,
-    attempt: impl FnMut() -> Option<T>,
-) -> T {
-    try_until(timeout, attempt)
-        .unwrap_or_else(|| panic!("expected {description} within {timeout:?}"))
+        .unwrap_or_else(|| panic!("waited {timeout:?} for {description}"))
 }
 
 /// Like [`until`], but returns `None` on timeout, so that the caller can report details.
@@ -43,7 +30,7 @@ pub fn try_until<T>(timeout: Duration, mut attempt: impl FnMut() -> Option<T>) -
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, assert_eventually, try_until, until};
+    use super::{Duration, try_until, until};
 
     #[test]
     fn returns_the_first_value() {
@@ -56,15 +43,9 @@ mod tests {
     }
 
     #[test]
-    fn only_until_marks_its_panic_as_a_timeout() {
-        let message = |wait: fn()| {
-            let panic = std::panic::catch_unwind(wait).unwrap_err();
-            *panic.downcast::<String>().unwrap()
-        };
-        let retried = message(|| until("a port", Duration::ZERO, || None));
-        assert_eq!(retried, "TIMEOUT: waited 0ns for a port");
-        let fatal = message(|| assert_eventually("a total", Duration::ZERO, || None));
-        assert_eq!(fatal, "expected a total within 0ns");
+    #[should_panic(expected = "waited 0ns for a port")]
+    fn a_timeout_names_the_condition() {
+        until("a port", Duration::ZERO, || None::<()>);
     }
 
     #[test]

@@ -24,7 +24,7 @@ fn type_errors(tsc: &Path, directory: &str) -> String {
 
 #[test]
 fn valid_scripts_compile_and_mistakes_do_not() {
-    let Some(tsc) = typescript() else { return };
+    let tsc = typescript();
     // An undetected mistake leaves an unused `@ts-expect-error`, which is also an error.
     assert_eq!(type_errors(&tsc, "tests/types"), "");
     assert_eq!(type_errors(&tsc, "tests/types/edition-2"), "");
@@ -33,13 +33,13 @@ fn valid_scripts_compile_and_mistakes_do_not() {
 
 #[test]
 fn the_examples_have_their_types() {
-    let Some(tsc) = typescript() else { return };
+    let tsc = typescript();
     assert_eq!(type_errors(&tsc, "examples"), "");
 }
 
 #[test]
 fn new_projects_pass_type_checking() {
-    let Some(tsc) = typescript() else { return };
+    let tsc = typescript();
     let directory = tempfile::tempdir().unwrap();
     for (name, config, more) in [
         ("js", "jsconfig.json", &[][..]),

@@ -146,7 +146,7 @@ pub fn run(command: &mut Command) -> CommandOutput {
         .unwrap_or_else(|error| panic!("cannot start {command:?}: {error}"));
     let Some(status) = wait_or_kill(&mut child) else {
         panic!(
-            "TIMEOUT: {command:?} ran for more than {DEADLINE:?}:\n{}{}",
+            "{command:?} ran for more than {DEADLINE:?}:\n{}{}",
             text("stdout"),
             text("stderr")
         );

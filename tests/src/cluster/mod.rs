@@ -78,23 +78,18 @@ impl Cluster {
         cluster
     }
 
-    /// Starts 1, 3 or 5 nodes on a NATS server and waits until they are ready. Returns `None` if NATS or network
-    /// namespaces are unavailable and `TROUPE_TEST_ALLOW_MISSING` is set.
+    /// Starts 1, 3 or 5 nodes on a NATS server and waits until they are ready.
     #[must_use]
-    pub fn start(count: usize, options: &Options) -> Option<Self> {
+    pub fn start(count: usize, options: &Options) -> Self {
         let mut arguments: Vec<&str> = options.bus.iter().map(String::as_str).collect();
         if options.jetstream {
             arguments.push("--jetstream");
         }
-        let network = if options.isolated {
-            Some(Host::network(count as u8 + 1)?)
-        } else {
-            None
-        };
-        let nats = NatsServer::start_at(host(network.as_ref(), 0), &arguments)?;
+        let network = options.isolated.then(|| Host::network(count as u8 + 1));
+        let nats = NatsServer::start_at(host(network.as_ref(), 0), &arguments);
         let mut cluster = Self::new(count, Some(nats), network, options);
         cluster.grow(count);
-        Some(cluster)
+        cluster
     }
 
     fn new(
@@ -249,7 +244,7 @@ impl Cluster {
     }
 
     /// Waits until the replicas of every shard have the same applied index and state hash, and returns the replica
-    /// count. Panics without the `TIMEOUT: ` prefix, so that `./test` does not retry a possible divergence.
+    /// count.
     pub fn await_equal_replicas(&self, timeout: Duration) -> usize {
         // A lasting difference means a stuck replica; changing differences mean that shards are still busy.
         let mut last = (String::new(), Instant::now());
@@ -348,7 +343,7 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         if std::thread::panicking() {
             for node in &self.nodes {
-                // `./test` never retries a test whose output has such lines, so print them from anywhere in the log.
+                // These lines explain a failure, and may be anywhere in the log.
                 let is_fatal =
                     |line: &&str| line.contains("panicked") || line.contains("E-diverged");
                 for line in node.output().lines().filter(is_fatal) {

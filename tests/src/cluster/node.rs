@@ -95,7 +95,7 @@ impl Node {
         });
         assert!(
             ready.is_some(),
-            "TIMEOUT: {} is not ready:\n{}",
+            "{} is not ready:\n{}",
             self.name,
             self.last_output()
         );
@@ -142,7 +142,7 @@ impl Node {
         let ended = process.terminate(TIMEOUT);
         ended.unwrap_or_else(|| {
             panic!(
-                "TIMEOUT: {} did not exit after SIGTERM:\n{}",
+                "{} did not exit after SIGTERM:\n{}",
                 self.name,
                 self.last_output()
             )
@@ -153,13 +153,7 @@ impl Node {
     pub fn await_exit(&mut self) -> ExitStatus {
         let mut process = self.process.take().expect("the node runs");
         let ended = try_until(TIMEOUT, || process.ended());
-        ended.unwrap_or_else(|| {
-            panic!(
-                "TIMEOUT: {} did not exit:\n{}",
-                self.name,
-                self.last_output()
-            )
-        })
+        ended.unwrap_or_else(|| panic!("{} did not exit:\n{}", self.name, self.last_output()))
     }
 
     /// Returns the resident memory of the process, in bytes.

@@ -167,12 +167,11 @@ impl Oracle {
         totals.enumerate().filter(|(_, total)| *total > 0).collect()
     }
 
-    /// Waits until `adds` more requests have been acknowledged. On timeout, fails the test in a way that `./test` does
-    /// not retry.
+    /// Waits until `adds` more requests have been acknowledged. Panics on timeout.
     pub fn await_progress(&self, adds: u64, timeout: Duration) {
         let goal = self.acknowledged() + adds;
         let description = format!("{adds} more adds to be acknowledged");
-        crate::wait::assert_eventually(&description, timeout, || {
+        crate::wait::until(&description, timeout, || {
             (self.acknowledged() >= goal).then_some(())
         });
     }

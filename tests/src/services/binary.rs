@@ -1,43 +1,40 @@
 //! Locates service binaries through the environment variables that `./test` exports, or in `tests/.cache`.
 //!
-//! A missing binary causes a panic, so that a test is never skipped silently. With `TROUPE_TEST_ALLOW_MISSING=1`, these
-//! functions print "not tested" and return `None` instead.
+//! A missing binary fails the test, with the command that installs it.
 
 use std::path::{Path, PathBuf};
 
-use crate::optional::{ALLOW_MISSING, allows_missing};
-
 /// Returns the path of `nats-server`.
 #[must_use]
-pub fn nats_server() -> Option<PathBuf> {
-    find("TROUPE_TEST_NATS_SERVER", "nats-server")
+pub fn nats_server() -> PathBuf {
+    find("TROUPE_TEST_NATS_SERVER", "nats-server", "nats.sh")
 }
 
 /// Returns the path of `jaeger`.
 #[must_use]
-pub fn jaeger_server() -> Option<PathBuf> {
-    find("TROUPE_TEST_JAEGER", "jaeger")
+pub fn jaeger_server() -> PathBuf {
+    find("TROUPE_TEST_JAEGER", "jaeger", "jaeger.sh")
 }
 
 /// Returns the path of `weed`, the server of SeaweedFS.
 #[must_use]
-pub fn seaweedfs() -> Option<PathBuf> {
-    find("TROUPE_TEST_WEED", "weed")
+pub fn seaweedfs() -> PathBuf {
+    find("TROUPE_TEST_WEED", "weed", "tool.sh weed")
 }
 
 /// Returns the path of the TypeScript compiler, which needs Node.js.
 #[must_use]
-pub fn typescript() -> Option<PathBuf> {
-    find("TROUPE_TEST_TSC", "tsc")
+pub fn typescript() -> PathBuf {
+    find("TROUPE_TEST_TSC", "tsc", "typescript.sh")
 }
 
 /// Returns the path of the list of installed npm packages, which is next to their `node_modules`.
 #[must_use]
-pub fn packages() -> Option<PathBuf> {
-    find("TROUPE_TEST_PACKAGES", "packages")
+pub fn packages() -> PathBuf {
+    find("TROUPE_TEST_PACKAGES", "packages", "packages.sh")
 }
 
-fn find(variable: &str, name: &str) -> Option<PathBuf> {
+fn find(variable: &str, name: &str, installer: &str) -> PathBuf {
     let cache = match std::env::var_os("TROUPE_TEST_CACHE") {
         Some(directory) => PathBuf::from(directory),
         None => Path::new(env!("CARGO_MANIFEST_DIR")).join(".cache"),
@@ -45,17 +42,9 @@ fn find(variable: &str, name: &str) -> Option<PathBuf> {
     let configured = std::env::var_os(variable)
         .filter(|path| !path.is_empty())
         .map(PathBuf::from);
-    match choose(configured, &cache.join("bin").join(name)) {
-        Ok(path) => Some(path),
-        Err(reason) if allows_missing() => {
-            eprintln!("not tested: {reason}");
-            None
-        }
-        Err(reason) => panic!(
-            "{reason}. Run `./test` to install it, set {variable} to its path, or set {ALLOW_MISSING}=1 to skip \
-             the tests that need it"
-        ),
-    }
+    choose(configured, &cache.join("bin").join(name)).unwrap_or_else(|reason| {
+        panic!("{reason}. Install it with `tests/services/{installer}`, and set {variable} to the path that it prints")
+    })
 }
 
 /// Returns the configured path if there is one, otherwise the cached one. The file must exist.
@@ -70,7 +59,13 @@ fn choose(configured: Option<PathBuf>, cached: &Path) -> Result<PathBuf, String>
 
 #[cfg(test)]
 mod tests {
-    use super::choose;
+    use super::{choose, find};
+
+    #[test]
+    #[should_panic(expected = "Install it with `tests/services/absent.sh`")]
+    fn a_missing_binary_fails_the_test_and_names_its_installer() {
+        find("TROUPE_TEST_ABSENT", "absent", "absent.sh");
+    }
 
     #[test]
     fn a_configured_path_takes_precedence_and_must_exist() {

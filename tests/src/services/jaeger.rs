@@ -31,14 +31,13 @@ struct Ports {
 }
 
 impl Jaeger {
-    /// Starts a server on free loopback ports and waits for its query API. Returns `None` if the binary is missing and
-    /// `TROUPE_TEST_ALLOW_MISSING=1` is set.
+    /// Starts a server on free loopback ports and waits for its query API.
     #[must_use]
-    pub fn start() -> Option<Self> {
-        let binary = jaeger_server()?;
+    pub fn start() -> Self {
+        let binary = jaeger_server();
         for _ in 0..STARTS {
             if let Some(server) = Self::try_start(&binary) {
-                return Some(server);
+                return server;
             }
         }
         panic!("jaeger exited at startup {STARTS} times");
@@ -76,10 +75,7 @@ impl Jaeger {
                 );
                 None
             }
-            None => panic!(
-                "TIMEOUT: jaeger does not respond:\n{}",
-                server.process.last_output()
-            ),
+            None => panic!("jaeger does not respond:\n{}", server.process.last_output()),
         }
     }
 
@@ -110,7 +106,7 @@ impl Jaeger {
         let found = try_until(timeout, || self.trace(id).filter(&complete));
         found.unwrap_or_else(|| {
             panic!(
-                "TIMEOUT: trace {id} is incomplete after {timeout:?}: {:#?}",
+                "trace {id} is incomplete after {timeout:?}: {:#?}",
                 self.trace(id)
             )
         })
@@ -228,9 +224,7 @@ mod tests {
 
     #[test]
     fn exported_spans_are_read_back() {
-        let Some(jaeger) = Jaeger::start() else {
-            return;
-        };
+        let jaeger = Jaeger::start();
         assert!(jaeger.trace(TRACE).is_none());
         send_two_spans(&jaeger);
         let trace = jaeger.wait_for_trace(TRACE, TIMEOUT, |trace| trace.spans.len() == 2);

@@ -24,41 +24,34 @@ pub struct NatsServer {
 }
 
 impl NatsServer {
-    /// Starts a server on a free loopback port and waits until it accepts clients. Returns `None` if the binary is
-    /// missing and `TROUPE_TEST_ALLOW_MISSING=1` is set.
+    /// Starts a server on a free loopback port and waits until it accepts clients.
     #[must_use]
-    pub fn start() -> Option<Self> {
+    pub fn start() -> Self {
         Self::start_with(&[])
     }
 
     /// Like [`NatsServer::start`], with extra arguments such as `--auth TOKEN`.
     #[must_use]
-    pub fn start_with(arguments: &[&str]) -> Option<Self> {
+    pub fn start_with(arguments: &[&str]) -> Self {
         Self::start_at(Host::default(), arguments)
     }
 
     /// Like [`NatsServer::start_with`], on the given host.
     #[must_use]
-    pub fn start_at(host: Host, arguments: &[&str]) -> Option<Self> {
-        nats_server()?;
+    pub fn start_at(host: Host, arguments: &[&str]) -> Self {
         let arguments: Vec<String> = arguments.iter().map(ToString::to_string).collect();
         let directory = tempfile::tempdir().unwrap();
         let mut process = spawn(&host, &directory, -1, &arguments);
-        let port =
-            try_until(TIMEOUT, || reported_port(&directory, &process)).unwrap_or_else(|| {
-                panic!(
-                    "TIMEOUT: nats-server reported no port:\n{}",
-                    process.last_output()
-                )
-            });
+        let port = try_until(TIMEOUT, || reported_port(&directory, &process))
+            .unwrap_or_else(|| panic!("nats-server reported no port:\n{}", process.last_output()));
         await_greeting(&mut process, &host, port);
-        Some(Self {
+        Self {
             process,
             host,
             port,
             directory,
             arguments,
-        })
+        }
     }
 
     /// Returns `nats://HOST:PORT`, which is stable across restarts.
@@ -86,7 +79,7 @@ impl NatsServer {
         let ended = self.process.terminate(TIMEOUT);
         assert!(
             ended.is_some(),
-            "TIMEOUT: nats-server did not exit:\n{}",
+            "nats-server did not exit:\n{}",
             self.process.last_output()
         );
     }
@@ -125,8 +118,7 @@ impl NatsServer {
 
 /// With port -1 the server picks a port and writes it to a file in `directory`.
 fn spawn(host: &Host, directory: &TempDir, port: i32, arguments: &[String]) -> Process {
-    let binary = nats_server().expect("the binary was there when the server was first started");
-    let mut command = Command::new(binary);
+    let mut command = Command::new(nats_server());
     command.args(["--addr", &host.address().to_string()]);
     command.args(["--port", &port.to_string()]);
     command.arg("--ports_file_dir").arg(directory.path());
@@ -158,7 +150,7 @@ fn await_greeting(process: &mut Process, host: &Host, port: u16) {
     });
     assert!(
         greets.is_some(),
-        "TIMEOUT: nats-server does not respond:\n{}",
+        "nats-server does not respond:\n{}",
         process.last_output()
     );
 }
@@ -182,9 +174,7 @@ mod tests {
 
     #[test]
     fn a_server_comes_back_on_its_port() {
-        let Some(mut server) = NatsServer::start() else {
-            return;
-        };
+        let mut server = NatsServer::start();
         let url = server.url();
         assert!(greeting(server.port()).is_some());
         server.kill();
@@ -202,9 +192,8 @@ mod tests {
 
     #[test]
     fn servers_get_different_ports() {
-        let (Some(first), Some(second)) = (NatsServer::start(), NatsServer::start()) else {
-            return;
-        };
+        let first = NatsServer::start();
+        let second = NatsServer::start();
         assert_ne!(first.url(), second.url());
     }
 }

@@ -26,11 +26,11 @@ impl S3Server {
     /// The name of the bucket.
     pub const BUCKET: &str = "backups";
 
-    /// Starts a server and creates the bucket. Returns `None` if the binary is missing and
-    /// `TROUPE_TEST_ALLOW_MISSING=1` is set.
+    /// Starts a server and creates the bucket.
     #[must_use]
-    pub fn start() -> Option<Self> {
-        let (binary, directory) = (seaweedfs()?, tempfile::tempdir().unwrap());
+    pub fn start() -> Self {
+        let binary = seaweedfs();
+        let directory = tempfile::tempdir().unwrap();
         let credentials = json!([{ "accessKey": ACCESS_KEY, "secretKey": SECRET_KEY }]);
         let identity = json!({ "name": "test", "credentials": credentials, "actions": ["Admin", "Read", "List", "Write"] });
         let config = json!({ "identities": [identity] }).to_string();
@@ -57,14 +57,14 @@ impl S3Server {
         });
         assert!(
             created.is_some(),
-            "TIMEOUT: SeaweedFS did not start:\n{}",
+            "SeaweedFS did not start:\n{}",
             process.last_output()
         );
-        Some(Self {
+        Self {
             process,
             port: s3.0,
             _directory: directory,
-        })
+        }
     }
 
     /// Returns `http://127.0.0.1:PORT`.

@@ -134,9 +134,7 @@ fn check_deadlock(troupe: &dyn Fn(&str) -> CommandOutput) {
 
 #[test]
 fn a_class_replies_on_the_bus() {
-    let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(1, &Options::default());
     cluster.deploy(&[("shop.js", SHOP)]);
     let mut client = NatsClient::connect(cluster.bus().port());
     client.subscribe("counted", None);

@@ -18,7 +18,7 @@ use tests::cluster::{
     Cluster, CommandOutput, HttpClient, Node, Options, troupe, troupe_binary, view,
 };
 use tests::services::Process;
-use tests::wait::{TIMEOUT, assert_eventually, until};
+use tests::wait::{TIMEOUT, until};
 
 const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
 /// The number of accounts, enough to cover all shards.
@@ -142,7 +142,7 @@ fn sums(node: &Node) -> Option<Sums> {
 /// Waits until every transfer has arrived. Accounts are read one at a time, so it requires two equal consecutive passes
 /// to be sure that the state is consistent.
 fn await_settled(node: &Node) -> Sums {
-    assert_eventually("all transfers to arrive", TIMEOUT, || {
+    until("all transfers to arrive", TIMEOUT, || {
         let first = sums(node)?;
         let is_same = sums(node)? == first;
         (is_same && first.got == first.given.values().sum::<u64>()).then_some(first)
@@ -176,9 +176,7 @@ fn node(name: &str, directory: &Path, cluster: &str, bus: &str) -> Node {
 
 #[test]
 fn a_backup_under_load_is_consistent_and_nodes_join_the_restored_cluster() {
-    let Some(mut cluster) = Cluster::start(3, &options()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &options());
     cluster.deploy(&[("bank.js", BANK)]);
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("bank.backup");
@@ -205,7 +203,7 @@ fn a_backup_under_load_is_consistent_and_nodes_join_the_restored_cluster() {
     let bus = cluster.bus().url();
     let first = restored(&file, directory.path(), "copy", &bus);
     // Some acknowledged messages had not reached their account when the backup was taken, so wait for them.
-    let sums = assert_eventually(
+    let sums = until(
         "all transfers acknowledged before the backup",
         TIMEOUT,
         || {
@@ -236,7 +234,7 @@ fn another_joins(first: &Node, directory: &Path, bus: &str) {
         view(first).unwrap().member("restored").unwrap().state,
         "live"
     );
-    let sums = assert_eventually("both nodes to return the same sums", TIMEOUT, || {
+    let sums = until("both nodes to return the same sums", TIMEOUT, || {
         let sums = await_settled(first);
         (await_settled(&second) == sums).then_some(sums)
     });
@@ -245,7 +243,7 @@ fn another_joins(first: &Node, directory: &Path, bus: &str) {
         &json!({ "type": "give", "account": "a0", "to": "a1", "amount": 5 }),
     );
     assert!(answer.status < 300, "{}", answer.text);
-    assert_eventually("the new transfer to arrive", TIMEOUT, || {
+    until("the new transfer to arrive", TIMEOUT, || {
         (await_settled(&second).got == sums.got + 1).then_some(())
     });
 }
@@ -281,7 +279,7 @@ fn a_killed_restore_can_be_repeated_and_keeps_timers_and_idempotency_keys() {
     let client = again.http();
     let woke =
         || client.get("/v1/workers/Sleeper/instances/default").body["state"][0]["woke"].clone();
-    assert_eventually("the sleeper to wake", TIMEOUT, || {
+    until("the sleeper to wake", TIMEOUT, || {
         (woke() == json!(1)).then_some(())
     });
     client.post_with(path, &key, &give).expect(202);

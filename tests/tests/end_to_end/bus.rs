@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Node, Options};
 use tests::nats_client::{Message, NatsClient};
 use tests::services::NatsServer;
-use tests::wait::{TIMEOUT, assert_eventually, until};
+use tests::wait::{TIMEOUT, until};
 
 use crate::scripts::COUNTER;
 
@@ -44,7 +44,7 @@ fn await_outcome(node: &HttpClient, receipt: &Value, outcome: &str) {
         "/v1/messages/{}/trace",
         receipt["message"].as_str().unwrap()
     );
-    assert_eventually(outcome, TIMEOUT, || {
+    until(outcome, TIMEOUT, || {
         let story = node.get(&path).expect(200).body;
         let messages = story["messages"].as_array().unwrap();
         let found = messages
@@ -73,9 +73,7 @@ fn check_headers(message: &Message, receipt: &Value) {
 
 #[test]
 fn a_request_is_queued_until_its_service_subscribes() {
-    let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(1, &Options::default());
     let deployed = cluster.deploy(&[ASKER]);
     assert_eq!(deployed["unserved"], json!(["PriceService"]));
     let node = cluster.any().http();
@@ -94,7 +92,7 @@ fn a_request_is_queued_until_its_service_subscribes() {
     check_headers(&message, &receipt);
     let answer = json!({ "type": "price", "item": "apples", "cents": 125 });
     service.publish(message.reply.as_deref().unwrap(), None, &answer.to_string());
-    assert_eventually("the reply in the worker's state", TIMEOUT, || {
+    until("the reply in the worker's state", TIMEOUT, || {
         (node.get(ASKER_PATH).body["state"] == json!([[answer]])).then_some(())
     });
     await_outcome(&node, &receipt, "taken by a service");
@@ -102,9 +100,7 @@ fn a_request_is_queued_until_its_service_subscribes() {
 
 #[test]
 fn a_request_is_retried_until_the_service_acknowledges_it() {
-    let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(1, &Options::default());
     cluster.deploy(&[ASKER]);
     let node = cluster.any().http();
     let mut service = NatsClient::connect(cluster.bus().port());
@@ -131,9 +127,7 @@ fn a_request_is_retried_until_the_service_acknowledges_it() {
 
 #[test]
 fn a_client_of_the_bus_sends_to_workers_and_follows_their_output() {
-    let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(1, &Options::default());
     cluster.deploy(&[COUNTER]);
     let mut client = NatsClient::connect(cluster.bus().port());
     let add = json!({ "type": "add", "name": "a", "amount": 3 }).to_string();
@@ -148,7 +142,7 @@ fn a_client_of_the_bus_sends_to_workers_and_follows_their_output() {
         (&json!("Counter/a"), &json!(false))
     );
     let node = cluster.any().http();
-    assert_eventually("both adds", TIMEOUT, || {
+    until("both adds", TIMEOUT, || {
         let view = node.get("/v1/workers/Counter/instances/a").body;
         (view["state"][0]["sum"] == 6).then_some(())
     });
@@ -180,9 +174,7 @@ fn a_client_of_the_bus_sends_to_workers_and_follows_their_output() {
 
 #[test]
 fn nodes_without_their_bus_are_not_ready() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.bus().kill();
     for node in &cluster.nodes {
         until("503 with a reason", TIMEOUT, || {
@@ -199,9 +191,7 @@ fn nodes_without_their_bus_are_not_ready() {
 
 #[test]
 fn a_password_in_the_bus_url_is_used_but_not_logged() {
-    let Some(server) = NatsServer::start_with(&["--user", "troupe", "--pass", "s3cret"]) else {
-        return;
-    };
+    let server = NatsServer::start_with(&["--user", "troupe", "--pass", "s3cret"]);
     let directory = tempfile::tempdir().unwrap();
     let url = server.url().replace("//", "//troupe:s3cret@");
     let arguments = ["--cluster", "test", "--bus", &url, "--expect", "1"];
@@ -230,9 +220,7 @@ fn an_outbox_stream_resumes_after_the_last_event_id() {
 
 #[test]
 fn a_node_that_starts_before_nats_waits_for_it() {
-    let Some(mut nats) = NatsServer::start() else {
-        return;
-    };
+    let mut nats = NatsServer::start();
     nats.kill();
     let directory = tempfile::tempdir().unwrap();
     let mut node = Node::new("early", directory.path(), &["--bus".to_owned(), nats.url()]);

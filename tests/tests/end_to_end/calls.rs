@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
 use tests::nats_client::NatsClient;
-use tests::wait::{TIMEOUT, assert_eventually};
+use tests::wait::{TIMEOUT, until};
 
 /// `Shop` debits an account by calling `Ledger`, then calls a service. If the service call fails, the debit is undone.
 const SHOP: (&str, &str) = (
@@ -36,9 +36,7 @@ const COURIER: &str = "troupe.test.default.service.Courier";
 
 #[test]
 fn a_call_is_answered_by_workers_of_other_shards_and_by_a_service() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[SHOP]);
     let node = cluster.any().http();
     let mut courier = NatsClient::connect(cluster.bus().port());
@@ -51,7 +49,7 @@ fn a_call_is_answered_by_workers_of_other_shards_and_by_a_service() {
     }
     for account in &accounts {
         let shop = format!("/v1/workers/Shop/instances/{account}");
-        let ended = assert_eventually("the end of a shop", TIMEOUT, || {
+        let ended = until("the end of a shop", TIMEOUT, || {
             // A new leader repeats unanswered requests, so their number is not fixed.
             while let Some(request) = courier.next(Duration::ZERO) {
                 let body: Value = serde_json::from_str(&request.payload).unwrap();
@@ -73,15 +71,13 @@ fn a_call_is_answered_by_workers_of_other_shards_and_by_a_service() {
 
 #[test]
 fn a_saga_is_undone_if_a_service_times_out() {
-    let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(1, &Options::default());
     cluster.deploy(&[SHOP]);
     let node = cluster.any().http();
     let order = json!({ "account": "x", "patience": 300 });
     let shop = "/v1/workers/Shop/instances/x";
     node.post(&format!("{shop}/messages"), &order).expect(202);
-    assert_eventually("the debit", TIMEOUT, || {
+    until("the debit", TIMEOUT, || {
         let ledger = node.get("/v1/workers/Ledger/instances/x").body;
         (ledger["state"] == json!([70])).then_some(())
     });
@@ -89,7 +85,7 @@ fn a_saga_is_undone_if_a_service_times_out() {
     cluster.nodes[0].kill();
     std::thread::sleep(Duration::from_millis(50));
     cluster.nodes[0].restart();
-    let ended = assert_eventually("the end of the shop", TIMEOUT, || {
+    let ended = until("the end of the shop", TIMEOUT, || {
         let view = node.get(shop).body;
         (view["status"] == "completed").then_some(view)
     });

@@ -3,7 +3,7 @@
 use serde_json::json;
 use tests::cluster::{Cluster, CommandOutput, Options, troupe};
 use tests::services::free_port;
-use tests::wait::{TIMEOUT, assert_eventually};
+use tests::wait::{TIMEOUT, until};
 
 use crate::scripts::{COUNTER, ERRAND};
 
@@ -283,7 +283,7 @@ fn dead_letters_are_listed_shown_retried_and_discarded() {
     // The retried message fails again and becomes a dead letter with a new number.
     let again = shell.run(&["dead-letters", "retry", letter]).expect_code(0);
     again.prints(&["resent"]);
-    let other = assert_eventually("the dead letter of the retry", TIMEOUT, || {
+    let other = until("the dead letter of the retry", TIMEOUT, || {
         let listed = shell.run(&["dead-letters", "list"]).expect_code(0);
         let row = listed.stdout.lines().nth(1)?.to_owned();
         let other = row.split_whitespace().next()?.to_owned();
@@ -315,7 +315,7 @@ fn dead_letters_are_listed_shown_retried_and_discarded() {
         all("retry", &["--to", "Counter/pears"]),
         "1 dead letter resent"
     );
-    let listed = assert_eventually("three letters again", TIMEOUT, || {
+    let listed = until("three letters again", TIMEOUT, || {
         let listed = shell.run(&["dead-letters", "list", "--to", "Counter"]);
         let listed = listed.expect_code(0).stdout;
         (listed.lines().count() == 4).then_some(listed)

@@ -55,9 +55,7 @@ fn first_segment(directory: &Path) -> PathBuf {
 
 #[test]
 fn a_node_with_a_corrupt_log_does_not_start_and_the_others_continue() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[COUNTER]);
     let add = |cluster: &Cluster, number: usize| {
         let body = json!({ "type": "add", "name": format!("k{}", number % 20), "amount": 1 });

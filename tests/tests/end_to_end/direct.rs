@@ -34,9 +34,7 @@ fn commits_continue_while_the_bus_is_down() {
         settings: "direct = \"127.0.0.1:0\"\ngroups = 4\n".to_owned(),
         ..Options::default()
     };
-    let Some(mut cluster) = Cluster::start(3, &options) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &options);
     cluster.deploy(&[COUNTER]);
     add_to_all(&cluster, &[0, 1, 2]);
     until("all nodes to connect directly", TIMEOUT, || {

@@ -97,9 +97,7 @@ fn an_operator_can_act_on_a_full_disk() {
 
 #[test]
 fn a_node_with_a_full_disk_reports_it_and_leads_no_shard() {
-    let Some(mut cluster) = Cluster::start(3, &Options::with_groups(4)) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::with_groups(4));
     cluster.deploy(&[COUNTER]);
     let (full_node, other) = (cluster.nodes[0].http(), cluster.nodes[1].http());
     let directory = tempfile::tempdir().unwrap();

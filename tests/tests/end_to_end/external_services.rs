@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
 use tests::nats_client::{Message, NatsClient};
-use tests::wait::{TIMEOUT, assert_eventually, until};
+use tests::wait::{TIMEOUT, until};
 
 const WORKERS: (&str, &str) = (
     "workers.js",
@@ -43,7 +43,7 @@ fn start(cluster: &Cluster, name: &str, key: &str, config: &Value) {
 fn result(cluster: &Cluster, of: &str) -> Value {
     let (name, key) = of.split_once('/').unwrap();
     let path = format!("/v1/workers/{name}/instances/{key}");
-    assert_eventually("the end of a run", 2 * TIMEOUT, || {
+    until("the end of a run", 2 * TIMEOUT, || {
         let view = cluster.any().http().try_get(&path).ok()?.body;
         (view["status"] == "completed").then(|| view["result"].clone())
     })
@@ -72,9 +72,7 @@ fn deploy_lists_services_even_if_a_script_uses_an_invalid_name() {
 
 #[test]
 fn sends_arrive_in_order_despite_retryable_errors() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[WORKERS]);
     let till = subject(&cluster, "Till");
     let mut service = NatsClient::connect(cluster.bus().port());
@@ -108,9 +106,7 @@ fn sends_arrive_in_order_despite_retryable_errors() {
 
 #[test]
 fn attempts_share_a_key_and_permanent_errors_are_not_retried() {
-    let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(1, &Options::default());
     cluster.deploy(&[WORKERS]);
     let mut service = NatsClient::connect(cluster.bus().port());
     service.subscribe(&subject(&cluster, "Slow"), None);
@@ -140,9 +136,7 @@ fn attempts_share_a_key_and_permanent_errors_are_not_retried() {
 
 #[test]
 fn another_process_can_reply_to_long_work_after_a_failover() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[WORKERS]);
     let port = cluster.bus().port();
     let mut service = NatsClient::connect(port);

@@ -18,9 +18,7 @@ const OUTAGE: Duration = Duration::from_secs(1);
 
 #[test]
 fn every_acknowledged_add_survives_faults_and_is_applied_once() {
-    let Some(mut cluster) = Cluster::start(3, &Options::with_groups(4)) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::with_groups(4));
     cluster.deploy(&[(FILE, WORKER)]);
     let started = Instant::now();
     let load = Load {

@@ -11,7 +11,7 @@ const CLIENT: &str = include_str!("generated_client/client.mts");
 
 #[test]
 fn a_generated_client_deploys_sends_and_reads() {
-    let Some(tsc) = typescript() else { return };
+    let tsc = typescript();
     // `tests/services/typescript.sh` installs the generator beside `typescript/bin/tsc`.
     let tsc = tsc.canonicalize().unwrap();
     let packages = tsc.ancestors().nth(3).unwrap();

@@ -297,9 +297,7 @@ fn dev_prints_the_logs_and_failures_of_workers() {
 
 #[test]
 fn dev_reaches_services_on_a_real_bus_and_joins_no_cluster() {
-    let Some(nats) = tests::services::NatsServer::start() else {
-        return;
-    };
+    let nats = tests::services::NatsServer::start();
     let directory = tempfile::tempdir().unwrap();
     let script = "export const Shop = act(() => waitFor(m => m.item, order => call(Prices, readState(order, m => m.item), \
                   price => reply(order, price))), { key: m => m.item });";
@@ -424,12 +422,12 @@ fn an_undeployed_name_can_be_deployed_again() {
     };
     let since = |one: &Value| one["at_ms"].clone();
     let timeout = tests::wait::TIMEOUT;
-    let first = tests::wait::assert_eventually("the message to be queued", timeout, waiting);
+    let first = tests::wait::until("the message to be queued", timeout, waiting);
     // The message's reported queueing time must not change between reads or delivery attempts.
     assert_eq!(waiting().as_ref().map(since), Some(since(&first)));
 
     cluster.deploy(&[COUNTER]);
-    tests::wait::assert_eventually("the queued message to arrive", timeout, || {
+    tests::wait::until("the queued message to arrive", timeout, || {
         (sum("pears") == 5).then_some(())
     });
     node.post("/v1/workers/Counter/messages?wait=turn", &add)

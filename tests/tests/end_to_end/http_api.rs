@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
-use tests::wait::{TIMEOUT, assert_eventually};
+use tests::wait::{TIMEOUT, until};
 
 use crate::scripts::{COUNTER, ERRAND};
 
@@ -228,7 +228,7 @@ fn a_failed_turn_is_rolled_back_and_becomes_a_dead_letter() {
     );
     assert_eq!(error["stack"][0]["file"], "counter.js", "{error}");
 
-    let state = assert_eventually("the counter to recover from its failure", TIMEOUT, || {
+    let state = until("the counter to recover from its failure", TIMEOUT, || {
         let view = node.get("/v1/workers/Counter/instances/a").expect(200).body;
         (view["status"] == "waiting").then(|| view["state"][0].clone())
     });
@@ -388,9 +388,7 @@ fn nothing_is_lost_by_kill_9() {
 
 #[test]
 fn an_instance_that_was_named_is_found_at_once() {
-    let Some(cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let cluster = Cluster::start(3, &Options::default());
     let once = "export const Once = act(() => whileLoop(() => waitFor(m => true)));";
     cluster.deploy(&[COUNTER, ("once.js", once)]);
     let (first, second) = (cluster.nodes[0].http(), cluster.nodes[1].http());

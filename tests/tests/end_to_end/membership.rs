@@ -13,9 +13,7 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
 
 #[test]
 fn a_node_joins_and_takes_shards_and_a_node_leaves_and_hands_over() {
-    let Some(mut cluster) = Cluster::start(3, &Options::with_groups(16)) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::with_groups(16));
     cluster.deploy(&[(FILE, WORKER)]);
     let mut oracle = Oracle::start(&cluster.urls(), Load::seeded());
     oracle.await_progress(PROGRESS, MOVE_TIMEOUT);
@@ -66,9 +64,7 @@ fn a_node_joins_and_takes_shards_and_a_node_leaves_and_hands_over() {
 
 #[test]
 fn a_node_is_drained_stopped_and_removed_under_load() {
-    let Some(mut cluster) = Cluster::start(3, &Options::with_groups(4)) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::with_groups(4));
     cluster.grow(1);
     cluster.deploy(&[(FILE, WORKER)]);
     let mut oracle = Oracle::start(&cluster.urls()[..3], Load::seeded());

@@ -19,9 +19,7 @@ fn migrate(node: &HttpClient, source: &str) -> Value {
 
 #[test]
 fn migration_under_load_loses_nothing() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[(FILE, WORKER)]);
     let load = Load {
         seed: seed(),

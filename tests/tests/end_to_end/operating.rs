@@ -261,9 +261,7 @@ fn doctor_reports_problems_and_remedies() {
 
 #[test]
 fn a_node_that_starts_without_a_quorum_reports_it() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[COUNTER]);
     for node in &mut cluster.nodes {
         node.kill();
@@ -304,9 +302,7 @@ fn a_node_that_starts_without_a_quorum_reports_it() {
 
 #[test]
 fn a_node_that_loses_its_quorum_reports_it() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     for node in &mut cluster.nodes[1..] {
         node.kill();
     }
@@ -371,7 +367,7 @@ fn a_gateway_with_one_slot_rejects_concurrent_requests() {
         read.body["state"][0]["sum"].as_u64().unwrap_or(0) as usize
     };
     // An accepted message may still be on its way from the name's shard to the instance's.
-    let counted = tests::wait::assert_eventually("all accepted adds", TIMEOUT, || {
+    let counted = tests::wait::until("all accepted adds", TIMEOUT, || {
         Some((0..8).map(sum_of).sum::<usize>()).filter(|counted| *counted >= taken)
     });
     assert_eq!(counted, taken, "rejected requests have no effect");

@@ -52,9 +52,7 @@ struct Chaos {
 
 #[test]
 fn leaders_that_are_cut_off_lose_nothing_that_was_acknowledged() {
-    let Some(mut chaos) = Chaos::start(false) else {
-        return;
-    };
+    let mut chaos = Chaos::start(false);
     for (cut, meanwhile) in [
         (Cut::Both, ExtraFault::Nothing),
         (Cut::Out, ExtraFault::BusRestarts),
@@ -70,9 +68,7 @@ fn leaders_that_are_cut_off_lose_nothing_that_was_acknowledged() {
 
 #[test]
 fn direct_connections_that_are_cut_lose_nothing_that_was_acknowledged() {
-    let Some(mut chaos) = Chaos::start(true) else {
-        return;
-    };
+    let mut chaos = Chaos::start(true);
     for cut in [Cut::Both, Cut::Back] {
         // Both nodes still reach NATS, so their traffic falls back to NATS.
         let leader = chaos.cluster.leader_of("Tally", "c0");
@@ -84,7 +80,7 @@ fn direct_connections_that_are_cut_lose_nothing_that_was_acknowledged() {
 }
 
 impl Chaos {
-    fn start(direct: bool) -> Option<Self> {
+    fn start(direct: bool) -> Self {
         let options = Options {
             isolated: true,
             direct,
@@ -92,7 +88,7 @@ impl Chaos {
             settings: "groups = 3\n".to_owned(),
             ..Options::default()
         };
-        let cluster = Cluster::start(3, &options)?;
+        let cluster = Cluster::start(3, &options);
         cluster.deploy(&[(FILE, WORKER)]);
         let load = Load {
             attempt: ATTEMPT,
@@ -100,7 +96,7 @@ impl Chaos {
         };
         let oracle = Oracle::start(&cluster.urls(), load);
         oracle.await_progress(2 * PROGRESS, TIMEOUT);
-        Some(Self { cluster, oracle })
+        Self { cluster, oracle }
     }
 
     /// Temporarily isolates a node from the other nodes and from NATS.

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
-use tests::wait::{TIMEOUT, assert_eventually};
+use tests::wait::{TIMEOUT, until};
 
 /// `Shelf` stores the last message per key, `Porter` forwards to `Shelf`, and `Clerk` forwards to a bus service.
 const SHELF: (&str, &str) = (
@@ -51,9 +51,7 @@ fn metric(node: &HttpClient, name: &str) -> u64 {
 
 #[test]
 fn a_large_message_survives_its_leader_and_passes_between_shards() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[SHELF]);
     let path = "/v1/workers/Shelf/instances/a/messages";
     let small = json!({ "key": "a", "text": "" });
@@ -65,7 +63,7 @@ fn a_large_message_survives_its_leader_and_passes_between_shards() {
     node.post(path, &json!({ "key": "a", "text": large }))
         .expect(202);
     cluster.nodes[leader].kill();
-    assert_eventually("the message from the new leader", TIMEOUT, || {
+    until("the message from the new leader", TIMEOUT, || {
         (kept(&node, "a")? == large).then_some(())
     });
     let logged = metric(&node, "troupe_log_bytes_total") - before;
@@ -80,7 +78,7 @@ fn a_large_message_survives_its_leader_and_passes_between_shards() {
             .expect(202);
     }
     for key in ["b", "c"] {
-        assert_eventually("the forwarded message", TIMEOUT, || {
+        until("the forwarded message", TIMEOUT, || {
             (kept(&node, key)? == forwarded).then_some(())
         });
     }
@@ -88,7 +86,7 @@ fn a_large_message_survives_its_leader_and_passes_between_shards() {
     cluster.await_equal_replicas(TIMEOUT);
     let back = cluster.nodes[leader].http();
     for (key, expected) in [("a", &large), ("c", &forwarded)] {
-        assert_eventually("the same message on the restarted node", TIMEOUT, || {
+        until("the same message on the restarted node", TIMEOUT, || {
             (kept(&back, key)? == *expected).then_some(())
         });
     }
@@ -123,7 +121,7 @@ fn oversized_messages_are_rejected_before_they_are_logged() {
     let message = json!({ "text": text(3, 3 << 19) });
     node.post("/v1/workers/Clerk/messages", &message)
         .expect(202);
-    let letter = assert_eventually("a dead letter", TIMEOUT, || {
+    let letter = until("a dead letter", TIMEOUT, || {
         let letters = node.get("/v1/dead-letters").body["dead_letters"].clone();
         letters.as_array().and_then(|all| all.first().cloned())
     });

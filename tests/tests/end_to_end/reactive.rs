@@ -4,7 +4,7 @@
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options, troupe};
 use tests::nats_client::NatsClient;
-use tests::wait::{TIMEOUT, assert_eventually};
+use tests::wait::{TIMEOUT, until};
 
 const EXPOSURE: (&str, &str) = (
     "exposure.js",
@@ -30,7 +30,7 @@ fn book(node: &HttpClient, account: &str, amount: i64) -> String {
 }
 
 fn exposure_of(node: &HttpClient, path: &str, value: &Value) -> Value {
-    assert_eventually("the exposure", TIMEOUT, || {
+    until("the exposure", TIMEOUT, || {
         let view = node.get(path).body;
         (view["value"] == *value).then_some(view)
     })
@@ -70,9 +70,7 @@ fn a_function_is_kept_up_to_date_on_one_node() {
 
 #[test]
 fn a_stream_a_worker_and_a_program_on_the_bus_see_each_value_through_the_loss_of_a_leader() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[EXPOSURE]);
     let node = cluster.any().http();
     let mut rates = NatsClient::connect(cluster.bus().port());
@@ -126,7 +124,7 @@ fn lose_leaders(cluster: &mut Cluster) {
 
 /// Checks that `Desk` emitted two messages, and that the trace of message `last` includes both reactive functions.
 fn check_the_desk(node: &HttpClient, last: &str) {
-    let desk = assert_eventually("two messages from the desk", TIMEOUT, || {
+    let desk = until("two messages from the desk", TIMEOUT, || {
         let page = node.get("/v1/workers/Desk/instances/ann/outbox").body;
         (page["messages"].as_array()?.len() == 2).then_some(page)
     });
@@ -139,7 +137,7 @@ fn check_the_desk(node: &HttpClient, last: &str) {
     assert_eq!(emitted[0], &json!({ "type": "ABOVE", "exposure": 1220 }));
     assert_eq!(emitted[1], &json!({ "type": "BELOW", "exposure": 820 }));
 
-    let trace = assert_eventually("the trace", TIMEOUT, || {
+    let trace = until("the trace", TIMEOUT, || {
         let trace = node.get(&format!("/v1/messages/{last}/trace")).body;
         let text = trace.to_string();
         [

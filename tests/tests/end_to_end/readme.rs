@@ -5,7 +5,7 @@ use std::process::Command;
 use serde_json::json;
 use tests::cluster::{HttpClient, Node, repository, run, troupe, troupe_binary};
 use tests::services::{Process, free_port};
-use tests::wait::{TIMEOUT, assert_eventually, until};
+use tests::wait::{TIMEOUT, until};
 
 /// Returns the README's code blocks in one language.
 fn blocks(language: &str) -> Vec<String> {
@@ -75,7 +75,7 @@ fn the_first_worker_behaves_as_documented() {
         }
     }
     let state = || node.get("/v1/workers/Counter/instances/apples").body["state"][0].clone();
-    assert_eventually("the state shown in the README", TIMEOUT, || {
+    until("the state shown in the README", TIMEOUT, || {
         (state()["total"] == 3).then_some(())
     });
     assert!(

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::json;
 use tests::cluster::{Cluster, CommandOutput, Node, Options, troupe, view};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
-use tests::wait::{TIMEOUT, assert_eventually, until};
+use tests::wait::{TIMEOUT, until};
 
 /// The timeout for a recovery and for shard moves.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
@@ -36,9 +36,7 @@ fn a_cluster_that_lost_two_of_three_nodes_recovers_from_the_third() {
         settings: format!("shards = {SHARDS}"),
         ..Options::default()
     };
-    let Some(mut cluster) = Cluster::start(3, &options) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &options);
     cluster.deploy(&[(FILE, WORKER), ("relay.js", RELAY)]);
     let mut acknowledged = BTreeMap::new();
     add(&cluster, &mut acknowledged, 0);
@@ -91,9 +89,7 @@ fn a_cluster_that_lost_two_of_three_nodes_recovers_from_the_third() {
 #[test]
 fn an_outdated_survivor_names_the_node_to_recover_from() {
     const ADVICE: &str = "recover the system group from node-4";
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.grow(2);
     let [current, outdated] = [3, 4].map(|at| cluster.nodes[at].url());
     // A crash loses the commit index of the last write. If that were node-5's only write, it would know no members.
@@ -163,7 +159,7 @@ fn await_ledger(cluster: &Cluster, acknowledged: &BTreeMap<u64, u64>) {
     let client = cluster.nodes[0].http();
     for (counter, expected) in acknowledged {
         let path = format!("/v1/workers/Ledger/instances/lk{counter}");
-        assert_eventually(
+        until(
             "a ledger to reach its acknowledged total",
             MOVE_TIMEOUT,
             || {

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use tests::cluster::{HttpClient, Node, repository};
-use tests::wait::{TIMEOUT, assert_eventually};
+use tests::wait::{TIMEOUT, until};
 
 /// Unpacks the node data archived in the `format` directory and starts a node on it.
 fn opened(format: &Path, directory: &Path) -> Node {
@@ -50,7 +50,7 @@ fn await_index(http: &HttpClient) {
         let page = http.get(&format!("/v1/instances?limit=1000&order={order}"));
         Some(page.body["instances"].as_array()?.len()).filter(|_| page.body["indexing"].is_null())
     };
-    assert_eventually("the instances to be indexed", TIMEOUT, || {
+    until("the instances to be indexed", TIMEOUT, || {
         listed("newest").filter(|count| *count > 0 && Some(*count) == listed("address"))
     });
 }
@@ -70,7 +70,7 @@ fn data_of_semantics_version_2_opens_and_accepts_messages() {
         &json!({ "amount": 1 }),
     );
     add.expect(200);
-    assert_eventually("the counter to increase", TIMEOUT, || {
+    until("the counter to increase", TIMEOUT, || {
         (counted() == Some(before + 1)).then_some(())
     });
 }

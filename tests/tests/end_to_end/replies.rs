@@ -23,9 +23,7 @@ export const Folder = act(() => spawn(Folder, 1, { result: noop() }), { limit: {
 
 #[test]
 fn any_node_gives_a_client_the_reply_of_a_worker() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[SHOP]);
     let call = |node: usize, worker: &str, body: &Value, key: &str| {
         let path = format!("/v1/workers/{worker}/messages?wait=reply");

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
 use tests::nats_client::NatsClient;
 use tests::services::{HttpServer, RecordedRequest};
-use tests::wait::{TIMEOUT, assert_eventually};
+use tests::wait::{TIMEOUT, until};
 
 /// Forwards each request to the service that the message names, and stores the replies.
 const GATE: (&str, &str) = (
@@ -44,7 +44,7 @@ fn send_via_worker(node: &HttpClient, to: &str, request: &Value) -> Value {
 
 /// Waits for `count` replies and returns them.
 fn answers(node: &HttpClient, count: usize) -> Vec<Value> {
-    assert_eventually("a reply from a service", TIMEOUT, || {
+    until("a reply from a service", TIMEOUT, || {
         let view = node.get("/v1/workers/Gate/instances/a").expect(200).body;
         let list = view["state"][0].as_array().unwrap().clone();
         (list.len() >= count).then_some(list)
@@ -142,9 +142,7 @@ fn no_host_is_allowed_by_default() {
 
 #[test]
 fn bus_publishes_to_real_subscribers() {
-    let Some(mut cluster) = Cluster::start(1, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(1, &Options::default());
     cluster.deploy(&[GATE]);
     let node = cluster.any().http();
     let mut subscriber = NatsClient::connect(cluster.bus().port());
@@ -188,7 +186,7 @@ fn log_writes_a_record_that_names_its_turn() {
     let node = cluster.any().http();
     let record = json!({ "level": "warn", "message": "stock is low", "item": "apples", "left": 3 });
     let receipt = send_via_worker(&node, "Log", &record);
-    let line = assert_eventually("the record in the node's log", TIMEOUT, || {
+    let line = until("the record in the node's log", TIMEOUT, || {
         let output = cluster.nodes[0].output();
         let line = output.lines().find(|line| line.contains("stock is low"))?;
         serde_json::from_str::<Value>(line).ok()
@@ -240,14 +238,12 @@ export const Order = act((self, { outbox, complete }) => waitFor(m => m.url, m =
 #[test]
 fn an_answer_is_posted_later_at_any_node() {
     let server = HttpServer::start(respond);
-    let Some(mut cluster) = Cluster::start(3, &allowing(&server)) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &allowing(&server));
     cluster.deploy(&[ORDER]);
     let order = json!({ "id": 1, "url": format!("http://{}/links", server.host()) });
     let path = "/v1/workers/Order/messages?wait=turn";
     cluster.any().http().post(path, &order).expect(200);
-    let request = assert_eventually("the request", TIMEOUT, || {
+    let request = until("the request", TIMEOUT, || {
         server.requests().into_iter().next()
     });
     let body: Value = serde_json::from_str(&request.body).unwrap();
@@ -259,7 +255,7 @@ fn an_answer_is_posted_later_at_any_node() {
         "{notify}"
     );
     let answers = &notify[at..];
-    assert_eventually("the response", TIMEOUT, || {
+    until("the response", TIMEOUT, || {
         let sent = cluster
             .any()
             .http()
@@ -289,7 +285,7 @@ fn an_answer_is_posted_later_at_any_node() {
     for state in ["open", "checking"] {
         node.post(answers, &interim(state)).expect(200);
     }
-    assert_eventually("the progress reports", TIMEOUT, || {
+    until("the progress reports", TIMEOUT, || {
         let sent = node.get("/v1/workers/Order/instances/1/outbox").text;
         (sent.contains("\"open\"") && sent.contains("checking")).then_some(())
     });
@@ -299,7 +295,7 @@ fn an_answer_is_posted_later_at_any_node() {
     let other = json!({ "paid": false });
     node.post(answers, &other)
         .expect_problem(410, "E-late-answer");
-    let order = assert_eventually("the end", TIMEOUT, || {
+    let order = until("the end", TIMEOUT, || {
         let view = node.get("/v1/workers/Order/instances/1").expect(200).body;
         (view["status"] == "completed").then_some(view)
     });

@@ -4,7 +4,7 @@
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
 use tests::nats_client::NatsClient;
-use tests::wait::{TIMEOUT, assert_eventually, until};
+use tests::wait::{TIMEOUT, until};
 
 /// Returns a script that stores the received orders by customer.
 fn listener(subscribe: &str) -> String {
@@ -35,9 +35,7 @@ fn await_listener(client: &mut NatsClient, node: &HttpClient, subject: &str) {
 
 #[test]
 fn a_subject_message_reaches_the_instance_of_its_key_once() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[("orders.js", &listener("orders.>"))]);
     let mut client = NatsClient::connect(cluster.bus().port());
     let node = cluster.nodes[0].http();
@@ -48,7 +46,7 @@ fn a_subject_message_reaches_the_instance_of_its_key_once() {
     }
     client.publish("orders", None, r#"{"customer":"ann","number":99}"#);
     client.publish("orders.text", None, "no JSON");
-    assert_eventually("all published messages", TIMEOUT, || {
+    until("all published messages", TIMEOUT, || {
         let all = received(&node, "ann").len() >= 50 && !received(&node, "unknown").is_empty();
         all.then_some(())
     });
@@ -57,7 +55,7 @@ fn a_subject_message_reaches_the_instance_of_its_key_once() {
     assert_eq!(received(&node, "unknown"), ["no JSON"]);
     // The worker's `key` function throws on `null`. The publisher cannot be told, so the message becomes a dead letter.
     client.publish("orders.none", None, "null");
-    let letter = assert_eventually(
+    let letter = until(
         "a dead letter for the message without a key",
         TIMEOUT,
         || {
@@ -92,9 +90,7 @@ fn a_stream_is_processed_once_across_the_failure_of_each_node() {
         jetstream: true,
         ..Options::default()
     };
-    let Some(mut cluster) = Cluster::start(3, &options) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &options);
     let mut client = NatsClient::connect(cluster.bus().port());
     // The worker is deployed before its stream exists.
     cluster.deploy(&[("orders.js", &listener("jetstream:ORDERS"))]);
@@ -118,12 +114,12 @@ fn a_stream_is_processed_once_across_the_failure_of_each_node() {
         let before = killed * 200;
         publish(&mut client, before + 1..=before + 200);
         let other = cluster.nodes[(killed as usize + 1) % 3].http();
-        assert_eventually("the first orders of the batch", TIMEOUT, || {
+        until("the first orders of the batch", TIMEOUT, || {
             (all(&other).len() as u64 > before).then_some(())
         });
         cluster.nodes[killed as usize].kill();
         cluster.nodes[killed as usize].restart();
-        assert_eventually("all orders published so far", 4 * TIMEOUT, || {
+        until("all orders published so far", 4 * TIMEOUT, || {
             (all(&other).len() as u64 >= before + 200).then_some(())
         });
     }
@@ -161,25 +157,25 @@ fn order(client: &mut NatsClient, numbers: &[u64]) {
 }
 
 fn await_orders(node: &HttpClient, expected: &[u64]) {
-    assert_eventually(&format!("the orders {expected:?}"), TIMEOUT, || {
+    until(&format!("the orders {expected:?}"), TIMEOUT, || {
         (received(node, "ann").len() >= expected.len()).then_some(())
     });
     assert_eq!(received(node, "ann"), expected);
 }
 
 /// Starts one node with a stream, and waits until its worker has received the orders 1 to 3.
-fn start_with_three_orders(retention: &str) -> Option<(Cluster, NatsClient)> {
+fn start_with_three_orders(retention: &str) -> (Cluster, NatsClient) {
     let options = Options {
         jetstream: true,
         ..Options::default()
     };
-    let mut cluster = Cluster::start(1, &options)?;
+    let mut cluster = Cluster::start(1, &options);
     let mut client = NatsClient::connect(cluster.bus().port());
     make_stream_with_retention(&mut client, retention);
     cluster.deploy(&[("orders.js", &listener("jetstream:ORDERS"))]);
     order(&mut client, &[1, 2, 3]);
     await_orders(&cluster.any().http(), &[1, 2, 3]);
-    Some((cluster, client))
+    (cluster, client)
 }
 
 /// Waits until the node reports a failing subscription, and returns the reason.
@@ -199,9 +195,7 @@ fn await_subscription_error(node: &HttpClient) -> String {
 
 #[test]
 fn a_recreated_stream_is_consumed_from_its_start() {
-    let Some((cluster, mut client)) = start_with_three_orders("limits") else {
-        return;
-    };
+    let (cluster, mut client) = start_with_three_orders("limits");
     let node = cluster.any().http();
     jetstream(&mut client, "STREAM.DELETE.ORDERS", &Value::Null);
     until("the missing stream to be reported", TIMEOUT, || {
@@ -232,9 +226,7 @@ fn consumer(client: &mut NatsClient) -> Value {
 fn a_deleted_consumer_is_recreated_without_duplicates() {
     // A work-queue stream accepts only consumers that start at its first message.
     for (retention, deliver_policy) in [("limits", "by_start_sequence"), ("workqueue", "all")] {
-        let Some((mut cluster, mut client)) = start_with_three_orders(retention) else {
-            return;
-        };
+        let (mut cluster, mut client) = start_with_three_orders(retention);
         // After a restart, the node reads the consumer's position.
         cluster.nodes[0].kill();
         cluster.nodes[0].restart();
@@ -254,9 +246,7 @@ fn a_deleted_consumer_is_recreated_without_duplicates() {
 
 #[test]
 fn a_stream_is_consumed_from_its_start_after_nats_loses_its_data() {
-    let Some((mut cluster, _)) = start_with_three_orders("limits") else {
-        return;
-    };
+    let (mut cluster, _) = start_with_three_orders("limits");
     cluster.bus().restart_empty();
     let mut client = NatsClient::connect(cluster.bus().port());
     make_stream(&mut client);
@@ -266,9 +256,7 @@ fn a_stream_is_consumed_from_its_start_after_nats_loses_its_data() {
 
 #[test]
 fn unusual_subjects_and_headers_do_not_stall_a_stream() {
-    let Some((cluster, mut client)) = start_with_three_orders("limits") else {
-        return;
-    };
+    let (cluster, mut client) = start_with_three_orders("limits");
     let node = cluster.nodes[0].http();
     client.publish("orders.zürich", None, r#"{"customer":"ann","number":4}"#);
     client.publish("orders.a*b", None, r#"{"customer":"ann","number":5}"#);

@@ -29,9 +29,7 @@ fn sum(client: &HttpClient) -> Option<u64> {
 
 #[test]
 fn a_suspended_leader_serves_no_stale_reads() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[COUNTER]);
     let acknowledged = AtomicU64::new(0);
     let first = cluster.any().http();

@@ -10,16 +10,16 @@ use std::path::PathBuf;
 use harness::{Run, compile, in_node, run};
 
 /// Returns the directory that contains `node_modules`.
-fn installed() -> Option<PathBuf> {
-    let list = tests::services::packages()?;
-    Some(list.canonicalize().unwrap().parent().unwrap().to_owned())
+fn installed() -> PathBuf {
+    let list = tests::services::packages();
+    list.canonicalize().unwrap().parent().unwrap().to_owned()
 }
 
-fn compare(sample: &str) -> Option<Run> {
-    let directory = installed()?;
+fn compare(sample: &str) -> Run {
+    let directory = installed();
     let run = run(&compile(&directory, sample));
     assert_eq!(run.results, in_node(&directory, sample));
-    Some(run)
+    run
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn a_template_from_the_top_level_is_compiled_at_deploy_time() {
     let sample = "import Handlebars from 'handlebars';
         const list = Handlebars.compile('{{#each items}}<li>{{this}}</li>{{/each}}');
         const use = round => list({ items: [round, 'a'] });";
-    let Some(run) = compare(sample) else { return };
+    let run = compare(sample);
     assert!(run.stored_bytes < 2048, "{}", run.stored_bytes);
 }
 
@@ -82,13 +82,13 @@ fn an_idle_instance_that_has_used_zod_stores_under_4_kib() {
     let sample = "import { z } from 'zod';
         const Order = z.object({ id: z.string().min(1), cents: z.number().int().positive() });
         const use = round => Order.parse({ id: 'a', cents: round + 1 });";
-    let Some(run) = compare(sample) else { return };
+    let run = compare(sample);
     assert!(run.stored_bytes < 4096, "{}", run.stored_bytes);
 }
 
 #[test]
 fn each_instance_has_its_own_module_state() {
-    let Some(directory) = installed() else { return };
+    let directory = installed();
     let sample = "import uniqueId from 'lodash-es/uniqueId.js'; const use = () => uniqueId();";
     let program = compile(&directory, sample);
     for _ in 0..2 {

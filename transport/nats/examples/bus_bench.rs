@@ -31,10 +31,7 @@ async fn main() {
     let mut own = None;
     let url = match std::env::args().nth(1) {
         Some(url) => url,
-        None => match NatsServer::start() {
-            Some(started) => own.insert(started).url(),
-            None => return,
-        },
+        None => own.insert(NatsServer::start()).url(),
     };
     let options = NatsOptions::new(url);
     let client = NatsBus::connect(&options).await.unwrap();

@@ -93,7 +93,7 @@ fn apply(request: Request, server: Option<Server>) -> Result<Server> {
             std::fs::create_dir_all(directory)?;
             let mut arguments = vec!["--log", log.to_str().context("invalid directory")?];
             arguments.extend(request.command.iter().map(String::as_str));
-            Server::Nats(NatsServer::start_with(&arguments).context("NATS is not installed")?)
+            Server::Nats(NatsServer::start_with(&arguments))
         }
         (Action::Program, earlier) => {
             drop(earlier);

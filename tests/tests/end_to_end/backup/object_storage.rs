@@ -21,16 +21,16 @@ struct Storage {
 }
 
 impl Storage {
-    fn start() -> Option<Storage> {
+    fn start() -> Storage {
         let directory = tempfile::tempdir().unwrap();
         // As an editor on Windows would save it.
         let saved = format!("\u{feff}# public key: {PUBLIC_KEY}\r\n{PRIVATE_KEY} \r\n");
         std::fs::write(directory.path().join("key.txt"), saved).unwrap();
         std::fs::write(directory.path().join("other.txt"), OTHER_PRIVATE_KEY).unwrap();
-        Some(Storage {
-            server: S3Server::start()?,
+        Storage {
+            server: S3Server::start(),
             directory,
-        })
+        }
     }
 
     /// Returns a shell command in which `troupe` is the binary.
@@ -112,9 +112,8 @@ fn await_backup(node: &Node) {
 
 #[test]
 fn a_destroyed_cluster_is_restored_from_its_scheduled_backup() {
-    let (Some(storage), Some(nats)) = (Storage::start(), NatsServer::start()) else {
-        return;
-    };
+    let storage = Storage::start();
+    let nats = NatsServer::start();
     let three = |prefix: &str, more: &str| {
         [1, 2, 3].map(|at| {
             storage.node(
@@ -181,9 +180,7 @@ fn restore_and_compare(storage: &Storage, mut new: [Node; 3], before: &[Value]) 
 
 #[test]
 fn backups_are_encrypted_and_piped_and_failures_name_their_cause() {
-    let Some(mut storage) = Storage::start() else {
-        return;
-    };
+    let mut storage = Storage::start();
     let mut nodes = [storage.node("node", "")];
     start_all(&mut nodes);
     let [node] = &nodes;
@@ -342,9 +339,7 @@ fn peak_kib(storage: &Storage, line: &str) -> u64 {
 #[cfg(target_os = "linux")]
 fn uploads_and_downloads_take_the_same_memory_for_ten_times_the_data() {
     const MIB: usize = 40;
-    let Some(storage) = Storage::start() else {
-        return;
-    };
+    let storage = Storage::start();
     let cluster = Cluster::single(&options());
     let node = &cluster.nodes[0];
     deploy(
@@ -356,7 +351,7 @@ fn uploads_and_downloads_take_the_same_memory_for_ten_times_the_data() {
     let peaks = [(0, MIB), (MIB, 10 * MIB)].map(|(from, until)| {
         for at in from..until {
             let path = format!("/v1/workers/Sink/instances/{at}/messages");
-            assert_eventually("the message to be accepted", TIMEOUT, || {
+            until("the message to be accepted", TIMEOUT, || {
                 (node.http().post(&path, &body).status < 300).then_some(())
             });
         }
@@ -384,9 +379,7 @@ fn uploads_and_downloads_take_the_same_memory_for_ten_times_the_data() {
 
 #[test]
 fn scheduled_incremental_backups_keep_their_base_and_are_restored() {
-    let Some(storage) = Storage::start() else {
-        return;
-    };
+    let storage = Storage::start();
     let mut old = [storage.node("old", "--backup-full-every 100")];
     start_all(&mut old);
     deploy(&storage, &old[0], BANK);

@@ -59,9 +59,7 @@ fn a_paused_restore_holds_requests_beyond_their_timeouts_until_it_is_resumed() {
         jetstream: true,
         ..options()
     };
-    let Some(mut cluster) = Cluster::start(1, &options) else {
-        return;
-    };
+    let mut cluster = Cluster::start(1, &options);
     cluster.deploy(&[("order.js", SCRIPT)]);
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("test.backup");

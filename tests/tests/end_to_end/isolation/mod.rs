@@ -4,7 +4,7 @@ mod slow_readers;
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, CommandOutput, HttpClient, Options, troupe};
-use tests::wait::{TIMEOUT, assert_eventually, until};
+use tests::wait::{TIMEOUT, until};
 
 const SCRIPT: (&str, &str) = (
     "runaway.js",
@@ -33,9 +33,7 @@ fn backlog_of_tree(http: &HttpClient) -> Option<Value> {
 
 #[test]
 fn multiplying_children_are_paused_and_killed_across_a_failover() {
-    let Some(mut cluster) = Cluster::start(3, &four_shards()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &four_shards());
     cluster.deploy(&[SCRIPT]);
     let http = cluster.any().http();
     // `Tree` spawns children without bound, so throttle it to keep the instance count small on any machine.
@@ -59,7 +57,7 @@ fn multiplying_children_are_paused_and_killed_across_a_failover() {
     let killed = run(&cluster, &["kill", "--all", "Tree", "-o", "json"]).expect_code(0);
     assert!(killed.json()["queued"].as_u64().unwrap() > 0);
     // If any queued child had survived the kill, it would spawn more and the queue would never empty.
-    assert_eventually("the queue of children to empty", TIMEOUT, || {
+    until("the queue of children to empty", TIMEOUT, || {
         backlog_of_tree(&http).filter(Value::is_null)
     });
     let unknown = http.post("/v1/workers/Trees/kill", &Value::Null);

@@ -28,14 +28,14 @@ struct Scene {
 }
 
 impl Scene {
-    fn new(nodes: usize) -> Option<Scene> {
+    fn new(nodes: usize) -> Scene {
         let server = TcpListener::bind("127.0.0.1:0").unwrap();
         let host = server.local_addr().unwrap();
         let options = Options {
             settings: format!("http_allow = ['{host}']"),
             ..Options::with_groups(1)
         };
-        let cluster = Cluster::start(nodes, &options)?;
+        let cluster = Cluster::start(nodes, &options);
         cluster.deploy(&[("read.js", SCRIPT)]);
         let mut open = Vec::new();
         for run in 0..RUNS {
@@ -56,11 +56,11 @@ impl Scene {
             }
             open.push(socket);
         }
-        Some(Scene {
+        Scene {
             cluster,
             server,
             open,
-        })
+        }
     }
 
     fn command(&self, words: &[&str]) {
@@ -122,9 +122,7 @@ fn head(media_type: &str, length: usize) -> String {
 
 #[test]
 fn requests_survive_a_split_and_a_transfer_of_leadership() {
-    let Some(mut scene) = Scene::new(3) else {
-        return;
-    };
+    let mut scene = Scene::new(3);
     let next = format!("node-{}", (scene.cluster.leader_of_shard(0) + 1) % 3 + 1);
     scene.command(&["cluster", "split", "--groups", "2", "--yes"]);
     scene.command(&["cluster", "transfer", "--shard", "0", "--to", &next]);
@@ -134,18 +132,14 @@ fn requests_survive_a_split_and_a_transfer_of_leadership() {
 
 #[test]
 fn requests_survive_the_stop_of_their_leader() {
-    let Some(mut scene) = Scene::new(3) else {
-        return;
-    };
+    let mut scene = Scene::new(3);
     let stopped = scene.stop_leader();
     scene.check((stopped + 1) % 3);
 }
 
 #[test]
 fn a_single_node_finishes_its_requests_before_it_stops() {
-    let Some(mut scene) = Scene::new(1) else {
-        return;
-    };
+    let mut scene = Scene::new(1);
     scene.stop_leader();
     scene.cluster.nodes[0].restart();
     scene.check(0);

@@ -165,9 +165,7 @@ fn a_batch_acts_on_exactly_the_set_of_its_dry_run_and_reports_each_failure() {
 #[test]
 fn a_batch_survives_the_loss_of_each_node_and_restarts_no_instance_twice() {
     const INSTANCES: usize = 300;
-    let Some(mut cluster) = Cluster::start(3, &few_shards()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &few_shards());
     cluster.deploy(&[("waiter.js", WAITER)]);
     let node = cluster.nodes[0].http();
     start_waiters(&node, INSTANCES);
@@ -219,7 +217,7 @@ fn a_cancelled_batch_counts_exactly_the_instances_that_it_changed() {
         || node.get("/v1/instances/counts").body["workers"][0]["statuses"]["paused"].as_u64();
     until("the first pause", TIMEOUT, paused);
     node.delete(&format!("/v1/batches/{id}")).expect(200);
-    tests::wait::assert_eventually("the final count", TIMEOUT, || {
+    tests::wait::until("the final count", TIMEOUT, || {
         (finished(&node, "batches", &id)["succeeded"].as_u64() == paused()).then_some(())
     });
 }

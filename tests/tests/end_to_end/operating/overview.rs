@@ -4,7 +4,7 @@
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options, troupe};
 use tests::services::HttpServer;
-use tests::wait::{TIMEOUT, assert_eventually};
+use tests::wait::{TIMEOUT, until};
 
 const ORDERS: &str = r#"
 export const Order = act((self, { complete }) => withState(() => ({}), order => whileLoop(() =>
@@ -61,7 +61,7 @@ fn create_orders(node: &HttpClient) {
     let mut last_ms = started("/v1/workers/Note/instances/a0");
     for (number, key) in (1..).zip(["a1", "a2", "a3", "b4", "b5", "b6"]) {
         // Each shard has its own clock, and these may differ slightly.
-        assert_eventually("a later time", TIMEOUT, || {
+        until("a later time", TIMEOUT, || {
             let now = std::time::UNIX_EPOCH.elapsed().unwrap();
             (now.as_millis() > u128::from(last_ms) + 20).then_some(())
         });
@@ -241,7 +241,7 @@ fn the_open_requests_of_services_are_counted_and_listed() {
             "requests",
         )
     };
-    let (calls, mails) = assert_eventually("all requests", TIMEOUT, || {
+    let (calls, mails) = until("all requests", TIMEOUT, || {
         let (calls, mails) = (requests("Http"), requests("Mail"));
         let failed = calls.iter().filter(|call| call["status"] == "backing-off");
         (failed.count() == 5 && mails.len() == 2).then_some((calls, mails))

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options, troupe};
-use tests::wait::{TIMEOUT, assert_eventually, until};
+use tests::wait::{TIMEOUT, until};
 
 const ACCOUNTS: usize = 12;
 const TRANSFERS: usize = 16;
@@ -45,9 +45,7 @@ fn call(node: &HttpClient, account: usize, message: &Value) -> Value {
 
 #[test]
 fn transfers_arrive_once_and_in_order_when_the_leader_is_killed() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[("bank.js", BANK)]);
     let leader = cluster.leader_of_shard(0);
     let (node, done) = (cluster.nodes[(leader + 1) % 3].http(), AtomicUsize::new(0));
@@ -75,7 +73,7 @@ fn transfers_arrive_once_and_in_order_when_the_leader_is_killed() {
         cluster.nodes[leader].restart();
     });
     for account in 0..ACCOUNTS {
-        let statement = assert_eventually("all deposits", TIMEOUT, || {
+        let statement = until("all deposits", TIMEOUT, || {
             let statement = call(&node, account, &json!({ "type": "statement" }));
             (statement["received"].as_array()?.len() >= TRANSFERS).then_some(statement)
         });

@@ -29,9 +29,7 @@ fn drain_and_undrain(node: &Node) {
 
 #[test]
 fn every_node_responds_with_the_change_that_it_made() {
-    let Some(cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let cluster = Cluster::start(3, &Options::default());
     for change in [deploy_and_undeploy, drain_and_undrain] {
         for node in &cluster.nodes {
             (0..ROUNDS).for_each(|_| change(node));

@@ -16,9 +16,7 @@ const TRANSFERRED: u32 = 9;
 
 #[test]
 fn leadership_is_transferred_and_rebalanced() {
-    let Some(mut cluster) = Cluster::start(3, &Options::with_groups(16)) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::with_groups(16));
     cluster.deploy(&[(FILE, WORKER)]);
     let mut oracle = Oracle::start(&cluster.urls(), Load::seeded());
     oracle.await_progress(PROGRESS, MOVE_TIMEOUT);

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use tests::cluster::{Cluster, Options, troupe};
-use tests::wait::{TIMEOUT, assert_eventually};
+use tests::wait::{TIMEOUT, until};
 
 const REPORT: (&str, &str) = (
     "report.js",
@@ -36,7 +36,7 @@ fn a_schedule_is_paused_resumed_and_triggered() {
         (got.code == 0).then(|| got.json()["status"].clone())
     };
     let is_done = |run: &str| status(run) == Some(json!("completed"));
-    assert_eventually("the end of the run", TIMEOUT, || {
+    until("the end of the run", TIMEOUT, || {
         is_done(run.as_str().unwrap()).then_some(())
     });
 }
@@ -61,7 +61,7 @@ fn runs_for_past_times_are_started_once() {
     let (from, to) = ("2026-01-01T00:00:00Z", "2026-03-01T06:00:00Z");
     let started = backfill("Report", from, to).expect_code(0);
     assert_eq!(started.stdout.lines().collect::<Vec<_>>(), expected);
-    assert_eventually("a run for each time", TIMEOUT, || {
+    until("a run for each time", TIMEOUT, || {
         (runs().len() == 3).then_some(())
     });
     let before = runs();
@@ -72,7 +72,7 @@ fn runs_for_past_times_are_started_once() {
         again.stderr
     );
     backfill("Report", "2026-04-01T00:00:00Z", "2026-04-01T06:00:00Z").expect_code(0);
-    assert_eventually("a run for the next time", TIMEOUT, || {
+    until("a run for the next time", TIMEOUT, || {
         (runs().len() == 4).then_some(())
     });
     assert!(before.iter().all(|run| runs().contains(run)));

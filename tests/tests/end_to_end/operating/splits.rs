@@ -131,9 +131,7 @@ fn assert_restore_regroups(node: &Node) {
 
 #[test]
 fn transfer_and_recover_take_any_shard_and_act_on_its_group() {
-    let Some(mut cluster) = Cluster::start(3, &options("shards = 6\ngroups = 3")) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &options("shards = 6\ngroups = 3"));
     cluster.deploy(&[TALLY]);
     let node = &cluster.nodes[0];
     let moved = command(node, "cluster transfer --shard 3 --to node-3").expect_code(0);
@@ -167,9 +165,7 @@ fn transfer_and_recover_take_any_shard_and_act_on_its_group() {
 #[test]
 fn both_halves_are_recovered_from_a_node_that_missed_the_split() {
     // With five nodes, the system group keeps its quorum when a group loses two of its three replicas.
-    let Some(mut cluster) = Cluster::start(5, &options("shards = 4\ngroups = 1")) else {
-        return;
-    };
+    let mut cluster = Cluster::start(5, &options("shards = 4\ngroups = 1"));
     cluster.deploy(&[TALLY]);
     add_to_all(&cluster.nodes[0], 1);
     cluster.await_equal_replicas(TIMEOUT);

@@ -45,9 +45,7 @@ fn contains(directory: &Path, text: &[u8]) -> bool {
 
 #[test]
 fn a_compaction_removes_erased_data_from_every_node() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[("documents.js", SCRIPT)]);
     let url = cluster.nodes[0].url();
     // No compression shortens a text without repetitions.

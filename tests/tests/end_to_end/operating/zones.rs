@@ -34,9 +34,7 @@ fn await_metric(node: &Node, line: &str) {
 
 #[test]
 fn all_nodes_are_replaced_in_turn_as_soon_as_each_is_redundant() {
-    let Some(mut cluster) = Cluster::start(3, &options()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &options());
     cluster.deploy(&[(FILE, WORKER)]);
     let mut oracle = Oracle::start(&cluster.urls(), Load::seeded());
     oracle.await_progress(20, MOVE_TIMEOUT);
@@ -64,9 +62,7 @@ fn all_nodes_are_replaced_in_turn_as_soon_as_each_is_redundant() {
 
 #[test]
 fn a_cluster_survives_the_loss_of_its_largest_zone() {
-    let Some(mut cluster) = Cluster::start(3, &options()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &options());
     cluster.grow(1);
     for (node, zone) in cluster.nodes.iter_mut().zip(["a", "a", "b", "c"]) {
         node.variables

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options, troupe};
-use tests::wait::{TIMEOUT, assert_eventually};
+use tests::wait::{TIMEOUT, until};
 
 use super::forks::BANK;
 
@@ -50,7 +50,7 @@ fn money_is_conserved_at_every_point_in_time() {
             .body;
     }
     let instances = ACCOUNTS.map(|account| format!("Account/{account}"));
-    let steps = assert_eventually("all money to arrive", TIMEOUT, || {
+    let steps = until("all money to arrive", TIMEOUT, || {
         let page = node.get("/v1/workers/Account/instances").expect(200).body;
         let instances = page["instances"].as_array().unwrap().iter();
         let steps: Vec<u64> = instances.map(|one| one["step"].as_u64().unwrap()).collect();

@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
 use tests::services::Process;
-use tests::wait::{TIMEOUT, assert_eventually};
+use tests::wait::{TIMEOUT, until};
 
 /// Transfers between accounts, with delays and random ids.
 pub(super) const BANK: &str = "
@@ -58,7 +58,7 @@ fn an_unchanged_fork_matches_history_from_every_step() {
     }
     let last = transfer("ann", "carl", 40, "outcome").expect(200);
     let last = last.text_of("instance");
-    assert_eventually("all money to arrive", TIMEOUT, || {
+    until("all money to arrive", TIMEOUT, || {
         let page = node.get("/v1/workers/Account/instances").expect(200).body;
         let instances = page["instances"].as_array().unwrap().iter();
         let steps: u64 = instances.map(|one| one["step"].as_u64().unwrap()).sum();
@@ -147,12 +147,12 @@ export const Order = act(() => withState(() => 0, seen => sequence([
         &json!({ "key": "1" }),
     )
     .expect(200);
-    assert_eventually("the first value", TIMEOUT, || {
+    until("the first value", TIMEOUT, || {
         (node.get(order).body["step"] == 3).then_some(())
     });
     node.post("/v1/workers/Stock/messages?wait=turn", &json!({}))
         .expect(200);
-    assert_eventually("the second value", TIMEOUT, || {
+    until("the second value", TIMEOUT, || {
         (node.get(order).body["state"][0] == 1).then_some(())
     });
     node.delete(&format!("{order}?undo=true&wait=outcome"))
@@ -194,7 +194,7 @@ export const Parent = act(async (self, { config }) => {
         let start = json!({ "key": key, "config": { "kills": kills } });
         node.post("/v1/workers/Parent/instances?wait=turn", &start)
             .expect(200);
-        assert_eventually("the child to end", TIMEOUT, || {
+        until("the child to end", TIMEOUT, || {
             let page = node.get("/v1/workers/Quiet/instances").expect(200).body;
             let instances = page["instances"].as_array().unwrap().iter();
             let ended = instances.filter(|one| one["step"] == 2);

@@ -5,7 +5,7 @@ use std::net::TcpStream;
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Response};
-use tests::wait::{TIMEOUT, assert_eventually, until};
+use tests::wait::{TIMEOUT, until};
 
 use super::access::{start_secured, token};
 
@@ -80,7 +80,7 @@ fn open_bank(admin: &Client<'_>) -> String {
     admin
         .post("/v1/workers/Payment/messages?wait=turn", &payment)
         .expect(200);
-    assert_eventually("the payment to be booked", TIMEOUT, || {
+    until("the payment to be booked", TIMEOUT, || {
         let payment = admin.get("/v1/workers/Payment/instances/1").body;
         (payment["step"] == 3).then_some(())
     });

@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::json;
 use tests::cluster::{Cluster, Options, run, troupe_binary};
 use tests::services::{HttpServer, RecordedRequest};
-use tests::wait::{TIMEOUT, assert_eventually};
+use tests::wait::{TIMEOUT, until};
 
 const SECRET: &str = "sk_live_0b5e7c9d2f4a6183";
 
@@ -30,7 +30,7 @@ fn repeat(received: &RecordedRequest) -> Option<String> {
 /// Returns the files below a directory that contain the secret.
 fn with_secret(directory: &Path) -> Vec<String> {
     // The running node may rename or delete a file during the scan. Skipping that file could miss the secret.
-    assert_eventually("a complete scan of the data", TIMEOUT, || {
+    until("a complete scan of the data", TIMEOUT, || {
         match scan(directory) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
             found => Some(found.unwrap()),
@@ -120,7 +120,7 @@ fn a_secret_appears_in_no_state_log_or_backup() {
     node.post_with("/v1/workers/Pay/messages", &headers, &order.to_string())
         .expect(202);
 
-    let state = assert_eventually("the server's response in the state", TIMEOUT, || {
+    let state = until("the server's response in the state", TIMEOUT, || {
         let shown = node.call_with("GET", "/v1/workers/Pay/instances/a", &headers, "");
         let state = shown.body["state"][0].clone();
         state.is_string().then_some(state)

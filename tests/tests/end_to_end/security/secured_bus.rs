@@ -45,9 +45,7 @@ fn bus_clients_are_limited_to_their_permissions() {
         settings: format!("secrets = {own:?}\n"),
         ..Options::default()
     };
-    let Some(mut cluster) = Cluster::start(3, &options) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &options);
     let port = cluster.bus().port();
     let node = cluster.any().http();
     let bearer = format!("Bearer {admin}");
@@ -117,9 +115,7 @@ fn a_node_logs_a_rejected_bus_key_and_connects_with_a_new_one() {
     let right = std::fs::read_to_string(own.join("bus.key")).unwrap();
     let wrong = nkeys::KeyPair::new_user().seed().unwrap();
     std::fs::write(own.join("bus.key"), wrong).unwrap();
-    let Some(server) = NatsServer::start_with(&["--config", file.to_str().unwrap()]) else {
-        return;
-    };
+    let server = NatsServer::start_with(&["--config", file.to_str().unwrap()]);
     let arguments = ["--cluster", "test", "--bus", &server.url(), "--secrets"].map(str::to_owned);
     let arguments = [arguments.as_slice(), &[own.display().to_string()]].concat();
     let mut node = Node::new("node-1", &directory.path().join("node-1"), &arguments);

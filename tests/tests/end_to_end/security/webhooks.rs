@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use ring::hmac;
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
-use tests::wait::{TIMEOUT, assert_eventually};
+use tests::wait::{TIMEOUT, until};
 
 use super::access::token;
 
@@ -68,7 +68,7 @@ fn deploy(node: &HttpClient, admin: &str) {
 /// Returns the messages that an instance has received, once there are at least `count`.
 fn seen(node: &HttpClient, admin: &str, key: &str, count: usize) -> Vec<Value> {
     let path = format!("/v1/workers/Inbox/instances/{key}/messages?wait=reply");
-    assert_eventually("the deliveries", TIMEOUT, || {
+    until("the deliveries", TIMEOUT, || {
         let list = node.post_with(&path, &[("Authorization", admin)], r#"{"type":"list"}"#);
         list.body
             .as_array()

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options, run, troupe, troupe_binary};
 use tests::services::{HttpServer, RecordedRequest};
-use tests::wait::{TIMEOUT, assert_eventually, until};
+use tests::wait::{TIMEOUT, until};
 
 const ORDERS: usize = 1000;
 const CLIENTS: usize = 8;
@@ -135,7 +135,7 @@ fn assert_charged_once(cluster: &Cluster, books: &Mutex<Books>, orders: usize) -
     let node = cluster.any().http();
     for order in 1..=orders {
         let path = format!("/v1/workers/Order/instances/{order}");
-        let view = assert_eventually("the end of an order", 4 * TIMEOUT, || {
+        let view = until("the end of an order", 4 * TIMEOUT, || {
             let view = node.get(&path).expect(200).body;
             let has_ended = view["status"] == "completed" || view["status"] == "failed";
             has_ended.then_some(view)
@@ -219,11 +219,8 @@ fn async_order_count() -> usize {
 #[test]
 fn async_orders_are_charged_once_across_failovers_and_a_migration() {
     let (books, server, options) = provider();
-    let (Some(packages), Some(mut cluster)) =
-        (tests::services::packages(), Cluster::start(3, &options))
-    else {
-        return;
-    };
+    let packages = tests::services::packages();
+    let mut cluster = Cluster::start(3, &options);
     let directory = tempfile::tempdir().unwrap();
     let modules = packages
         .canonicalize()

@@ -20,7 +20,7 @@ fn a_stuck_call_is_shown_and_can_be_retried_answered_or_failed() {
     let node = cluster.any().http();
     let path = |key: &str| format!("/v1/workers/Order/instances/{key}");
     let call_after = |key: &str, attempts: u64| {
-        assert_eventually("a failed attempt", TIMEOUT, || {
+        until("a failed attempt", TIMEOUT, || {
             let call = node.get(&path(key)).expect(200).body["calls"][0].clone();
             (call["attempts"] == attempts).then_some(call)
         })

@@ -269,9 +269,7 @@ fn bad_frames_close_the_socket_and_bad_values_fail_the_call() {
 
 #[test]
 fn a_handler_outlives_its_node_and_a_deferred_request_its_host() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[READER]);
     let leader = cluster.leader_of_shard(
         cluster::shard_of(

@@ -29,17 +29,13 @@ fn operation(jaeger: &Jaeger, name: &str) -> (String, Span) {
 
 #[test]
 fn the_nodes_own_work_is_traced() {
-    let Some(jaeger) = Jaeger::start() else {
-        return;
-    };
+    let jaeger = Jaeger::start();
     let options = Options {
         otlp: Some(jaeger.otlp_url()),
         settings: "shards = 1\n".to_owned(),
         ..Options::default()
     };
-    let Some(mut cluster) = Cluster::start(3, &options) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &options);
     let leader = cluster.leader_of_shard(0);
     let (http, url) = (cluster.nodes[leader].http(), cluster.nodes[leader].url());
     let deploy = |source: &str| {
@@ -166,9 +162,7 @@ fn ok(_: &tests::services::RecordedRequest) -> Option<String> {
 
 #[test]
 fn the_standard_variables_select_endpoint_name_and_sampler() {
-    let Some(jaeger) = Jaeger::start() else {
-        return;
-    };
+    let jaeger = Jaeger::start();
     let (directory, server) = (tempfile::tempdir().unwrap(), HttpServer::start(ok));
     let variables = [
         ("OTEL_EXPORTER_OTLP_ENDPOINT", &*jaeger.otlp_http_url()),
@@ -235,7 +229,7 @@ fn histograms_count_requests_commits_flushes_turns_and_service_calls() {
     }
     // The counter of turns is updated after their results are sent.
     let turns = r#"troupe_worker_turns_total{namespace="default",worker="Fetcher"}"#;
-    let metrics = tests::wait::assert_eventually(
+    let metrics = tests::wait::until(
         "the same number of turns in both metrics",
         tests::wait::TIMEOUT,
         || {

@@ -124,12 +124,8 @@ start Trip
 
 #[test]
 fn a_saga_is_one_tree_through_the_loss_of_its_leader() {
-    let Some(jaeger) = Jaeger::start() else {
-        return;
-    };
-    let Some(mut cluster) = Cluster::start(3, &options(&jaeger, "")) else {
-        return;
-    };
+    let jaeger = Jaeger::start();
+    let mut cluster = Cluster::start(3, &options(&jaeger, ""));
     cluster.deploy(&[("trip.ts", TRIP)]);
     let (message, id) = start(&cluster, "Trip");
     until(
@@ -196,9 +192,7 @@ fn directory_with(list: &std::path::Path) -> tempfile::TempDir {
 
 #[test]
 fn own_spans_stay_open_through_a_suspension() {
-    let Some((jaeger, list)) = Jaeger::start().zip(packages()) else {
-        return;
-    };
+    let (jaeger, list) = Jaeger::start().zip(packages());
     let (cluster, directory) = (
         Cluster::single(&options(&jaeger, "")),
         directory_with(&list),
@@ -250,9 +244,7 @@ start Parcel
 
 #[test]
 fn a_cancelled_span_is_no_error_and_a_suspension_names_the_step_of_its_try() {
-    let Some((jaeger, list)) = Jaeger::start().zip(packages()) else {
-        return;
-    };
+    let (jaeger, list) = Jaeger::start().zip(packages());
     let (cluster, directory) = (
         Cluster::single(&options(&jaeger, "")),
         directory_with(&list),
@@ -280,9 +272,7 @@ fn a_cancelled_span_is_no_error_and_a_suspension_names_the_step_of_its_try() {
 
 #[test]
 fn own_spans_nest_with_steps_and_requests() {
-    let Some((jaeger, list)) = Jaeger::start().zip(packages()) else {
-        return;
-    };
+    let (jaeger, list) = Jaeger::start().zip(packages());
     let (server, directory) = (HttpServer::start(decline), directory_with(&list));
     let settings = format!("http_allow = [\"{}\"]\n", server.host());
     let cluster = Cluster::single(&options(&jaeger, &settings));
@@ -335,9 +325,7 @@ export const Signup = act(async () => {
 
 #[test]
 fn a_run_keeps_its_trace_through_a_suspension_and_a_migration() {
-    let Some(jaeger) = Jaeger::start() else {
-        return;
-    };
+    let jaeger = Jaeger::start();
     let (cluster, directory) = (
         Cluster::single(&options(&jaeger, "")),
         tempfile::tempdir().unwrap(),
@@ -374,9 +362,7 @@ fn a_run_keeps_its_trace_through_a_suspension_and_a_migration() {
 
 #[test]
 fn a_step_stays_open_through_a_migration_that_replays_its_run() {
-    let Some(jaeger) = Jaeger::start() else {
-        return;
-    };
+    let jaeger = Jaeger::start();
     let (cluster, directory) = (
         Cluster::single(&options(&jaeger, "")),
         tempfile::tempdir().unwrap(),
@@ -419,9 +405,7 @@ export const Trouble = act(async () => saga(async () => {
 
 #[test]
 fn timeouts_races_and_bugs_are_shown_where_they_happen() {
-    let Some(jaeger) = Jaeger::start() else {
-        return;
-    };
+    let jaeger = Jaeger::start();
     let cluster = Cluster::single(&options(&jaeger, ""));
     cluster.deploy(&[("trouble.js", TROUBLE)]);
     let (_, id) = start(&cluster, "Trouble");
@@ -450,9 +434,7 @@ fn timeouts_races_and_bugs_are_shown_where_they_happen() {
 
 #[test]
 fn the_timeout_of_a_step_is_not_a_sleep() {
-    let Some(jaeger) = Jaeger::start() else {
-        return;
-    };
+    let jaeger = Jaeger::start();
     let cluster = Cluster::single(&options(&jaeger, ""));
     let source = r#""use edition 2"; export const Lab = act(async () => {
           await step("rest", () => sleep(50), { timeout: "1m" });
@@ -468,9 +450,7 @@ fn the_timeout_of_a_step_is_not_a_sleep() {
 
 #[test]
 fn each_attempt_of_a_request_that_times_out_has_one_span_which_the_server_continues() {
-    let Some(jaeger) = Jaeger::start() else {
-        return;
-    };
+    let jaeger = Jaeger::start();
     let (_release, released) = std::sync::mpsc::channel::<()>();
     let released = std::sync::Mutex::new(released);
     let server = HttpServer::start(move |_| released.lock().unwrap().recv().ok().and(None));
@@ -495,9 +475,7 @@ fn each_attempt_of_a_request_that_times_out_has_one_span_which_the_server_contin
 
 #[test]
 fn the_time_of_a_suspension_is_not_charged_to_the_step_before_it() {
-    let Some(jaeger) = Jaeger::start() else {
-        return;
-    };
+    let jaeger = Jaeger::start();
     let cluster = Cluster::single(&options(&jaeger, ""));
     let source = r#""use edition 2";
         export const Report = act(async () => {
@@ -515,9 +493,7 @@ fn the_time_of_a_suspension_is_not_charged_to_the_step_before_it() {
 
 #[test]
 fn a_suspension_in_the_first_turn_leaves_the_run_open() {
-    let Some(jaeger) = Jaeger::start() else {
-        return;
-    };
+    let jaeger = Jaeger::start();
     let (cluster, directory) = (
         Cluster::single(&options(&jaeger, "")),
         tempfile::tempdir().unwrap(),
@@ -550,9 +526,7 @@ fn a_suspension_in_the_first_turn_leaves_the_run_open() {
 
 #[test]
 fn the_start_of_a_cancelled_child_lasts_until_its_undos_have_ended() {
-    let Some(jaeger) = Jaeger::start() else {
-        return;
-    };
+    let jaeger = Jaeger::start();
     let cluster = Cluster::single(&options(&jaeger, ""));
     let source = r#""use edition 2";
         const Slip = act(async (self, { config }) => saga(async () => {
@@ -571,9 +545,7 @@ fn the_start_of_a_cancelled_child_lasts_until_its_undos_have_ended() {
 
 #[test]
 fn a_run_shows_its_first_wait_and_a_suspension_by_another_trace() {
-    let Some(jaeger) = Jaeger::start() else {
-        return;
-    };
+    let jaeger = Jaeger::start();
     let cluster = Cluster::single(&options(&jaeger, ""));
     let source = r#""use edition 2";
         export const Rental = act(async () => (await receive()).odometer.km);"#;
@@ -588,9 +560,7 @@ fn a_run_shows_its_first_wait_and_a_suspension_by_another_trace() {
 
 #[test]
 fn the_time_of_a_pause_is_not_charged_to_the_open_call() {
-    let Some(jaeger) = Jaeger::start() else {
-        return;
-    };
+    let jaeger = Jaeger::start();
     let cluster = Cluster::single(&options(&jaeger, ""));
     let source = r#""use edition 2";
         export const Bank = act(class { charge() {} async wait() { await sleep(1200); } });
@@ -618,9 +588,7 @@ fn the_time_of_a_pause_is_not_charged_to_the_open_call() {
 
 #[test]
 fn a_failed_step_is_shown_among_more_steps_than_have_spans() {
-    let Some(jaeger) = Jaeger::start() else {
-        return;
-    };
+    let jaeger = Jaeger::start();
     let cluster = Cluster::single(&options(&jaeger, ""));
     let source = r#""use edition 2";
         const check = async n => { await sleep(5); if (n === 599) throw new Error("row 599"); };
@@ -637,12 +605,8 @@ fn a_failed_step_is_shown_among_more_steps_than_have_spans() {
 
 #[test]
 fn a_span_names_the_node_on_which_it_ended_although_another_exports_it() {
-    let Some(jaeger) = Jaeger::start() else {
-        return;
-    };
-    let Some(mut cluster) = Cluster::start(3, &options(&jaeger, "")) else {
-        return;
-    };
+    let jaeger = Jaeger::start();
+    let mut cluster = Cluster::start(3, &options(&jaeger, ""));
     let source = r#""use edition 2"; export const Clock = act(class { tick() {} });"#;
     cluster.deploy(&[("clock.js", source)]);
     let ticks = || jaeger.find_named("Clock", "Clock.tick");
@@ -663,9 +627,7 @@ fn a_span_names_the_node_on_which_it_ended_although_another_exports_it() {
 
 #[test]
 fn a_run_whose_start_was_not_sampled_shows_its_rest_with_queues_and_timeouts() {
-    let Some(jaeger) = Jaeger::start() else {
-        return;
-    };
+    let jaeger = Jaeger::start();
     let cluster = Cluster::single(&options(&jaeger, ""));
     let source = r#""use edition 2";
         export const Desk = act(class { async slow() { await sleep(1200); } quick() {} });

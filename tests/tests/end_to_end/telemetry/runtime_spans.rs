@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, Options};
 use tests::nats_client::NatsClient;
 use tests::services::{Jaeger, Trace};
-use tests::wait::{TIMEOUT, assert_eventually, until};
+use tests::wait::{TIMEOUT, until};
 
 const ARRIVAL: Duration = Duration::from_secs(20);
 
@@ -52,15 +52,15 @@ export const Reader = act((self, { complete }) =>
 "#,
 );
 
-fn start() -> Option<(Jaeger, Cluster)> {
-    let jaeger = Jaeger::start()?;
+fn start() -> (Jaeger, Cluster) {
+    let jaeger = Jaeger::start();
     let options = Options {
         otlp: Some(jaeger.otlp_url()),
         settings: "spans = \"runtime\"\n".to_owned(),
         // Only messages between groups have `send` and `deliver` spans.
         ..Options::with_groups(16)
     };
-    Some((jaeger, Cluster::start(3, &options)?))
+    (jaeger, Cluster::start(3, &options))
 }
 
 /// Returns the names of the workers that have turns in the trace.
@@ -108,9 +108,7 @@ fn print(trace: &Trace) {
 
 #[test]
 fn a_transfer_is_one_trace_over_workers_and_nodes() {
-    let Some((jaeger, cluster)) = start() else {
-        return;
-    };
+    let (jaeger, cluster) = start();
     cluster.deploy_examples();
     let expected = [
         "DataAggregatorService",
@@ -177,9 +175,7 @@ fn node_ids(cluster: &Cluster) -> Vec<String> {
 
 #[test]
 fn every_parent_is_in_its_trace_whatever_a_story_passes() {
-    let Some((jaeger, mut cluster)) = start() else {
-        return;
-    };
+    let (jaeger, mut cluster) = start();
     cluster.deploy(&[AROUND]);
     let node = cluster.nodes[0].http();
     node.post("/v1/workers/Reader/instances", &json!({ "key": "r" }))
@@ -224,9 +220,7 @@ fn every_parent_is_in_its_trace_whatever_a_story_passes() {
 
 #[test]
 fn a_trace_of_a_client_is_continued() {
-    let Some((jaeger, cluster)) = start() else {
-        return;
-    };
+    let (jaeger, cluster) = start();
     cluster.deploy(&[PATIENT]);
     let (trace, parent) = ("4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7");
     let header = format!("00-{trace}-{parent}-01");
@@ -245,9 +239,7 @@ fn a_trace_of_a_client_is_continued() {
 
 #[test]
 fn a_trace_continues_after_its_leader_is_killed() {
-    let Some((jaeger, mut cluster)) = start() else {
-        return;
-    };
+    let (jaeger, mut cluster) = start();
     cluster.deploy(&[PATIENT]);
     let node = cluster.nodes[0].http();
     let started = node
@@ -334,7 +326,7 @@ fn the_story_of_a_late_message_has_it_with_its_causes() {
     let order = json!({ "rounds": 2, "items": items });
     let sent = node.post("/v1/workers/Burst/messages?wait=turn", &order);
     let first = sent.expect(200).body["message"].clone();
-    let last = assert_eventually("the last message", TIMEOUT, || {
+    let last = until("the last message", TIMEOUT, || {
         let page = node.get("/v1/workers/Burst/instances/default/history");
         let events = page.expect(200).body["events"].as_array()?.clone();
         let last = events

@@ -2,7 +2,4 @@
 
 use crate::support::OnNats;
 
-transport::bus_conformance!(match OnNats::start() {
-    Some(harness) => harness,
-    None => return,
-});
+transport::bus_conformance!(OnNats::start());

@@ -33,9 +33,7 @@ async fn request_until_replied(bus: &NatsBus, to: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_bus_recovers_after_a_server_restart() {
-    let Some(mut nats) = OnNats::start() else {
-        return;
-    };
+    let mut nats = OnNats::start();
     let (client, server) = (nats.connect().await, Arc::new(nats.connect().await));
     echo(Arc::clone(&server), "outage.echo").await;
     let pattern = Pattern::new("outage.silence").unwrap();
@@ -97,9 +95,7 @@ async fn the_bus_recovers_after_a_server_restart() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_bus_connects_to_a_server_that_starts_later() {
-    let Some(mut nats) = OnNats::start() else {
-        return;
-    };
+    let mut nats = OnNats::start();
     nats.server.kill();
     let mut options = NatsOptions::new(nats.server.url());
     options.call_deadline = Duration::from_millis(100);
@@ -126,9 +122,7 @@ async fn the_bus_connects_to_a_server_that_starts_later() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_hanging_server_is_detected_and_reconnected() {
-    let Some(mut nats) = OnNats::start() else {
-        return;
-    };
+    let mut nats = OnNats::start();
     let bus = nats.connect().await;
     nats.server.pause();
     let paused = Instant::now();
@@ -161,9 +155,7 @@ async fn a_hanging_server_is_detected_and_reconnected() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_bus_closes_without_its_server() {
-    let Some(mut nats) = OnNats::start() else {
-        return;
-    };
+    let mut nats = OnNats::start();
     let bus = nats.connect().await;
     let pattern = Pattern::new("outage.close").unwrap();
     let mut messages = bus

@@ -10,7 +10,7 @@ use transport::{Bus, BusError, Headers, Pattern, SubscribeOptions};
 use transport_nats::{NatsAuth, NatsBus, NatsOptions};
 
 /// Starts a server with the given configuration, stored in `directory`.
-fn server(directory: &TempDir, config: &str) -> Option<NatsServer> {
+fn server(directory: &TempDir, config: &str) -> NatsServer {
     let path = directory.path().join("server.conf");
     std::fs::write(&path, config).unwrap();
     NatsServer::start_with(&["--config", path.to_str().unwrap()])
@@ -46,9 +46,7 @@ async fn the_right_nkey_connects_and_another_does_not() {
         "authorization {{ users: [ {{ nkey: {} }} ] }}",
         key.public_key()
     );
-    let Some(server) = server(&directory, &config) else {
-        return;
-    };
+    let server = server(&directory, &config);
     let mut options = NatsOptions::new(server.url());
     // With a trailing newline, as in a file.
     options.auth = NatsAuth::NKey {
@@ -66,9 +64,7 @@ async fn tls_trusts_the_named_authority_and_no_unknown_one() {
     let directory = tempfile::tempdir().unwrap();
     let (certificate_file, key_file) = certificate(&directory, "server");
     let config = format!("tls {{ cert_file: {certificate_file:?}, key_file: {key_file:?} }}");
-    let Some(server) = server(&directory, &config) else {
-        return;
-    };
+    let server = server(&directory, &config);
     let mut options = NatsOptions::new(server.url());
     rejection_reason(&options).await;
     options.tls_authority_file = Some(certificate_file);
@@ -87,9 +83,7 @@ async fn a_client_certificate_is_sent_if_the_server_requires_one() {
         "tls {{ cert_file: {server_file:?}, key_file: {server_key:?}, \
          ca_file: {client_file:?}, verify: true }}"
     );
-    let Some(server) = server(&directory, &config) else {
-        return;
-    };
+    let server = server(&directory, &config);
     let mut options = NatsOptions::new(server.url());
     options.tls_authority_file = Some(server_file);
     rejection_reason(&options).await;
@@ -105,9 +99,7 @@ async fn a_rejected_subscription_is_reported_and_works_once_it_is_allowed() {
         )
     };
     let directory = tempfile::tempdir().unwrap();
-    let Some(mut server) = server(&directory, &config("orders.>")) else {
-        return;
-    };
+    let mut server = server(&directory, &config("orders.>"));
     let url = server.url().replace("://", "://a:b@");
     let bus = NatsBus::connect(&NatsOptions::new(url)).await.unwrap();
     let pattern = Pattern::new("orders.new").unwrap();

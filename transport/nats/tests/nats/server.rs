@@ -67,7 +67,7 @@ fn stamp() -> Stamp {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_foreign_client_reads_the_stamp_and_answers() {
-    let Some(nats) = OnNats::start() else { return };
+    let nats = OnNats::start();
     let bus = nats.connect().await;
     let mut foreign = Foreign::connect(&nats.server);
     foreign.write("SUB troupe.c.default.service.Mail 1\r\n");
@@ -112,7 +112,7 @@ async fn a_foreign_client_reads_the_stamp_and_answers() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn messages_of_foreign_clients_are_bounded() {
-    let Some(nats) = OnNats::start() else { return };
+    let nats = OnNats::start();
     let bus = nats.connect().await;
     let pattern = Pattern::new("foreign.>").unwrap();
     let mut messages = bus
@@ -156,9 +156,7 @@ async fn connects(url: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn tokens_and_passwords_are_sent_and_wrong_ones_reported() {
-    let Some(server) = NatsServer::start_with(&["--auth", "secret"]) else {
-        return;
-    };
+    let server = NatsServer::start_with(&["--auth", "secret"]);
     let mut options = NatsOptions::new(server.url());
     for wrong in [NatsAuth::None, NatsAuth::Token("guess".to_owned())] {
         options.auth = wrong;
@@ -171,9 +169,7 @@ async fn tokens_and_passwords_are_sent_and_wrong_ones_reported() {
 
     connects(&server.url().replace("//", "//secret@")).await;
 
-    let Some(server) = NatsServer::start_with(&["--user", "a", "--pass", "b@,"]) else {
-        return;
-    };
+    let server = NatsServer::start_with(&["--user", "a", "--pass", "b@,"]);
     connects(&server.url().replace("//", "//a:b%40%2C@")).await;
     let wrong = server.url().replace("//", "//a:other@");
     let reason = rejection_reason(&NatsOptions::new(wrong)).await;
@@ -194,9 +190,7 @@ async fn tokens_and_passwords_are_sent_and_wrong_ones_reported() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_server_without_tls_is_rejected_if_tls_is_required() {
-    let Some(server) = NatsServer::start() else {
-        return;
-    };
+    let server = NatsServer::start();
     let mut options = NatsOptions::new(server.url());
     options.tls_required = true;
     rejection_reason(&options).await;
@@ -206,7 +200,7 @@ async fn a_server_without_tls_is_rejected_if_tls_is_required() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_flood_is_received_or_counted() {
     const SENT: usize = 100_000;
-    let Some(nats) = OnNats::start() else { return };
+    let nats = OnNats::start();
     let (sender, receiver) = (nats.connect().await, nats.connect().await);
     let pattern = Pattern::new("flood").unwrap();
     let all = SubscribeOptions::default().capacity(SENT);

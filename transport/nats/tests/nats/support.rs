@@ -17,10 +17,10 @@ pub(crate) struct OnNats {
 }
 
 impl OnNats {
-    /// Starts a server. Returns `None`, which skips the test, if NATS is not installed and skipping is enabled.
-    pub(crate) fn start() -> Option<Self> {
-        let server = NatsServer::start()?;
-        Some(Self { server })
+    /// Starts a server.
+    pub(crate) fn start() -> Self {
+        let server = NatsServer::start();
+        Self { server }
     }
 
     pub(crate) async fn connect(&self) -> NatsBus {
