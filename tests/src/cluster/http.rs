@@ -1,9 +1,15 @@
 //! A blocking JSON client for one node. Only connection failures are errors; every HTTP status is a response.
+//!
+//! Like the SDKs, it gives messages and starts an idempotency key, and repeats a request while the cluster is
+//! unavailable. The methods that start with `try_` send a request once and unchanged.
 
 use std::io::{BufRead, BufReader};
 use std::time::Duration;
 
 use serde_json::Value;
+
+use super::retry;
+use crate::wait::{TIMEOUT, try_until};
 
 /// The default request timeout. It is longer than the node's deadlines, so tests see the node's own timeout error.
 pub const CALL_DEADLINE: Duration = Duration::from_secs(70);
@@ -62,8 +68,7 @@ impl HttpClient {
 
     /// Sends a `GET`. Panics if there is no response.
     pub fn get(&self, path: &str) -> Response {
-        self.try_get(path)
-            .unwrap_or_else(|error| panic!("GET {}{path}: {error}", self.url))
+        self.call_with("GET", path, &[], "")
     }
 
     /// Sends a `GET`.
@@ -71,7 +76,7 @@ impl HttpClient {
     /// # Errors
     /// If there is no response.
     pub fn try_get(&self, path: &str) -> Result<Response, ureq::Error> {
-        read(self.agent.get(format!("{}{path}", self.url)).call()?)
+        self.attempt("GET", path, &[], "")
     }
 
     /// Sends a `POST` with a JSON body. Panics if there is no response.
@@ -81,8 +86,7 @@ impl HttpClient {
 
     /// Sends a `POST` with headers and a raw body. Panics if there is no response.
     pub fn post_with(&self, path: &str, headers: &[(&str, &str)], body: &str) -> Response {
-        self.try_post(path, headers, body)
-            .unwrap_or_else(|error| panic!("POST {}{path}: {error}", self.url))
+        self.call_with("POST", path, headers, body)
     }
 
     /// Sends a `POST` with headers and a raw body.
@@ -95,17 +99,7 @@ impl HttpClient {
         headers: &[(&str, &str)],
         body: &str,
     ) -> Result<Response, ureq::Error> {
-        let mut request = self.agent.post(format!("{}{path}", self.url));
-        for (name, value) in headers {
-            request = request.header(*name, *value);
-        }
-        if !headers
-            .iter()
-            .any(|(name, _)| name.eq_ignore_ascii_case("content-type"))
-        {
-            request = request.content_type("application/json");
-        }
-        read(request.send(body)?)
+        self.attempt("POST", path, headers, body)
     }
 
     /// Sends a request with any method. Only `POST` includes `body`. Panics if there is no response.
@@ -117,27 +111,51 @@ impl HttpClient {
         body: &str,
     ) -> Response {
         let method = method.to_ascii_uppercase();
-        let request = ureq::http::Request::builder().method(method.as_str());
-        let mut request = request.uri(format!("{}{path}", self.url));
+        let accepts_key = retry::accepts_key(&method, path);
+        let key = retry::new_key();
+        let mut headers = headers.to_vec();
+        if accepts_key && !has_header(&headers, "Idempotency-Key") {
+            headers.push(("Idempotency-Key", &key));
+        }
+        let is_idempotent = accepts_key || method == "GET";
+        let mut last = None;
+        try_until(TIMEOUT, || {
+            let response = self
+                .attempt(&method, path, &headers, body)
+                .unwrap_or_else(|error| panic!("{method} {}{path}: {error}", self.url));
+            let code = response.body["code"].as_str().unwrap_or_default();
+            let is_final = response.status != 503 || !retry::is_retryable(code, is_idempotent);
+            last = Some(response);
+            is_final.then_some(())
+        });
+        last.expect("there is at least one attempt")
+    }
+
+    fn attempt(
+        &self,
+        method: &str,
+        path: &str,
+        headers: &[(&str, &str)],
+        body: &str,
+    ) -> Result<Response, ureq::Error> {
+        let mut request = ureq::http::Request::builder()
+            .method(method)
+            .uri(format!("{}{path}", self.url));
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
-        let sent = match method.as_str() {
-            "POST" => {
-                let request = request.header("Content-Type", "application/json");
-                self.agent.run(request.body(body.to_owned()).unwrap())
-            }
-            _ => self.agent.run(request.body(()).unwrap()),
-        };
-        sent.and_then(read)
-            .unwrap_or_else(|error| panic!("{method} {}{path}: {error}", self.url))
+        if method != "POST" {
+            return read(self.agent.run(request.body(())?)?);
+        }
+        if !has_header(headers, "Content-Type") {
+            request = request.header("Content-Type", "application/json");
+        }
+        read(self.agent.run(request.body(body)?)?)
     }
 
     /// Sends a `DELETE`. Panics if there is no response.
     pub fn delete(&self, path: &str) -> Response {
-        let sent = self.agent.delete(format!("{}{path}", self.url)).call();
-        sent.and_then(read)
-            .unwrap_or_else(|error| panic!("DELETE {}{path}: {error}", self.url))
+        self.call_with("DELETE", path, &[], "")
     }
 
     /// Reads `count` events of a stream, starting after `last_event_id`. Panics if the client's deadline expires first.
@@ -212,6 +230,12 @@ impl Response {
         text.unwrap_or_else(|| panic!("no string `{field}` in {}", self.text))
             .to_owned()
     }
+}
+
+fn has_header(headers: &[(&str, &str)], wanted: &str) -> bool {
+    headers
+        .iter()
+        .any(|(name, _)| name.eq_ignore_ascii_case(wanted))
 }
 
 fn read(mut response: ureq::http::Response<ureq::Body>) -> Result<Response, ureq::Error> {

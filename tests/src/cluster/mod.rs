@@ -5,6 +5,7 @@
 mod command;
 mod http;
 mod node;
+mod retry;
 mod view;
 
 use std::sync::Arc;
@@ -23,6 +24,16 @@ use crate::machines::Host;
 use crate::services::NatsServer;
 use crate::wait::{TIMEOUT, try_until, until};
 
+/// How soon the nodes replace a silent leader.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Elections {
+    /// After several seconds, so that a busy machine causes no elections.
+    #[default]
+    Tolerant,
+    /// As in production. A test that chooses this must accept an election at any time.
+    Production,
+}
+
 /// The configuration of a cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
@@ -40,6 +51,8 @@ pub struct Options {
     pub direct: bool,
     /// Whether NATS and each node get their own network namespace, so that tests can partition them. NATS is machine 0.
     pub isolated: bool,
+    /// The election timeouts.
+    pub elections: Elections,
 }
 
 impl Options {
@@ -66,6 +79,7 @@ pub struct Cluster {
     pub network: Option<Arc<Network>>,
     arguments: Vec<String>,
     direct: bool,
+    elections: Elections,
     directory: TempDir,
 }
 
@@ -129,6 +143,7 @@ impl Cluster {
             network,
             arguments,
             direct: options.direct,
+            elections: options.elections,
             directory,
         }
     }
@@ -153,6 +168,9 @@ impl Cluster {
                 arguments.extend(["--direct".to_owned(), format!("{}:0", host.address())]);
             }
             let mut node = Node::on(host, name, &self.directory.path().join(name), &arguments);
+            if self.elections == Elections::Production {
+                node.round_trip_ms = None;
+            }
             node.start();
             self.nodes.push(node);
         }

@@ -13,6 +13,8 @@ use crate::wait::{TIMEOUT, try_until};
 const POLL_DEADLINE: Duration = Duration::from_secs(2);
 /// The error that a node logs if another process has taken its port.
 const PORT_TAKEN: &str = "Address already in use";
+/// The largest `round_trip_ms`. With it, a leader keeps its leadership through four seconds without CPU time.
+const TOLERANT_ROUND_TRIP_MS: u64 = 300;
 
 /// A node, running or not.
 #[derive(Debug)]
@@ -23,6 +25,8 @@ pub struct Node {
     pub variables: Vec<(String, String)>,
     /// The binary for the next start, after any wrapper such as `valgrind`. If empty, the binary under test.
     pub program: Vec<String>,
+    /// The `round_trip_ms` for the next start, initially the largest. With `None`, the node's own settings decide.
+    pub round_trip_ms: Option<u64>,
     arguments: Vec<String>,
     directory: PathBuf,
     host: Host,
@@ -45,6 +49,7 @@ impl Node {
             name: name.to_owned(),
             variables: Vec::new(),
             program: Vec::new(),
+            round_trip_ms: Some(TOLERANT_ROUND_TRIP_MS),
             arguments: arguments.to_vec(),
             directory: directory.to_path_buf(),
             host,
@@ -72,6 +77,9 @@ impl Node {
             "--http",
             &format!("{}:{}", self.host.address(), self.port),
         ]);
+        if let Some(round_trip_ms) = self.round_trip_ms {
+            command.args(["--round-trip-ms", &round_trip_ms.to_string()]);
+        }
         command.env("NO_COLOR", "1").envs(self.variables.clone());
         if !self.host.address().is_loopback() {
             command.arg("--open");

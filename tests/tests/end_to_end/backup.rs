@@ -364,7 +364,8 @@ fn damaged_backups_and_non_empty_directories_are_rejected() {
     std::fs::write(&cut, &whole[..end]).unwrap();
     restore(&cut, &empty, &[]).expect_code(1);
     assert!(!empty.exists(), "a failed restore created the directory");
-    let unreachable = backup("http://127.0.0.1:9", &directory.path().join("none"));
+    let nowhere = format!("http://127.0.0.1:{}", tests::services::free_port());
+    let unreachable = backup(&nowhere, &directory.path().join("none"));
     unreachable.expect_code(1);
     assert!(!directory.path().join("none.part").exists());
 }

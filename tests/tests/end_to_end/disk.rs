@@ -37,7 +37,9 @@ fn a_full_disk_refuses_work_and_loses_nothing() {
         node.try_get("/healthz").ok()
     });
     let rejected = until("a rejection that mentions the disk", TIMEOUT, || {
-        let answer = node.post("/v1/workers/Counter/messages", &add);
+        let answer = node
+            .try_post("/v1/workers/Counter/messages", &[], &add.to_string())
+            .unwrap();
         assert_ne!(
             answer.status, 202,
             "accepted on a full disk: {}",

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use tests::cluster::{Cluster, Options};
+use tests::cluster::{Cluster, Elections, Options};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
 use tests::random::seed;
 
@@ -18,7 +18,11 @@ const OUTAGE: Duration = Duration::from_secs(1);
 
 #[test]
 fn every_acknowledged_add_survives_faults_and_is_applied_once() {
-    let mut cluster = Cluster::start(3, &Options::with_groups(4));
+    let options = Options {
+        elections: Elections::Production,
+        ..Options::with_groups(4)
+    };
+    let mut cluster = Cluster::start(3, &options);
     cluster.deploy(&[(FILE, WORKER)]);
     let started = Instant::now();
     let load = Load {

@@ -292,7 +292,8 @@ fn a_node_that_starts_without_a_quorum_reports_it() {
     assert!(metrics.contains("troupe_serving 0"), "{metrics}");
     assert!(metrics.contains("troupe_log_segments"), "{metrics}");
     alone
-        .post("/v1/workers/Counter/messages", &json!({}))
+        .try_post("/v1/workers/Counter/messages", &[], "{}")
+        .unwrap()
         .expect_problem(503, "E-not-ready");
     cluster.nodes[1].start();
     cluster.nodes[0].await_ready();

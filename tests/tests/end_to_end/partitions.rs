@@ -6,7 +6,7 @@
 
 use std::time::{Duration, Instant};
 
-use tests::cluster::{Cluster, Options};
+use tests::cluster::{Cluster, Elections, Options};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
 use tests::random::{Random, seed};
 
@@ -83,6 +83,7 @@ impl Chaos {
     fn start(direct: bool) -> Self {
         let options = Options {
             isolated: true,
+            elections: Elections::Production,
             direct,
             // Messages between groups must cross the partitions too.
             settings: "groups = 3\n".to_owned(),

@@ -2,16 +2,13 @@
 //! stale reads, and messages sent to it must be applied at most once.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use serde_json::json;
-use tests::cluster::{Cluster, HttpClient, Options};
+use tests::cluster::{Cluster, Elections, HttpClient, Options};
 use tests::wait::{TIMEOUT, until};
 
 use crate::scripts::COUNTER;
 
-/// How long the leader is suspended: long enough for its read lease to expire and a new leader to be elected.
-const PAUSE: Duration = Duration::from_secs(2);
 const CLIENTS: usize = 10;
 const PATH: &str = "/v1/workers/Counter/instances/a";
 
@@ -29,7 +26,11 @@ fn sum(client: &HttpClient) -> Option<u64> {
 
 #[test]
 fn a_suspended_leader_serves_no_stale_reads() {
-    let mut cluster = Cluster::start(3, &Options::default());
+    let options = Options {
+        elections: Elections::Production,
+        ..Options::default()
+    };
+    let mut cluster = Cluster::start(3, &options);
     cluster.deploy(&[COUNTER]);
     let acknowledged = AtomicU64::new(0);
     let first = cluster.any().http();
@@ -41,7 +42,6 @@ fn a_suspended_leader_serves_no_stale_reads() {
     let clients: Vec<(HttpClient, HttpClient)> =
         (0..CLIENTS).map(|_| (patient(), patient())).collect();
     cluster.nodes[paused].pause();
-    let started = std::time::Instant::now();
     let unknown = AtomicU64::new(0);
     std::thread::scope(|scope| {
         let mut waiting = Vec::new();
@@ -59,7 +59,7 @@ fn a_suspended_leader_serves_no_stale_reads() {
             let read = scope.spawn(move || (least, sum(reader)));
             waiting.push((read, scope.spawn(move || add(writer))));
         }
-        std::thread::sleep(PAUSE.saturating_sub(started.elapsed()));
+        // Another leader has acknowledged writes, so the old read lease must have expired.
         cluster.nodes[paused].resume();
         for (read, written) in waiting {
             let (least, seen) = read.join().unwrap();

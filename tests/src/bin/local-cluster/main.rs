@@ -128,6 +128,8 @@ fn start_node(mut node: Node, request: Request) -> Result<Server> {
     let line = |(key, value)| format!("{key} = {value}\n");
     let settings: String = request.settings.iter().map(line).collect();
     std::fs::write(request.directory.join("troupe.toml"), settings)?;
+    // Drills and benchmarks choose their timeouts in `settings`.
+    node.round_trip_ms = None;
     node.program = request.command;
     node.variables = request.env.into_iter().collect();
     node.start();
