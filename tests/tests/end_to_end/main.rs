@@ -16,6 +16,7 @@ mod development;
 mod direct;
 mod disk;
 mod external_services;
+mod failover;
 mod faults;
 mod generated_client;
 mod guidance;
