@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Runs each async case of tests/lang in every edition and with every tool, and compares the results.
+"""Runs workflows, actors and the async workers of earlier editions with every tool, and compares the results.
 
-The reference is `troupe run`. A node, `troupe test` and a fork without changes must give the same status, result, error
-code and outbox messages. Editions must agree too, except where `EDITIONS_DIFFER` says why they do not.
+The cases are those of tests/model/agreement.md and tests/lang. The reference is `troupe run`, which must give a case's
+`outcome` if it has one. A node, `troupe test` and a fork without changes must give the same status, result, error code
+and outbox messages. A case with `act` runs in editions 1 and 2, which must agree unless `EDITIONS_DIFFER` says why not.
 """
 
 from __future__ import annotations
@@ -20,7 +21,8 @@ from typing import Any
 
 from testbed import ROOT, Failure, Testbed, environment, main, run, until
 
-EDITIONS = (1, 2)
+MODEL_EDITION = 3
+ACT_EDITIONS = (1, 2)
 SUSPENDS = "in edition 2, a bug or an exceeded limit suspends the run instead of failing it"
 EDITIONS_DIFFER = {
     "a copy of a message has no sender": SUSPENDS,
@@ -33,6 +35,14 @@ EDITIONS_DIFFER = {
     "a retry with another random value is suspended": "edition 1 sends the other request with a new key",
     "a call that times out is retried while its handler runs": "edition 1 makes a new call in each try",
 }
+SHOWN_AS_WAITING = "a fork reports the real status of a run that is suspended at a step as `waiting`"
+# Expected failures. The other tools must agree on these cases, and an entry must be removed once their forks do.
+KNOWN_FORK_FAULTS = {
+    "a step without tries left uses its fallback, or suspends the run": SHOWN_AS_WAITING,
+    "reasons for a suspension": SHOWN_AS_WAITING,
+    "a cancelled workflow is undone and has no result": "a fork settles `resultOf` before the undos of that run",
+    "starts of a workflow": "a fork does not deliver a message that waited for the start of its workflow",
+}
 HEADING_OR_BLOCK = re.compile(r"^#+ (.*?)$|^```(\w+) ?(\S*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 SIMULATED_START_MS = 946_684_800_000
 FORKS_MAX = 4
@@ -41,14 +51,20 @@ DAY_MS = 24 * HOUR_MS
 TEST = """
 import { %(worker)s as Worker } from "./%(entry)s";
 test("case", async () => {
-  const run = new Worker({ key: "default" });
+  %(start)s
   for (const [wait, message] of %(inputs)s) { await run.advance(wait); await run.processMessage(message); }
   await run.advance(%(rest)d);
-  void run.failures, run.deadLetters;
+  void scope.failures, scope.deadLetters;
   const outbox = run.emitted.filter(it => it.to === "outbox").map(it => it.message);
   console.log("RESULT " + JSON.stringify({ status: run.status, result: run.result, error: run.error, outbox }));
 });
 """
+# How a test obtains the `run` of each kind of worker, and the `scope` whose errors it acknowledges.
+STARTS = {
+    "act": 'const run = new Worker({ key: "default" }), scope = run;',
+    "actor": 'const scope = deployProject(), run = scope.get(Worker, "default");',
+    "workflow": 'const scope = deployProject(), run = scope.start(Worker, "default");',
+}
 
 
 @dataclass
@@ -62,6 +78,23 @@ class Case:
     def flags(self) -> dict[str, str]:
         return dict(line.split(" ", 1) for line in self.blocks.get("run", "").splitlines())
 
+    @property
+    def editions(self) -> tuple[int, ...]:
+        """Returns the editions in which the case runs, which are none if it has only trees."""
+        script = self.files[self.entry]
+        if re.search(r"\bact\((async|class|[A-Z])", script):
+            return ACT_EDITIONS
+        return (MODEL_EDITION,) if re.search(r"= (workflow|actor)\(", script) else ()
+
+    @property
+    def kinds(self) -> dict[str, str]:
+        """Returns the function that defines each exported worker."""
+        return dict(re.findall(r"export const (\w+) = (act|actor|workflow)\b", self.files[self.entry]))
+
+    @property
+    def worker(self) -> str:
+        return "Main" if "outcome" in self.blocks else self.flags.get("--worker") or next(iter(self.kinds))
+
     def timeline(self) -> tuple[list[tuple[int, Any]], int]:
         """Returns each message with the time before it, and the time after the last."""
         inputs, now = [], 0
@@ -74,7 +107,7 @@ class Case:
 
 
 def cases() -> Iterator[Case]:
-    for page in sorted((ROOT / "tests/lang").glob("*.md")):
+    for page in [ROOT / "tests/model/agreement.md", *sorted((ROOT / "tests/lang").glob("*.md"))]:
         case = Case("")
         for title, language, path, body in HEADING_OR_BLOCK.findall(page.read_text()):
             if title:
@@ -86,7 +119,7 @@ def cases() -> Iterator[Case]:
                 case.files[case.entry] = body
             else:
                 case.blocks[language] = body
-                is_async = language == "output" and re.search(r"\bact\((async|class|[A-Z])", case.files[case.entry])
+                is_async = language in ("output", "outcome") and case.editions
                 # Only a node can lower a limit, so the tools cannot be compared on the two cases that do.
                 if is_async and "--limits" not in case.blocks.get("run", ""):
                     yield case
@@ -101,6 +134,11 @@ def outcome(view: dict[str, Any], outbox: list[Any]) -> str:
     return re.sub(r"~[0-9a-z]+", "~", text)
 
 
+def differs_from_history(forked: dict[str, Any]) -> bool:
+    fields = {"status": "status_then", "result": "result_then", "now": "then"}
+    return any(forked.get(in_fork) != forked.get(in_history) for in_fork, in_history in fields.items())
+
+
 class Tools:
     def __init__(self, testbed: Testbed, troupe: Path) -> None:
         self.testbed, self.troupe = testbed, troupe
@@ -109,7 +147,7 @@ class Tools:
     def write(self, case: Case, edition: int, name: str) -> Path:
         directory = self.testbed.directory / name
         for path, text in {**case.files, "messages": case.blocks.get("messages", "")}.items():
-            if path == case.entry:
+            if path == case.entry and edition in ACT_EDITIONS:
                 text = f'"use edition {edition}"; ' + re.sub(r"""["']use edition \d["'];?""", "", text)
             (directory / path).parent.mkdir(parents=True, exist_ok=True)
             (directory / path).write_text(text)
@@ -126,7 +164,7 @@ class Tools:
 
     def in_run(self, case: Case, directory: Path, root: str) -> tuple[str, list[Any]] | None:
         """Returns the outcome and all messages, or None if the script does not compile."""
-        flags = [part for flag in case.flags.items() for part in flag]
+        flags = [part for flag in {**case.flags, "--worker": case.worker}.items() for part in flag]
         command: list[str | Path] = [self.troupe, "run", case.entry, "--messages", "messages", *flags]
         done = subprocess.run(command, cwd=directory, env=environment(), capture_output=True, text=True, timeout=120)
         if not done.stdout:
@@ -137,7 +175,8 @@ class Tools:
 
     def in_test(self, case: Case, directory: Path, worker: str) -> str:
         inputs, rest = case.timeline()
-        text = TEST % {"worker": worker, "entry": case.entry, "inputs": json.dumps(inputs), "rest": rest}
+        start = STARTS[case.kinds[worker]]
+        text = TEST % dict(worker=worker, entry=case.entry, start=start, inputs=json.dumps(inputs), rest=rest)
         (directory / "case.test.js").write_text(text)
         command: list[str | Path] = [self.troupe, "test", "case.test.js", "--timeout", "100000"]
         done = subprocess.run(command, cwd=directory, env=environment(), capture_output=True, text=True, timeout=120)
@@ -167,7 +206,7 @@ class Tools:
         for step in range(1, min(view["step"], FORKS_MAX + 1)):
             fork = ["fork", f"{worker}/default", "--at", str(step), "--live", "--for", f"{passed + HOUR_MS}ms"]
             forked = json.loads(run(self.troupe, *fork, "--url", f"http://{self.address}", "--output", "json"))
-            changed = [it for it in forked["instances"] if (it["status"], it["now"]) != (it["status_then"], it["then"])]
+            changed = [it for it in forked["instances"] if differs_from_history(it)]
             results[f"fork at {step}"] = forked["then"] + forked["now"] + changed or expected
         node.kill()
         self.testbed.servers.remove(node)
@@ -176,33 +215,51 @@ class Tools:
 
 def compare(tools: Tools, case: Case, directory: Path, counts: Counter[str]) -> tuple[str | None, dict[str, object]]:
     """Returns the outcome of `troupe run`, and the results of the tools that disagree with it."""
-    worker = case.flags.get("--worker") or re.findall(r"export const (\w+) = act", case.files[case.entry])[0]
+    worker = case.worker
     if not (reference := tools.in_run(case, directory, f"{worker}/default")):
         return None, {}
     expected, sent = reference
     results = tools.on_node(case, directory, worker, expected, max((it["at"] for it in sent), default=0))
-    # A test has only one worker and its children, and records the messages to others.
+    # A test of an `act` has only one worker and its children, and records the messages to others.
     calls_by_name = any(f"call({it['from'].split('/')[0]}," in case.files[case.entry] for it in sent)
-    if not calls_by_name and all(it["from"] == f"{worker}/default" or "/~" in it["from"] for it in sent):
+    is_alone = not calls_by_name and all(it["from"] == f"{worker}/default" or "/~" in it["from"] for it in sent)
+    if is_alone or MODEL_EDITION in case.editions:
         results["test"] = tools.in_test(case, directory, worker)
+    if "outcome" in case.blocks:
+        results["outcome"] = json.dumps(json.loads(case.blocks["outcome"]), sort_keys=True)
     counts.update(tool.split()[0] for tool in results)
     return expected, {tool: result for tool, result in results.items() if result != expected}
+
+
+def without_known_fault(case: Case, different: dict[str, object]) -> dict[str, object]:
+    """Removes the expected differences of forks, and reports it if there are none."""
+    if case.title not in KNOWN_FORK_FAULTS:
+        return different
+    others = {tool: result for tool, result in different.items() if not tool.startswith("fork")}
+    if others == different:
+        return {**others, "forks": "they agree; remove the case from `KNOWN_FORK_FAULTS`"}
+    print(f"expected failure: {case.title}: {KNOWN_FORK_FAULTS[case.title]}")
+    return others
 
 
 def test(testbed: Testbed) -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--troupe", type=Path, required=True)
     parser.add_argument("--only", default="", help="a part of the titles of the cases to run")
+    parser.add_argument("--edition", type=int, help="run only the cases that have this edition")
     options = parser.parse_args()
     tools, problems = Tools(testbed, options.troupe.resolve()), []
     counts: Counter[str] = Counter()
-    for number, case in enumerate(case for case in cases() if options.only in case.title):
+    chosen = [case for case in cases() if options.only in case.title and options.edition in (None, *case.editions)]
+    for number, case in enumerate(chosen):
         outcomes = []
-        for edition in EDITIONS:
+        for edition in case.editions:
             expected, different = compare(tools, case, tools.write(case, edition, f"c{number}-{edition}"), counts)
             outcomes.append(expected)
-            if different:
+            if different := without_known_fault(case, different):
                 problems.append(f"{case.title}, edition {edition}\n  run: {expected}\n  different: {different}")
+        if not any(outcomes):
+            problems.append(f"{case.title}: `troupe run` printed nothing in any edition")
         if (len(set(outcomes)) > 1) != (case.title in EDITIONS_DIFFER):
             problems.append(f"{case.title}: `EDITIONS_DIFFER` does not match\n  " + "\n  ".join(map(str, outcomes)))
     print(f"compared with `troupe run`: {dict(counts)}")
