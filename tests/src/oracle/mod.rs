@@ -20,8 +20,23 @@ use client::Client;
 /// The file name of [`WORKER`].
 pub const FILE: &str = "tally.js";
 
-/// The script of a counter worker that stores its total and the id of every `add` message.
+/// The script of an actor that stores its total and the id of every `add` message.
 pub const WORKER: &str = r#"
+import { actor } from "troupe";
+
+export const Tally = actor(class {
+  total = 0;
+  ids = [];
+
+  add(m) {
+    this.total += m.amount;
+    this.ids.push(m.id);
+  }
+}, { key: m => m.counter });
+"#;
+
+/// The same worker as a declarative tree of edition 1.
+pub const TREE_WORKER: &str = r#"
 export const Tally = act(() =>
   withState(() => ({ total: 0, ids: [] }), tally =>
     whileLoop(() =>
@@ -123,7 +138,7 @@ pub struct Oracle {
 }
 
 impl Oracle {
-    /// Starts the clients on nodes where [`WORKER`] is deployed.
+    /// Starts the clients on nodes where [`WORKER`] or [`TREE_WORKER`] is deployed.
     #[must_use]
     pub fn start(urls: &[String], load: Load) -> Self {
         let shared = Arc::new(Shared {

@@ -28,34 +28,33 @@ const CLIENTS: u64 = 4;
 
 /// Each transfer is a message from one account to another.
 const BANK: &str = r#"
-export const Account = act(() =>
-  withState(() => ({ balance: 0, given: 0, got: 0 }), page =>
-    whileLoop(() =>
-      waitFor(m => m.type === "give" || m.type === "get", m =>
-        whenState(
-          readState(m, m => m.type === "get"),
-          modifyState(page, computeState([m], m => p => ({ ...p, balance: p.balance + m.amount, got: p.got + 1 }))),
-          sequence(() => [
-            modifyState(page, computeState([m], m => p => ({ ...p, balance: p.balance - m.amount, given: p.given + 1 }))),
-            send(Account, readState(m, m => ({ type: "get", account: m.to, amount: m.amount }))),
-          ]),
-        ),
-      ),
-    ), { as: "page" },
-  ),
-  { daemon: true, key: m => m.account },
-);
-export const Sleeper = act(() =>
-  withState(() => ({ woke: 0 }), page =>
-    whileLoop(() =>
-      waitFor(() => true, () => sequence(() => [
-        delay(1000),
-        modifyState(page, p => ({ woke: p.woke + 1 })),
-      ])),
-    ), { as: "page" },
-  ),
-  { daemon: true },
-);
+import { actor, remote, sleep } from "troupe";
+
+export const Account = actor(class {
+  balance = 0;
+  given = 0;
+  got = 0;
+
+  give({ to, amount }) {
+    this.balance -= amount;
+    this.given++;
+    remote(Account, to, { wait: false }).credit(amount);
+  }
+
+  credit(amount) {
+    this.balance += amount;
+    this.got++;
+  }
+}, { key: m => m.account });
+
+export const Sleeper = actor(class {
+  woke = 0;
+
+  async nap() {
+    await sleep("1s");
+    this.woke++;
+  }
+});
 "#;
 
 fn options() -> Options {
@@ -258,7 +257,7 @@ fn a_killed_restore_can_be_repeated_and_keeps_timers_and_idempotency_keys() {
     let path = "/v1/workers/Account/messages";
     client.post_with(path, &key, &give).expect(202);
     client
-        .post("/v1/workers/Sleeper/messages", &json!("sleep"))
+        .post("/v1/workers/Sleeper/messages", &json!({ "type": "nap" }))
         .expect(202);
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("one.backup");

@@ -207,9 +207,10 @@ fn an_outbox_stream_resumes_after_the_last_event_id() {
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[COUNTER]);
     let node = cluster.any().http();
-    for kind in ["a", "b", "c"] {
+    for topic in ["a", "b", "c"] {
         let path = "/v1/workers/Counter/instances/x/messages?wait=turn";
-        node.post(path, &json!({ "type": kind })).expect(200);
+        node.post(path, &json!({ "type": "say", "topic": topic }))
+            .expect(200);
     }
     let path = "/v1/workers/Counter/instances/x/outbox";
     let all = node.follow(path, None, 3);

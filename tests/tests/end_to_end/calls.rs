@@ -74,16 +74,16 @@ fn a_saga_is_undone_if_a_service_times_out() {
     let mut cluster = Cluster::start(1, &Options::default());
     cluster.deploy(&[SHOP]);
     let node = cluster.any().http();
-    let order = json!({ "account": "x", "patience": 300 });
+    let order = json!({ "account": "x", "patience": 1000 });
     let shop = "/v1/workers/Shop/instances/x";
     node.post(&format!("{shop}/messages"), &order).expect(202);
+    // Unlike the balance, the output still shows the debit if the timeout expires first.
     until("the debit", TIMEOUT, || {
-        let ledger = node.get("/v1/workers/Ledger/instances/x").body;
-        (ledger["state"] == json!([70])).then_some(())
+        let output = node.get(&format!("{shop}/outbox")).body;
+        (output["messages"][0]["message"] == json!({ "left": 70 })).then_some(())
     });
     // The call and its timeout survive a crash.
     cluster.nodes[0].kill();
-    std::thread::sleep(Duration::from_millis(50));
     cluster.nodes[0].restart();
     let ended = until("the end of the shop", TIMEOUT, || {
         let view = node.get(shop).body;

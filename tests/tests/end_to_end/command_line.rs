@@ -5,7 +5,7 @@ use tests::cluster::{Cluster, CommandOutput, Options, troupe};
 use tests::services::free_port;
 use tests::wait::{TIMEOUT, until};
 
-use crate::scripts::{COUNTER, ERRAND};
+use crate::scripts::{COUNTER, ERRAND, TREE_COUNTER, TREE_ERRAND};
 
 fn directory(files: &[(&str, &str)]) -> tempfile::TempDir {
     let directory = tempfile::tempdir().unwrap();
@@ -47,7 +47,7 @@ fn deploy_lists_workers_and_names_without_a_service() {
         "asks.js",
         "export const Asks = act(() => sequence(() => [send(Nobody, 1), send(Conter, 1)]));",
     );
-    let scripts = directory(&[COUNTER, ERRAND, asks]);
+    let scripts = directory(&[TREE_COUNTER, TREE_ERRAND, asks]);
     let shell = Shell(cluster.any().url());
     let files = ["counter.js", "errand.js", "asks.js"].map(|name| path(&scripts, name));
     let deployed = shell
@@ -68,7 +68,7 @@ fn deploy_lists_workers_and_names_without_a_service() {
         "{}",
         deployed.stderr
     );
-    std::fs::write(&files[1], ERRAND.1.replace("Errand", "Chore")).unwrap();
+    std::fs::write(&files[1], TREE_ERRAND.1.replace("Errand", "Chore")).unwrap();
     let renamed = shell.run(&["deploy", &files[1]]).expect_code(0).stderr;
     assert!(
         renamed.contains("errand.js no longer defines Errand, which remains deployed"),
@@ -98,7 +98,7 @@ fn runs_are_started_sent_to_and_killed() {
     sent.prints(&["status    completed", r#"result    {"done":"cli"}"#]);
     let broken = r#"{ "type": "break", "by": "cli" }"#;
     let failed = shell
-        .run(&["send", "Errand", broken, "--wait", "outcome"])
+        .run(&["start", "Errand", "--message", broken, "--wait", "outcome"])
         .expect_code(1);
     assert!(failed.stderr.contains("broken by cli"), "{}", failed.stderr);
 
@@ -448,7 +448,7 @@ fn the_exit_code_of_a_local_run_reflects_its_outcome() {
     let failed = run("errand.js", "break.jsonl").expect_code(1);
     let end = lines(&failed).pop().unwrap();
     assert_eq!(end["status"], "failed");
-    assert_eq!(end["error"]["message"], "broken by me");
+    assert_eq!(end["error"]["message"], "FinalError: broken by me");
     assert!(
         failed.stderr.contains("Errand/default failed at 0 ms"),
         "{}",

@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use tests::cluster::{Cluster, Elections, Options};
-use tests::oracle::{FILE, Load, Oracle, WORKER};
+use tests::oracle::{FILE, Load, Oracle, TREE_WORKER, WORKER};
 use tests::random::seed;
 
 /// The number of acknowledged requests that shows that the cluster has recovered from a fault.
@@ -18,12 +18,21 @@ const OUTAGE: Duration = Duration::from_secs(1);
 
 #[test]
 fn every_acknowledged_add_survives_faults_and_is_applied_once() {
+    add_under_faults(WORKER);
+}
+
+#[test]
+fn every_acknowledged_add_survives_faults_and_is_applied_once_by_a_tree() {
+    add_under_faults(TREE_WORKER);
+}
+
+fn add_under_faults(script: &str) {
     let options = Options {
         elections: Elections::Production,
         ..Options::with_groups(4)
     };
     let mut cluster = Cluster::start(3, &options);
-    cluster.deploy(&[(FILE, WORKER)]);
+    cluster.deploy(&[(FILE, script)]);
     let started = Instant::now();
     let load = Load {
         seed: seed(),

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options, run, troupe};
 
-use crate::scripts::{COUNTER, ERRAND};
+use crate::scripts::{COUNTER, ERRAND, TREE_ERRAND};
 
 /// Daemons without `key`. For some, the only instance is on a different shard than the one that owns the worker name.
 const DAEMONS: (&str, &str) = (
@@ -137,7 +137,9 @@ fn a_message_without_a_key_is_refused_and_nothing_is_left_behind() {
 
 #[test]
 fn a_dead_letter_is_reported_to_its_sender() {
-    let (cluster, node) = start();
+    let cluster = Cluster::single(&Options::default());
+    cluster.deploy(&[TREE_ERRAND]);
+    let node = cluster.any().http();
     let go = r#"{ "type": "go", "by": "me" }"#;
     let ended = &[
         "start",
@@ -172,7 +174,7 @@ fn a_repeated_request_returns_the_original_outcome() {
     };
     node.post(
         "/v1/workers/Counter/instances/a/messages?wait=turn",
-        &json!({}),
+        &json!({ "type": "say" }),
     );
     let (again, _) = shell(&cluster, send, 0);
     has(
@@ -381,8 +383,9 @@ fn an_undeployed_name_can_be_deployed_again() {
     node.post("/v1/workers/Counter/messages?wait=turn", &add)
         .expect(200);
     let (out, _) = shell(&cluster, &["list", "--deployed"], 0);
-    has(&out, &["Counter", "daemon, by key", "counter.js"]);
-    has(&out, &["Errand", "ephemeral"]);
+    has(&out, &["Counter", "actor", "counter.js"]);
+    has(&out, &["Errand", "workflow"]);
+    has(&out, &["Deep", "daemon, by key", "Slow", "ephemeral"]);
 
     let (out, _) = shell(&cluster, &["undeploy", "Counter"], 0);
     has(

@@ -4,11 +4,17 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options};
 use tests::wait::{TIMEOUT, until};
 
-use crate::scripts::{COUNTER, ERRAND};
+use crate::scripts::{COUNTER, ERRAND, TREE_COUNTER, TREE_ERRAND};
 
 fn start() -> Cluster {
     let cluster = Cluster::single(&Options::default());
     cluster.deploy(&[COUNTER, ERRAND]);
+    cluster
+}
+
+fn start_with_trees() -> Cluster {
+    let cluster = Cluster::single(&Options::default());
+    cluster.deploy(&[TREE_COUNTER, TREE_ERRAND]);
     cluster
 }
 
@@ -23,7 +29,7 @@ fn add(node: &HttpClient, name: &str, amount: i64) -> Value {
 fn a_deploy_returns_its_workers() {
     let cluster = Cluster::single(&Options::default());
     let deployed = cluster.deploy(&[
-        COUNTER,
+        TREE_COUNTER,
         ("asks.js", "export const Asks = act(() => send(Nobody, 1));"),
     ]);
     let programs = deployed["programs"].as_array().unwrap();
@@ -120,8 +126,39 @@ fn lists_come_in_pages() {
 }
 
 #[test]
-fn runs_start_end_and_are_waited_for() {
+fn a_workflow_has_one_run_for_each_key() {
     let cluster = start();
+    let node = cluster.any().http();
+    let instances = "/v1/workers/Errand/instances";
+    let start = |input: u32| node.post(instances, &json!({ "key": "a", "config": input }));
+    assert_eq!(start(1).expect(202).body["created"], true);
+    assert_eq!(start(1).expect(202).body["created"], false);
+    start(2).expect_problem(409, "E-start-conflict");
+
+    let go = json!({ "type": "go", "args": [{ "by": "me" }] });
+    let messages = format!("{instances}/a/messages?wait=outcome");
+    assert_eq!(
+        node.post(&messages, &go).expect(200).body["outcome"],
+        json!({ "status": "completed", "result": { "done": "me" } })
+    );
+    node.post(&messages, &go).expect_problem(409, "E-ended");
+    assert_eq!(start(1).expect(202).body["created"], false);
+    let outbox = node.get(&format!("{instances}/a/outbox")).expect(200).body;
+    assert_eq!(
+        outbox["messages"][0]["message"],
+        json!({ "type": "went", "with": 1 })
+    );
+
+    let unaddressed = node.post("/v1/workers/Errand/messages?wait=outcome", &go);
+    assert_eq!(
+        unaddressed.expect(200).body["outcome"]["error"]["code"],
+        "E-not-started"
+    );
+}
+
+#[test]
+fn runs_start_end_and_are_waited_for() {
+    let cluster = start_with_trees();
     let node = cluster.any().http();
     let instances = "/v1/workers/Errand/instances";
 
@@ -181,7 +218,7 @@ fn runs_start_end_and_are_waited_for() {
 
 #[test]
 fn a_message_to_an_ended_run_is_a_dead_letter_with_its_cause() {
-    let cluster = start();
+    let cluster = start_with_trees();
     let node = cluster.any().http();
     let instances = "/v1/workers/Errand/instances";
     let start = json!({ "key": "done", "message": { "type": "go", "by": "me" } });
@@ -216,7 +253,15 @@ fn a_message_to_an_ended_run_is_a_dead_letter_with_its_cause() {
 
 #[test]
 fn a_failed_turn_is_rolled_back_and_becomes_a_dead_letter() {
-    let cluster = start();
+    check_rollback(&start());
+}
+
+#[test]
+fn a_failed_turn_of_a_tree_is_rolled_back_and_becomes_a_dead_letter() {
+    check_rollback(&start_with_trees());
+}
+
+fn check_rollback(cluster: &Cluster) {
     let node = cluster.any().http();
     add(&node, "a", 1);
     let failed = add(&node, "a", -1);
@@ -281,7 +326,7 @@ fn output_is_read_in_pages_and_as_a_stream_that_resumes() {
     let node = cluster.any().http();
     add(&node, "a", 1);
     let emit = |description: &str| {
-        let body = json!({ "type": description });
+        let body = json!({ "type": "say", "topic": description });
         node.post("/v1/workers/Counter/instances/a/messages?wait=turn", &body)
             .expect(200);
     };
@@ -322,7 +367,15 @@ fn output_is_read_in_pages_and_as_a_stream_that_resumes() {
 
 #[test]
 fn nothing_is_lost_by_kill_9() {
-    let mut cluster = start();
+    check_crash(start());
+}
+
+#[test]
+fn trees_lose_nothing_by_kill_9() {
+    check_crash(start_with_trees());
+}
+
+fn check_crash(mut cluster: Cluster) {
     let node = cluster.any().http();
     for amount in 1..=20 {
         add(&node, &format!("k{}", amount % 4), amount);

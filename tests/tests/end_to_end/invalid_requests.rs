@@ -5,7 +5,7 @@ use std::io::{Read, Write};
 use serde_json::json;
 use tests::cluster::{Cluster, HttpClient, Options};
 
-use crate::scripts::{COUNTER, ERRAND};
+use crate::scripts::{COUNTER, TREE_ERRAND};
 
 /// Invalid requests: method, path, body, expected status and expected code.
 #[rustfmt::skip]
@@ -13,7 +13,8 @@ const WRONG: &[(&str, &str, &str, u16, &str)] = &[
     ("POST", "/v1/workers/Counter/messages", "{\"type\":", 400, "E-bad-body"),
     ("POST", "/v1/workers/Counter/messages", "", 400, "E-bad-body"),
     ("POST", "/v1/workers/Counter/messages", "{} {}", 400, "E-bad-body"),
-    ("POST", "/v1/workers/Counter/messages", "{\"$x\": 1}", 400, "E-bad-body"),
+    // Only earlier editions reserve names that start with a dollar sign.
+    ("POST", "/v1/workers/Errand/messages", "{\"$x\": 1}", 400, "E-bad-body"),
     ("POST", "/v1/workers/Counter/instances/a/messages", "nonsense", 400, "E-bad-body"),
     ("POST", "/v1/workers/Counter/messages?wait=forever", "{}", 400, "E-bad-request"),
     ("POST", "/v1/workers/Counter/messages?wiat=turn", "{}", 400, "E-bad-request"),
@@ -41,7 +42,7 @@ const WRONG: &[(&str, &str, &str, u16, &str)] = &[
 
 fn start() -> (Cluster, HttpClient) {
     let cluster = Cluster::single(&Options::default());
-    cluster.deploy(&[COUNTER, ERRAND]);
+    cluster.deploy(&[COUNTER, TREE_ERRAND]);
     let node = cluster.any().http();
     let add = json!({ "type": "add", "name": "a", "amount": 3 });
     node.post("/v1/workers/Counter/messages?wait=turn", &add)

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options, run, troupe};
-use tests::oracle::{FILE, Load, Oracle, WORKER};
+use tests::oracle::{FILE, Load, Oracle, TREE_WORKER, WORKER};
 use tests::random::seed;
 
 const PROGRESS: u64 = 50;
@@ -19,8 +19,17 @@ fn migrate(node: &HttpClient, source: &str) -> Value {
 
 #[test]
 fn migration_under_load_loses_nothing() {
+    migrate_under_load(WORKER);
+}
+
+#[test]
+fn migration_under_load_loses_nothing_of_a_tree() {
+    migrate_under_load(TREE_WORKER);
+}
+
+fn migrate_under_load(script: &str) {
     let mut cluster = Cluster::start(3, &Options::default());
-    cluster.deploy(&[(FILE, WORKER)]);
+    cluster.deploy(&[(FILE, script)]);
     let load = Load {
         seed: seed(),
         ..Load::default()
@@ -29,10 +38,7 @@ fn migration_under_load_loses_nothing() {
     oracle.await_progress(2 * PROGRESS, TIMEOUT);
     for round in 1..=3 {
         // The new script is different but equivalent.
-        let source = WORKER.replace(
-            "t.total + m.amount",
-            &format!("t.total + m.amount + {round} - {round}"),
-        );
+        let source = script.replace("m.amount", &format!("m.amount + {round} - {round}"));
         oracle.mark(&format!("new code, {round}"));
         let migrated = migrate(&cluster.nodes[round % 3].http(), &source);
         assert!(migrated[0]["moved"].as_u64() > Some(0), "{migrated}");

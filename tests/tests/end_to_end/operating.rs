@@ -30,7 +30,7 @@ use serde_json::json;
 use tests::cluster::{Cluster, Options, run, troupe, view};
 use tests::wait::{TIMEOUT, until};
 
-use crate::scripts::{COUNTER, ERRAND};
+use crate::scripts::{COUNTER, ERRAND, TREE_COUNTER};
 
 const DOUBLE: (&str, &str) = (
     "double.js",
@@ -147,7 +147,8 @@ fn waiting_messages_service_errors_and_cancelled_runs_are_counted() {
     let cluster = Cluster::single(&Options::default());
     let asks = "export const Asks = act(() => waitFor(m => m.url, m =>
   call(Http, m, () => noop(), { otherwise: noop() })));";
-    cluster.deploy(&[COUNTER, ("asks.js", asks)]);
+    // A cancellation ends the run of a tree, but not that of an actor.
+    cluster.deploy(&[TREE_COUNTER, ("asks.js", asks)]);
     let url = cluster.any().url();
     let run = |arguments: &[&str]| troupe(&[arguments, &["--url", &url]].concat()).expect_code(0);
     let add = |name: &str| json!({ "type": "add", "name": name, "amount": 1 }).to_string();

@@ -18,15 +18,17 @@ const COUNTERS: u64 = 40;
 
 /// `Relay` forwards each `add` message to a `Ledger` counter, which is often in another shard.
 const RELAY: &str = r#"
-export const Relay = act(() =>
-  whileLoop(() => waitFor(m => m.type === "add", m =>
-    send(Ledger, readState(m, m => ({ type: "add", counter: m.counter })))))
-  , { daemon: true, key: m => m.counter });
-export const Ledger = act(() =>
-  withState(() => ({ total: 0 }), ledger =>
-    whileLoop(() => waitFor(m => m.type === "add", m =>
-      modifyState(ledger, computeState([m], m => l => ({ total: l.total + 1 })))))
-  , { as: "ledger" }), { daemon: true, key: m => "l" + m.counter });
+import { actor, remote, step } from "troupe";
+
+export const Ledger = actor(class {
+  total = 0;
+
+  add() { this.total++; }
+});
+
+export const Relay = actor(class {
+  async add({ counter }) { await step("forward", () => remote(Ledger, `l${counter}`).add()); }
+});
 "#;
 
 #[test]

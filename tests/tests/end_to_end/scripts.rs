@@ -1,7 +1,51 @@
 //! Scripts shared by several tests, each as file name and source.
 
-/// Keeps one sum per `name`: `add` messages add to it, and any other message emits it. A negative amount throws.
+/// An actor that keeps one sum per `name`: `add` adds to it, and `say` emits it. A negative amount throws after it has
+/// changed the fields, so the turn must be rolled back.
 pub(crate) const COUNTER: (&str, &str) = (
+    "counter.js",
+    r#"
+import { actor, emit } from "troupe";
+
+export const Counter = actor(class {
+  sum = 0;
+  seen = [];
+
+  add({ amount }) {
+    this.sum += amount;
+    this.seen.push(amount);
+    if (!(amount >= 0)) throw new RangeError(`cannot add ${amount}`);
+  }
+
+  say({ topic = "say" } = {}) { emit({ asked: topic, sum: this.sum }); }
+}, { key: m => m.name });
+"#,
+);
+
+/// A workflow that completes after `go` and fails after `break`.
+pub(crate) const ERRAND: (&str, &str) = (
+    "errand.js",
+    r#"
+import { emit, FinalError, step, until, workflow } from "troupe";
+
+export const Errand = workflow(class {
+  order = null;
+
+  async run(input) {
+    await until(() => this.order);
+    await step("report", () => emit({ type: "went", with: input }));
+    if (this.order.breaks) throw new FinalError(`broken by ${this.order.by}`);
+    return { done: this.order.by };
+  }
+
+  go({ by }) { this.order = { by }; }
+  break({ by }) { this.order = { by, breaks: true }; }
+});
+"#,
+);
+
+/// Like [`COUNTER`], as a tree of edition 1. Any message other than `add` emits the sum.
+pub(crate) const TREE_COUNTER: (&str, &str) = (
     "counter.js",
     r#"
 export const Counter = act((self, { outbox }) =>
@@ -19,8 +63,8 @@ export const Counter = act((self, { outbox }) =>
 "#,
 );
 
-/// Completes on a `go` message and fails on a `break` message.
-pub(crate) const ERRAND: (&str, &str) = (
+/// Like [`ERRAND`], as a tree of edition 1. A message to its name starts a run.
+pub(crate) const TREE_ERRAND: (&str, &str) = (
     "errand.js",
     r#"
 export const Errand = act((self, { config, outbox, complete, fail }) =>

@@ -348,14 +348,14 @@ fn uploads_and_downloads_take_the_same_memory_for_ten_times_the_data() {
         "export const Sink = act(() => whileLoop(() => waitFor(() => true, () => sequence([]))), { daemon: true });",
     );
     let body = json!("x".repeat(1 << 20));
-    let peaks = [(0, MIB), (MIB, 10 * MIB)].map(|(from, until)| {
-        for at in from..until {
+    let peaks = [(0, MIB), (MIB, 10 * MIB)].map(|(from, end)| {
+        for at in from..end {
             let path = format!("/v1/workers/Sink/instances/{at}/messages");
             until("the message to be accepted", TIMEOUT, || {
                 (node.http().post(&path, &body).status < 300).then_some(())
             });
         }
-        let url = format!("s3://backups/{until}.backup");
+        let url = format!("s3://backups/{end}.backup");
         let upload = peak_kib(
             &storage,
             &format!("troupe backup --url {} --to {url}", node.url()),
@@ -365,7 +365,7 @@ fn uploads_and_downloads_take_the_same_memory_for_ten_times_the_data() {
             .run(&format!("troupe restore --check {url} -o json"))
             .json();
         assert!(
-            summary["bytes"].as_u64().unwrap() >= (until << 20) as u64,
+            summary["bytes"].as_u64().unwrap() >= (end << 20) as u64,
             "{summary}"
         );
         [upload, download]

@@ -11,14 +11,14 @@ use tests::wait::{TIMEOUT, until};
 const STREAM_BYTES: usize = 5 << 18;
 const RUNS: usize = 4;
 
-/// It has no retries, so a lost request fails its run.
-const SCRIPT: &str = "'use edition 2';
-export const Read = act(async (self, { config }) => {
-  const reader = (await fetch(config, { method: 'POST' })).body.getReader();
+/// It has no retries, so a run cannot complete if its request is lost.
+const SCRIPT: &str = "import { step, workflow } from 'troupe';
+export const Read = workflow(url => step('read', async () => {
+  const reader = (await fetch(url, { method: 'POST' })).body.getReader();
   let length = 0;
   for (let part; !(part = await reader.read()).done;) length += part.value.length;
   return length;
-});";
+}, { retry: false }));";
 
 struct Scene {
     cluster: Cluster,
@@ -82,7 +82,7 @@ impl Scene {
             let view = until("the run to end", TIMEOUT, || {
                 let path = format!("/v1/workers/Read/instances/{run}");
                 let view = self.cluster.nodes[node].http().get(&path).body;
-                ["completed", "failed"]
+                ["completed", "failed", "suspended"]
                     .contains(&view["status"].as_str()?)
                     .then_some(view)
             });

@@ -10,18 +10,18 @@ const ACCOUNTS: usize = 12;
 const TRANSFERS: usize = 16;
 
 /// Each account numbers its transfers, so the recipient notices one that is lost, repeated or out of order.
-const BANK: &str = r#""use edition 2";
+const BANK: &str = r#"import { actor, remote } from "troupe";
 
 const audit = rows => Array.from({ length: rows }, (_, row) => ({ row })).filter(({ row }) => row % 2).length;
 
-export const Account = act(class {
+export const Account = actor(class {
   cents = 0;
   sent = 0;
   received = [];
   transfer(to, cents) {
     audit(cents % 4 ? 500 : 5000);
     this.cents -= cents;
-    send(worker("Account", to), { type: "deposit", args: [cents, this.sent++] });
+    remote(Account, to, { wait: false }).deposit(cents, this.sent++);
   }
   deposit(cents, number) {
     audit(500);

@@ -6,7 +6,8 @@ use tests::wait::{TIMEOUT, until};
 
 const TALLY: (&str, &str) = (
     "tally.js",
-    "export const Tally = act(class { total = 0; add(amount) { return this.total += amount; } });",
+    "import { actor } from 'troupe';
+export const Tally = actor(class { total = 0; add(amount) { return this.total += amount; } });",
 );
 const SPLIT: &str = "/v1/cluster/split";
 /// Enough instances to have some in every group.

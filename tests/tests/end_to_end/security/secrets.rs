@@ -11,10 +11,23 @@ use tests::wait::{TIMEOUT, until};
 const SECRET: &str = "sk_live_0b5e7c9d2f4a6183";
 
 const PAY: &str = r#"
+import { actor, call, emit, step } from "troupe";
+
+export const Pay = actor(class {
+  async charge({ url }) {
+    const headers = { authorization: { secret: "bank", prefix: "Bearer " } };
+    const response = await step("charge", () => call("Http", { url, headers }));
+    this.answer = response.body;
+    emit(this.answer);
+  }
+}, { key: m => m.key });
+"#;
+
+const TREE_PAY: &str = r#"
 export const Pay = act((self, { outbox }) => withState(() => null, answer => waitFor(m => m.url, order =>
   call(Http, { url: readState(order, m => m.url), headers: { authorization: { secret: "bank", prefix: "Bearer " } } },
     response => sequence(() => [
-      modifyState(answer, readState(response, r => () => r.body)), send(outbox, answer), waitFor(m => m.end)])))),
+      modifyState(answer, readState(response, r => () => ({ answer: r.body }))), send(outbox, answer), waitFor(m => m.end)])))),
   { key: m => m.key });
 "#;
 
@@ -105,6 +118,15 @@ fn a_worker_signs_and_verifies_with_a_secret_that_only_the_node_has() {
 
 #[test]
 fn a_secret_appears_in_no_state_log_or_backup() {
+    check_secret_is_not_stored(PAY);
+}
+
+#[test]
+fn a_secret_of_a_tree_appears_in_no_state_log_or_backup() {
+    check_secret_is_not_stored(TREE_PAY);
+}
+
+fn check_secret_is_not_stored(script: &str) {
     let server = HttpServer::start(repeat);
     let directory = tempfile::tempdir().unwrap();
     let host = server.host();
@@ -113,16 +135,16 @@ fn a_secret_appears_in_no_state_log_or_backup() {
     let node = cluster.any().http();
     let bearer = format!("Bearer {}", token.trim());
     let headers = [("Authorization", bearer.as_str())];
-    let files = json!({ "files": [{ "name": "pay.js", "source": PAY }] });
+    let files = json!({ "files": [{ "name": "pay.js", "source": script }] });
     node.post_with("/v1/programs", &headers, &files.to_string())
         .expect(200);
-    let order = json!({ "url": format!("http://{host}/charge"), "key": "a" });
+    let order = json!({ "type": "charge", "url": format!("http://{host}/charge"), "key": "a" });
     node.post_with("/v1/workers/Pay/messages", &headers, &order.to_string())
         .expect(202);
 
     let state = until("the server's response in the state", TIMEOUT, || {
         let shown = node.call_with("GET", "/v1/workers/Pay/instances/a", &headers, "");
-        let state = shown.body["state"][0].clone();
+        let state = shown.body["state"][0]["answer"].clone();
         state.is_string().then_some(state)
     });
     assert_eq!(state, "Bearer [secret]");

@@ -12,8 +12,11 @@ use tests::services::NatsServer;
 use tests::wait::{self, TIMEOUT};
 
 const SHOP: &str = r#"
-export const Shop = act(() => waitFor(m => m.item, order =>
-  call(Prices, readState(order, m => m.item), price => reply(order, price))));
+import { actor, call, step } from "troupe";
+
+export const Shop = actor(class {
+  quote({ item }) { return step("price", () => call("Prices", item)); }
+});
 "#;
 
 /// Runs `troupe secrets` and returns its output.
@@ -65,7 +68,7 @@ fn bus_clients_are_limited_to_their_permissions() {
         "troupe.test.default.worker.Shop",
         Some("_INBOX.web"),
         &[("Troupe-Wait", "reply")],
-        r#"{"item":"tea"}"#,
+        r#"{"type":"quote","item":"tea"}"#,
     );
     let request = service
         .next(TIMEOUT)
@@ -89,7 +92,7 @@ fn bus_clients_are_limited_to_their_permissions() {
     client.publish(
         "troupe.test.default.worker.Shop",
         None,
-        r#"{"item":"salt"}"#,
+        r#"{"type":"quote","item":"salt"}"#,
     );
     assert!(service.next(TIMEOUT).is_some());
     assert!(thief.next(Duration::from_millis(200)).is_none());

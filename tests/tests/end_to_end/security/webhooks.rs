@@ -13,7 +13,9 @@ use tests::wait::{TIMEOUT, until};
 use super::access::token;
 
 const INBOX: &str = r#"
-export const Inbox = act(class {
+import { actor } from "troupe";
+
+export const Inbox = actor(class {
   seen = [];
   webhook(delivery) { this.seen.push(delivery); }
   list() { return this.seen; }

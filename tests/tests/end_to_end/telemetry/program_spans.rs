@@ -192,7 +192,8 @@ fn directory_with(list: &std::path::Path) -> tempfile::TempDir {
 
 #[test]
 fn own_spans_stay_open_through_a_suspension() {
-    let (jaeger, list) = Jaeger::start().zip(packages());
+    let jaeger = Jaeger::start();
+    let list = packages();
     let (cluster, directory) = (
         Cluster::single(&options(&jaeger, "")),
         directory_with(&list),
@@ -244,7 +245,8 @@ start Parcel
 
 #[test]
 fn a_cancelled_span_is_no_error_and_a_suspension_names_the_step_of_its_try() {
-    let (jaeger, list) = Jaeger::start().zip(packages());
+    let jaeger = Jaeger::start();
+    let list = packages();
     let (cluster, directory) = (
         Cluster::single(&options(&jaeger, "")),
         directory_with(&list),
@@ -272,7 +274,8 @@ fn a_cancelled_span_is_no_error_and_a_suspension_names_the_step_of_its_try() {
 
 #[test]
 fn own_spans_nest_with_steps_and_requests() {
-    let (jaeger, list) = Jaeger::start().zip(packages());
+    let jaeger = Jaeger::start();
+    let list = packages();
     let (server, directory) = (HttpServer::start(decline), directory_with(&list));
     let settings = format!("http_allow = [\"{}\"]\n", server.host());
     let cluster = Cluster::single(&options(&jaeger, &settings));
