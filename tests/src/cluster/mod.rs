@@ -5,6 +5,7 @@
 mod command;
 mod http;
 mod node;
+mod retry;
 mod view;
 
 use std::sync::Arc;
@@ -23,6 +24,16 @@ use crate::machines::Host;
 use crate::services::NatsServer;
 use crate::wait::{TIMEOUT, try_until, until};
 
+/// How soon the nodes replace a silent leader.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Elections {
+    /// After several seconds, so that a busy machine causes no elections.
+    #[default]
+    Tolerant,
+    /// As in production. A test that chooses this must accept an election at any time.
+    Production,
+}
+
 /// The configuration of a cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
@@ -40,6 +51,8 @@ pub struct Options {
     pub direct: bool,
     /// Whether NATS and each node get their own network namespace, so that tests can partition them. NATS is machine 0.
     pub isolated: bool,
+    /// The election timeouts.
+    pub elections: Elections,
 }
 
 impl Options {
@@ -66,6 +79,7 @@ pub struct Cluster {
     pub network: Option<Arc<Network>>,
     arguments: Vec<String>,
     direct: bool,
+    elections: Elections,
     directory: TempDir,
 }
 
@@ -78,23 +92,18 @@ impl Cluster {
         cluster
     }
 
-    /// Starts 1, 3 or 5 nodes on a NATS server and waits until they are ready. Returns `None` if NATS or network
-    /// namespaces are unavailable and `TROUPE_TEST_ALLOW_MISSING` is set.
+    /// Starts 1, 3 or 5 nodes on a NATS server and waits until they are ready.
     #[must_use]
-    pub fn start(count: usize, options: &Options) -> Option<Self> {
+    pub fn start(count: usize, options: &Options) -> Self {
         let mut arguments: Vec<&str> = options.bus.iter().map(String::as_str).collect();
         if options.jetstream {
             arguments.push("--jetstream");
         }
-        let network = if options.isolated {
-            Some(Host::network(count as u8 + 1)?)
-        } else {
-            None
-        };
-        let nats = NatsServer::start_at(host(network.as_ref(), 0), &arguments)?;
+        let network = options.isolated.then(|| Host::network(count as u8 + 1));
+        let nats = NatsServer::start_at(host(network.as_ref(), 0), &arguments);
         let mut cluster = Self::new(count, Some(nats), network, options);
         cluster.grow(count);
-        Some(cluster)
+        cluster
     }
 
     fn new(
@@ -134,6 +143,7 @@ impl Cluster {
             network,
             arguments,
             direct: options.direct,
+            elections: options.elections,
             directory,
         }
     }
@@ -158,6 +168,9 @@ impl Cluster {
                 arguments.extend(["--direct".to_owned(), format!("{}:0", host.address())]);
             }
             let mut node = Node::on(host, name, &self.directory.path().join(name), &arguments);
+            if self.elections == Elections::Production {
+                node.round_trip_ms = None;
+            }
             node.start();
             self.nodes.push(node);
         }
@@ -249,7 +262,7 @@ impl Cluster {
     }
 
     /// Waits until the replicas of every shard have the same applied index and state hash, and returns the replica
-    /// count. Panics without the `TIMEOUT: ` prefix, so that `./test` does not retry a possible divergence.
+    /// count.
     pub fn await_equal_replicas(&self, timeout: Duration) -> usize {
         // A lasting difference means a stuck replica; changing differences mean that shards are still busy.
         let mut last = (String::new(), Instant::now());
@@ -348,7 +361,7 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         if std::thread::panicking() {
             for node in &self.nodes {
-                // `./test` never retries a test whose output has such lines, so print them from anywhere in the log.
+                // These lines explain a failure, and may be anywhere in the log.
                 let is_fatal =
                     |line: &&str| line.contains("panicked") || line.contains("E-diverged");
                 for line in node.output().lines().filter(is_fatal) {

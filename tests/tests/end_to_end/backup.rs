@@ -18,7 +18,7 @@ use tests::cluster::{
     Cluster, CommandOutput, HttpClient, Node, Options, troupe, troupe_binary, view,
 };
 use tests::services::Process;
-use tests::wait::{TIMEOUT, assert_eventually, until};
+use tests::wait::{TIMEOUT, until};
 
 const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
 /// The number of accounts, enough to cover all shards.
@@ -28,34 +28,33 @@ const CLIENTS: u64 = 4;
 
 /// Each transfer is a message from one account to another.
 const BANK: &str = r#"
-export const Account = act(() =>
-  withState(() => ({ balance: 0, given: 0, got: 0 }), page =>
-    whileLoop(() =>
-      waitFor(m => m.type === "give" || m.type === "get", m =>
-        whenState(
-          readState(m, m => m.type === "get"),
-          modifyState(page, computeState([m], m => p => ({ ...p, balance: p.balance + m.amount, got: p.got + 1 }))),
-          sequence(() => [
-            modifyState(page, computeState([m], m => p => ({ ...p, balance: p.balance - m.amount, given: p.given + 1 }))),
-            send(Account, readState(m, m => ({ type: "get", account: m.to, amount: m.amount }))),
-          ]),
-        ),
-      ),
-    ), { as: "page" },
-  ),
-  { daemon: true, key: m => m.account },
-);
-export const Sleeper = act(() =>
-  withState(() => ({ woke: 0 }), page =>
-    whileLoop(() =>
-      waitFor(() => true, () => sequence(() => [
-        delay(1000),
-        modifyState(page, p => ({ woke: p.woke + 1 })),
-      ])),
-    ), { as: "page" },
-  ),
-  { daemon: true },
-);
+import { actor, remote, sleep } from "troupe";
+
+export const Account = actor(class {
+  balance = 0;
+  given = 0;
+  got = 0;
+
+  give({ to, amount }) {
+    this.balance -= amount;
+    this.given++;
+    remote(Account, to, { wait: false }).credit(amount);
+  }
+
+  credit(amount) {
+    this.balance += amount;
+    this.got++;
+  }
+}, { key: m => m.account });
+
+export const Sleeper = actor(class {
+  woke = 0;
+
+  async nap() {
+    await sleep("1s");
+    this.woke++;
+  }
+});
 "#;
 
 fn options() -> Options {
@@ -142,7 +141,7 @@ fn sums(node: &Node) -> Option<Sums> {
 /// Waits until every transfer has arrived. Accounts are read one at a time, so it requires two equal consecutive passes
 /// to be sure that the state is consistent.
 fn await_settled(node: &Node) -> Sums {
-    assert_eventually("all transfers to arrive", TIMEOUT, || {
+    until("all transfers to arrive", TIMEOUT, || {
         let first = sums(node)?;
         let is_same = sums(node)? == first;
         (is_same && first.got == first.given.values().sum::<u64>()).then_some(first)
@@ -176,9 +175,7 @@ fn node(name: &str, directory: &Path, cluster: &str, bus: &str) -> Node {
 
 #[test]
 fn a_backup_under_load_is_consistent_and_nodes_join_the_restored_cluster() {
-    let Some(mut cluster) = Cluster::start(3, &options()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &options());
     cluster.deploy(&[("bank.js", BANK)]);
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("bank.backup");
@@ -205,7 +202,7 @@ fn a_backup_under_load_is_consistent_and_nodes_join_the_restored_cluster() {
     let bus = cluster.bus().url();
     let first = restored(&file, directory.path(), "copy", &bus);
     // Some acknowledged messages had not reached their account when the backup was taken, so wait for them.
-    let sums = assert_eventually(
+    let sums = until(
         "all transfers acknowledged before the backup",
         TIMEOUT,
         || {
@@ -236,7 +233,7 @@ fn another_joins(first: &Node, directory: &Path, bus: &str) {
         view(first).unwrap().member("restored").unwrap().state,
         "live"
     );
-    let sums = assert_eventually("both nodes to return the same sums", TIMEOUT, || {
+    let sums = until("both nodes to return the same sums", TIMEOUT, || {
         let sums = await_settled(first);
         (await_settled(&second) == sums).then_some(sums)
     });
@@ -245,7 +242,7 @@ fn another_joins(first: &Node, directory: &Path, bus: &str) {
         &json!({ "type": "give", "account": "a0", "to": "a1", "amount": 5 }),
     );
     assert!(answer.status < 300, "{}", answer.text);
-    assert_eventually("the new transfer to arrive", TIMEOUT, || {
+    until("the new transfer to arrive", TIMEOUT, || {
         (await_settled(&second).got == sums.got + 1).then_some(())
     });
 }
@@ -260,7 +257,7 @@ fn a_killed_restore_can_be_repeated_and_keeps_timers_and_idempotency_keys() {
     let path = "/v1/workers/Account/messages";
     client.post_with(path, &key, &give).expect(202);
     client
-        .post("/v1/workers/Sleeper/messages", &json!("sleep"))
+        .post("/v1/workers/Sleeper/messages", &json!({ "type": "nap" }))
         .expect(202);
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("one.backup");
@@ -281,7 +278,7 @@ fn a_killed_restore_can_be_repeated_and_keeps_timers_and_idempotency_keys() {
     let client = again.http();
     let woke =
         || client.get("/v1/workers/Sleeper/instances/default").body["state"][0]["woke"].clone();
-    assert_eventually("the sleeper to wake", TIMEOUT, || {
+    until("the sleeper to wake", TIMEOUT, || {
         (woke() == json!(1)).then_some(())
     });
     client.post_with(path, &key, &give).expect(202);
@@ -366,7 +363,8 @@ fn damaged_backups_and_non_empty_directories_are_rejected() {
     std::fs::write(&cut, &whole[..end]).unwrap();
     restore(&cut, &empty, &[]).expect_code(1);
     assert!(!empty.exists(), "a failed restore created the directory");
-    let unreachable = backup("http://127.0.0.1:9", &directory.path().join("none"));
+    let nowhere = format!("http://127.0.0.1:{}", tests::services::free_port());
+    let unreachable = backup(&nowhere, &directory.path().join("none"));
     unreachable.expect_code(1);
     assert!(!directory.path().join("none.part").exists());
 }

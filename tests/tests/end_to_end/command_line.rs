@@ -3,9 +3,9 @@
 use serde_json::json;
 use tests::cluster::{Cluster, CommandOutput, Options, troupe};
 use tests::services::free_port;
-use tests::wait::{TIMEOUT, assert_eventually};
+use tests::wait::{TIMEOUT, until};
 
-use crate::scripts::{COUNTER, ERRAND};
+use crate::scripts::{COUNTER, ERRAND, TREE_COUNTER, TREE_ERRAND};
 
 fn directory(files: &[(&str, &str)]) -> tempfile::TempDir {
     let directory = tempfile::tempdir().unwrap();
@@ -47,7 +47,7 @@ fn deploy_lists_workers_and_names_without_a_service() {
         "asks.js",
         "export const Asks = act(() => sequence(() => [send(Nobody, 1), send(Conter, 1)]));",
     );
-    let scripts = directory(&[COUNTER, ERRAND, asks]);
+    let scripts = directory(&[TREE_COUNTER, TREE_ERRAND, asks]);
     let shell = Shell(cluster.any().url());
     let files = ["counter.js", "errand.js", "asks.js"].map(|name| path(&scripts, name));
     let deployed = shell
@@ -68,7 +68,7 @@ fn deploy_lists_workers_and_names_without_a_service() {
         "{}",
         deployed.stderr
     );
-    std::fs::write(&files[1], ERRAND.1.replace("Errand", "Chore")).unwrap();
+    std::fs::write(&files[1], TREE_ERRAND.1.replace("Errand", "Chore")).unwrap();
     let renamed = shell.run(&["deploy", &files[1]]).expect_code(0).stderr;
     assert!(
         renamed.contains("errand.js no longer defines Errand, which remains deployed"),
@@ -98,7 +98,7 @@ fn runs_are_started_sent_to_and_killed() {
     sent.prints(&["status    completed", r#"result    {"done":"cli"}"#]);
     let broken = r#"{ "type": "break", "by": "cli" }"#;
     let failed = shell
-        .run(&["send", "Errand", broken, "--wait", "outcome"])
+        .run(&["start", "Errand", "--message", broken, "--wait", "outcome"])
         .expect_code(1);
     assert!(failed.stderr.contains("broken by cli"), "{}", failed.stderr);
 
@@ -283,7 +283,7 @@ fn dead_letters_are_listed_shown_retried_and_discarded() {
     // The retried message fails again and becomes a dead letter with a new number.
     let again = shell.run(&["dead-letters", "retry", letter]).expect_code(0);
     again.prints(&["resent"]);
-    let other = assert_eventually("the dead letter of the retry", TIMEOUT, || {
+    let other = until("the dead letter of the retry", TIMEOUT, || {
         let listed = shell.run(&["dead-letters", "list"]).expect_code(0);
         let row = listed.stdout.lines().nth(1)?.to_owned();
         let other = row.split_whitespace().next()?.to_owned();
@@ -315,7 +315,7 @@ fn dead_letters_are_listed_shown_retried_and_discarded() {
         all("retry", &["--to", "Counter/pears"]),
         "1 dead letter resent"
     );
-    let listed = assert_eventually("three letters again", TIMEOUT, || {
+    let listed = until("three letters again", TIMEOUT, || {
         let listed = shell.run(&["dead-letters", "list", "--to", "Counter"]);
         let listed = listed.expect_code(0).stdout;
         (listed.lines().count() == 4).then_some(listed)
@@ -448,7 +448,7 @@ fn the_exit_code_of_a_local_run_reflects_its_outcome() {
     let failed = run("errand.js", "break.jsonl").expect_code(1);
     let end = lines(&failed).pop().unwrap();
     assert_eq!(end["status"], "failed");
-    assert_eq!(end["error"]["message"], "broken by me");
+    assert_eq!(end["error"]["message"], "FinalError: broken by me");
     assert!(
         failed.stderr.contains("Errand/default failed at 0 ms"),
         "{}",

@@ -37,7 +37,9 @@ fn a_full_disk_refuses_work_and_loses_nothing() {
         node.try_get("/healthz").ok()
     });
     let rejected = until("a rejection that mentions the disk", TIMEOUT, || {
-        let answer = node.post("/v1/workers/Counter/messages", &add);
+        let answer = node
+            .try_post("/v1/workers/Counter/messages", &[], &add.to_string())
+            .unwrap();
         assert_ne!(
             answer.status, 202,
             "accepted on a full disk: {}",
@@ -97,9 +99,7 @@ fn an_operator_can_act_on_a_full_disk() {
 
 #[test]
 fn a_node_with_a_full_disk_reports_it_and_leads_no_shard() {
-    let Some(mut cluster) = Cluster::start(3, &Options::with_groups(4)) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::with_groups(4));
     cluster.deploy(&[COUNTER]);
     let (full_node, other) = (cluster.nodes[0].http(), cluster.nodes[1].http());
     let directory = tempfile::tempdir().unwrap();

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options, run, troupe};
 
-use crate::scripts::{COUNTER, ERRAND};
+use crate::scripts::{COUNTER, ERRAND, TREE_ERRAND};
 
 /// Daemons without `key`. For some, the only instance is on a different shard than the one that owns the worker name.
 const DAEMONS: (&str, &str) = (
@@ -137,7 +137,9 @@ fn a_message_without_a_key_is_refused_and_nothing_is_left_behind() {
 
 #[test]
 fn a_dead_letter_is_reported_to_its_sender() {
-    let (cluster, node) = start();
+    let cluster = Cluster::single(&Options::default());
+    cluster.deploy(&[TREE_ERRAND]);
+    let node = cluster.any().http();
     let go = r#"{ "type": "go", "by": "me" }"#;
     let ended = &[
         "start",
@@ -172,7 +174,7 @@ fn a_repeated_request_returns_the_original_outcome() {
     };
     node.post(
         "/v1/workers/Counter/instances/a/messages?wait=turn",
-        &json!({}),
+        &json!({ "type": "say" }),
     );
     let (again, _) = shell(&cluster, send, 0);
     has(
@@ -297,9 +299,7 @@ fn dev_prints_the_logs_and_failures_of_workers() {
 
 #[test]
 fn dev_reaches_services_on_a_real_bus_and_joins_no_cluster() {
-    let Some(nats) = tests::services::NatsServer::start() else {
-        return;
-    };
+    let nats = tests::services::NatsServer::start();
     let directory = tempfile::tempdir().unwrap();
     let script = "export const Shop = act(() => waitFor(m => m.item, order => call(Prices, readState(order, m => m.item), \
                   price => reply(order, price))), { key: m => m.item });";
@@ -383,8 +383,9 @@ fn an_undeployed_name_can_be_deployed_again() {
     node.post("/v1/workers/Counter/messages?wait=turn", &add)
         .expect(200);
     let (out, _) = shell(&cluster, &["list", "--deployed"], 0);
-    has(&out, &["Counter", "daemon, by key", "counter.js"]);
-    has(&out, &["Errand", "ephemeral"]);
+    has(&out, &["Counter", "actor", "counter.js"]);
+    has(&out, &["Errand", "workflow"]);
+    has(&out, &["Deep", "daemon, by key", "Slow", "ephemeral"]);
 
     let (out, _) = shell(&cluster, &["undeploy", "Counter"], 0);
     has(
@@ -424,12 +425,12 @@ fn an_undeployed_name_can_be_deployed_again() {
     };
     let since = |one: &Value| one["at_ms"].clone();
     let timeout = tests::wait::TIMEOUT;
-    let first = tests::wait::assert_eventually("the message to be queued", timeout, waiting);
+    let first = tests::wait::until("the message to be queued", timeout, waiting);
     // The message's reported queueing time must not change between reads or delivery attempts.
     assert_eq!(waiting().as_ref().map(since), Some(since(&first)));
 
     cluster.deploy(&[COUNTER]);
-    tests::wait::assert_eventually("the queued message to arrive", timeout, || {
+    tests::wait::until("the queued message to arrive", timeout, || {
         (sum("pears") == 5).then_some(())
     });
     node.post("/v1/workers/Counter/messages?wait=turn", &add)

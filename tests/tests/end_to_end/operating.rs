@@ -30,7 +30,7 @@ use serde_json::json;
 use tests::cluster::{Cluster, Options, run, troupe, view};
 use tests::wait::{TIMEOUT, until};
 
-use crate::scripts::{COUNTER, ERRAND};
+use crate::scripts::{COUNTER, ERRAND, TREE_COUNTER};
 
 const DOUBLE: (&str, &str) = (
     "double.js",
@@ -147,7 +147,8 @@ fn waiting_messages_service_errors_and_cancelled_runs_are_counted() {
     let cluster = Cluster::single(&Options::default());
     let asks = "export const Asks = act(() => waitFor(m => m.url, m =>
   call(Http, m, () => noop(), { otherwise: noop() })));";
-    cluster.deploy(&[COUNTER, ("asks.js", asks)]);
+    // A cancellation ends the run of a tree, but not that of an actor.
+    cluster.deploy(&[TREE_COUNTER, ("asks.js", asks)]);
     let url = cluster.any().url();
     let run = |arguments: &[&str]| troupe(&[arguments, &["--url", &url]].concat()).expect_code(0);
     let add = |name: &str| json!({ "type": "add", "name": name, "amount": 1 }).to_string();
@@ -261,9 +262,7 @@ fn doctor_reports_problems_and_remedies() {
 
 #[test]
 fn a_node_that_starts_without_a_quorum_reports_it() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.deploy(&[COUNTER]);
     for node in &mut cluster.nodes {
         node.kill();
@@ -294,7 +293,8 @@ fn a_node_that_starts_without_a_quorum_reports_it() {
     assert!(metrics.contains("troupe_serving 0"), "{metrics}");
     assert!(metrics.contains("troupe_log_segments"), "{metrics}");
     alone
-        .post("/v1/workers/Counter/messages", &json!({}))
+        .try_post("/v1/workers/Counter/messages", &[], "{}")
+        .unwrap()
         .expect_problem(503, "E-not-ready");
     cluster.nodes[1].start();
     cluster.nodes[0].await_ready();
@@ -304,9 +304,7 @@ fn a_node_that_starts_without_a_quorum_reports_it() {
 
 #[test]
 fn a_node_that_loses_its_quorum_reports_it() {
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     for node in &mut cluster.nodes[1..] {
         node.kill();
     }
@@ -371,7 +369,7 @@ fn a_gateway_with_one_slot_rejects_concurrent_requests() {
         read.body["state"][0]["sum"].as_u64().unwrap_or(0) as usize
     };
     // An accepted message may still be on its way from the name's shard to the instance's.
-    let counted = tests::wait::assert_eventually("all accepted adds", TIMEOUT, || {
+    let counted = tests::wait::until("all accepted adds", TIMEOUT, || {
         Some((0..8).map(sum_of).sum::<usize>()).filter(|counted| *counted >= taken)
     });
     assert_eq!(counted, taken, "rejected requests have no effect");

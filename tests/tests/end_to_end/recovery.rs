@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::json;
 use tests::cluster::{Cluster, CommandOutput, Node, Options, troupe, view};
 use tests::oracle::{FILE, Load, Oracle, WORKER};
-use tests::wait::{TIMEOUT, assert_eventually, until};
+use tests::wait::{TIMEOUT, until};
 
 /// The timeout for a recovery and for shard moves.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(180);
@@ -18,15 +18,17 @@ const COUNTERS: u64 = 40;
 
 /// `Relay` forwards each `add` message to a `Ledger` counter, which is often in another shard.
 const RELAY: &str = r#"
-export const Relay = act(() =>
-  whileLoop(() => waitFor(m => m.type === "add", m =>
-    send(Ledger, readState(m, m => ({ type: "add", counter: m.counter })))))
-  , { daemon: true, key: m => m.counter });
-export const Ledger = act(() =>
-  withState(() => ({ total: 0 }), ledger =>
-    whileLoop(() => waitFor(m => m.type === "add", m =>
-      modifyState(ledger, computeState([m], m => l => ({ total: l.total + 1 })))))
-  , { as: "ledger" }), { daemon: true, key: m => "l" + m.counter });
+import { actor, remote, step } from "troupe";
+
+export const Ledger = actor(class {
+  total = 0;
+
+  add() { this.total++; }
+});
+
+export const Relay = actor(class {
+  async add({ counter }) { await step("forward", () => remote(Ledger, `l${counter}`).add()); }
+});
 "#;
 
 #[test]
@@ -36,9 +38,7 @@ fn a_cluster_that_lost_two_of_three_nodes_recovers_from_the_third() {
         settings: format!("shards = {SHARDS}"),
         ..Options::default()
     };
-    let Some(mut cluster) = Cluster::start(3, &options) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &options);
     cluster.deploy(&[(FILE, WORKER), ("relay.js", RELAY)]);
     let mut acknowledged = BTreeMap::new();
     add(&cluster, &mut acknowledged, 0);
@@ -91,9 +91,7 @@ fn a_cluster_that_lost_two_of_three_nodes_recovers_from_the_third() {
 #[test]
 fn an_outdated_survivor_names_the_node_to_recover_from() {
     const ADVICE: &str = "recover the system group from node-4";
-    let Some(mut cluster) = Cluster::start(3, &Options::default()) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &Options::default());
     cluster.grow(2);
     let [current, outdated] = [3, 4].map(|at| cluster.nodes[at].url());
     // A crash loses the commit index of the last write. If that were node-5's only write, it would know no members.
@@ -163,7 +161,7 @@ fn await_ledger(cluster: &Cluster, acknowledged: &BTreeMap<u64, u64>) {
     let client = cluster.nodes[0].http();
     for (counter, expected) in acknowledged {
         let path = format!("/v1/workers/Ledger/instances/lk{counter}");
-        assert_eventually(
+        until(
             "a ledger to reach its acknowledged total",
             MOVE_TIMEOUT,
             || {

@@ -93,7 +93,7 @@ fn apply(request: Request, server: Option<Server>) -> Result<Server> {
             std::fs::create_dir_all(directory)?;
             let mut arguments = vec!["--log", log.to_str().context("invalid directory")?];
             arguments.extend(request.command.iter().map(String::as_str));
-            Server::Nats(NatsServer::start_with(&arguments).context("NATS is not installed")?)
+            Server::Nats(NatsServer::start_with(&arguments))
         }
         (Action::Program, earlier) => {
             drop(earlier);
@@ -128,6 +128,8 @@ fn start_node(mut node: Node, request: Request) -> Result<Server> {
     let line = |(key, value)| format!("{key} = {value}\n");
     let settings: String = request.settings.iter().map(line).collect();
     std::fs::write(request.directory.join("troupe.toml"), settings)?;
+    // Drills and benchmarks choose their timeouts in `settings`.
+    node.round_trip_ms = None;
     node.program = request.command;
     node.variables = request.env.into_iter().collect();
     node.start();

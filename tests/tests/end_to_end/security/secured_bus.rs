@@ -12,8 +12,11 @@ use tests::services::NatsServer;
 use tests::wait::{self, TIMEOUT};
 
 const SHOP: &str = r#"
-export const Shop = act(() => waitFor(m => m.item, order =>
-  call(Prices, readState(order, m => m.item), price => reply(order, price))));
+import { actor, call, step } from "troupe";
+
+export const Shop = actor(class {
+  quote({ item }) { return step("price", () => call("Prices", item)); }
+});
 "#;
 
 /// Runs `troupe secrets` and returns its output.
@@ -45,9 +48,7 @@ fn bus_clients_are_limited_to_their_permissions() {
         settings: format!("secrets = {own:?}\n"),
         ..Options::default()
     };
-    let Some(mut cluster) = Cluster::start(3, &options) else {
-        return;
-    };
+    let mut cluster = Cluster::start(3, &options);
     let port = cluster.bus().port();
     let node = cluster.any().http();
     let bearer = format!("Bearer {admin}");
@@ -67,7 +68,7 @@ fn bus_clients_are_limited_to_their_permissions() {
         "troupe.test.default.worker.Shop",
         Some("_INBOX.web"),
         &[("Troupe-Wait", "reply")],
-        r#"{"item":"tea"}"#,
+        r#"{"type":"quote","item":"tea"}"#,
     );
     let request = service
         .next(TIMEOUT)
@@ -91,7 +92,7 @@ fn bus_clients_are_limited_to_their_permissions() {
     client.publish(
         "troupe.test.default.worker.Shop",
         None,
-        r#"{"item":"salt"}"#,
+        r#"{"type":"quote","item":"salt"}"#,
     );
     assert!(service.next(TIMEOUT).is_some());
     assert!(thief.next(Duration::from_millis(200)).is_none());
@@ -117,9 +118,7 @@ fn a_node_logs_a_rejected_bus_key_and_connects_with_a_new_one() {
     let right = std::fs::read_to_string(own.join("bus.key")).unwrap();
     let wrong = nkeys::KeyPair::new_user().seed().unwrap();
     std::fs::write(own.join("bus.key"), wrong).unwrap();
-    let Some(server) = NatsServer::start_with(&["--config", file.to_str().unwrap()]) else {
-        return;
-    };
+    let server = NatsServer::start_with(&["--config", file.to_str().unwrap()]);
     let arguments = ["--cluster", "test", "--bus", &server.url(), "--secrets"].map(str::to_owned);
     let arguments = [arguments.as_slice(), &[own.display().to_string()]].concat();
     let mut node = Node::new("node-1", &directory.path().join("node-1"), &arguments);
