@@ -9,11 +9,12 @@
 # Other sections: `machine` benchmarks the VM (`cargo bench -p troupe-compiler`); `peer` requires TROUPE_BENCH_PEER and root.
 # `scale` (root) measures 3, 6 and 9 nodes with equal CPU quotas.
 # `elections` counts spurious elections on a busy machine, also for the binary in TROUPE_BENCH_OLD if that is set.
-# `earlier` compares one node with the release binary in TROUPE_BENCH_OLD.
+# `earlier` compares one node with the last release, or with the binary in TROUPE_BENCH_OLD.
 # `services` compares the service socket with NATS, and `services-restate` (root) a workflow of service calls with
 # Restate; both require wrk, Node.js and access to the npm and Python package registries.
 # Tables go to standard output, progress to standard error.
-# Variables: SECONDS_EACH (3), ROUNDS (3), KILLS (20), TROUPE (the binary; default: a new release build).
+# Variables: SECONDS_EACH (3), ROUNDS (3), KILLS (20), TROUPE (the binary; default: a new release build), and
+# EDITION: 3 (the default) for workflows and actors, or 1 for command trees and `act`.
 
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -29,6 +30,7 @@ esac
 seconds=${SECONDS_EACH:-3}
 rounds=${ROUNDS:-3}
 kills=${KILLS:-20}
+edition=(--edition "${EDITION:-3}")
 sections=("$@")
 if [ $# = 0 ]; then
   sections=(one-node three-nodes one-shard secured start idle failover overload curves million)
@@ -46,8 +48,8 @@ export TROUPE_TEST_NATS_SERVER
 # Runs one benchmark and prints its command and its tables.
 bench() { # arguments of troupe bench
   # shellcheck disable=SC2016 # The backticks are Markdown.
-  printf '\n`troupe bench %s`\n\n' "$*"
-  "$TROUPE" bench "$@" --output markdown
+  printf '\n`troupe bench %s`\n\n' "$* ${edition[*]}"
+  "$TROUPE" bench "$@" "${edition[@]}" --output markdown
 }
 
 scratch=$(mktemp -d)
@@ -70,7 +72,7 @@ three_nodes() {
 
 # Measures the cost of having shards. The two configurations alternate, and each ratio is from one pair of runs.
 one_shard() {
-  local round run=(adds ring workflow-across --nodes 3 --clients 64 --seconds "$seconds" --rounds 1)
+  local round run=(adds ring workflow-across --nodes 3 --clients 64 --seconds "$seconds" --rounds 1 "${edition[@]}")
   printf '\n### Three nodes against three nodes with one shard\n\n'
   for round in $(seq 1 "$rounds"); do
     "$TROUPE" bench "${run[@]}" --shards 1 --save "$scratch/one-shard.json" >&2
@@ -80,10 +82,12 @@ one_shard() {
 }
 
 earlier() {
-  local round run=(adds class-adds ring workflow async-workflow --clients 64 --seconds "$seconds" --rounds 1)
+  local round run=(adds class-adds ring workflow async-workflow --clients 64 --seconds "$seconds" --rounds 1 "${edition[@]}")
+  local old
+  old=${TROUPE_BENCH_OLD:-$(tests/released/binary.sh)}
   printf '\n### One node against an earlier release\n\n'
   for round in $(seq 1 "$rounds"); do
-    "$TROUPE" bench "${run[@]}" --node-binary "${TROUPE_BENCH_OLD:?}" --save "$scratch/old.json" >&2
+    "$TROUPE" bench "${run[@]}" --node-binary "$old" --save "$scratch/old.json" >&2
     "$TROUPE" bench "${run[@]}" --compare "$scratch/old.json" --save "$scratch/earlier-$round.json" >&2
   done
   python3 "$here/paired.py" "$scratch"/earlier-*.json
@@ -92,10 +96,7 @@ earlier() {
 scale() {
   printf '\n### More nodes\n'
   # Throttled nodes complete few operations, so their measurements are longer.
-  local options=(--seconds $((seconds * 2)) --rounds "$rounds")
-  # shellcheck disable=SC2016 # The backticks are Markdown.
-  printf '\n`troupe bench scale %s`\n\n' "${options[*]}"
-  "$TROUPE" bench scale "${options[@]}" --output markdown
+  bench scale --seconds $((seconds * 2)) --rounds "$rounds"
 }
 
 elections() {
@@ -154,7 +155,7 @@ million() {
 
 machine() {
   printf '\n### The VM\n\n```\n'
-  cargo bench -p troupe-compiler -- turns lambdas state memory
+  cargo bench -p troupe-compiler -- turns forms lambdas state memory
   printf '```\n'
 }
 
@@ -165,12 +166,12 @@ peer() {
 
 services() {
   printf '\n### Services on the socket and on NATS\n'
-  "$here/service_calls.py" socket --troupe "$TROUPE" "${load[@]}"
+  "$here/service_calls.py" socket --troupe "$TROUPE" "${load[@]}" "${edition[@]}"
 }
 
 services_restate() {
   printf '\n### A workflow of service calls, side by side\n'
-  "$here/service_calls.py" restate --troupe "$TROUPE" "${load[@]}"
+  "$here/service_calls.py" restate --troupe "$TROUPE" "${load[@]}" "${edition[@]}"
 }
 
 for section in "${sections[@]}"; do

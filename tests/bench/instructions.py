@@ -74,11 +74,17 @@ class Adds:
 
 class ClassAdds(Adds):
     script = "class_counter.js"
+    worker = "ClassCounter"
 
     def request(self, client: Client, number: int) -> None:
-        path = f"/workers/ClassCounter/instances/{number % INSTANCES}/messages"
+        path = f"/workers/{self.worker}/instances/{number % INSTANCES}/messages"
         if "run" not in (answer := client.request("POST", path, {"type": "add", "args": [1]})):
             raise Failure(f"an add was not applied: {answer}")
+
+
+class ActorAdds(ClassAdds):
+    script = "edition_3/counter.js"
+    worker = "Counter"
 
 
 class Workflows:
@@ -129,6 +135,18 @@ class Hops:
         client.request("POST", f"/workers/Ring/instances/{number % INSTANCES}/messages", {"type": "TOKEN", "left": 10})
 
 
+class ActorHops:
+    script = "edition_3/ring.js"
+    operations = 10
+
+    def prepare(self, client: Client, instance: int) -> None:
+        link = {"type": "link", "args": [str((instance + 1) % INSTANCES)]}
+        client.request("POST", f"/workers/Ring/instances/{instance}/messages", link)
+
+    def request(self, client: Client, number: int) -> None:
+        client.request("POST", f"/workers/Ring/instances/{number % INSTANCES}/messages", {"type": "pass", "args": [10]})
+
+
 def count(options: argparse.Namespace, testbed: Testbed, troupe: Path, workload: Workload, clients: int) -> int:
     """Returns the instructions per operation."""
     profile = testbed.directory / "callgrind.out"
@@ -150,7 +168,8 @@ def count(options: argparse.Namespace, testbed: Testbed, troupe: Path, workload:
     shutil.rmtree(server.data)
     dump = profile.with_name(f"{profile.name}.1")
     if options.profiles:
-        shutil.copy(dump, options.profiles / f"{troupe.name}-{Path(workload.script).stem}-{clients}.out")
+        script = SCRIPTS / workload.script
+        shutil.copy(dump, options.profiles / f"{troupe.name}-{script.parent.name}-{script.stem}-{clients}.out")
     total = next(line for line in dump.read_text().splitlines() if line.startswith("totals:"))
     operations: int = options.requests * workload.operations
     return int(total.split()[1]) // operations
@@ -158,14 +177,17 @@ def count(options: argparse.Namespace, testbed: Testbed, troupe: Path, workload:
 
 def compare(options: argparse.Namespace, testbed: Testbed) -> None:
     rows: list[tuple[str, Workload, int]] = [
-        ("add", Adds(), 1),
-        ("add", Adds(), 64),
-        ("workflow", Workflows(), 64),
-        ("hop", Hops(), 64),
+        ("actor add", ActorAdds(), 1),
+        ("actor add", ActorAdds(), 64),
+        ("actor hop", ActorHops(), 64),
+        ("step of edition 3", Steps(3), 64),
+        ("tree add", Adds(), 1),
+        ("tree add", Adds(), 64),
+        ("tree workflow", Workflows(), 64),
+        ("tree hop", Hops(), 64),
         ("class-adds", ClassAdds(), 64),
         ("async-workflow", AsyncWorkflows(), 64),
         ("step of edition 2", Steps(2), 64),
-        ("step of edition 3", Steps(3), 64),
     ]
     print(f"| Workload | Clients | {' | '.join(troupe.name for troupe in options.troupe)} |")
     print("| --- | ---: |" + " ---: |" * len(options.troupe))

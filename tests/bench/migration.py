@@ -27,7 +27,9 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "operations"))
 
-from migration_orders import ORDERS, Client, complete, edited, expect, place
+import migration_orders
+import workflow_orders
+from migration_orders import Client, edited, expect
 from testbed import HOST, Failure, Server, Testbed, environment, main
 
 COUNTERS = 64
@@ -79,20 +81,21 @@ def observe(node: Server, client: Client, rate: int, migration: partial[float]) 
     return Measurement(seconds.result(), len(calls), 1000 * p99, before, peak)
 
 
-def measure(testbed: Testbed, troupe: Path, runs: int, rate: int) -> Iterator[tuple[str, Measurement]]:
-    after = edited(ORDERS.read_text(), '"shipped"', '"sent"')
+def measure(testbed: Testbed, troupe: Path, runs: int, rate: int, edition: int) -> Iterator[tuple[str, Measurement]]:
+    orders = workflow_orders if edition == 3 else migration_orders
+    after = edited(orders.ORDERS.read_text(), '"shipped"', '"sent"')
     before = edited(after, "    const tax =", '    const status = "dispatched";\n    const tax =')
     before = edited(before, 'status: "sent"', "status")
     node = testbed.start_node("node", [troupe]).await_ready()
     client = Client(partial(http.client.HTTPConnection, HOST, node.port, timeout=70), {})
-    place(client, runs)
+    orders.place(client, runs)
     for counter in range(COUNTERS):
         client.call("Counter", counter, "add", 1)
-    script = testbed.directory / ORDERS.name
+    script = testbed.directory / orders.ORDERS.name
     for edit, source in (("after the wait", after), ("before the wait", before)):
         script.write_text(source)
         yield edit, observe(node, client, rate, partial(migrate, troupe, node, script, runs))
-    complete(client, range(0, runs, max(1, runs // SAMPLE)), "dispatched")
+    orders.complete(client, range(0, runs, max(1, runs // SAMPLE)), "dispatched")
     node.kill()
     testbed.servers.remove(node)
     shutil.rmtree(node.data)
@@ -103,7 +106,7 @@ def compare(options: argparse.Namespace, testbed: Testbed) -> None:
     print("| --- | --- |" + " ---: |" * 7, flush=True)
     baseline: dict[str, float] = {}
     for troupe in options.troupe:
-        for edit, one in measure(testbed, troupe.resolve(), options.runs, options.rate):
+        for edit, one in measure(testbed, troupe.resolve(), options.runs, options.rate, options.edition):
             ratio = one.seconds / baseline.setdefault(edit, one.seconds)
             print(
                 f"| {troupe.name} | {edit} | {options.runs:,} | {one.seconds:.2f} | {ratio:.2f} | {one.calls:,} "
@@ -117,6 +120,7 @@ if __name__ == "__main__":
     parser.add_argument("troupe", type=Path, nargs="+", help="release binaries; ratios refer to the first")
     parser.add_argument("--runs", type=int, default=100_000, help="waiting orders (default: 100000)")
     parser.add_argument("--rate", type=int, default=200, help="calls per second to the other worker (default: 200)")
+    parser.add_argument("--edition", type=int, choices=(2, 3), default=3, help="of the workers (default: 3)")
     arguments = parser.parse_args()
     if min(arguments.runs, arguments.rate) < 1:
         parser.error("--runs and --rate must be at least 1")

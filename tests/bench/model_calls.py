@@ -30,7 +30,7 @@ from memory import LIMIT_MIB, MemoryGuard
 from model_mock import Call, ModelMock, event
 from testbed import HOST, Failure, Testbed, main, run, until
 
-SCRIPT = Path(__file__).resolve().parent / "programs/model-calls.js"
+PROGRAMS = Path(__file__).resolve().parent / "programs"
 DELAY_GOAL_MS = 100
 FAST_TOKENS = 200
 FAST_TOKEN_SECONDS = 0.025
@@ -46,7 +46,7 @@ class Benchmark:
         self.gates: dict[str, asyncio.Event] = {}
         self.finish = asyncio.Event()
         self.written: collections.Counter[str] = collections.Counter()
-        script = self.mock.create_project(testbed, SCRIPT, "unused")
+        script = self.mock.create_project(testbed, PROGRAMS / f"model-calls-{options.edition}.js", "unused")
         settings = {"bus": "embedded", "expect": 1, "http_allow": [self.mock.address]}
         self.node = testbed.start_node("node", [options.binary.resolve()], None, **settings).await_ready()
         run(options.binary, "deploy", script, env={"TROUPE_URL": self.node.url})
@@ -141,6 +141,7 @@ def read_options() -> argparse.Namespace:
     parser.add_argument("--calls", type=int, default=5000, help="the number of slow calls (default 5000)")
     parser.add_argument("--interval", type=float, default=10, help="the seconds between their tokens (default 10)")
     parser.add_argument("--streams", type=int, default=10, help="the number of measured responses (default 10)")
+    parser.add_argument("--edition", type=int, choices=(2, 3), default=3, help="of the workers (default: 3)")
     options = parser.parse_args()
     if not options.binary.is_file():
         parser.error(f"{options.binary} is not a file")

@@ -45,7 +45,16 @@ export const Subject = act(async (self, { config }) => {
   const child = item => spawn(Child, item, { result: true });
   return (await ALL).reduce((a, b) => a + b, 0);
 });"""
+WORKFLOW_PARENT = """import { forEach, spawn, workflow } from "troupe";
+export const Child = workflow(async item => 2 * item);
+export const Subject = workflow(async length => {
+  const items = Array.from({ length }, (_, i) => i);
+  const child = item => spawn(Child, item);
+  return (await ALL).reduce((a, b) => a + b, 0);
+});"""
 FAN_OUTS = {
+    "workflow, Promise.all": WORKFLOW_PARENT.replace("ALL", "Promise.all(items.map(child))"),
+    "workflow, forEach, 100 at a time": WORKFLOW_PARENT.replace("ALL", "forEach(items, child, { concurrency: 100 })"),
     "tree, forEach, 100 at a time": TREE_CHILD + TREE_PARENT.replace("WIDTH", "100"),
     "tree, forEach, 1,000 at a time": TREE_CHILD + TREE_PARENT.replace("WIDTH", "1000"),
     "async, Promise.all": ASYNC_PARENT.replace("ALL", "Promise.all(items.map(child))"),
@@ -70,19 +79,31 @@ CLASS_STATE = """export const Subject = act(class {
   fill(n) { this.data = FILL; return this.count; }
   change(i) { CHANGE; return ++this.count; }
 });"""
+ACTOR_STATE = 'import { actor } from "troupe";\n' + CLASS_STATE.replace("act(", "actor(")
 RECORDS = "list(n, i => ({ id: i, note: text(i).slice(0, 80) }))"
 OBJECT = "Object.fromEntries(list(n, i => ['k' + i, text(i)]))"
 STRING = "'x'.repeat(100 * n)"
+MAP = "new Map(list(n, i => [i, text(i)]))"
+
+
+def class_states(kind: str, script: str) -> dict[str, str]:
+    def shape(fill: str, change: str) -> str:
+        return script.replace("FILL", fill).replace("CHANGE", change)
+
+    return {
+        f"{kind}, item of an array": shape(RECORDS, "this.data[i].id++"),
+        f"{kind}, property of an object": shape(OBJECT, "this.data['k' + i] = i"),
+        f"{kind}, entry of a Map": shape(MAP, "this.data.set(i, text(this.count))"),
+        f"{kind}, beside a string": shape(STRING, ""),
+    }
+
+
 STATES = {
+    **class_states("actor", ACTOR_STATE),
     "tree, beside an array": TREE_STATE.replace("FILL", RECORDS),
     "tree, beside an object": TREE_STATE.replace("FILL", OBJECT),
     "tree, beside a string": TREE_STATE.replace("FILL", STRING),
-    "class, item of an array": CLASS_STATE.replace("FILL", RECORDS).replace("CHANGE", "this.data[i].id++"),
-    "class, property of an object": CLASS_STATE.replace("FILL", OBJECT).replace("CHANGE", "this.data['k' + i] = i"),
-    "class, entry of a Map": CLASS_STATE.replace("FILL", "new Map(list(n, i => [i, text(i)]))").replace(
-        "CHANGE", "this.data.set(i, text(this.count))"
-    ),
-    "class, beside a string": CLASS_STATE.replace("FILL", STRING).replace("CHANGE", ""),
+    **class_states("class", CLASS_STATE),
 }
 
 

@@ -4,11 +4,13 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum, ValueHint, value_parser};
 
+use crate::edition::Edition;
+
 const EXAMPLES: &str = "\
 Examples:
-  Throughput of one node, and of three nodes on NATS:
-    troupe bench
-    troupe bench --nodes 3 --direct
+  Throughput of actors on one node, and on three nodes with NATS:
+    troupe bench --edition 3
+    troupe bench --edition 3 --nodes 3 --direct
 
   Latency at a fixed rate, counted from when each request was due, so that stalls are not hidden:
     troupe bench adds --nodes 1 --clients 256 --rate 5000
@@ -62,6 +64,9 @@ pub struct BenchArguments {
     /// Benchmarks to run, in order
     #[arg(value_enum, default_values_t = [Work::Adds, Work::Ring], hide_default_value = true)]
     pub work: Vec<Work>,
+    /// Edition of the measured workers. `class-adds` and `async-workflow` always use edition 1
+    #[arg(long, value_enum, default_value_t = Edition::One)]
+    pub edition: Edition,
 
     /// Number of nodes, or a comma-separated list of cluster sizes; several nodes need nats-server in PATH or --nats
     #[arg(long, value_name = "N", default_values_t = [1], value_delimiter = ',', help_heading = "Cluster")]
@@ -141,7 +146,7 @@ pub struct BenchArguments {
     /// CPU quota of each node, in cores [default: 55% of the machine, divided by the largest size]
     #[arg(long, value_name = "CORES", help_heading = "Scale")]
     pub cpu_quota: Option<f64>,
-    /// Call actors and wait for their replies, instead of sending to command trees
+    /// Call actors and wait for their replies, instead of sending one-way messages to the workers of --edition
     #[arg(long, help_heading = "Scale")]
     pub actors: bool,
 

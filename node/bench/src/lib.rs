@@ -10,6 +10,7 @@ mod chart;
 mod compare;
 mod distribution;
 mod drive;
+mod edition;
 mod layout;
 mod machine;
 mod measure;
@@ -29,6 +30,7 @@ mod traffic;
 mod work;
 
 pub use arguments::{BenchArguments, Fault, OutputFormat, Work};
+pub use edition::Edition;
 pub use machine::Machine;
 pub use report::{Figure, Latencies, OperationCosts, Ratio, Report, Row};
 pub use traffic::{Client, Reply};
@@ -76,6 +78,7 @@ async fn run_all(arguments: &BenchArguments, output: Output) -> anyhow::Result<(
     }
     let mut report = Report {
         machine: Machine::inspect(arguments.data.as_deref())?,
+        edition: arguments.edition,
         ..Report::default()
     };
     report
@@ -83,6 +86,7 @@ async fn run_all(arguments: &BenchArguments, output: Output) -> anyhow::Result<(
         .node_binary
         .clone_from(&arguments.node_binary);
     progress::note(&report.machine.line());
+    progress::note(arguments.edition.description());
     let mut work = Vec::new();
     for &one in &arguments.work {
         if !work.contains(&one) {
@@ -190,25 +194,31 @@ async fn on_servers(
     work: Work,
 ) -> anyhow::Result<Results> {
     let count = arguments.workers;
+    let edition = arguments.edition;
     Ok(of_rows(match work {
-        Work::FanIn => load::requests(servers, arguments, FanIn::new(count), &[64]).await?,
+        Work::FanIn => {
+            load::requests(servers, arguments, FanIn::new(edition, count), &[64]).await?
+        }
         Work::Workflow => {
-            let workflows = Workflows::new("w", StepPlacement::Colocated, count);
+            let workflows = Workflows::new(edition, "w", StepPlacement::Colocated, count);
             load::requests(servers, arguments, workflows, &[64]).await?
         }
         Work::AsyncWorkflow => {
-            let workflows = Workflows::new("w", StepPlacement::Colocated, count).asynchronous();
+            let workflows =
+                Workflows::new(edition, "w", StepPlacement::Colocated, count).asynchronous();
             load::requests(servers, arguments, workflows, &[64]).await?
         }
         Work::ClassAdds => {
-            let adds = Adds::new("durable add to a class", "c", count).of_class();
+            let adds = Adds::new(edition, "durable add to a class", "c", count).of_class();
             load::requests(servers, arguments, adds, &[1, 64, 256]).await?
         }
         Work::WorkflowAcross => {
-            let workflows = Workflows::new("a", StepPlacement::Distributed, count);
+            let workflows = Workflows::new(edition, "a", StepPlacement::Distributed, count);
             load::requests(servers, arguments, workflows, &[64]).await?
         }
-        Work::Mixed => load::requests(servers, arguments, Mixed::new(count), &[64]).await?,
+        Work::Mixed => {
+            load::requests(servers, arguments, Mixed::new(edition, count), &[64]).await?
+        }
         Work::Ring => vec![load::ring(servers, arguments).await?],
         Work::Messages => curves::messages(servers, arguments).await?,
         Work::Timers => return load::timers(servers, arguments).await,
@@ -219,7 +229,7 @@ async fn on_servers(
             return background::beside(servers, arguments, work).await;
         }
         _ => {
-            let adds = Adds::new("durable add", "c", count);
+            let adds = Adds::new(edition, "durable add", "c", count);
             load::requests(servers, arguments, adds, &[1, 64, 256]).await?
         }
     }))

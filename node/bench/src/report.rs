@@ -6,6 +6,7 @@ use anyhow::Context;
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
 
+use super::edition::Edition;
 use super::machine::Machine;
 
 /// All results of one run.
@@ -13,6 +14,9 @@ use super::machine::Machine;
 pub struct Report {
     /// The machine and version that were measured.
     pub machine: Machine,
+    /// The value of `--edition`.
+    #[serde(default)]
+    pub edition: Edition,
     /// The throughput, latency and cost of each workload.
     pub rows: Vec<Row>,
     /// The results that are a single number, such as the startup time.

@@ -10,9 +10,9 @@ use api::{ClusterView, DeployRequest, DeployResponse, MigrateRequest, MigratedVi
 use bytes::Bytes;
 use hyper::Method;
 use namespaces::Network;
-use serde_json::json;
 use tempfile::TempDir;
 
+use super::edition::{Edition, Script};
 use super::process::{Nats, Process, free_port};
 use crate::arguments::BenchArguments;
 use crate::layout::Layout;
@@ -29,14 +29,10 @@ const BUS_MACHINE: u8 = 0;
 /// The URL path of the counter that is incremented once at startup to check that the cluster works.
 pub(super) const FIRST: &str = "/v1/workers/Counter/instances/first";
 
-pub(crate) const COUNTER: Script = ("counter.js", include_str!("workers/counter.js"));
-
-/// A script's file name and source.
-pub(super) type Script = (&'static str, &'static str);
-
 /// The configuration of the cluster.
 #[derive(Clone, Debug)]
 pub(super) struct Settings {
+    pub edition: Edition,
     pub nodes: u32,
     pub shards: u32,
     /// The number of raft groups, or `None` for the nodes' default.
@@ -57,6 +53,7 @@ pub(super) struct Settings {
 impl Settings {
     pub(super) fn new(arguments: &BenchArguments, nodes: u32) -> Settings {
         Settings {
+            edition: arguments.edition,
             nodes,
             shards: arguments.shards,
             groups: arguments.groups,
@@ -144,7 +141,9 @@ impl Servers {
             }
             servers.wait_until_ready().await?;
         }
-        servers.deploy(&[COUNTER]).await?;
+        servers
+            .deploy(&[settings.edition.scripts().counter])
+            .await?;
         servers.first_add(0).await?;
         servers.first_add_after = start.elapsed();
         if settings.nodes > settings.founders() {
@@ -286,7 +285,7 @@ impl Servers {
 
     /// Increments the `FIRST` counter through the node `index`. No workload increments that counter.
     pub(super) async fn first_add(&self, index: usize) -> anyhow::Result<()> {
-        let add = json!({ "type": "ADD", "amount": 1 });
+        let add = serde_json::from_str(self.settings.edition.add_message())?;
         let mut client = Client::new(vec![self.addresses[index]], 0);
         let reply = client
             .post(&format!("{FIRST}/messages"), None, &add)

@@ -9,8 +9,15 @@ use tests::machines::Host;
 use tests::services::{Process, nats_server};
 use tests::wait::{TIMEOUT, until};
 
-/// Runs a benchmark with tiny parameters and returns its JSON results.
+/// Runs a benchmark of workflows and actors.
 fn bench(work: &[&str], more: &[&str]) -> Value {
+    let results = bench_with_default_edition(work, &[more, &["--edition", "3"]].concat());
+    assert_eq!(results["edition"], "3");
+    results
+}
+
+/// Runs a benchmark with tiny parameters and returns its JSON results.
+fn bench_with_default_edition(work: &[&str], more: &[&str]) -> Value {
     let mut arguments = vec!["bench"];
     arguments.extend(work);
     arguments.extend(["--seconds", "1", "--rounds", "1", "--workers", "20"]);
@@ -86,6 +93,45 @@ fn work_of_every_kind_runs_at_a_rate_and_is_read_back() {
         assert!(number(row, "/waits_ms/p50") > 0.0, "{row:#}");
     }
     assert!(figure(&results, "timer delay in shard time, maximum") >= 0.0);
+}
+
+/// Covers every benchmark that has a script or a request of its own for edition 1. Each verifies its own results.
+#[test]
+fn command_trees_are_measured_without_an_edition() {
+    let work = "adds ring fan-in workflow workflow-across timers mixed past migrate query large isolation console";
+    let work: Vec<&str> = work.split(' ').collect();
+    let more = [
+        "--rate",
+        "20",
+        "--clients",
+        "4",
+        "--shards",
+        "2",
+        "--up-to",
+        "100",
+    ];
+    let results = bench_with_default_edition(&work, &more);
+    assert_eq!(results["edition"], "1");
+    for work in [
+        "durable add",
+        "hop in a ring",
+        "message, many to one",
+        "workflow of 5 durable steps",
+        "workflow of 5 durable steps across shards",
+        "timer, beyond its delay",
+        "mixed: adds, reads, workflows",
+        "add beside new code",
+        "add beside a query over all workers",
+        "add beside values of 8 MiB",
+        "add beside self-send loops",
+        "add beside multiplying children",
+    ] {
+        let row = row(&results, work);
+        assert!(number(row, "/per_second") > 0.0, "{row:#}");
+        assert_eq!(number(row, "/failed"), 0.0, "{row:#}");
+    }
+    assert!(figure(&results, "any past state of a worker with 100 steps: p50") > 0.0);
+    assert!(figure(&results, "console with 100 instances: list, deep page") > 0.0);
 }
 
 #[test]

@@ -12,10 +12,11 @@ use tokio::task::JoinSet;
 
 use crate::arguments::{BenchArguments, Work};
 use crate::drive::drive;
+use crate::edition::Edition;
 use crate::pace::Load;
 use crate::report::{Figure, Row};
 use crate::rounds::{check, measure, prepare};
-use crate::servers::{Script, Servers};
+use crate::servers::Servers;
 use crate::stats::ClientStats;
 use crate::traffic::{Client, Reply};
 use crate::work::adds::Adds;
@@ -28,7 +29,6 @@ const LARGE_CLIENTS: usize = 2;
 /// The size of a large value, slightly below the message limit.
 const LARGE_BYTES: usize = (8 << 20) - (1 << 10);
 const BACKUP_TIMEOUT: Duration = Duration::from_secs(600);
-const BLOB: Script = ("blob.js", include_str!("../workers/blob.js"));
 
 #[derive(Default)]
 struct BackgroundProgress {
@@ -47,14 +47,18 @@ pub(crate) async fn beside(
         Work::Query => ("a query over all workers", "q"),
         _ => ("values of 8 MiB", "l"),
     };
-    let job = prepare(servers, Adds::new("add", family, arguments.workers)).await?;
+    let job = prepare(
+        servers,
+        Adds::new(arguments.edition, "add", family, arguments.workers),
+    )
+    .await?;
     // Create every counter first, so that there is data to back up or scan.
     let each = Load {
         count: Some(arguments.workers),
         ..Load::closed(CLIENTS, BACKUP_TIMEOUT)
     };
     drive(&job, servers, &each, &Arc::new(ClientStats::new())).await?;
-    servers.deploy(&[BLOB]).await?;
+    servers.deploy(&[arguments.edition.scripts().blob]).await?;
     let clients = arguments.clients.first().copied().unwrap_or(CLIENTS);
     let load = Load {
         rate: Some(arguments.rate.unwrap_or(RATE)),
@@ -112,6 +116,7 @@ fn others(
     work: Work,
     beside: &Arc<BackgroundProgress>,
 ) -> JoinSet<anyhow::Result<()>> {
+    let edition = servers.settings.edition;
     let mut others = JoinSet::new();
     match work {
         Work::Backup => {
@@ -120,12 +125,12 @@ fn others(
         }
         Work::Query => {
             let client = servers.client(0).with_long_timeout();
-            others.spawn(queries(client, Arc::clone(beside)));
+            others.spawn(queries(client, edition, Arc::clone(beside)));
         }
         _ => {
             for number in 0..LARGE_CLIENTS {
                 let client = servers.client(number).with_long_timeout();
-                others.spawn(large(client, number, Arc::clone(beside)));
+                others.spawn(large(client, edition, number, Arc::clone(beside)));
             }
         }
     }
@@ -141,9 +146,17 @@ async fn backups(mut client: Client, beside: Arc<BackgroundProgress>) -> anyhow:
 }
 
 /// Queries all counters in a loop.
-async fn queries(mut client: Client, beside: Arc<BackgroundProgress>) -> anyhow::Result<()> {
+async fn queries(
+    mut client: Client,
+    edition: Edition,
+    beside: Arc<BackgroundProgress>,
+) -> anyhow::Result<()> {
+    let is_negative = match edition {
+        Edition::One => "s => s < 0",
+        Edition::Three => "s => s.total < 0",
+    };
     let mut request = QueryRequest {
-        matches: Some("s => s < 0".to_owned()),
+        matches: Some(is_negative.to_owned()),
         limit: 1,
         ..QueryRequest::default()
     };
@@ -162,12 +175,16 @@ async fn queries(mut client: Client, beside: Arc<BackgroundProgress>) -> anyhow:
 /// Sends large values to one instance in a loop.
 async fn large(
     mut client: Client,
+    edition: Edition,
     number: usize,
     beside: Arc<BackgroundProgress>,
 ) -> anyhow::Result<()> {
     let path = format!("/v1/workers/Blob/instances/{number}/messages");
     let text = "x".repeat(LARGE_BYTES);
-    let body = Bytes::from(format!(r#"{{"type":"KEEP","text":"{text}"}}"#));
+    let body = Bytes::from(match edition {
+        Edition::One => format!(r#"{{"type":"KEEP","text":"{text}"}}"#),
+        Edition::Three => format!(r#"{{"type":"keep","args":["{text}"]}}"#),
+    });
     loop {
         let sent = client.call(Method::POST, &path, None, body.clone()).await?;
         beside

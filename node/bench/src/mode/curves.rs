@@ -44,7 +44,12 @@ pub(crate) async fn workers(
     let (mut rows, mut figures) = (Vec::new(), Vec::new());
     for count in powers(10, arguments.up_to.unwrap_or(UP_TO)) {
         let family = format!("of{count}-");
-        let adds = Adds::new(&format!("add over {count} workers"), &family, count);
+        let adds = Adds::new(
+            arguments.edition,
+            &format!("add over {count} workers"),
+            &family,
+            count,
+        );
         let job = Job::new(adds);
         let first = Load {
             count: Some(count),
@@ -124,7 +129,12 @@ pub(crate) async fn messages(
         for number in 1..=arguments.rounds {
             // Use a new instance for each round, so that its history starts with exactly `count` messages.
             let family = format!("after{count}-{number}-");
-            let adds = Adds::new(&format!("add to a worker after {count}"), &family, 1);
+            let adds = Adds::new(
+                arguments.edition,
+                &format!("add to a worker after {count}"),
+                &family,
+                1,
+            );
             let job = Job::new(adds);
             populate(servers, &job, count).await?;
             let load = Load {
@@ -152,7 +162,12 @@ pub(crate) async fn shards(arguments: &BenchArguments, nodes: u32) -> anyhow::Re
             ..Settings::new(arguments, nodes)
         };
         let servers = Servers::start(&settings).await?;
-        let job = Job::new(Adds::new("durable add", "c", arguments.workers));
+        let job = Job::new(Adds::new(
+            arguments.edition,
+            "durable add",
+            "c",
+            arguments.workers,
+        ));
         populate(&servers, &job, arguments.workers).await?;
         let load = Load::closed(CLIENTS, Duration::from_secs(arguments.seconds));
         rows.push(measure(&servers, &job, &load, arguments.rounds).await?);

@@ -52,7 +52,12 @@ pub(crate) async fn failover(
     output: Output,
 ) -> anyhow::Result<(Vec<Row>, Vec<Figure>)> {
     let name = format!("add, {} × {}", arguments.kills, label(arguments));
-    let job = Job::new(Adds::new(&name, "failover", arguments.workers));
+    let job = Job::new(Adds::new(
+        arguments.edition,
+        &name,
+        "failover",
+        arguments.workers,
+    ));
     servers.deploy(&job.work.scripts()).await?;
     let watch = Duration::from_secs(arguments.watch);
     let hangs = !arguments.planned && arguments.fault != Fault::Kill;

@@ -13,22 +13,22 @@ use super::migrate::{MIGRATION_TIMEOUT, migrate_all};
 use super::start::populate;
 use crate::arguments::BenchArguments;
 use crate::drive::Job;
+use crate::edition::Edition;
 use crate::pace::{Load, Pace};
 use crate::progress;
 use crate::report::{Figure, Row};
 use crate::rounds::{check, measure, prepare, round, round_beside};
-use crate::servers::{Script, Servers};
+use crate::servers::Servers;
 use crate::traffic::Client;
-use crate::work::Workload;
 use crate::work::adds::Adds;
 use crate::work::savers::Savers;
+use crate::work::{Operation, Workload};
 
 /// The default requests per second, low enough that requests do not queue behind each other.
 const RATE: u64 = 1_000;
 const CLIENTS: u32 = 64;
 /// The number of counters, which is enough to cover every shard.
 const COUNTERS: u64 = 1_000;
-const RUNAWAY: Script = ("runaway.js", include_str!("../workers/runaway.js"));
 /// The timeout for discarding the queued work of a killed worker.
 const BACKLOG_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -37,12 +37,14 @@ pub(crate) async fn isolation(
     servers: &Servers,
     arguments: &BenchArguments,
 ) -> anyhow::Result<(Vec<Row>, Vec<Figure>)> {
-    let savers = Job::new(Savers::new(arguments.workers));
+    let savers = Job::new(Savers::new(arguments.edition, arguments.workers));
     servers.deploy(&savers.work.scripts()).await?;
-    servers.deploy(&[RUNAWAY]).await?;
+    servers
+        .deploy(&[arguments.edition.scripts().runaway])
+        .await?;
     progress::note(&format!("starting {} workers", arguments.workers));
     populate(servers, &savers, arguments.workers).await?;
-    let adds = prepare(servers, Adds::new("add", "i", COUNTERS)).await?;
+    let adds = prepare(servers, Adds::new(arguments.edition, "add", "i", COUNTERS)).await?;
     let clients = arguments.clients.first().copied().unwrap_or(CLIENTS);
     let load = Load {
         rate: Some(arguments.rate.unwrap_or(RATE)),
@@ -100,8 +102,10 @@ async fn beside_runaway(
 ) -> anyhow::Result<(Row, Duration)> {
     let mut client = servers.client(0).with_long_timeout();
     for key in 0..starts {
-        let path = format!("/v1/workers/{name}/messages");
-        let sent = client.post(&path, None, &json!({ "key": key })).await?;
+        let start = start_request(servers.settings.edition, name, key);
+        let sent = client
+            .call(start.method, &start.path, None, start.body)
+            .await?;
         ensure!(
             sent.status.is_success(),
             "cannot start {name}: {}",
@@ -118,6 +122,22 @@ async fn beside_runaway(
     let stopped = await_backlog(&mut client, name, false).await;
     stopped.with_context(|| format!("{name} is still running after `kill --all`"))?;
     Ok((row, start.elapsed()))
+}
+
+/// Returns the request that sets off an instance of a runaway worker.
+fn start_request(edition: Edition, name: &str, key: u32) -> Operation {
+    let worker = format!("/v1/workers/{name}");
+    match edition {
+        Edition::One => Operation::post(
+            format!("{worker}/messages"),
+            json!({ "key": key }).to_string(),
+        ),
+        Edition::Three if name == "Loop" => Operation::post(
+            format!("{worker}/instances/{key}/messages"),
+            r#"{"type":"spin","args":[]}"#,
+        ),
+        Edition::Three => Operation::post(format!("{worker}/instances"), "{}"),
+    }
 }
 
 /// Waits until the worker `name` has a backlog or, if `expected` is false, until it has none.

@@ -13,7 +13,7 @@ use crate::report::{Figure, Row};
 use crate::rounds::{check, measure, round_beside};
 use crate::servers::Servers;
 use crate::work::Workload;
-use crate::work::savers::{NEXT, Savers};
+use crate::work::savers::Savers;
 
 /// The default requests per second.
 const RATE: u64 = 1_000;
@@ -36,7 +36,7 @@ pub(crate) async fn migrate(
     arguments: &BenchArguments,
 ) -> anyhow::Result<(Vec<Row>, Vec<Figure>)> {
     let workers = arguments.workers;
-    let job = Job::new(Savers::new(workers));
+    let job = Job::new(Savers::new(arguments.edition, workers));
     servers.deploy(&job.work.scripts()).await?;
     progress::note(&format!("starting {workers} workers"));
     populate(servers, &job, workers).await?;
@@ -73,7 +73,8 @@ pub(crate) async fn migrate(
 
 pub(super) async fn migrate_all(servers: &Servers, workers: u64) -> anyhow::Result<Migration> {
     let start = Instant::now();
-    let migrated = servers.migrate(NEXT, MIGRATION_TIMEOUT).await?;
+    let next = servers.settings.edition.scripts().saver_next;
+    let migrated = servers.migrate(next, MIGRATION_TIMEOUT).await?;
     let took = start.elapsed();
     let waits = || migrated.iter().flat_map(|worker| &worker.waits);
     let stayed = waits().map(|wait| wait.instances).sum();

@@ -30,7 +30,12 @@ pub(crate) async fn overload(
 ) -> anyhow::Result<(Vec<Row>, Vec<Figure>)> {
     let job = prepare(
         servers,
-        Adds::new("add under overload", "o", arguments.workers),
+        Adds::new(
+            arguments.edition,
+            "add under overload",
+            "o",
+            arguments.workers,
+        ),
     )
     .await?;
     let length = Duration::from_secs(arguments.seconds);

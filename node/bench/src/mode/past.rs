@@ -16,6 +16,7 @@ use crate::report::{Figure, Latencies, Row};
 use crate::servers::Servers;
 use crate::work::Workload;
 use crate::work::adds::Adds;
+use crate::work::tally::total;
 
 /// The default length of the history.
 const STEPS: u64 = 10_000;
@@ -28,7 +29,7 @@ pub(crate) async fn past(
     arguments: &BenchArguments,
 ) -> anyhow::Result<(Vec<Row>, Vec<Figure>)> {
     let steps = arguments.up_to.unwrap_or(STEPS);
-    let job: Arc<Job<Adds>> = Job::new(Adds::new("add", "past", 1));
+    let job: Arc<Job<Adds>> = Job::new(Adds::new(arguments.edition, "add", "past", 1));
     servers.deploy(&job.work.scripts()).await?;
     populate(servers, &job, steps).await?;
     let mut client = servers.client(0).with_long_timeout();
@@ -44,7 +45,7 @@ pub(crate) async fn past(
         ensure!(reply.status.is_success(), "{}: {text}", reply.status);
         let page: PastPage = serde_json::from_str(&text)?;
         let state = page.steps.first().and_then(|step| step.state.as_deref());
-        let is_right = state.is_some_and(|state| state[0].as_str() == (step - 1).to_string());
+        let is_right = state.and_then(total) == Some(step - 1);
         ensure!(is_right, "after step {step}: {text}");
         queries += 1;
         waits.record(u64::try_from(reply.took.as_micros())?.max(1))?;

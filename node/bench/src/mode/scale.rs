@@ -16,6 +16,7 @@ use api::InstanceView;
 use super::start::populate;
 use crate::arguments::BenchArguments;
 use crate::drive::{Caller, Job, Router, callers, drive, drive_at};
+use crate::edition::Edition;
 use crate::layout::Layout;
 use crate::measure::{UsageSnapshot, cpu};
 use crate::pace::{Load, Pace};
@@ -137,14 +138,20 @@ impl<'a> Subject<'a> {
         quota: f64,
     ) -> anyhow::Result<Subject<'a>> {
         let nodes = u32::try_from(cgroups.len())?;
+        let edition = if arguments.actors {
+            Edition::Three
+        } else {
+            arguments.edition
+        };
         let settings = Settings {
+            edition,
             direct: nodes > 1,
             ..Settings::new(arguments, nodes)
         };
         let servers = Servers::start(&settings).await?;
-        let adds = Adds::new("durable add", "c", arguments.workers);
+        let adds = Adds::new(edition, "durable add", "c", arguments.workers);
         let job = Job::new(if arguments.actors {
-            adds.of_actor()
+            adds.with_replies()
         } else {
             adds
         });

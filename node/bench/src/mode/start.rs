@@ -43,7 +43,12 @@ pub(crate) async fn start(arguments: &BenchArguments, nodes: u32) -> anyhow::Res
 /// Measures the time from killing a node until it is ready again, and until it has acknowledged a counter increment.
 pub(crate) async fn restart(arguments: &BenchArguments, nodes: u32) -> anyhow::Result<Vec<Figure>> {
     let mut servers = Servers::start(&Settings::new(arguments, nodes)).await?;
-    let job = Job::new(Adds::new("durable add", "restart", arguments.workers));
+    let job = Job::new(Adds::new(
+        arguments.edition,
+        "durable add",
+        "restart",
+        arguments.workers,
+    ));
     servers.deploy(&job.work.scripts()).await?;
     let (mut serves, mut added) = (Vec::new(), Vec::new());
     for number in 1..=arguments.rounds {

@@ -30,7 +30,7 @@ pub struct Reply {
 }
 
 impl Reply {
-    fn read<T: serde::de::DeserializeOwned>(&self) -> anyhow::Result<T> {
+    pub(crate) fn read<T: serde::de::DeserializeOwned>(&self) -> anyhow::Result<T> {
         let body = || String::from_utf8_lossy(&self.body);
         ensure!(self.status.is_success(), "{}: {}", self.status, body());
         Ok(serde_json::from_slice(&self.body)?)

@@ -4,7 +4,8 @@ use bytes::Bytes;
 
 use super::tally::Tally;
 use super::{Operation, Script, Workload};
-use crate::servers::{COUNTER, Servers};
+use crate::edition::Edition;
+use crate::servers::Servers;
 
 /// A workload that increments counter instances whose keys share a prefix.
 pub(crate) struct Adds {
@@ -12,24 +13,27 @@ pub(crate) struct Adds {
     family: String,
     tally: Tally,
     kind: Kind,
+    waits_for_reply: bool,
 }
 
 /// How the counter is written.
 #[derive(Clone, Copy)]
 enum Kind {
-    Tree,
+    /// A command tree or an actor.
+    Counter(Edition),
+    /// A class of edition 1.
     Class,
-    Actor,
 }
 
 impl Adds {
     /// Creates a workload over `counters` counters with the key prefix `family`.
-    pub(crate) fn new(name: &str, family: &str, counters: u64) -> Adds {
+    pub(crate) fn new(edition: Edition, name: &str, family: &str, counters: u64) -> Adds {
         Adds {
             name: name.to_owned(),
             family: family.to_owned(),
             tally: Tally::new(counters),
-            kind: Kind::Tree,
+            kind: Kind::Counter(edition),
+            waits_for_reply: false,
         }
     }
 
@@ -41,19 +45,18 @@ impl Adds {
         }
     }
 
-    /// Uses the counter that is written as an actor, and waits for its reply, as a call through an SDK does.
-    pub(crate) fn of_actor(self) -> Adds {
+    /// Waits for the reply to each add, as a call through an SDK does. The command tree does not reply.
+    pub(crate) fn with_replies(self) -> Adds {
         Adds {
-            kind: Kind::Actor,
+            waits_for_reply: true,
             ..self
         }
     }
 
     fn path(&self, counter: u64) -> String {
         let worker = match self.kind {
-            Kind::Tree => "Counter",
+            Kind::Counter(_) => "Counter",
             Kind::Class => "ClassCounter",
-            Kind::Actor => "ActorCounter",
         };
         format!("/v1/workers/{worker}/instances/{}{counter}", self.family)
     }
@@ -71,23 +74,23 @@ impl Workload for Adds {
 
     fn scripts(&self) -> Vec<Script> {
         vec![match self.kind {
-            Kind::Tree => COUNTER,
+            Kind::Counter(edition) => edition.scripts().counter,
             Kind::Class => (
                 "class_counter.js",
                 include_str!("../workers/class_counter.js"),
-            ),
-            Kind::Actor => (
-                "actor_counter.js",
-                include_str!("../workers/actor_counter.js"),
             ),
         }]
     }
 
     fn operation(&self, number: u64) -> Operation {
-        let (route, message) = match self.kind {
-            Kind::Tree => ("/messages", r#"{"type":"ADD","amount":1}"#),
-            Kind::Class => ("/messages", r#"{"type":"add","args":[1]}"#),
-            Kind::Actor => ("/messages?wait=reply", r#"{"type":"add","args":[1]}"#),
+        let message = match self.kind {
+            Kind::Counter(edition) => edition.add_message(),
+            Kind::Class => r#"{"type":"add","args":[1]}"#,
+        };
+        let route = if self.waits_for_reply {
+            "/messages?wait=reply"
+        } else {
+            "/messages"
         };
         let path = self.path(self.tally.counter_for(number)) + route;
         Operation::post(path, Bytes::from_static(message.as_bytes()))

@@ -4,11 +4,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
-use api::InstanceView;
 use bytes::Bytes;
 
-use super::tally::number;
+use super::tally::read_or_zero;
 use super::{Operation, Script, Workload};
+use crate::edition::Edition;
 use crate::servers::Servers;
 
 const GATHERER: &str = "/v1/workers/FanGatherer/instances/default";
@@ -17,14 +17,16 @@ const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 pub(crate) struct FanIn {
+    edition: Edition,
     senders: u64,
     acknowledged: AtomicU64,
     uncertain: AtomicU64,
 }
 
 impl FanIn {
-    pub(crate) fn new(senders: u64) -> FanIn {
+    pub(crate) fn new(edition: Edition, senders: u64) -> FanIn {
         FanIn {
+            edition,
             senders,
             acknowledged: AtomicU64::new(0),
             uncertain: AtomicU64::new(0),
@@ -33,9 +35,7 @@ impl FanIn {
 }
 
 async fn gathered(servers: &Servers) -> anyhow::Result<u64> {
-    Ok(number(
-        &servers.client(0).get::<InstanceView>(GATHERER).await?,
-    ))
+    read_or_zero(&mut servers.client(0), GATHERER).await
 }
 
 impl Workload for FanIn {
@@ -44,14 +44,18 @@ impl Workload for FanIn {
     }
 
     fn scripts(&self) -> Vec<Script> {
-        vec![("fan_in.js", include_str!("../workers/fan_in.js"))]
+        vec![self.edition.scripts().fan_in]
     }
 
     fn operation(&self, number: u64) -> Operation {
         let sender = number % self.senders;
+        let message = match self.edition {
+            Edition::One => r#"{"type":"PASS"}"#,
+            Edition::Three => r#"{"type":"pass","args":[]}"#,
+        };
         Operation::post(
             format!("/v1/workers/FanSender/instances/s{sender}/messages"),
-            Bytes::from_static(br#"{"type":"PASS"}"#),
+            message,
         )
     }
 

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use super::adds::Adds;
 use super::workflow::{StepPlacement, Workflows};
 use super::{Operation, Script, Workload};
+use crate::edition::Edition;
 use crate::servers::{FIRST, Servers};
 
 enum Kind {
@@ -26,10 +27,10 @@ const NONE: u64 = u64::MAX;
 
 impl Mixed {
     /// Creates a workload with `workers` counters, and the same number of instances that perform workflow steps.
-    pub(crate) fn new(workers: u64) -> Mixed {
+    pub(crate) fn new(edition: Edition, workers: u64) -> Mixed {
         Mixed {
-            adds: Adds::new("", "mixed", workers),
-            workflows: Workflows::new("mixed", StepPlacement::Colocated, workers),
+            adds: Adds::new(edition, "", "mixed", workers),
+            workflows: Workflows::new(edition, "mixed", StepPlacement::Colocated, workers),
             added: AtomicU64::new(NONE),
         }
     }

@@ -16,7 +16,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use hyper::Method;
 
-use super::servers::{Script, Servers};
+use super::edition::Script;
+use super::servers::Servers;
 
 /// The HTTP request of one operation.
 #[derive(Clone, Debug)]

@@ -8,15 +8,25 @@ use bytes::Bytes;
 use serde_json::json;
 
 use super::{Operation, Script, Workload};
+use crate::edition::Edition;
 use crate::servers::Servers;
 
 /// The number of values of the label `depot`. The label `customer` has a different value for each instance.
 const DEPOTS: u64 = 7;
 
 /// Creates one instance per operation. Of every ten, one fails, four complete and five keep waiting.
-#[derive(Default)]
 pub(crate) struct Parcels {
+    edition: Edition,
     created: AtomicU64,
+}
+
+impl Parcels {
+    pub(crate) fn new(edition: Edition) -> Parcels {
+        Parcels {
+            edition,
+            created: AtomicU64::new(0),
+        }
+    }
 }
 
 impl Workload for Parcels {
@@ -25,7 +35,7 @@ impl Workload for Parcels {
     }
 
     fn scripts(&self) -> Vec<Script> {
-        vec![("parcel.js", include_str!("../workers/parcel.js"))]
+        vec![self.edition.scripts().parcel]
     }
 
     fn operation(&self, number: u64) -> Operation {
@@ -40,8 +50,17 @@ impl Workload for Parcels {
         );
         let scan =
             json!({ "type": "SCAN", "depot": depot, "customer": customer, "outcome": outcome });
-        let path = format!("/v1/workers/Parcel/instances/parcel-{number}/messages?wait=turn");
-        Operation::post(path, scan.to_string())
+        let key = format!("parcel-{number}");
+        match self.edition {
+            Edition::One => Operation::post(
+                format!("/v1/workers/Parcel/instances/{key}/messages?wait=turn"),
+                scan.to_string(),
+            ),
+            Edition::Three => Operation::post(
+                "/v1/workers/Parcel/instances?wait=turn".to_owned(),
+                json!({ "key": key, "input": scan }).to_string(),
+            ),
+        }
     }
 
     fn done(&self, _number: u64, _response: &Bytes) -> Result<(), String> {

@@ -10,7 +10,9 @@ use api::InstanceView;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::json;
 
-use super::tally::number;
+use super::Operation;
+use super::tally::{self, read_or_zero};
+use crate::edition::Edition;
 use crate::measure::UsageSnapshot;
 use crate::progress;
 use crate::report::{Row, median};
@@ -41,7 +43,7 @@ impl<'a> Ring<'a> {
         tokens: u32,
     ) -> anyhow::Result<Ring<'a>> {
         servers
-            .deploy(&[("ring.js", include_str!("../workers/ring.js"))])
+            .deploy(&[servers.settings.edition.scripts().ring])
             .await?;
         let starts = (0..workers).map(|number| start_worker(servers, number, workers));
         stream::iter(starts)
@@ -75,7 +77,10 @@ impl<'a> Ring<'a> {
     async fn round(&mut self, hops: u64) -> anyhow::Result<Row> {
         let before = UsageSnapshot::now(self.servers).await?;
         let mut client = self.servers.client(0);
-        let token = json!({ "type": "TOKEN", "left": hops });
+        let token = match self.servers.settings.edition {
+            Edition::One => json!({ "type": "TOKEN", "left": hops }),
+            Edition::Three => json!({ "type": "pass", "args": [hops] }),
+        };
         for number in 0..u64::from(self.tokens) {
             let index = number * self.workers / u64::from(self.tokens);
             let path = format!("/v1/workers/Ring/instances/{index}/messages");
@@ -111,7 +116,7 @@ impl<'a> Ring<'a> {
         let mut client = self.servers.client(0);
         loop {
             let path = "/v1/workers/RingFinish/instances/default";
-            let arrived = number(&client.get::<InstanceView>(path).await?);
+            let arrived = read_or_zero(&mut client, path).await?;
             if arrived >= self.arrived {
                 return Ok(());
             }
@@ -124,12 +129,17 @@ impl<'a> Ring<'a> {
         }
     }
 
-    /// Verifies the total number of turns: one per instance for its start, and one per token received.
+    /// Verifies the total number of turns in which an instance received a token.
     async fn check(&self) -> anyhow::Result<()> {
         let reads = (0..self.workers).map(|number| async move {
             let path = format!("/v1/workers/Ring/instances/{number}");
             let mut client = self.servers.client(number as usize);
-            anyhow::Ok(client.get::<InstanceView>(&path).await?.step)
+            let view: InstanceView = client.get(&path).await?;
+            anyhow::Ok(match self.servers.settings.edition {
+                // The tree has no state, but each turn after its start receives a token.
+                Edition::One => view.step.saturating_sub(1),
+                Edition::Three => tally::number(&view),
+            })
         });
         let steps: Vec<u64> = stream::iter(reads)
             .buffer_unordered(CONCURRENCY)
@@ -137,7 +147,7 @@ impl<'a> Ring<'a> {
             .await?;
         let turns = steps.iter().sum::<u64>();
         // A token with no hops left causes one more turn, which reports it as finished.
-        let wanted = self.workers + self.hops + self.arrived;
+        let wanted = self.hops + self.arrived;
         ensure!(
             turns == wanted,
             "{} tokens and {} hops should cause {wanted} turns in {} instances, but there were {turns}",
@@ -154,15 +164,22 @@ impl<'a> Ring<'a> {
 }
 
 async fn start_worker(servers: &Servers, number: u64, workers: u64) -> anyhow::Result<()> {
-    let next = format!("Ring/{}", (number + 1) % workers);
-    let start = json!({
-        "key": number.to_string(),
-        "config": { "next": { "$address": next } },
-    });
+    let next = ((number + 1) % workers).to_string();
+    let start = match servers.settings.edition {
+        Edition::One => {
+            let config = json!({ "next": { "$address": format!("Ring/{next}") } });
+            let body = json!({ "key": number.to_string(), "config": config });
+            Operation::post("/v1/workers/Ring/instances".to_owned(), body.to_string())
+        }
+        Edition::Three => Operation::post(
+            format!("/v1/workers/Ring/instances/{number}/messages"),
+            json!({ "type": "link", "args": [next] }).to_string(),
+        ),
+    };
     let key = format!("ring-{number}");
     let mut client = servers.client(number as usize);
     let reply = client
-        .post("/v1/workers/Ring/instances", Some(&key), &start)
+        .call(start.method, &start.path, Some(&key), start.body)
         .await?;
     ensure!(
         reply.status.is_success(),

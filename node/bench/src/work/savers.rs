@@ -11,14 +11,14 @@ use bytes::Bytes;
 
 use super::tally::Tally;
 use super::{Operation, Script, Workload};
+use crate::edition::Edition;
 use crate::servers::Servers;
 
-/// The script to migrate to. It has the same file name as the original.
-pub(crate) const NEXT: Script = ("saver.js", include_str!("../workers/saver_next.js"));
 /// The number of instances per query page.
 const PAGE: usize = 1_000;
 
 pub(crate) struct Savers {
+    edition: Edition,
     tally: Tally,
     is_moved: AtomicBool,
     acknowledged_since: AtomicU64,
@@ -34,8 +34,9 @@ struct InstanceStates {
 }
 
 impl Savers {
-    pub(crate) fn new(workers: u64) -> Savers {
+    pub(crate) fn new(edition: Edition, workers: u64) -> Savers {
         Savers {
+            edition,
             tally: Tally::new(workers),
             is_moved: AtomicBool::new(false),
             acknowledged_since: AtomicU64::new(0),
@@ -76,12 +77,12 @@ impl Workload for Savers {
     }
 
     fn scripts(&self) -> Vec<Script> {
-        vec![("saver.js", include_str!("../workers/saver.js"))]
+        vec![self.edition.scripts().saver]
     }
 
     fn operation(&self, number: u64) -> Operation {
         let path = path(self.tally.counter_for(number)) + "/messages";
-        Operation::post(path, Bytes::from_static(br#"{"type":"ADD","amount":1}"#))
+        Operation::post(path, self.edition.add_message())
     }
 
     fn done(&self, number: u64, _response: &Bytes) -> Result<(), String> {
@@ -134,8 +135,12 @@ fn path(worker: u64) -> String {
 
 async fn read(servers: &Servers, workers: usize) -> anyhow::Result<InstanceStates> {
     let mut observed = InstanceStates::none(workers);
+    let select = match servers.settings.edition {
+        Edition::One => "(s, w) => w.states",
+        Edition::Three => "s => s.counted === undefined ? [s.total] : [s.total, s.counted]",
+    };
     let mut request = QueryRequest {
-        select: Some("(s, w) => w.states".to_owned()),
+        select: Some(select.to_owned()),
         limit: PAGE,
         ..QueryRequest::default()
     };
@@ -159,7 +164,7 @@ mod tests {
 
     /// Returns a workload of two counters that has made three increments, the last one after the migration.
     fn savers() -> Savers {
-        let savers = Savers::new(2);
+        let savers = Savers::new(Edition::Three, 2);
         let done = |number| savers.done(number, &Bytes::new()).unwrap();
         done(0);
         done(1);

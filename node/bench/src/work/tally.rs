@@ -3,8 +3,10 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::bail;
-use api::InstanceView;
+use api::{InstanceView, JsonText};
+use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
+use hyper::{Method, StatusCode};
 
 use crate::servers::Servers;
 use crate::traffic::Client;
@@ -137,15 +139,24 @@ async fn read_each(
     Ok(read)
 }
 
-/// Returns an instance's first state, or the field `total` of a class, as an integer. It is 0 if that is not a number.
+/// Reads a counter that may have had no message yet, in which case an actor does not exist.
+pub(crate) async fn read_or_zero(client: &mut Client, path: &str) -> anyhow::Result<u64> {
+    let reply = client.call(Method::GET, path, None, Bytes::new()).await?;
+    if reply.status == StatusCode::NOT_FOUND {
+        return Ok(0);
+    }
+    Ok(number(&reply.read()?))
+}
+
+/// Returns the value of a counter, or 0 if it has none.
 pub(crate) fn number(view: &InstanceView) -> u64 {
-    let first = view
-        .state
-        .first()
-        .and_then(|state| state.read::<serde_json::Value>().ok());
-    first
-        .and_then(|state| state.get("total").unwrap_or(&state).as_f64())
-        .unwrap_or(0.0) as u64
+    total(&view.state).unwrap_or(0)
+}
+
+/// Returns the first state, or the field `total` of a class, if it is a number.
+pub(crate) fn total(states: &[JsonText]) -> Option<u64> {
+    let state: serde_json::Value = states.first()?.read().ok()?;
+    Some(state.get("total").unwrap_or(&state).as_f64()? as u64)
 }
 
 #[cfg(test)]

@@ -12,17 +12,20 @@ use serde_json::json;
 
 use super::workflow::result;
 use super::{Operation, Script, Workload};
+use crate::edition::Edition;
 use crate::servers::Servers;
 
 pub(crate) const DELAY: Duration = Duration::from_millis(500);
 
 pub(crate) struct Timers {
+    edition: Edition,
     late_ms: Mutex<Histogram<u64>>,
 }
 
 impl Timers {
-    pub(crate) fn new() -> Timers {
+    pub(crate) fn new(edition: Edition) -> Timers {
         Timers {
+            edition,
             late_ms: Mutex::new(Histogram::new(3).expect("three digits are allowed")),
         }
     }
@@ -40,15 +43,21 @@ impl Workload for Timers {
     }
 
     fn scripts(&self) -> Vec<Script> {
-        vec![("timer.js", include_str!("../workers/timer.js"))]
+        vec![self.edition.scripts().timer]
     }
 
     fn operation(&self, _number: u64) -> Operation {
         let ms = u64::try_from(DELAY.as_millis()).unwrap_or(u64::MAX);
-        Operation::post(
-            "/v1/workers/Timer/messages?wait=outcome".to_owned(),
-            json!({ "ms": ms }).to_string(),
-        )
+        match self.edition {
+            Edition::One => Operation::post(
+                "/v1/workers/Timer/messages?wait=outcome".to_owned(),
+                json!({ "ms": ms }).to_string(),
+            ),
+            Edition::Three => Operation::post(
+                "/v1/workers/Timer/instances?wait=outcome".to_owned(),
+                json!({ "input": { "ms": ms } }).to_string(),
+            ),
+        }
     }
 
     fn done(&self, _number: u64, response: &Bytes) -> Result<(), String> {

@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::tally::Tally;
 use super::{Operation, Script, Workload};
+use crate::edition::Edition;
 use crate::servers::Servers;
 
 const STEPS: u64 = 5;
@@ -20,6 +21,7 @@ pub(crate) enum StepPlacement {
 }
 
 pub(crate) struct Workflows {
+    edition: Edition,
     family: &'static str,
     steps: StepPlacement,
     done: Tally,
@@ -28,8 +30,14 @@ pub(crate) struct Workflows {
 
 impl Workflows {
     /// Creates a workload in which `workers` instances, with the key prefix `family`, perform the workflows' steps.
-    pub(crate) fn new(family: &'static str, steps: StepPlacement, workers: u64) -> Workflows {
+    pub(crate) fn new(
+        edition: Edition,
+        family: &'static str,
+        steps: StepPlacement,
+        workers: u64,
+    ) -> Workflows {
         Workflows {
+            edition,
             family,
             steps,
             done: Tally::new(workers),
@@ -37,9 +45,10 @@ impl Workflows {
         }
     }
 
-    /// Uses the workflow that is written as an async function.
+    /// Uses the workflow that is written as an async function of edition 1.
     pub(crate) fn asynchronous(self) -> Workflows {
         Workflows {
+            edition: Edition::One,
             is_async: true,
             ..self
         }
@@ -86,16 +95,22 @@ impl Workload for Workflows {
                 include_str!("../workers/async_workflow.js"),
             )]
         } else {
-            vec![("workflow.js", include_str!("../workers/workflow.js"))]
+            vec![self.edition.scripts().workflow]
         }
     }
 
     fn operation(&self, number: u64) -> Operation {
-        let steps: Vec<_> = self
+        let keys = self
             .step_instances(number)
-            .map(|index| json!({ "$address": format!("{}Step/{}{index}", self.worker(), self.family) }))
-            .collect();
-        let start = json!({ "key": self.key(number), "message": { "steps": steps } });
+            .map(|index| format!("{}{index}", self.family));
+        let start = match self.edition {
+            Edition::One => {
+                let address = |key| json!({ "$address": format!("{}Step/{key}", self.worker()) });
+                let steps: Vec<_> = keys.map(address).collect();
+                json!({ "key": self.key(number), "message": { "steps": steps } })
+            }
+            Edition::Three => json!({ "key": self.key(number), "input": keys.collect::<Vec<_>>() }),
+        };
         Operation::post(
             format!("/v1/workers/{}/instances?wait=outcome", self.worker()),
             start.to_string(),

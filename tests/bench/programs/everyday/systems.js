@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 // An import would load undici, which needs WebAssembly, and `--jitless` has none.
 const http = process.getBuiltinModule("node:http");
-const { TROUPE, BASELINE, NATS_SERVER, INSTRUCTIONS } = process.env;
+const { TROUPE, BASELINE, EDITION, NATS_SERVER, INSTRUCTIONS } = process.env;
 const agent = new http.Agent({ keepAlive: true });
 
 const children = [];
@@ -47,7 +47,7 @@ export const systems = {
   },
   Baseline: (data, nodes) => systems.Troupe(data, nodes, undefined, BASELINE),
   Traced: (data, nodes) => systems.Troupe(data, nodes, undefined, TROUPE, ["--otlp", "http://127.0.0.1:19091/v1/traces"]),
-  async Troupe(data, nodes, script = "on-troupe.js", binary = TROUPE, flags = []) {
+  async Troupe(data, nodes, script = `on-troupe-${EDITION}.js`, binary = TROUPE, flags = []) {
     const processes = nodes.length > 1 ? [start(NATS_SERVER, "-a", "127.0.0.1", "-p", 14222)] : [];
     const bus = nodes.length > 1 ? "nats://127.0.0.1:14222" : "embedded";
     const counter = INSTRUCTIONS ? ["valgrind", "--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=data-callgrind.%p"] : [];

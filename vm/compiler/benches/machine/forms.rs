@@ -7,7 +7,9 @@ use crate::measure::medians;
 use crate::memory::allocations;
 use crate::quickjs::QuickJs;
 use crate::table::{Table, count};
-use crate::workers::{ASYNC_COUNTER, CLASS_COUNTER, COUNTER, Runner, Script};
+use crate::workers::{
+    ACTOR_COUNTER, ASYNC_COUNTER, CLASS_COUNTER, COUNTER, Runner, Script, WORKFLOW_COUNTER,
+};
 
 static TREE_MAP: Script = Script {
     name: "Prices",
@@ -29,6 +31,8 @@ static CLASS_MAP: Script = Script {
 pub(crate) fn print() {
     let columns = ["turn", "ns", "tree ns", "ratio", "allocations"];
     let mut table = Table::new("Async and class workers, against command trees", &columns);
+    compare(&mut table, "actor counter", &ACTOR_COUNTER, &COUNTER);
+    compare(&mut table, "workflow counter", &WORKFLOW_COUNTER, &COUNTER);
     compare(&mut table, "class counter", &CLASS_COUNTER, &COUNTER);
     compare(&mut table, "async counter", &ASYNC_COUNTER, &COUNTER);
     compare(

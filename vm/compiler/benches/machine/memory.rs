@@ -6,7 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use mimalloc::MiMalloc;
 
 use crate::table::{Table, count};
-use crate::workers::{ACCOUNT, ASYNC_COUNTER, CLASS_COUNTER, COUNTER, Runner, TRANSFER};
+use crate::workers::{
+    ACCOUNT, ACTOR_COUNTER, ASYNC_COUNTER, CLASS_COUNTER, COUNTER, Runner, TRANSFER,
+    WORKFLOW_COUNTER,
+};
 
 static LIVE_BYTES: AtomicU64 = AtomicU64::new(0);
 static ALLOCATIONS: AtomicU64 = AtomicU64::new(0);
@@ -59,6 +62,8 @@ pub(crate) fn print() {
     // Keep all workers alive: reusing freed memory would hide growth of the resident size.
     let mut kept = Vec::new();
     for (name, script) in [
+        ("actor counter", &ACTOR_COUNTER),
+        ("workflow counter", &WORKFLOW_COUNTER),
         ("counter", &COUNTER),
         ("class counter", &CLASS_COUNTER),
         ("async counter", &ASYNC_COUNTER),

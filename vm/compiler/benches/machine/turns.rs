@@ -5,7 +5,7 @@ use vm::{Data, Worker};
 use crate::measure::nanoseconds;
 use crate::memory::allocations;
 use crate::table::{Table, count};
-use crate::workers::{ACCOUNT, COUNTER, Runner, Script, TRANSFER};
+use crate::workers::{ACCOUNT, ACTOR_COUNTER, COUNTER, Runner, Script, TRANSFER, WORKFLOW_COUNTER};
 
 /// A message that none of the benchmark workers accepts.
 const IGNORED: &str = r#"{"type":"OTHER","amount":1}"#;
@@ -13,6 +13,8 @@ const IGNORED: &str = r#"{"type":"OTHER","amount":1}"#;
 pub(crate) fn print() {
     let columns = ["turn", "per second", "ns", "allocations", "instructions"];
     let mut table = Table::new("Turns on one core", &columns);
+    measure(&mut table, "actor counter", &ACTOR_COUNTER, None);
+    measure(&mut table, "workflow counter", &WORKFLOW_COUNTER, None);
     measure(&mut table, "counter", &COUNTER, None);
     measure(&mut table, "account", &ACCOUNT, None);
     measure(&mut table, "transfer", &TRANSFER, None);

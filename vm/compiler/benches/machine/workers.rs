@@ -30,6 +30,23 @@ pub(crate) static CLASS_COUNTER: Script = Script {
     message: r#"{"type":"add","args":[1]}"#,
 };
 
+pub(crate) static ACTOR_COUNTER: Script = Script {
+    text: "import { actor } from 'troupe'
+           export const Counter = actor(class { total = 0; add(amount) { return this.total += amount } })",
+    ..CLASS_COUNTER
+};
+
+/// A workflow whose `run` checks its condition after each message.
+pub(crate) static WORKFLOW_COUNTER: Script = Script {
+    text: "import { until, workflow } from 'troupe'
+           export const Counter = workflow(class {
+             total = 0
+             async run() { await until(() => this.total < 0) }
+             add(amount) { return this.total += amount }
+           })",
+    ..CLASS_COUNTER
+};
+
 pub(crate) static ASYNC_COUNTER: Script = Script {
     name: "Counter",
     text: "export const Counter = act(async () => {
