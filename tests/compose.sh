@@ -229,7 +229,7 @@ scale_to_five() {
 # Succeeds if Jaeger has the whole trace of the example, from at least two nodes.
 trace_is_complete() { # trace id
   curl --fail --silent --max-time 5 "http://127.0.0.1:$JAEGER_PORT/api/traces/$1" >"$work/trace" &&
-    jq --exit-status '.data[0] | ["start Trip", "Trip", "try 2", "undo charge", "Airline.release"] - [.spans[].operationName] == []
+    jq --exit-status '.data[0] | ["start Trip", "Trip", "try 2", "Bank.refund", "Airline.release"] - [.spans[].operationName] == []
       and ([.spans[].references[] | select(.refType == "CHILD_OF").spanID] - [.spans[].spanID]) == []
       and ([.processes[].tags[] | select(.key == "service.instance.id").value] | unique | length) > 1' "$work/trace" >/dev/null
 }

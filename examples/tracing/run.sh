@@ -18,8 +18,15 @@ field() { inside jq --raw-output "$1"; }
 inside sh -c 'cat >/tmp/trip.ts && troupe deploy /tmp/trip.ts' <examples/tracing/trip.ts
 key=trip-$(date +%s)
 message=$(inside troupe start Trip --key "$key" --output json </dev/null | field .message)
-# The charge has succeeded by then, and the run waits for its confirmation.
-sleep 3
+# Once it is paid, the run waits for the traveller, which does not exist before.
+deadline=$((SECONDS + 60))
+until [ "$(inside troupe get "Traveller/$key" --output json </dev/null 2>/dev/null | field '.state[0].isAsked')" = true ]; do
+  if [ "$SECONDS" -gt "$deadline" ]; then
+    echo "Trip/$key was not paid within a minute; see: docker compose logs" >&2
+    exit 1
+  fi
+  sleep 0.5
+done
 
 # A node is named after the short id of its container.
 shard=$(inside troupe trace "$message" --output json </dev/null | field '.messages[0].shard')
@@ -29,7 +36,7 @@ trap 'docker start "$leader" >/dev/null' EXIT
 echo "killed the leader, $(docker kill "$leader")"
 
 node=$(grep -v "$leader" <<<"$nodes" | head -n 1)
-inside troupe send "Trip/$key" '{"type":"confirmed"}' </dev/null
+inside troupe send "Traveller/$key" confirm </dev/null
 # The run fails, as intended.
 inside troupe result "Trip/$key" --wait </dev/null || true
 echo "http://localhost:${JAEGER_PORT:-16686}/trace/$(inside troupe trace "$message" --output json </dev/null | field .trace)"

@@ -1,12 +1,10 @@
 // A saga whose trace shows a retry, a wait, a failure and its undos.
 //   troupe start Trip --key lisbon
-//   troupe send Trip/lisbon '{"type":"confirmed"}'
+//   troupe send Traveller/lisbon confirm
 
-"use edition 2";
+import { FinalError, actor, instanceKey, remote, saga, sleep, step, until, workflow } from "troupe";
 
-type Confirmed = { type: "confirmed" };
-
-export const Airline = act(class {
+export const Airline = actor(class {
   seats = 0;
 
   async book(): Promise<number> {
@@ -20,13 +18,10 @@ export const Airline = act(class {
   }
 });
 
-export const Bank = act(class {
-  requests = 0;
-
+export const Bank = actor(class {
+  /** Takes longer than the first try of its step waits. The next try waits for the same call, and does not charge again. */
   async charge(): Promise<void> {
-    const isFirst = ++this.requests === 1;
-    await sleep("300ms");
-    if (isFirst) throw new Error("the card network is busy");
+    await sleep("3s");
   }
 
   async refund(): Promise<void> {
@@ -34,18 +29,34 @@ export const Bank = act(class {
   }
 });
 
-export const Hotel = act(class {
+export const Hotel = actor(class {
   async book(): Promise<void> {
     await sleep("500ms");
-    throw new RangeError("no room is free");
+    throw new FinalError("no room is free");
   }
 });
 
-export const Trip = act<Confirmed>(async () => saga(async () => {
-  const id = crypto.randomUUID();
-  const airline = remote(Airline, "tp"), bank = remote(Bank, id), hotel = remote(Hotel, "central");
-  await step("book flight", () => airline.book(), { undo: () => airline.release() });
-  await step("charge", () => bank.charge(), { undo: () => bank.refund(), retry: { attempts: 3, backoff: "500ms" } });
-  await receive<Confirmed>(m => m.type === "confirmed", { timeout: "7d" });
-  await step("book hotel", () => hotel.book());
-}));
+export const Traveller = actor(class {
+  isAsked = false;
+  isConfirmed = false;
+
+  async ask(): Promise<void> {
+    this.isAsked = true;
+    await until(() => this.isConfirmed, { timeout: "7d" });
+  }
+
+  confirm(): void {
+    this.isConfirmed = true;
+  }
+}, { concurrent: ["confirm"] });
+
+export const Trip = workflow(async (): Promise<void> => {
+  const airline = remote(Airline, "tp");
+  const bank = remote(Bank, instanceKey());
+  await saga(async () => {
+    await step("book flight", () => airline.book(), { undo: () => airline.release() });
+    await step("charge", () => bank.charge(), { undo: () => bank.refund(), timeout: "2s", retry: { backoff: "500ms" } });
+    await step("confirm", () => remote(Traveller, instanceKey()).ask());
+    await step("book hotel", () => remote(Hotel, "central").book());
+  });
+});

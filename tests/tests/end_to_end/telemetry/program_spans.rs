@@ -5,7 +5,8 @@ use tests::cluster::{Cluster, Options, troupe};
 use tests::services::{HttpServer, Jaeger, RecordedRequest, Span, Trace, packages};
 use tests::wait::{TIMEOUT, until};
 
-const TRIP: &str = include_str!("../../../../examples/tracing/trip.ts");
+const TRIP: &str = include_str!("trip_edition_2.ts");
+const EXAMPLE: &str = include_str!("../../../../examples/tracing/trip.ts");
 const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 
 fn options(jaeger: &Jaeger, settings: &str) -> Options {
@@ -177,6 +178,60 @@ fn a_saga_is_one_tree_through_the_loss_of_its_leader() {
     );
     cluster.nodes[leader].restart();
     cluster.await_equal_replicas(TIMEOUT);
+}
+
+#[test]
+fn the_example_workflow_is_one_tree_through_the_loss_of_its_leader() {
+    let jaeger = Jaeger::start().unwrap();
+    let mut cluster = Cluster::start(3, &options(&jaeger, "")).unwrap();
+    cluster.deploy(&[("trip.ts", EXAMPLE)]);
+    let (_, id) = start(&cluster, "Trip");
+    until("the wait for the confirmation", TIMEOUT, || {
+        jaeger
+            .trace(&id)
+            .filter(|it| !it.named("waiting: until").is_empty())
+    });
+    // A later span shows that the leader has logged its last export.
+    cli(&cluster, &["call", "Airline/other", "release"]);
+    until("a later export", TIMEOUT, || {
+        jaeger.find_named("Airline", "Airline.release").pop()
+    });
+
+    let leader = cluster.leader_of("Trip", "1");
+    cluster.nodes[leader].kill();
+    cli(&cluster, &["send", "Traveller/1", "confirm"]);
+    let trace = until("the spans of the run and its last handler", TIMEOUT, || {
+        let trace = jaeger.trace(&id)?;
+        let has_ended =
+            !trace.named("Trip").is_empty() && trace.named("Airline.release").len() == 2;
+        has_ended.then_some(trace)
+    });
+    let drawn = outline(&trace);
+    assert!(drawn.starts_with("start Trip\n  Trip !\n"), "{drawn}");
+    let has_orphans = drawn.lines().skip(2).any(|line| !line.starts_with("    "));
+    assert!(!has_orphans, "{drawn}");
+    // A slow machine adds tries, so other spans may lie between these.
+    let mut names = drawn.lines().map(str::trim);
+    for expected in [
+        "book flight",
+        "charge",
+        "backoff",
+        "try 2",
+        "confirm",
+        "until",
+        "book hotel !",
+        "Bank.refund",
+        "Airline.release",
+    ] {
+        assert!(
+            names.any(|name| name == expected),
+            "no {expected} in order in\n{drawn}"
+        );
+    }
+    assert_ne!(
+        trace.named("book flight")[0].instance,
+        trace.named("book hotel")[0].instance
+    );
 }
 
 fn decline(_: &RecordedRequest) -> Option<String> {
