@@ -1,21 +1,23 @@
-//! The demo's checks, whose expected values come from the sample transactions. A check with nothing to compare fails.
+//! The demo's checks, whose expected values come from the inputs that it sent. A check with nothing to compare fails.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::Context;
 use api::{Accepted, InstanceView, StoryView};
 use bench::Client;
 use serde_json::{Value, json};
 
+use super::bank::Operation;
 use super::cluster::Cluster;
 use super::examples::{CASHBACK_BUDGET, Transaction};
-use super::{SETTLE_WITHIN, report};
+use super::report;
+use super::sagas::Sagas;
+use super::wait::{POLL_INTERVAL, SETTLE_WITHIN, until_ok};
 use crate::output;
 
-/// The number of instances whose history is replayed.
+/// The number of instances whose history is replayed, besides the sagas.
 const REPLAYED_INSTANCES: usize = 60;
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The maximum number of lines of the message tree to print.
 const TREE_LINES: usize = 14;
 
@@ -116,12 +118,63 @@ impl<'a> Checks<'a> {
         Ok(())
     }
 
+    /// Checks that exactly the refused bookings have failed, and that the others have reserved their seats once.
+    pub(super) async fn saga_outcomes(
+        &mut self,
+        sagas: &Sagas,
+        statuses: &[String],
+    ) -> anyhow::Result<()> {
+        let mut wrong = Vec::new();
+        let mut seats = 0;
+        for (booking, status) in sagas.bookings.iter().zip(statuses) {
+            let expected = if booking.is_refused() {
+                "failed"
+            } else {
+                "completed"
+            };
+            if status != expected {
+                wrong.push(format!("Booking/{} is {status}", booking.key));
+            }
+            if !booking.is_refused() {
+                seats += booking.seats;
+            }
+        }
+        let are_sold = self
+            .settles("Show", &sagas.show, &json!({ "sold": seats }))
+            .await?;
+        let count = |wanted: &str| statuses.iter().filter(|status| *status == wanted).count();
+        let text = format!(
+            "{} sagas completed and reserved {seats} seats, {} were refused and undone{}",
+            count("completed"),
+            count("failed"),
+            list(&wrong)
+        );
+        self.record(wrong.is_empty() && are_sold, &text);
+        Ok(())
+    }
+
+    /// Checks that the bank has charged each booking once, and refunded exactly the refused ones.
+    pub(super) fn ledger(&mut self, sagas: &Sagas) {
+        let bank = sagas.bank();
+        let wrong = bank.audit(&sagas.expected_ledger());
+        let repeated = bank.repeated_requests();
+        let text = format!(
+            "the bank's ledger has {} charges and {} refunds, each once, although {repeated} requests were resent{}",
+            bank.count(Operation::Charge),
+            bank.count(Operation::Refund),
+            list(&wrong)
+        );
+        // Each saga has lost a reply, so fewer repetitions would mean that one was not interrupted.
+        self.record(wrong.is_empty() && repeated >= sagas.bookings.len(), &text);
+    }
+
     /// Waits until an instance's outermost state has the expected properties. Returns `false` on timeout.
     async fn settles(&mut self, name: &str, key: &str, expected: &Value) -> anyhow::Result<bool> {
         let start = Instant::now();
         loop {
             let path = format!("/v1/workers/{name}/instances/{key}");
-            let view: InstanceView = self.client.get(&path).await?;
+            // An instance does not exist before its first message has arrived.
+            let view: InstanceView = until_ok(async || self.client.get(&path).await).await?;
             let state = first_state(&view);
             let wanted = expected
                 .as_object()
@@ -197,26 +250,30 @@ impl<'a> Checks<'a> {
     }
 
     /// Checks that replaying recorded inputs produces the recorded effects.
-    pub(super) async fn replays_agree(&mut self) -> anyhow::Result<()> {
+    pub(super) async fn replays_agree(&mut self, sagas: &Sagas) -> anyhow::Result<()> {
         let start = Instant::now();
         let users: std::collections::BTreeSet<&str> = self
             .transactions
             .iter()
             .map(|transaction| transaction.user_id.as_str())
             .collect();
-        let node = self.cluster.live().next().context("no node is up")?;
-        let (mut turns, mut differing) = (0_u64, Vec::new());
+        let mut instances = Vec::new();
         for user in users.into_iter().take(REPLAYED_INSTANCES / 3) {
-            for name in ["FraudMonitor", "LedgerService", "Wallet"] {
-                let address = node
-                    .components
-                    .gateway
-                    .address("default", name, Some(user))?;
-                let replayed = node.components.inspection.verify(&address).await?.replayed;
-                turns += replayed.turns;
-                if let Some(step) = replayed.first_difference {
-                    differing.push(format!("{name}/{user} at step {step}"));
-                }
+            instances.extend(["FraudMonitor", "LedgerService", "Wallet"].map(|name| (name, user)));
+        }
+        for booking in &sagas.bookings {
+            instances.push(("Booking", booking.key.as_str()));
+        }
+        let node = &self.cluster.any_node()?.components;
+        let mut turns = 0;
+        let mut differing = Vec::new();
+        for (name, key) in instances {
+            let address = node.gateway.address("default", name, Some(key))?;
+            // A history is unavailable while leadership returns to the restarted node. A difference is not retried.
+            let verified = until_ok(async || Ok(node.inspection.verify(&address).await?)).await?;
+            turns += verified.replayed.turns;
+            if let Some(step) = verified.replayed.first_difference {
+                differing.push(format!("{name}/{key} at step {step}"));
             }
         }
         let text = format!(

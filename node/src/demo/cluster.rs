@@ -1,11 +1,11 @@
 //! The demo's cluster: three nodes in this process on an in-memory bus, each with its own data directory and HTTP port.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use api::ClusterView;
 use bench::Client;
 use cluster_raft::rpc::Buses;
@@ -14,15 +14,19 @@ use server::config::Config;
 use transport::{Bus, NodeId};
 use transport_memory::MemoryNetwork;
 
-use super::SETTLE_WITHIN;
+use super::IS_OPTIMIZED;
+use super::wait::until_ok;
 use crate::arguments::DemoArguments;
 
 const NODES: usize = 3;
 /// One group for each node to lead, so that messages and traces cross nodes. The default would be a single group.
 const GROUPS: u32 = 3;
+/// With the default, slow nodes on a busy machine would take each other for dead, and keep holding elections.
+const UNOPTIMIZED_ROUND_TRIP_MS: u64 = 120;
 
 pub(super) struct Cluster {
     network: MemoryNetwork,
+    service_bus: Arc<dyn Bus>,
     nodes: Vec<Option<Node>>,
     configs: Vec<Config>,
     crashed: Option<usize>,
@@ -42,6 +46,11 @@ impl Cluster {
             (None, Some(directory)) => directory.path().to_owned(),
             (None, None) => PathBuf::from("."),
         };
+        let round_trip_ms = if IS_OPTIMIZED {
+            Config::default().round_trip_ms
+        } else {
+            UNOPTIMIZED_ROUND_TRIP_MS
+        };
         let configs = (1..=NODES).map(|number| Config {
             cluster: "demo".to_owned(),
             name: format!("node-{number}"),
@@ -49,12 +58,15 @@ impl Cluster {
             http: "127.0.0.1:0".to_owned(),
             expect: u32::try_from(NODES).expect("there are few nodes"),
             groups: Some(GROUPS),
+            round_trip_ms,
             otlp: arguments.otlp.clone(),
             trace_url: arguments.trace_url.clone(),
             ..Config::default()
         });
+        let network = MemoryNetwork::default();
         let mut cluster = Cluster {
-            network: MemoryNetwork::default(),
+            service_bus: Arc::new(network.bus(NodeId(NODES as u64))),
+            network,
             nodes: Vec::new(),
             configs: configs.collect(),
             crashed: None,
@@ -74,24 +86,18 @@ impl Cluster {
     }
 
     async fn wait_until_ready(&self) -> anyhow::Result<()> {
-        let start = Instant::now();
         for address in self.addresses() {
             let mut client = Client::new(vec![address], 0);
-            loop {
-                if client.get::<serde_json::Value>("/readyz").await.is_ok() {
-                    break;
-                }
-                if start.elapsed() > SETTLE_WITHIN {
-                    bail!("the node at {address} is not ready after {SETTLE_WITHIN:?}");
-                }
-            }
+            until_ok(async || client.get::<serde_json::Value>("/readyz").await)
+                .await
+                .with_context(|| format!("the node at {address} is not ready"))?;
         }
         Ok(())
     }
 
-    /// Connects an external service to the cluster's bus.
-    pub(super) fn service_bus(&self) -> impl Bus + use<> {
-        self.network.bus(NodeId(NODES as u64))
+    /// Returns the connection of the external services to the cluster's bus.
+    pub(super) fn service_bus(&self) -> Arc<dyn Bus> {
+        Arc::clone(&self.service_bus)
     }
 
     pub(super) fn shard_count(&self) -> usize {
@@ -110,6 +116,10 @@ impl Cluster {
         self.nodes.iter().flatten()
     }
 
+    pub(super) fn any_node(&self) -> anyhow::Result<&Node> {
+        self.live().next().context("no node is running")
+    }
+
     /// Returns the HTTP addresses of the running nodes.
     pub(super) fn addresses(&self) -> Vec<SocketAddr> {
         self.live().map(|node| node.http).collect()
@@ -120,18 +130,24 @@ impl Cluster {
         Client::new(self.addresses(), number)
     }
 
-    /// Crashes the node that leads the most shards, and returns its description.
-    pub(super) async fn crash_busiest_node(&mut self) -> anyhow::Result<String> {
-        let view: ClusterView = self.client(0).get("/v1/cluster").await?;
-        let busiest = view
-            .nodes
-            .iter()
-            .max_by_key(|node| node.leads)
-            .context("there are nodes")?;
-        let index = self
-            .configs
-            .iter()
-            .position(|config| config.name == busiest.name);
+    /// Waits until every shard has a leader, and returns the leaders' names by shard.
+    pub(super) async fn leaders(&self) -> anyhow::Result<BTreeMap<u32, String>> {
+        until_ok(async || {
+            let view: ClusterView = self.client(0).get("/v1/cluster").await?;
+            let mut leaders = BTreeMap::new();
+            for shard in &view.shards {
+                let leader = view.nodes.iter().find(|node| Some(node.id) == shard.leader);
+                let leader = leader.with_context(|| format!("shard {} has no leader", shard.id))?;
+                leaders.insert(shard.id, leader.name.clone());
+            }
+            Ok(leaders)
+        })
+        .await
+    }
+
+    /// Stops a node without letting it finish or hand over anything.
+    pub(super) async fn crash(&mut self, name: &str) -> anyhow::Result<()> {
+        let index = self.configs.iter().position(|config| config.name == name);
         let index = index.context("the cluster knows a node that the demo did not start")?;
         // Reuse the port on restart, so that clients can reconnect.
         if let Some(node) = self.nodes[index].take() {
@@ -139,12 +155,7 @@ impl Cluster {
             node.crash().await;
         }
         self.crashed = Some(index);
-        Ok(format!(
-            "{} (leader of {} of {} shards)",
-            busiest.name,
-            busiest.leads,
-            view.shards.len()
-        ))
+        Ok(())
     }
 
     /// Restarts the crashed node on its existing data.
@@ -152,19 +163,9 @@ impl Cluster {
         let Some(index) = self.crashed.take() else {
             return Ok(());
         };
-        let start = Instant::now();
         // Retry, because the crashed node's threads may briefly keep holding the lock on its data directory.
-        while let Err(error) = self.try_restart(index).await {
-            if start.elapsed() > SETTLE_WITHIN {
-                return Err(error);
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-        Ok(())
-    }
-
-    async fn try_restart(&mut self, index: usize) -> anyhow::Result<()> {
-        self.nodes[index] = Some(self.start_node(index).await?);
+        let node = until_ok(async || self.start_node(index).await).await?;
+        self.nodes[index] = Some(node);
         Ok(())
     }
 

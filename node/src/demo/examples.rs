@@ -6,6 +6,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::cluster::Cluster;
+use super::wait::SETTLE_WITHIN;
 
 const SCRIPTS: &[(&str, &str)] = &[
     (
@@ -48,6 +49,10 @@ const SCRIPTS: &[(&str, &str)] = &[
         "cashback.ts",
         include_str!("../../../examples/async/cashback.ts"),
     ),
+    (
+        "booking.ts",
+        include_str!("../../../examples/async/booking.ts"),
+    ),
 ];
 const TRANSACTIONS: &str = include_str!("../../../examples/data/transactions.jsonl");
 
@@ -56,6 +61,12 @@ pub(super) const TRANSFER_LIMIT: u64 = 1_000_000;
 
 /// The cashback that one user can get. Must match `BUDGET_CENTS` in `cashback.ts`.
 pub(super) const CASHBACK_BUDGET: u64 = 5_000;
+
+/// The most seats that a show sells in one booking. Must match `SEATS_MAX` in `booking.ts`.
+pub(super) const SEATS_MAX: u64 = 4;
+
+/// The external service that `booking.ts` calls.
+pub(super) const BANK: &str = "Bank";
 
 /// One line of `examples/data/transactions.jsonl`.
 #[derive(Clone, Debug, Deserialize)]
@@ -126,7 +137,7 @@ pub(super) async fn deploy(cluster: &Cluster) -> anyhow::Result<Vec<String>> {
         .collect();
     let reply = cluster
         .client(0)
-        .with_long_timeout()
+        .with_timeout(SETTLE_WITHIN)
         .post("/v1/programs", None, &json!({ "files": files }))
         .await?;
     let text = String::from_utf8_lossy(&reply.body).into_owned();
@@ -136,7 +147,7 @@ pub(super) async fn deploy(cluster: &Cluster) -> anyhow::Result<Vec<String>> {
     );
     let response: DeployResponse = serde_json::from_str(&text)?;
     anyhow::ensure!(
-        response.unserved.is_empty(),
+        response.unserved.iter().all(|name| name == BANK),
         "the examples send to names that have no worker or service: {:?}",
         response.unserved
     );

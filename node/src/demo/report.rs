@@ -40,6 +40,18 @@ pub(super) fn check(passed: bool, text: &str) {
     ));
 }
 
+pub(super) fn unoptimized() {
+    line(
+        "This build is unoptimized, so it is many times slower than a release, and its failover timeouts are longer.",
+    );
+    line("For real figures, run `cargo run --release -- demo`.");
+}
+
+pub(super) fn sagas_wait(count: usize, took: Duration) {
+    let text = format!("{count} sagas wait for a charge or a refund that the bank has performed");
+    done(&text, took);
+}
+
 /// Prints the heading of the traffic phase.
 pub(super) fn sending(transactions: usize, clients: usize, time: Option<Duration>) {
     let limit = match time {

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use bench::Client;
 use serde_json::{Value, json};
-use transport::{Address, Bus, BusMessage, Headers, Namespace, Pattern, SubscribeOptions};
+use transport::{Address, Namespace};
 
 use super::cluster::Cluster;
+use super::service::{self, Request, Response};
+use super::wait::SETTLE_WITHIN;
 
 pub(super) const NAMESPACE: &str = "shop";
 
@@ -52,14 +54,16 @@ const PROBLEMS_EVERY: u64 = 40;
 pub(super) async fn open(
     cluster: &Cluster,
 ) -> anyhow::Result<impl Future<Output = anyhow::Result<()>> + use<>> {
-    serve_payments(cluster).await?;
-    let mut client = cluster.client(0).with_long_timeout();
+    let payments = Address::bare(Namespace::new(NAMESPACE)?, "Payments")?;
+    service::serve(cluster, &payments, answer_payment).await?;
+    let mut client = cluster.client(0).with_timeout(SETTLE_WITHIN);
     let files = SCRIPTS.map(|(name, source)| json!({ "name": name, "source": source }));
     post(&mut client, "/programs", None, &json!({ "files": files })).await?;
-    let manifest = json!({ "supplier": "ceramics", "inMs": 1, "manifest": "mug,40\nlamp;12" });
+    // The second line is invalid, so that the console has a dead letter to show.
+    let manifest = json!({ "type": "announce", "args": ["delivery-1", "mug,40\nlamp;12", 1] });
     post(
         &mut client,
-        "/workers/Supplier/messages",
+        "/workers/Supplier/instances/ceramics/messages",
         Some("manifest"),
         &manifest,
     )
@@ -96,16 +100,16 @@ async fn step(client: &mut Client, number: u64) -> anyhow::Result<()> {
     if number > 0 {
         post(
             client,
-            "/workers/Order/messages",
+            "/workers/Order/instances",
             Some(&format!("place-{number}")),
-            &order(number),
+            &json!({ "key": number.to_string(), "input": order(number) }),
         )
         .await?;
     }
     if number > SHIPS_AFTER {
         let id = (number - SHIPS_AFTER).to_string();
         let path = format!("/v1/ns/{NAMESPACE}/workers/Order/instances/{id}/messages?start=never");
-        let shipped = json!({ "type": "shipped", "id": id, "carrier": "post" });
+        let shipped = json!({ "type": "ship", "args": ["post"] });
         // An order that has failed rejects the message.
         client
             .post(&path, Some(&format!("ship-{id}")), &shipped)
@@ -118,8 +122,6 @@ fn order(number: u64) -> Value {
     let (sku, cents) = PRODUCTS[(number % 4) as usize];
     let (city, country) = CITIES[(number / 3 % 4) as usize];
     let mut order = json!({
-        "type": "place",
-        "id": number.to_string(),
         "customer": format!("customer-{}", number % 12 + 1),
         "card": "visa-4242",
         "items": [{ "sku": sku, "quantity": number % 3 + 1, "cents": cents }],
@@ -153,47 +155,17 @@ async fn post(
     Ok(())
 }
 
-/// Starts the shop's external service on the cluster's bus.
-async fn serve_payments(cluster: &Cluster) -> anyhow::Result<()> {
-    let node = cluster.live().next().context("no node is running")?;
-    let service = Address::bare(Namespace::new(NAMESPACE)?, "Payments")?;
-    let subject = node
-        .components
-        .gateway
-        .groups()
-        .subjects()
-        .service(&service);
-    let bus = cluster.service_bus();
-    let mut requests = bus
-        .subscribe(Pattern::new(subject.as_str())?, SubscribeOptions::default())
-        .await?;
-    tokio::spawn(async move {
-        while let Some(request) = requests.receive().await {
-            if let Err(error) = answer(&bus, &request).await {
-                tracing::error!(%error, "the payment service cannot answer a request");
-            }
+/// Implements the shop's external service.
+fn answer_payment(request: &Request) -> Response {
+    let payment = &request.args[0];
+    match (request.method.as_str(), payment["card"].as_str()) {
+        ("charge", Some(DECLINED_CARD)) => Response::Error(402, "card declined"),
+        ("charge", Some(UNAVAILABLE_CARD)) => Response::Error(503, "card network unavailable"),
+        ("charge", _) => {
+            let order = payment["order"].as_str().unwrap_or_default();
+            Response::Result(json!({ "receipt": format!("receipt-{order}") }))
         }
-    });
-    Ok(())
-}
-
-async fn answer(bus: &dyn Bus, request: &BusMessage) -> anyhow::Result<()> {
-    let call: Value = serde_json::from_slice(&request.payload)?;
-    let payment = &call["args"][0];
-    let result = match (call["type"].as_str(), payment["card"].as_str()) {
-        (Some("charge"), Some(DECLINED_CARD)) => Err(("402", "card declined")),
-        (Some("charge"), Some(UNAVAILABLE_CARD)) => Err(("503", "card network unavailable")),
-        (Some("charge"), _) => Ok(
-            json!({ "receipt": format!("receipt-{}", payment["order"].as_str().unwrap_or_default()) }),
-        ),
-        (Some("refund"), _) => Ok(Value::Null),
-        _ => Err(("400", "expected `charge` or `refund`")),
-    };
-    let mut headers = Headers::new();
-    if let Err((code, message)) = result {
-        headers.set("Nats-Service-Error-Code", code)?;
-        headers.set("Nats-Service-Error", message)?;
+        ("refund", _) => Response::Result(Value::Null),
+        _ => Response::Error(400, "expected `charge` or `refund`"),
     }
-    let body = result.map(|reply| reply.to_string()).unwrap_or_default();
-    Ok(bus.respond(request, headers, body.into()).await?)
 }

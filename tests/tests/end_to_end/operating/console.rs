@@ -92,10 +92,19 @@ fn the_kept_demo_has_failing_orders_and_stops_cleanly() {
         node.get(&format!("/v1/ns/shop/workers/Order/instances/{key}"))
             .body
     };
-    until("completed, failed, stuck and new orders", TIMEOUT, || {
-        let statuses = ["1", "7", "62"].map(|key| order(key)["status"].clone());
-        let is_stuck = order("17")["calls"][0]["last_error"]["status"] == 503;
-        (statuses == ["completed", "failed", "waiting"] && is_stuck).then_some(())
+    until("orders in every status", TIMEOUT, || {
+        let statuses = ["1", "5", "7", "62"].map(|key| order(key)["status"].clone());
+        let error = order("17")["calls"][0]["last_error"].to_string();
+        let is_stuck = error.contains("card network unavailable");
+        (statuses == ["completed", "failed", "suspended", "waiting"] && is_stuck).then_some(())
     });
+    assert_eq!(order("1")["edition"], 3);
+    let output = std::fs::read_to_string(&log).unwrap();
+    for line in [
+        "the sender of 12 unanswered requests",
+        "ok   the bank's ledger has 12 charges and 4 refunds",
+    ] {
+        assert!(output.contains(line), "{output}");
+    }
     assert!(demo.terminate(TIMEOUT).unwrap().success());
 }
