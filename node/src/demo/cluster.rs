@@ -22,7 +22,7 @@ const NODES: usize = 3;
 /// One group for each node to lead, so that messages and traces cross nodes. The default would be a single group.
 const GROUPS: u32 = 3;
 /// With the default, slow nodes on a busy machine would take each other for dead, and keep holding elections.
-const UNOPTIMIZED_ROUND_TRIP_MS: u64 = 120;
+const UNOPTIMIZED_ROUND_TRIP_MS: u64 = 300;
 
 pub(super) struct Cluster {
     network: MemoryNetwork,

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::cluster::Cluster;
-use super::wait::SETTLE_WITHIN;
+use super::wait::{SETTLE_WITHIN, until_ok};
 
 const SCRIPTS: &[(&str, &str)] = &[
     (
@@ -135,11 +135,10 @@ pub(super) async fn deploy(cluster: &Cluster) -> anyhow::Result<Vec<String>> {
         .iter()
         .map(|(name, source)| json!({ "name": name, "source": source }))
         .collect();
-    let reply = cluster
-        .client(0)
-        .with_timeout(SETTLE_WITHIN)
-        .post("/v1/programs", None, &json!({ "files": files }))
-        .await?;
+    let request = json!({ "files": files });
+    let mut client = cluster.client(0).with_timeout(SETTLE_WITHIN);
+    // On a busy machine, one attempt can outlast the client's own retries. Deploying twice changes nothing.
+    let reply = until_ok(async || client.post("/v1/programs", None, &request).await).await?;
     let text = String::from_utf8_lossy(&reply.body).into_owned();
     anyhow::ensure!(
         reply.status.is_success(),

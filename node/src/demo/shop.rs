@@ -9,7 +9,7 @@ use transport::{Address, Namespace};
 
 use super::cluster::Cluster;
 use super::service::{self, Request, Response};
-use super::wait::SETTLE_WITHIN;
+use super::wait::{SETTLE_WITHIN, until_ok};
 
 pub(super) const NAMESPACE: &str = "shop";
 
@@ -144,9 +144,8 @@ async fn post(
     idempotency_key: Option<&str>,
     body: &Value,
 ) -> anyhow::Result<()> {
-    let reply = client
-        .post(&format!("/v1/ns/{NAMESPACE}{path}"), idempotency_key, body)
-        .await?;
+    let path = format!("/v1/ns/{NAMESPACE}{path}");
+    let reply = until_ok(async || client.post(&path, idempotency_key, body).await).await?;
     ensure!(
         reply.status.is_success(),
         "POST {path}: {}",
