@@ -6,6 +6,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::cluster::Cluster;
+use super::wait::{SETTLE_WITHIN, until_ok};
 
 const SCRIPTS: &[(&str, &str)] = &[
     (
@@ -48,6 +49,10 @@ const SCRIPTS: &[(&str, &str)] = &[
         "cashback.ts",
         include_str!("../../../examples/async/cashback.ts"),
     ),
+    (
+        "booking.ts",
+        include_str!("../../../examples/async/booking.ts"),
+    ),
 ];
 const TRANSACTIONS: &str = include_str!("../../../examples/data/transactions.jsonl");
 
@@ -56,6 +61,12 @@ pub(super) const TRANSFER_LIMIT: u64 = 1_000_000;
 
 /// The cashback that one user can get. Must match `BUDGET_CENTS` in `cashback.ts`.
 pub(super) const CASHBACK_BUDGET: u64 = 5_000;
+
+/// The most seats that a show sells in one booking. Must match `SEATS_MAX` in `booking.ts`.
+pub(super) const SEATS_MAX: u64 = 4;
+
+/// The external service that `booking.ts` calls.
+pub(super) const BANK: &str = "Bank";
 
 /// One line of `examples/data/transactions.jsonl`.
 #[derive(Clone, Debug, Deserialize)]
@@ -124,11 +135,10 @@ pub(super) async fn deploy(cluster: &Cluster) -> anyhow::Result<Vec<String>> {
         .iter()
         .map(|(name, source)| json!({ "name": name, "source": source }))
         .collect();
-    let reply = cluster
-        .client(0)
-        .with_long_timeout()
-        .post("/v1/programs", None, &json!({ "files": files }))
-        .await?;
+    let request = json!({ "files": files });
+    let mut client = cluster.client(0).with_timeout(SETTLE_WITHIN);
+    // On a busy machine, one attempt can outlast the client's own retries. Deploying twice changes nothing.
+    let reply = until_ok(async || client.post("/v1/programs", None, &request).await).await?;
     let text = String::from_utf8_lossy(&reply.body).into_owned();
     anyhow::ensure!(
         reply.status.is_success(),
@@ -136,7 +146,7 @@ pub(super) async fn deploy(cluster: &Cluster) -> anyhow::Result<Vec<String>> {
     );
     let response: DeployResponse = serde_json::from_str(&text)?;
     anyhow::ensure!(
-        response.unserved.is_empty(),
+        response.unserved.iter().all(|name| name == BANK),
         "the examples send to names that have no worker or service: {:?}",
         response.unserved
     );
