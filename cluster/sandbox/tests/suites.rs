@@ -3,6 +3,7 @@
 
 mod builder;
 mod calls;
+mod known_faults;
 mod language;
 mod payments;
 mod suspensions;
