@@ -157,7 +157,9 @@ fn workers_of(reader: &dyn StateRead, shard: ShardId, has_hybrid_times: bool) ->
         part.ledgers.extend(found.map(|(_, kept)| (number, kept)));
     }
     for (_, letter) in query::dead_letters(reader, 0, 1_000).unwrap() {
-        if crate::orders::is_disposable(&letter.message.to) {
+        if crate::orders::is_disposable(&letter.message.to)
+            || crate::checkouts::is_confirmation(&letter.message)
+        {
             continue;
         }
         let body = letter.message.body.data().unwrap().to_json();

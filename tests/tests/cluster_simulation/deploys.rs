@@ -19,10 +19,10 @@ use transport::{Namespace, ShardId};
 use vm::Program;
 use vm::migration::{AcceptedRisks, Plan};
 
-use crate::SHARDS;
 use crate::machine::Machine;
 use crate::program;
 use crate::trace::Trace;
+use crate::{SHARDS, checkouts};
 
 /// The mean time between deploys, and between the attempts of one, in milliseconds.
 const DEPLOY_EVERY_MS: usize = 1_500;
@@ -69,12 +69,21 @@ impl Deploys {
     pub(crate) fn step(&mut self, machines: &[Machine]) -> bool {
         let number = self.versions.len();
         if !self.is_pending && number <= DEPLOYS_MAX && self.random.below(DEPLOY_EVERY_MS) == 0 {
-            let worker = format!("export const Release = act(() => delay({number}));");
-            let program = program::compile(&[&*self.script, &worker].concat());
+            let program = program::compile(&self.release(number));
             self.versions.push(Arc::new(program));
             self.is_pending = true;
         }
         self.proceed(machines)
+    }
+
+    fn release(&self, number: usize) -> String {
+        if self.versions[0].edition().has_workflows() {
+            return checkouts::release(&self.script, number);
+        }
+        format!(
+            "{}export const Release = act(() => delay({number}));",
+            self.script
+        )
     }
 
     /// Runs one millisecond of the pending deploy. Returns whether an attempt has started.
@@ -128,7 +137,12 @@ async fn deploy(groups: &Groups, versions: &[Arc<Program>]) -> Option<u64> {
     });
     everywhere(groups, activate).await?;
     let mut migrated = 0;
-    for name in MIGRATED {
+    let has_actors = new.edition().has_workflows();
+    let mut workers = MIGRATED.to_vec();
+    if has_actors {
+        workers.extend(checkouts::ACTORS);
+    }
+    for name in workers {
         let plan = |old: &Arc<Program>| {
             let plan = Plan::with_pairs(old, new, name, AcceptedRisks::default(), &[]).unwrap();
             let plan = plan.for_semantics(vm::semantics::LATEST);
@@ -140,6 +154,14 @@ async fn deploy(groups: &Groups, versions: &[Arc<Program>]) -> Option<u64> {
             plans: olds.iter().map(plan).collect(),
             after: None,
         };
+        if has_actors {
+            // After this offer, an actor moves before its next method, even if the deploy is interrupted.
+            let offer = Migrate {
+                after: Some(page.name.clone()),
+                ..page.clone()
+            };
+            everywhere(groups, Command::Migrate(offer)).await?;
+        }
         let shards = (0..SHARDS).map(|shard| migrate(groups, ShardId(shard), page.clone()));
         migrated += join_all(shards).await.into_iter().sum::<Option<u64>>()?;
     }

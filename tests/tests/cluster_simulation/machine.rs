@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use cluster::engine::script::ScriptEngine;
 use cluster::store::KeyPrefix;
 use cluster::store::memory::{FlushMode, MemoryStores};
 use cluster_raft::backup::{NewCluster, RestorePorts, restore};
@@ -25,6 +24,7 @@ use transport::{ClusterName, ShardId};
 
 use crate::apply::{ApplyTasks, Stalled};
 use crate::bus;
+use crate::checkouts::programs::SharingEngine;
 use crate::disk::{CrashTrigger, DiskBug, SimulatedDisk};
 use crate::heirs::NewStores;
 use crate::network::{self, Network};
@@ -199,7 +199,7 @@ impl Machine {
                     trigger: Arc::clone(crash_trigger),
                 }),
             }),
-            engine: Arc::new(ScriptEngine),
+            engine: Arc::new(SharingEngine),
             apply: ApplyTasks::new(seed(), Arc::clone(slow_ms), Arc::clone(&self.stalled)),
             http: Arc::clone(&self.http),
             bus_permissions: Arc::new(AllowAll),
@@ -226,7 +226,7 @@ impl Machine {
             identity_disk: Arc::new(self.identity.clone()),
             log_disk: Arc::new(self.log.clone()),
             stores: Arc::new(self.stores.clone()),
-            engine: Arc::new(ScriptEngine),
+            engine: Arc::new(SharingEngine),
             entropy: Arc::new(SimulatedEntropy(Mutex::new(Random::new(
                 self.random.bits(),
             )))),

@@ -1,15 +1,19 @@
 //! Deterministic simulation of whole nodes: openraft, the segmented log, channels, the driver and real scripts run in
 //! one thread on a simulated network, clock, disks and stores.
 //!
-//! Each seed runs in its own process, so that it also controls the randomness of the standard library and tokio. Seeds
-//! are tried for a time budget. `TROUPE_TEST_SEED=N` runs one seed and `TROUPE_SIMULATION_SEEDS=N` runs N seeds. With
-//! the test `one_seed`, `TROUPE_SIMULATION_TRACE=FILE` writes all events.
+//! Each seed runs in its own process, so that it also controls the randomness of the standard library and tokio. Most
+//! seeds run the workflows and actors of edition 3, and the others the earlier editions.
+//!
+//! `TROUPE_TEST_SEED=N` runs one seed and `TROUPE_SIMULATION_SEEDS=N` runs N seeds. With the test `one_seed`,
+//! `TROUPE_SIMULATION_TRACE=FILE` writes all events.
 #![allow(clippy::unwrap_used)]
 
 mod apply;
 mod backup;
 mod bug;
 mod bus;
+#[path = "../checkouts/mod.rs"]
+mod checkouts;
 mod checks;
 mod client;
 mod deploys;
@@ -21,6 +25,7 @@ mod heirs;
 mod leases;
 mod machine;
 mod mail;
+mod market;
 mod network;
 mod openings;
 mod operator;
@@ -37,13 +42,12 @@ mod world;
 mod writers;
 
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::Mutex;
-use std::time::{Duration, Instant};
 
 use bug::Bug;
-use tempfile::NamedTempFile;
-use tests::budget::{Budget, first_seed};
+use checkouts::Counts;
+use tests::budget::{setting, simulation_seeds};
 use tracing::level_filters::LevelFilter;
 use world::World;
 
@@ -52,25 +56,26 @@ pub(crate) const NODES: usize = 3;
 pub(crate) const SHARDS: u32 = 4;
 pub(crate) const CLIENTS: u64 = 5;
 
-/// The default time budget for trying seeds.
-const SECONDS: u64 = 45;
+/// The default number of seeds.
+const SEEDS: u64 = 4;
 /// Each injected bug must be detected within this many seeds.
 const MUTANT_SEEDS: u64 = 20;
 /// The number of seeds that run concurrently, each in its own process.
 const PROCESSES: usize = 2;
-/// The time after which a seed's process is killed. A run normally takes seconds.
-const PROCESS_TIMEOUT: Duration = Duration::from_secs(240);
+/// The CPU time after which a seed's process is killed. Only a node in a busy loop needs that much.
+const PROCESS_CPU_SECONDS: u64 = 600;
 
-/// The prefix of the line that a successful run prints.
+/// The prefixes of the lines that a successful run prints.
 const REPORT: &str = "report: ";
+const COUNTS: &str = "checkouts: ";
 
 /// The environment variable that marks a child process running one seed. Its value names the bug to inject.
 const PROCESS: &str = "TROUPE_SIMULATION_PROCESS";
 
-/// Runs `TROUPE_TEST_SEED` and prints all its output.
+/// Runs `TROUPE_TEST_SEED` and prints all its output. The default follows those of `seeds`, and has the orders of edition 2.
 #[test]
 fn one_seed() {
-    let seed = number("TROUPE_TEST_SEED").unwrap_or(1);
+    let seed = setting("TROUPE_TEST_SEED").unwrap_or(SEEDS);
     if let Ok(bug) = std::env::var(PROCESS) {
         return run(seed, Bug::named(&bug));
     }
@@ -100,6 +105,10 @@ fn run(seed: u64, bug: Bug) {
     let mut world = World::new(seed, bug);
     world.run();
     let backups = checks::check(&mut world);
+    if let Some(market) = world.market.take() {
+        let counts = market.check(&mut world);
+        println!("{COUNTS}{}", serde_json::to_string(&counts).unwrap());
+    }
     let adds = world.clients.iter().flat_map(|client| &client.finished);
     let known = adds.filter(|add| add.verdict == client::Verdict::Acknowledged);
     let reads: u64 = world.clients.iter().map(|client| client.reads).sum();
@@ -120,21 +129,21 @@ fn run(seed: u64, bug: Bug) {
     );
 }
 
-fn number(name: &str) -> Option<u64> {
-    std::env::var(name).ok()?.parse().ok()
-}
-
 struct Run {
     /// The report line, if the run passed.
     report: Option<String>,
+    checkouts: Counts,
     stderr_text: String,
 }
 
 fn process(seed: u64, bug: Bug, trace: Option<&Path>) -> Run {
-    let files = [(); 2].map(|()| NamedTempFile::new().unwrap());
-    let [stdout, stderr] = &files;
-    let mut command = Command::new(std::env::current_exe().unwrap());
+    let mut command = Command::new("sh");
     command
+        .arg("-c")
+        .arg(format!(
+            "ulimit -t {PROCESS_CPU_SECONDS}; exec \"$0\" \"$@\""
+        ))
+        .arg(std::env::current_exe().unwrap())
         .args(["--exact", "one_seed", "--nocapture"])
         .args(["--test-threads", "1"])
         .env("RUST_BACKTRACE", "0")
@@ -144,28 +153,19 @@ fn process(seed: u64, bug: Bug, trace: Option<&Path>) -> Run {
     if let Some(trace) = trace {
         command.env("TROUPE_SIMULATION_TRACE", trace);
     }
-    let mut child = command
-        .stdout(Stdio::from(stdout.reopen().unwrap()))
-        .stderr(Stdio::from(stderr.reopen().unwrap()))
-        .spawn()
-        .unwrap();
-    let started = Instant::now();
-    let mut late = "";
-    while child.try_wait().unwrap().is_none() {
-        if started.elapsed() > PROCESS_TIMEOUT {
-            // Simulated time advances only when a node is idle, so this indicates a busy loop.
-            late = "\nthe run did not finish";
-            child.kill().unwrap();
-        }
-        std::thread::sleep(Duration::from_millis(10));
-    }
-    let text = |file: &NamedTempFile| std::fs::read_to_string(file.path()).unwrap();
+    let output = command.output().unwrap();
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    // The test runner may have printed the test's name on the same line.
+    let line_after = |prefix: &str| stdout.split_once(prefix)?.1.lines().next();
+    let counts = line_after(COUNTS).map(|json| serde_json::from_str(json).unwrap());
     Run {
-        // The test runner may have printed the test's name on the same line.
-        report: text(stdout)
-            .lines()
-            .find_map(|line| line.find(REPORT).map(|at| line[at..].to_owned())),
-        stderr_text: text(stderr) + late,
+        report: line_after(REPORT).map(str::to_owned),
+        checkouts: counts.unwrap_or_default(),
+        stderr_text: format!(
+            "{}{}",
+            String::from_utf8_lossy(&output.stderr),
+            output.status
+        ),
     }
 }
 
@@ -214,38 +214,36 @@ fn parallel_map<T: Send, R: Send>(
     })
 }
 
-/// Runs seeds and returns their failure messages.
-fn failures(seeds: impl Iterator<Item = u64> + Send) -> Vec<String> {
-    let failure = |seed| {
-        let run = process(seed, Bug::None, None);
-        match &run.report {
-            Some(report) => {
-                println!("{report}");
-                None
-            }
-            None => Some(failure_message(seed, &run)),
-        }
-    };
-    parallel_map(seeds, failure).into_iter().flatten().collect()
-}
-
 #[test]
 fn seeds() {
-    let one = number("TROUPE_TEST_SEED").map(|seed| seed..seed + 1);
-    let given = one.or_else(|| number("TROUPE_SIMULATION_SEEDS").map(|count| 0..count));
-    let failures = match given {
-        Some(seeds) => failures(seeds),
-        None => failures(Budget::seconds(SECONDS).numbers(first_seed())),
-    };
+    let runs = parallel_map(simulation_seeds(SEEDS), |seed| {
+        let run = process(seed, Bug::None, None);
+        if let Some(report) = &run.report {
+            println!("{report}");
+        }
+        (seed, run)
+    });
+    let mut counts = Counts::default();
+    let mut failures = Vec::new();
+    for (seed, run) in &runs {
+        counts.add(&run.checkouts);
+        if run.report.is_none() {
+            failures.push(failure_message(*seed, run));
+        }
+    }
+    println!("{COUNTS}{counts:?}");
     let failed = failures.len();
     assert!(
         failures.is_empty(),
         "{failed} seeds failed:\n{}",
         failures.join("\n")
     );
+    if runs.len() as u64 >= SEEDS {
+        counts.assert_coverage();
+    }
 }
 
-/// This takes minutes, so `./test` runs it only with `--long`.
+/// This takes minutes, so a plain `./test` leaves it out.
 #[test]
 fn seeded_bugs_in_nodes_are_caught() {
     let missed = parallel_map(Bug::ALL.into_iter(), |(bug, first)| {

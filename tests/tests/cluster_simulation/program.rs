@@ -12,6 +12,8 @@ use cluster::system::ActivateNames;
 use serde::Deserialize;
 use transport::{Address, Namespace};
 
+use crate::checkouts::programs;
+
 /// `Tally` stores each `add` message and notifies a `Ledger`, possibly after a delay. Messages marked `bad` throw.
 pub(crate) const TREES: &str = r#"
 export const Tally = act(() => withState(() => ({ total: 0, ids: [] }), tally => whileLoop(() =>
@@ -56,6 +58,33 @@ export const Ledger = act(class {
     this.total += amount;
     this.ids.push(id);
     this.#recent.set(id % 3, { chance: Math.random(), id: () => id });
+  }
+});
+"#;
+
+/// The same workers as actors. They share a program with the checkouts, whose script has the imports.
+pub(crate) const ACTORS: &str = r#"
+export const Tally = actor(class {
+  total = 0;
+  ids = [];
+  async add(m) {
+    this.total += m.amount;
+    this.ids.push(m.id);
+    if (m.bad) throw new Error("bad");
+    if (m.ms > 0) await sleep(m.ms);
+    await remote(Ledger, m.ledger).note(m.id, m.amount);
+  }
+}, { key: m => m.counter });
+
+export const Ledger = actor(class {
+  total = 0;
+  ids = [];
+  #random = 0;
+  note(id, amount) {
+    this.total += amount;
+    this.ids.push(id);
+    this.#random = Math.random();
+    return RELEASE;
   }
 });
 "#;
@@ -130,9 +159,7 @@ pub(crate) fn kept(
     address: &Address,
 ) -> Option<(InstanceView, TallyState)> {
     let view = query::instance(reader, address).unwrap()?;
-    let program = query::decoded_program(reader, view.program).unwrap();
-    let states = query::open_states(&program.unwrap().0, &view).unwrap();
-    let kept = states.first().map(|state| {
+    let kept = programs::state(reader, &view).map(|state| {
         let json = state.to_json();
         serde_json::from_str(&json).expect("the script keeps a total and ids")
     });

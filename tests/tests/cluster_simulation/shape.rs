@@ -14,7 +14,7 @@ use vm::Semantics;
 use crate::bug::Bug;
 use crate::endings::Ending;
 use crate::openings::Opening;
-use crate::{NODES, SHARDS};
+use crate::{NODES, SHARDS, checkouts};
 
 /// The round-trip time configured for nearby nodes. It is half the default, so that more timeouts fire per run.
 const NEAR_MS: u64 = 20;
@@ -49,6 +49,8 @@ pub(crate) struct Shape {
     pub(crate) command_instructions: u64,
     /// Whether leaders propose parallel entries, although simulated turns take no time.
     is_parallel: bool,
+    /// Whether the run has the workflows and actors of edition 3, instead of workers of the earlier editions.
+    pub(crate) has_checkouts: bool,
     pub(crate) opening: Option<Opening>,
     pub(crate) ending: Ending,
     pub(crate) bug: Bug,
@@ -73,10 +75,13 @@ impl Shape {
             ending: Ending::ALL[random.below(Ending::ALL.len())],
             command_instructions: [SMALL_BUDGET, SMALL_BUDGET, LARGE_BUDGET][random.below(3)],
             is_parallel: seed % 2 == 1 && bug == Bug::None,
+            has_checkouts: false,
             bug,
         };
         shape.fit_opening();
         shape.expose(bug);
+        let is_current = shape.semantics == vm::semantics::LATEST;
+        shape.has_checkouts = bug == Bug::None && is_current && checkouts::is_workload_of(seed);
         if shape.semantics <= OLD_SEMANTICS {
             shape.groups = SHARDS;
         }
@@ -141,6 +146,7 @@ impl Shape {
             keep_bytes: 0,
             command_instructions: SMALL_BUDGET,
             is_parallel: false,
+            has_checkouts: false,
             opening: None,
             ending: Ending::None,
             bug: Bug::None,
@@ -205,6 +211,10 @@ impl Shape {
             config.timing.network.mutant = None;
         }
         small(&mut config.timing);
+        if self.has_checkouts {
+            // These programs contain the runtime, so a snapshot still has many chunks.
+            config.timing.network.chunk_bytes = 128 << 10;
+        }
         // Compact the log early, so that lagging replicas receive snapshots and out-of-log payloads in any order.
         // Two openings need a replica that replays the log from its start.
         if !matches!(self.opening, Some(Opening::Moves | Opening::Return)) {

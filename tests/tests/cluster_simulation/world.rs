@@ -25,6 +25,7 @@ use crate::heirs::Heirs;
 use crate::leases::Leases;
 use crate::machine::Machine;
 use crate::mail::{self, Mail};
+use crate::market::{self, Market};
 use crate::network::Network;
 use crate::operator::{self, Operator};
 use crate::program;
@@ -33,7 +34,7 @@ use crate::shop::Shop;
 use crate::splits::Splitter;
 use crate::trace::Trace;
 use crate::writers::Writers;
-use crate::{CLIENTS, NODES, SHARDS};
+use crate::{CLIENTS, NODES, SHARDS, checkouts};
 
 /// The number of `add` requests that each client sends.
 const ADDS: u64 = 30;
@@ -57,6 +58,7 @@ pub(crate) struct World {
     heirs: Heirs,
     mail: Option<Mail>,
     shop: Option<Shop>,
+    pub(crate) market: Option<Market>,
     /// The number of orders that were undone.
     pub(crate) undone: usize,
     pub(crate) deploys: Option<Deploys>,
@@ -97,7 +99,9 @@ impl World {
         let mut world = Self::of_shape(shape, random, Trace::new());
         let is_current = shape.semantics == vm::semantics::LATEST;
         // The mailers and orders would finish during an opening, before any fault.
-        if bug == Bug::None && is_current && shape.opening.is_none() && seed % 4 < 2 {
+        if shape.has_checkouts {
+            world.market = Some(Market::new(seed, &mut world.machines));
+        } else if bug == Bug::None && is_current && shape.opening.is_none() && seed % 4 < 2 {
             world.shop = Some(Shop::new(seed, &mut world.machines));
         } else if bug.has_mail() && is_current && shape.opening.is_none() {
             let mail = Mail::new(world.trace.clone());
@@ -106,7 +110,9 @@ impl World {
             }
             world.mail = Some(mail);
         }
-        if bug == Bug::None && is_current && seed.is_multiple_of(2) {
+        if shape.has_checkouts {
+            world.script = program::ACTORS;
+        } else if bug == Bug::None && is_current && seed.is_multiple_of(2) {
             world.script = program::ASYNC;
         }
         for number in 1..=CLIENTS {
@@ -139,6 +145,7 @@ impl World {
             heirs,
             mail: None,
             shop: None,
+            market: None,
             undone: 0,
             deploys: None,
             script: program::TREES,
@@ -189,13 +196,23 @@ impl World {
             self.mode = Mode::Opening;
             opening.run(self);
         }
-        self.clients.iter_mut().for_each(|it| it.left = ADDS);
+        let mut adds = ADDS;
+        if let Some(mut market) = self.market.take() {
+            market.open(self);
+            self.market = Some(market);
+            // The checkouts are the other half of the load.
+            adds /= 2;
+        }
+        self.clients.iter_mut().for_each(|it| it.left = adds);
         self.mode = Mode::Faulty;
         self.faults.begin(&self.machines);
         let end_ms = self.now_ms + FAULTY_MS;
         self.joins_ms = Some(self.now_ms + self.random.below(4_000) as u64);
         while self.now_ms < end_ms {
             self.step();
+        }
+        if let Some(market) = &self.market {
+            market.note_end_of_faults();
         }
         self.mode = Mode::Healed;
         self.faults.heal(self.now_ms, &mut self.machines);
@@ -221,6 +238,9 @@ impl World {
             });
         }
         self.undone = self.shop.take().map_or(0, |shop| shop.close(self));
+        if let Some(market) = self.market.clone() {
+            market.close(self);
+        }
         self.shape.ending.run(self);
     }
 
@@ -341,6 +361,9 @@ impl World {
         self.heirs.step(&self.machines);
         if matches!(self.mode, Mode::Faulty | Mode::Healed) {
             self.step_operations();
+            if let Some(market) = &mut self.market {
+                market.step(&self.machines);
+            }
         }
         if self.mode != Mode::Calm {
             for client in &mut self.clients {
@@ -405,8 +428,13 @@ impl World {
 
     fn deploy(&mut self) {
         let (has_mail, semantics) = (self.mail.is_some(), self.shape.semantics);
-        let more = if has_mail { mail::SCRIPT } else { "" };
-        let script = [self.script, more].concat();
+        let script = if self.shape.has_checkouts {
+            [checkouts::SCRIPT, market::CLIENT, self.script].concat()
+        } else if has_mail {
+            [self.script, mail::SCRIPT].concat()
+        } else {
+            self.script.to_owned()
+        };
         let program = program::compile(&script);
         let commands = program::deploy_to_system(&program);
         let known = self.run_on(0, |groups| async move {
@@ -432,7 +460,8 @@ impl World {
             assert!(done.is_ok(), "cannot deploy the script: {done:?}");
         }
         let is_current = semantics == vm::semantics::LATEST;
-        if self.shape.bug == Bug::None && is_current && self.random.below(2) == 0 {
+        let may_deploy = self.shape.bug == Bug::None && is_current;
+        if may_deploy && (self.shape.has_checkouts || self.random.below(2) == 0) {
             let random = Random::new(self.random.bits());
             self.deploys = Some(Deploys::new(random, self.trace.clone(), script, program));
         }

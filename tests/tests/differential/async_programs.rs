@@ -27,8 +27,8 @@ use crate::differential::engines::{Engine, Outcome, limits};
 use crate::differential::generate::{Node, async_program};
 use crate::differential::{BATCH, DIFFERENCES_MAX, batches, shrink};
 
-/// The default time budget of each test.
-const SECONDS: u64 = 3;
+/// The default number of programs of each test.
+const PROGRAMS: u64 = 240;
 
 const PRELUDE: &str = r"
 const log = [];
@@ -261,7 +261,7 @@ fn differs(ours: &Outcome, program: &str) -> bool {
 fn compare(engine: Engine) {
     let first = tests::budget::first_seed().max(1);
     let (mut tried, mut ran, mut differences) = (0, 0, Vec::new());
-    for seed in batches(first, SECONDS) {
+    for seed in batches(first, PROGRAMS) {
         if differences.len() >= DIFFERENCES_MAX {
             break;
         }

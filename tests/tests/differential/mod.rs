@@ -1,7 +1,7 @@
 //! Runs random pure functions and async programs in Troupe's VM and in QuickJS, and compares the results.
 //!
-//! The test runs for a time budget. `TROUPE_TEST_SEED` sets the first seed, and `TROUPE_DIFFERENTIAL_PROGRAMS` a fixed
-//! number of programs. A mismatch is minimised and printed with its seed. `intended.rs` lists deliberate differences.
+//! `TROUPE_TEST_SEED` sets the first seed, and `TROUPE_DIFFERENTIAL_PROGRAMS` the number of programs.
+//! A mismatch is minimised and printed with its seed. `intended.rs` lists deliberate differences.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
@@ -20,10 +20,10 @@ use std::collections::BTreeMap;
 
 use engines::{Engine, Outcome, QuickJs};
 use generate::{Node, program};
-use tests::budget::Budget;
+use tests::budget::{rounds, setting};
 
-/// The default time budget for trying programs.
-const SECONDS: u64 = 20;
+/// The default number of programs.
+const PROGRAMS: u64 = 7_000;
 /// The number of programs compiled together into one module.
 const BATCH: u64 = 40;
 /// The maximum number of candidates to try when minimising a failing program.
@@ -31,20 +31,12 @@ const TRIES: usize = 3_000;
 /// The test stops after finding this many differences.
 const DIFFERENCES_MAX: usize = 25;
 
-fn setting(name: &str) -> Option<u64> {
-    let given = std::env::var(name).ok()?;
-    let Ok(number) = given.parse() else {
-        panic!("{name} must be an integer, not `{given}`");
-    };
-    Some(number)
-}
-
-/// Returns the first seed of each batch, for the configured number of programs or the time budget.
-fn batches(first: u64, seconds: u64) -> Box<dyn Iterator<Item = u64>> {
+/// Returns the first seed of each batch, for the configured number of programs or else for `count`.
+fn batches(first: u64, count: u64) -> Box<dyn Iterator<Item = u64>> {
     let start = move |batch: u64| first + batch * BATCH;
     match setting("TROUPE_DIFFERENTIAL_PROGRAMS") {
         Some(count) => Box::new((0..count.div_ceil(BATCH)).map(start)),
-        None => Box::new(Budget::seconds(seconds).numbers(0).map(start)),
+        None => Box::new(rounds(count.div_ceil(BATCH)).map(start)),
     }
 }
 
@@ -60,20 +52,20 @@ struct Statistics {
 
 #[test]
 fn the_vm_and_quickjs_agree() {
-    compare_expressions(engines::restricted, SECONDS);
+    compare_expressions(engines::restricted, PROGRAMS);
 }
 
 #[test]
 fn standard_programs_agree_with_quickjs() {
-    compare_expressions(engines::standard, SECONDS / 5);
+    compare_expressions(engines::standard, PROGRAMS / 5);
 }
 
-fn compare_expressions(ours: Engine, seconds: u64) {
+fn compare_expressions(ours: Engine, count: u64) {
     let first = tests::budget::first_seed().max(1);
     let quickjs = QuickJs::new();
     let mut seen = Statistics::default();
     let mut tried = 0;
-    for seed in batches(first, seconds) {
+    for seed in batches(first, count) {
         if seen.differences.len() >= DIFFERENCES_MAX {
             break;
         }

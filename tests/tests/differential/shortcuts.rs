@@ -9,14 +9,14 @@ use crate::differential::engines::{self, Outcome, PRELUDE, limits};
 use crate::differential::generate::{self, Node, Random};
 use crate::differential::{BATCH, batches};
 
-/// The default time budget of each test.
-const SECONDS: u64 = 2;
+/// The default number of programs of each test.
+const PROGRAMS: u64 = 280;
 
 /// Calls `compare` with batches of programs and their first seed. It returns how many of them have run to their end.
 fn for_batches(generate: fn(u64) -> Node, compare: impl Fn(&[String], u64) -> usize) {
     let first = tests::budget::first_seed().max(1);
     let (mut tried, mut ran) = (0, 0);
-    for seed in batches(first, SECONDS) {
+    for seed in batches(first, PROGRAMS) {
         let programs = (seed..seed + BATCH).map(|seed| generate(seed).render());
         let texts: Vec<String> = programs.collect();
         ran += compare(&texts, seed);

@@ -1,5 +1,5 @@
-//! The workload of edition 2 that both simulations run: orders with steps, undos and a bug, under an operator who
-//! proposes every kind of command.
+//! The workload of edition 2 that both simulations run on some seeds: orders with steps, undos and a bug, under an
+//! operator who proposes every kind of command.
 //!
 //! The oracle is the author's intent. An order holds stock, charges and ships, each at most once, and keeps either all
 //! three effects or none. One that is neither declined nor cancelled keeps all.
@@ -62,15 +62,15 @@ static PROGRAMS: LazyLock<[vm::Program; 2]> = LazyLock::new(|| {
 /// The number of orders that start before the fix is deployed. Only those with odd numbers are declined or cancelled.
 const FIRST_ORDERS: u64 = 8;
 
-fn address(text: &str) -> Address {
+pub(crate) fn address(text: &str) -> Address {
     Address::parse(Namespace::default(), text).unwrap()
 }
 
-fn body(json: &Value) -> Body {
+pub(crate) fn body(json: &Value) -> Body {
     Body::from_data(vm::Data::from_json(&json.to_string(), &vm::Limits::default()).unwrap())
 }
 
-fn instances(reader: &dyn StateRead, worker: &str) -> Vec<InstanceView> {
+pub(crate) fn instances(reader: &dyn StateRead, worker: &str) -> Vec<InstanceView> {
     let name = address(worker);
     query::instances(reader, name.namespace(), Some(&name), None, 1000).unwrap()
 }

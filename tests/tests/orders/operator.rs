@@ -42,11 +42,11 @@ impl Operator {
         Self { shards, requests }
     }
 
-    pub(super) fn shard_of(&self, address: &Address) -> ShardId {
+    pub(crate) fn shard_of(&self, address: &Address) -> ShardId {
         cluster::shard_of(address, self.shards)
     }
 
-    pub(super) fn header(&self) -> GatewayHeader {
+    pub(crate) fn header(&self) -> GatewayHeader {
         let sequence = self.requests.fetch_add(1, Ordering::Relaxed) + 1;
         let id = MessageId((u128::MAX - u128::from(sequence)).to_le_bytes());
         GatewayHeader {

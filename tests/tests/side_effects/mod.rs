@@ -20,7 +20,7 @@ mod world;
 
 use std::collections::BTreeMap;
 
-use tests::budget::Budget;
+use tests::budget;
 use vm::Semantics;
 use vm::migration::AcceptedRisks;
 use vm::semantics::LATEST;
@@ -70,22 +70,21 @@ fn describe(seed: u64, world: &World) -> String {
 
 #[test]
 fn no_case_violates_a_guarantee() {
-    check_cases(15, |_| Form::Tree);
+    check_cases(150, |_| Form::Tree);
 }
 
 #[test]
 fn no_async_worker_violates_a_guarantee() {
-    check_cases(15, |seed| {
+    check_cases(100, |seed| {
         [Form::UndoAfter, Form::UndoFirst][seed as usize % 2]
     });
 }
 
-fn check_cases(seconds: u64, form_of: fn(u64) -> Form) {
-    let number = |name: &str| Some(std::env::var(name).ok()?.parse::<u64>().expect(name));
-    let first = tests::budget::first_seed();
-    let seeds: Box<dyn Iterator<Item = u64>> = match number("TROUPE_TEST_CASES") {
+fn check_cases(count: u64, form_of: fn(u64) -> Form) {
+    let first = budget::first_seed();
+    let seeds: Box<dyn Iterator<Item = u64>> = match budget::setting("TROUPE_TEST_CASES") {
         Some(cases) => Box::new(first..first + cases),
-        None => Box::new(Budget::seconds(seconds).numbers(first)),
+        None => Box::new(budget::seeds(count)),
     };
     let (mut cases, mut requests, mut moved) = (0, 0, 0);
     let mut failed: BTreeMap<Violation, Vec<u64>> = BTreeMap::new();

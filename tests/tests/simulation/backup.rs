@@ -12,13 +12,13 @@ use cluster::store::{Pair, StoreProvider};
 use cluster::{Command, Entry, EntryStamp, Outcome, Shard, ShardIdentity};
 use transport::{ClusterId, Incarnation, ShardId};
 
-use crate::orders::Bank;
 use crate::simulation::bus::{Packet, ReplyTo};
 use crate::simulation::client::Verdict;
 use crate::simulation::driver::{self, Driver};
 use crate::simulation::group::group_id;
 use crate::simulation::random::Random;
 use crate::simulation::scripts::engine;
+use crate::simulation::services::Services;
 use crate::simulation::world::World;
 use crate::simulation::{NODES, checks};
 
@@ -215,7 +215,7 @@ impl Restored {
                 let mut pending_actions = Driver::default();
                 pending_actions.take(vec![other]);
                 let mut commands = pending_actions.due(self.now_ms);
-                commands.extend(pending_actions.answers(&mut self.random, 0, &Bank::default()));
+                commands.extend(pending_actions.answers(&mut self.random, 0, &Services::default()));
                 self.apply(at, commands);
             }
         }

@@ -9,10 +9,10 @@ use cluster::query::{self, InstanceView};
 use cluster::record::{HistoryRecord, TurnInput, TurnOutcome};
 use transport::{Address, Namespace};
 
-use crate::orders;
 use crate::simulation::client::{BARE, Verdict};
 use crate::simulation::world::World;
 use crate::simulation::{past, scripts};
+use crate::{checkouts, orders};
 
 /// A record that an instance processed one message of a transfer.
 pub(crate) struct Arrival {
@@ -45,7 +45,9 @@ pub(crate) fn consistent(world: &World, shards: &[&Shard]) -> Arrivals {
     sent_once(world, &seen);
     order(&seen);
     conservation(shards);
-    functions_are_up_to_date(shards);
+    if world.customers.is_none() {
+        functions_are_up_to_date(shards);
+    }
     labels_are_up_to_date(shards);
     seen
 }
@@ -60,6 +62,7 @@ fn no_dead_letters(shards: &[&Shard]) {
     for shard in shards {
         for (number, letter) in query::dead_letters(shard.store(), 0, 1000).unwrap() {
             let expected = letter.cause.code == "model-trap"
+                || checkouts::is_confirmation(&letter.message)
                 || orders::is_disposable(&letter.message.to)
                 || scripts::requests_failure(&letter.message.body);
             assert!(expected, "dead letter {number}: {letter:?}");

@@ -15,6 +15,16 @@ use crate::simulation::{CLUSTER, SHARDS, scripts};
 
 pub(crate) const ACCOUNTS: u64 = 6;
 
+/// The workers that take the transfers of seeds without edition 3. Half of the transfers go to the model worker.
+pub(crate) const EARLIER_WORKERS: [&str; 6] = [
+    scripts::TILL,
+    "AsyncTill",
+    "ClassTill",
+    "Counter",
+    "Counter",
+    "Counter",
+];
+
 /// The tag suffix of a transfer whose credit is addressed to the worker name, without an instance key.
 pub(crate) const BARE: char = 'b';
 
@@ -43,6 +53,8 @@ pub(crate) struct Client {
     pub(crate) current: Option<Request>,
     pub(crate) finished: Vec<(Transfer, Verdict)>,
     made: u64,
+    /// The workers between whose instances it transfers.
+    workers: &'static [&'static str],
 }
 
 pub(crate) struct Request {
@@ -67,7 +79,7 @@ pub(crate) fn account(number: u64) -> String {
 }
 
 impl Client {
-    pub(crate) fn new(number: usize, transfers: u64) -> Client {
+    pub(crate) fn new(number: usize, transfers: u64, workers: &'static [&'static str]) -> Client {
         Client {
             number,
             gateway: number % crate::simulation::NODES,
@@ -75,6 +87,7 @@ impl Client {
             current: None,
             finished: Vec::new(),
             made: 0,
+            workers,
         }
     }
 
@@ -86,7 +99,11 @@ impl Client {
     pub(crate) fn begin(&mut self, random: &mut Random, gateways: &mut [Gateway], now_ms: u64) {
         self.left -= 1;
         self.made += 1;
-        let transfer = transfer(random, format!("c{}-{}", self.number, self.made));
+        let transfer = transfer(
+            random,
+            self.workers,
+            format!("c{}-{}", self.number, self.made),
+        );
         self.gateway = random.below(crate::simulation::NODES as u64) as usize;
         self.send(transfer, 2, random, gateways, now_ms);
     }
@@ -200,7 +217,7 @@ pub(crate) fn header(
 }
 
 /// Generates a transfer, which subtracts from one account and adds to another.
-fn transfer(random: &mut Random, mut tag: String) -> Transfer {
+fn transfer(random: &mut Random, workers: &[&str], mut tag: String) -> Transfer {
     let (from, to) = (
         account(random.below(ACCOUNTS)),
         account(random.below(ACCOUNTS)),
@@ -212,10 +229,7 @@ fn transfer(random: &mut Random, mut tag: String) -> Transfer {
     if target.is_none() {
         tag.push(BARE);
     }
-    let worker = match random.below(6) {
-        till @ 0..3 => scripts::TILLS[till as usize],
-        _ => "Counter",
-    };
+    let worker = random.pick(workers);
     let text = match random.below(3) {
         0 => worker.to_owned(),
         _ => format!("{worker}/{from}"),

@@ -10,13 +10,11 @@ use cluster::dispatch::{
     Dispatch, HostEvent, HostReport, RequestEvent, ServiceError, ServiceReport,
 };
 use cluster::engine::model::Do;
-use serde_json::json;
 use transport::Incarnation;
 
-use crate::orders::Bank;
 use crate::simulation::bus::{Packet, ReplyTo};
 use crate::simulation::random::Random;
-use crate::simulation::scripts;
+use crate::simulation::services::Services;
 
 /// A leader's pending actions.
 #[derive(Default)]
@@ -100,7 +98,7 @@ impl Driver {
         &mut self,
         random: &mut Random,
         silent_percent: u64,
-        bank: &Bank,
+        services: &Services,
     ) -> Vec<Command> {
         let calls = std::mem::take(&mut self.calls).into_iter();
         let event = |call: &Dispatch, random: &mut Random| match random.below(100) {
@@ -112,21 +110,20 @@ impl Driver {
             failed if failed % 7 == 1 => {
                 RequestEvent::Error(ServiceError::new(codes::SERVICE_ERROR, "not now", true))
             }
-            _ if is_for_bank(call) => {
-                RequestEvent::Answer(Some(scripts::message(&json!({ "status": 200 }))))
-            }
             even if even % 2 == 0 => RequestEvent::Answer(None),
             _ => RequestEvent::Answer(Some(Do::body(&[Do::Key("answer".to_owned())]))),
         };
         calls
             .map(|call| {
-                let event = event(&call, random);
-                // The bank may perform a request although its response is lost.
-                if is_for_bank(&call) && !matches!(event, RequestEvent::Error(_)) {
-                    let request = call.body.data().unwrap();
-                    let body = request.property("body").unwrap().to_json();
-                    bank.perform(format!("{:?}", call.key), body.as_bytes());
-                }
+                let event = match event(&call, random) {
+                    error @ RequestEvent::Error(_) => error,
+                    answer @ RequestEvent::Answer(_) => services.perform(&call).unwrap_or(answer),
+                    // A service may perform a request although its response is lost.
+                    silence => {
+                        services.perform(&call);
+                        silence
+                    }
+                };
                 report(call, event, random)
             })
             .collect()

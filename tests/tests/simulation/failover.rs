@@ -13,7 +13,7 @@ use crate::simulation::client::{Transfer, header, home};
 use crate::simulation::group::Group;
 use crate::simulation::random::Random;
 use crate::simulation::scripts;
-use crate::simulation::world::{Bug, World};
+use crate::simulation::world::{Bug, Workload, World};
 
 struct Case {
     world: World,
@@ -26,7 +26,7 @@ impl Case {
     fn new() -> Self {
         let till = Address::parse(Namespace::default(), "Till/a0").unwrap();
         let mut case = Self {
-            world: World::new(1, Bug::None),
+            world: World::new(1, Workload::Earlier, Bug::None),
             till,
             leader: 0,
             now_ms: 0,

@@ -4,9 +4,11 @@
 //! unflushed data. The checks cover exactly-once processing, ordering, conservation of money, equal replicas after
 //! every entry, progress once faults end, and restored backups.
 //!
-//! Seeds are tried for a time budget. `TROUPE_SIMULATION_SEEDS=N` runs N seeds, `TROUPE_TEST_SEED=S` runs one, and
+//! Most seeds run the workflows and actors of edition 3, and the others model workers and the earlier editions.
+//! `TROUPE_SIMULATION_SEEDS=N` runs N seeds, `TROUPE_TEST_SEED=S` runs one, and
 //! `TROUPE_SIMULATION_TRACE=1` prints its events.
 
+mod actors;
 mod backup;
 mod bus;
 mod checks;
@@ -17,17 +19,20 @@ mod group;
 mod past;
 mod random;
 mod scripts;
+mod services;
 mod world;
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use cluster::shard::Mutant;
-use tests::budget::{Budget, first_seed};
+use tests::budget::simulation_seeds;
 use transport::{ClusterId, NodeId};
 
+use crate::checkouts::{self, Counts, ShardReport};
 use crate::orders;
-use world::{Bug, World};
+use services::PaymentBug;
+use world::{Bug, Workload, World};
 
 pub(crate) const NODES: usize = 3;
 pub(crate) const SHARDS: u32 = 3;
@@ -38,10 +43,11 @@ pub(crate) const CLUSTER: ClusterId = ClusterId([9; 16]);
 /// The number of events in the phase with faults. The cluster must then become idle within `HEALED_EVENTS`.
 const FAULTY_EVENTS: u64 = 4_000;
 const HEALED_EVENTS: u64 = 100_000;
-/// The default time budget for trying seeds.
-const SECONDS: u64 = 20;
-/// The number of seeds that run even on a slow machine. A single seed may have too many faults to show progress.
-const SEEDS_MIN: u64 = 4;
+/// The faults continue until the checkouts have made this many refunds, for at most `PROLONGED_EVENTS`.
+const FAULTY_REFUNDS: usize = 4;
+const PROLONGED_EVENTS: u64 = 30_000;
+/// The default number of seeds. Fewer may have too many faults to show progress.
+const SEEDS: u64 = 5;
 /// Each injected bug must be detected within this many seeds.
 const MUTANT_SEEDS: u64 = 100;
 
@@ -62,12 +68,19 @@ struct Report {
     past: u64,
     /// The number of orders that were undone.
     undone: usize,
+    checkouts: Counts,
     commands: BTreeSet<String>,
 }
 
-fn run(seed: u64, bug: Bug) -> Report {
-    let mut world = World::new(seed, bug);
+fn run(seed: u64, workload: Workload, bug: Bug) -> Report {
+    let mut world = World::new(seed, workload, bug);
     for _ in 0..FAULTY_EVENTS {
+        world.step();
+    }
+    for _ in 0..PROLONGED_EVENTS {
+        if world.customers.is_none() || world.services.provider.totals().refunds >= FAULTY_REFUNDS {
+            break;
+        }
         world.step();
     }
     world.heal();
@@ -84,12 +97,15 @@ fn run(seed: u64, bug: Bug) -> Report {
         .groups
         .iter()
         .flat_map(|group| &group.replicas[0].shard);
-    let entries = shards.flat_map(|shard| orders::shelf_entries(shard.store()));
-    let undone = if bug == Bug::None {
-        world.bank.check(entries.collect())
-    } else {
-        0
-    };
+    let mut counts = Counts::default();
+    let mut undone = 0;
+    if let Some(customers) = &world.customers {
+        let reports = Vec::from_iter(shards.map(|shard| ShardReport::read(shard.store())));
+        counts = checkouts::check(customers, &reports);
+    } else if bug == Bug::None {
+        let entries = shards.flat_map(|shard| orders::shelf_entries(shard.store()));
+        undone = world.services.bank.check(entries.collect());
+    }
     world.backups.iter().for_each(|one| one.check(&world));
     let verdicts = world.clients.iter().flat_map(|client| &client.finished);
     let all: Vec<client::Verdict> = verdicts.map(|(_, verdict)| *verdict).collect();
@@ -103,17 +119,16 @@ fn run(seed: u64, bug: Bug) -> Report {
         moved: world.moved,
         past,
         undone,
+        checkouts: counts,
         commands: world.commands,
     }
 }
 
-fn number(name: &str) -> Option<u64> {
-    std::env::var(name).ok()?.parse().ok()
-}
-
 /// Runs a seed. If it fails, prints how to reproduce it.
 fn run_or_report(seed: u64) -> Report {
-    match catch_unwind(AssertUnwindSafe(|| run(seed, Bug::None))) {
+    match catch_unwind(AssertUnwindSafe(|| {
+        run(seed, Workload::of_seed(seed), Bug::None)
+    })) {
         Ok(report) => report,
         Err(panic) => {
             eprintln!(
@@ -132,34 +147,52 @@ fn the_same_seed_twice_gives_the_same_trace() {
     }
 }
 
+#[derive(Debug, Default)]
+struct Transfers {
+    done: usize,
+    unknown: usize,
+}
+
 #[test]
 fn seeds() {
-    let one = number("TROUPE_TEST_SEED").map(|seed| seed..seed + 1);
-    let given = one.or_else(|| number("TROUPE_SIMULATION_SEEDS").map(|count| 0..count));
-    let seeds: Box<dyn Iterator<Item = u64>> = match given {
-        Some(seeds) => Box::new(seeds),
-        None => {
-            let rest = first_seed() + SEEDS_MIN;
-            Box::new((first_seed()..rest).chain(Budget::seconds(SECONDS).numbers(rest)))
-        }
-    };
-    let (mut runs, mut applied, mut done, mut unknown) = (0, 0, 0, 0);
+    let mut counts = Counts::default();
+    let mut to_actors = Transfers::default();
+    let mut to_others = Transfers::default();
+    let mut runs = 0;
+    let mut applied = 0;
     let (mut moved, mut past) = (0, 0);
-    for seed in seeds {
+    for seed in simulation_seeds(SEEDS) {
         let report = run_or_report(seed);
         runs += 1;
         applied += report.applied;
-        done += report.done;
-        unknown += report.unknown;
+        let transfers = if checkouts::is_workload_of(seed) {
+            &mut to_actors
+        } else {
+            &mut to_others
+        };
+        transfers.done += report.done;
+        transfers.unknown += report.unknown;
         moved += report.moved;
         past += report.past;
+        counts.add(&report.checkouts);
     }
-    println!("{runs} seeds, {applied} entries applied, {done} done, {unknown} unknown");
-    println!("{moved} instances moved to another script, {past} past states computed");
-    assert!(
-        runs < SEEDS_MIN || done > unknown,
-        "most transfers are acknowledged"
+    println!(
+        "{runs} seeds, {applied} entries applied, {to_actors:?} to actors, {to_others:?} to others"
     );
+    println!("{moved} instances moved to another script, {past} past states computed");
+    println!("checkouts: {counts:?}");
+    if runs >= SEEDS {
+        assert!(
+            to_others.done > to_others.unknown,
+            "most transfers are acknowledged"
+        );
+        // With prolonged faults, no transfer is left for the healed cluster.
+        assert!(
+            to_actors.done * 4 > to_actors.unknown,
+            "a fifth of the transfers to actors are acknowledged"
+        );
+        counts.assert_coverage();
+    }
 }
 
 /// The commands that only real nodes propose, which the cluster simulation therefore covers.
@@ -188,7 +221,8 @@ fn runs_apply_every_kind_of_command_and_undo_migrate_and_replay() {
     missing.retain(|kind| !OF_NODES.contains(kind) && !OF_RESTORES.contains(kind));
     let mut is_complete = false;
     for seed in 0..40 {
-        let report = run_or_report(seed);
+        println!("seed {seed}, for {missing:?}");
+        let report = run(seed, Workload::Earlier, Bug::None);
         missing.retain(|kind| !report.commands.contains(*kind));
         is_complete |= report.undone > 0 && report.moved > 0 && report.past > 0;
         if missing.is_empty() && is_complete {
@@ -202,7 +236,8 @@ fn runs_apply_every_kind_of_command_and_undo_migrate_and_replay() {
 fn caught(bug: Bug) -> Option<u64> {
     let quiet = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| {}));
-    let fails = |seed: &u64| catch_unwind(AssertUnwindSafe(|| run(*seed, bug))).is_err();
+    let fails =
+        |seed: &u64| catch_unwind(AssertUnwindSafe(|| run(*seed, Workload::Earlier, bug))).is_err();
     let found = (0..MUTANT_SEEDS).find(fails);
     std::panic::set_hook(quiet);
     found
@@ -228,4 +263,24 @@ fn seeded_bugs_are_caught() {
             "{bug:?} is caught within {MUTANT_SEEDS} seeds"
         );
     }
+}
+
+#[test]
+#[should_panic(expected = "an effect is repeated or unintended")]
+fn the_ledger_shows_a_retry_with_a_new_key() {
+    run(
+        0,
+        Workload::Edition3,
+        Bug::Payments(PaymentBug::KeyPerAttempt),
+    );
+}
+
+#[test]
+#[should_panic(expected = "intended effects are missing: {\"refund")]
+fn the_ledger_shows_a_dropped_refund() {
+    run(
+        0,
+        Workload::Edition3,
+        Bug::Payments(PaymentBug::DroppedRefunds),
+    );
 }

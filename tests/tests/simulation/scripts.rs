@@ -7,7 +7,6 @@ use std::sync::{Arc, LazyLock};
 
 use cluster::command::{Activate, Install, Migrate};
 use cluster::engine::model::ModelEngine;
-use cluster::engine::script::ScriptEngine;
 use cluster::engine::{Engine, Program};
 use cluster::message::Body;
 use cluster::outcome::Outcome;
@@ -18,13 +17,16 @@ use serde_json::{Value, json};
 use transport::{Address, Namespace};
 use vm::migration::{AcceptedRisks, Plan};
 
+use crate::checkouts::programs::{self, SharingEngine};
 use crate::simulation::client::{ACCOUNTS, account};
 use crate::simulation::random::Random;
 
 pub(crate) const TILL: &str = "Till";
+/// The till of edition 3, which `actors.rs` defines.
+pub(crate) const ACTOR_TILL: &str = "ActorTill";
 
 /// The workers that hold a balance.
-pub(crate) const TILLS: [&str; 3] = [TILL, "AsyncTill", "ClassTill"];
+pub(crate) const TILLS: [&str; 4] = [TILL, "AsyncTill", "ClassTill", ACTOR_TILL];
 
 /// The async workers. They keep objects of several kinds across waits, and leave garbage for the collector.
 const ASYNC_SCRIPT: &str = r#"
@@ -96,7 +98,7 @@ pub(crate) fn engine() -> Arc<dyn Engine> {
 
 impl Engine for BothEngines {
     fn load(&self, bytes: &[u8]) -> Result<Arc<dyn Program>, String> {
-        ScriptEngine
+        SharingEngine
             .load(bytes)
             .or_else(|_| ModelEngine.load(bytes))
     }
@@ -120,13 +122,13 @@ static PROGRAMS: LazyLock<[vm::Program; 2]> = LazyLock::new(|| {
     [first, second].map(compile)
 });
 
-fn compile(script: String) -> vm::Program {
+pub(crate) fn compile(script: String) -> vm::Program {
     let source = vm::Source::new("till.js", script);
     let compiled = compiler::compile(&source, &vm::BuildLimits::default());
     compiled.expect("the script compiles").program
 }
 
-fn id(program: &vm::Program) -> ProgramId {
+pub(crate) fn id(program: &vm::Program) -> ProgramId {
     ProgramId(program.hash().0)
 }
 
@@ -240,11 +242,8 @@ pub(crate) fn result(store: &dyn StateRead, view: &InstanceView) -> Option<Value
 
 /// Returns a till's balance.
 pub(crate) fn count(store: &dyn StateRead, view: &InstanceView) -> i64 {
-    let program = query::decoded_program(store, view.program).unwrap();
-    let states = query::open_states(&program.unwrap().0, view).unwrap();
-    let count = states
-        .first()
-        .map(|state| state.property("count").unwrap_or(state).to_json());
+    let count = programs::state(store, view)
+        .map(|state| state.property("count").unwrap_or(&state).to_json());
     count.map_or(0, |json| json.parse().unwrap())
 }
 

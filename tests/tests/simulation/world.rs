@@ -11,15 +11,17 @@ use cluster::store::memory::{FlushMode, MemoryStores};
 use cluster::{Command, EntryStamp, Shard, ShardIdentity};
 use transport::{Incarnation, Namespace, ShardId};
 
-use crate::orders::{self, Bank, Operator};
+use crate::checkouts::{self, Customers, Totals};
+use crate::orders::{self, Operator};
 use crate::simulation::backup::Backup;
 use crate::simulation::bus::{Bus, Conditions, Packet, ReplyTo};
-use crate::simulation::client::{Client, Gateway};
+use crate::simulation::client::{Client, EARLIER_WORKERS, Gateway};
 use crate::simulation::driver::{self, Driver};
 use crate::simulation::group::{Group, group_id};
 use crate::simulation::past::Past;
 use crate::simulation::random::Random;
-use crate::simulation::{CLIENTS, CLUSTER, NODES, SHARDS, TRANSFERS, scripts};
+use crate::simulation::services::{PaymentBug, Services};
+use crate::simulation::{CLIENTS, CLUSTER, NODES, SHARDS, TRANSFERS, actors, scripts};
 
 /// A deliberately injected bug, which the checks must detect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +35,26 @@ pub(crate) enum Bug {
     UnmarkedParcels,
     /// Shard-to-shard acknowledgements omit the sender's latest backup marker (cut).
     UnmarkedAcknowledgements,
+    /// A bug in the requests of the checkouts.
+    Payments(PaymentBug),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Workload {
+    /// Checkouts, and transfers between actors.
+    Edition3,
+    /// Model workers and the scripts of editions 1 and 2, under an operator who proposes every kind of command.
+    Earlier,
+}
+
+impl Workload {
+    pub(crate) fn of_seed(seed: u64) -> Workload {
+        if checkouts::is_workload_of(seed) {
+            Workload::Edition3
+        } else {
+            Workload::Earlier
+        }
+    }
 }
 
 pub(crate) struct World {
@@ -55,7 +77,9 @@ pub(crate) struct World {
     /// The number of instances migrated to another script version.
     pub(crate) moved: u64,
     pub(crate) operator: Operator,
-    pub(crate) bank: Bank,
+    /// The customers, if the run has the workload of edition 3.
+    pub(crate) customers: Option<Customers>,
+    pub(crate) services: Services,
     /// The kinds of commands that a shard has applied and not rejected.
     pub(crate) commands: BTreeSet<String>,
     /// Whether shards record spans. A replay records none, so it cannot reproduce their snapshots.
@@ -67,7 +91,7 @@ pub(crate) struct World {
 }
 
 impl World {
-    pub(crate) fn new(seed: u64, bug: Bug) -> World {
+    pub(crate) fn new(seed: u64, workload: Workload, bug: Bug) -> World {
         let mut random = Random::new(seed);
         let conditions = Conditions {
             lost_percent: random.below(25),
@@ -81,6 +105,11 @@ impl World {
             shard_count: SHARDS,
         };
         let stores = || MemoryStores::new(FlushMode::OnDemand);
+        let customers = (workload == Workload::Edition3).then(|| Customers::new(seed, SHARDS));
+        let workers: &[&str] = match customers {
+            Some(_) => &[scripts::ACTOR_TILL],
+            None => &EARLIER_WORKERS,
+        };
         let mut world = World {
             now_ms: 1_000_000,
             bus: Bus::new(conditions),
@@ -97,7 +126,7 @@ impl World {
                 NODES
             ],
             clients: (0..CLIENTS)
-                .map(|number| Client::new(number, TRANSFERS))
+                .map(|number| Client::new(number, TRANSFERS, workers))
                 .collect(),
             trace: blake3::Hasher::new(),
             lines: 0,
@@ -108,7 +137,8 @@ impl World {
             past: Past::default(),
             moved: 0,
             operator: Operator::new(SHARDS),
-            bank: Bank::default(),
+            services: services(customers.as_ref(), bug),
+            customers,
             commands: BTreeSet::new(),
             is_traced: seed % 4 == 3,
             version: scripts::FIRST,
@@ -143,7 +173,8 @@ impl World {
             93..=95 => self.flush_store(),
             _ => self.inject_fault(),
         }
-        if self.bug == Bug::None && self.random.percent(2) {
+        let has_operator = self.bug == Bug::None || self.customers.is_some();
+        if has_operator && self.random.percent(2) {
             self.operate();
         }
     }
@@ -165,7 +196,7 @@ impl World {
         }
     }
 
-    /// Lets the operator act on the state of a random replica, which may be outdated.
+    /// Lets the customers or the operator act on the state of a random replica, which may be outdated.
     fn operate(&mut self) {
         let (shard, node) = (
             self.random.below(SHARDS.into()) as u32,
@@ -175,12 +206,14 @@ impl World {
         let Some(state) = &group.replicas[node as usize].shard else {
             return;
         };
-        let commands = if self.healed {
-            self.operator.settle(state.store())
-        } else if self.random.percent(3) {
+        let commands = if !self.healed && self.random.percent(3) {
             let mut commands = vec![Command::Checkpoint, Command::SetTracing(self.is_traced)];
             commands.extend((shard == 0 && node == 0).then(super::scripts::newer_time_zones));
             commands
+        } else if let Some(customers) = &self.customers {
+            customers.requests(ShardId(shard), state.store())
+        } else if self.healed {
+            self.operator.settle(state.store())
         } else {
             (self.operator).act(self.random.next(), ShardId(shard), state.store())
         };
@@ -196,14 +229,18 @@ impl World {
         }
     }
 
-    /// Migrates the running `Till` instances to the other version of their script.
+    /// Deploys the other version of the script, and moves the actors or the `Till` instances to it.
     fn migrate(&mut self) {
         self.version += 1;
         self.record(&format!("migrate {}", self.version));
+        let commands = match self.customers {
+            Some(_) => actors::redeploy(self.version),
+            None => scripts::migrate(self.version).to_vec(),
+        };
         for group in &mut self.groups {
             let leader = group.leader().map(|at| &mut group.replicas[at]);
             if let Some(leader) = leader.and_then(|replica| replica.leader.as_mut()) {
-                leader.propose(scripts::migrate(self.version).to_vec(), ReplyTo::None);
+                leader.propose(commands.clone(), ReplyTo::None);
             }
         }
     }
@@ -211,6 +248,7 @@ impl World {
     pub(crate) fn heal(&mut self) {
         self.record("heal");
         self.healed = true;
+        self.services.provider.note_end_of_faults(Totals::default());
         self.bus.conditions = Conditions {
             lost_percent: 0,
             repeated_percent: 5,
@@ -407,10 +445,15 @@ impl World {
             commands.push(command);
             replies.push(reply);
         }
-        let silent_percent = if self.healed { 10 } else { 60 };
+        let silent_percent = match self.customers {
+            _ if self.healed => 10,
+            // A checkout needs many answers in a row to reach its undos while the faults last.
+            Some(_) => 20,
+            None => 60,
+        };
         if let Some(driver) = &mut leader.driver {
             let due = driver.due(stamp.time_ms);
-            let answers = driver.answers(&mut self.random, silent_percent, &self.bank);
+            let answers = driver.answers(&mut self.random, silent_percent, &self.services);
             for command in due.into_iter().chain(answers) {
                 commands.push(command);
                 replies.push(ReplyTo::None);
@@ -522,6 +565,7 @@ impl World {
         let install = cluster::command::Install { program: bytes };
         for shard in 0..self.groups.len() {
             let stamp = self.stamp(0);
+            let workload = self.workload(ShardId(shard as u32));
             let group = &mut self.groups[shard];
             assert!(group.elect(0, &[true; NODES], stamp), "all are up");
             let mut commands = vec![
@@ -530,20 +574,32 @@ impl World {
                 Command::Install(install.clone()),
                 Command::Activate(activate.clone()),
             ];
-            commands.extend(scripts::deploy());
-            if self.bug == Bug::None {
-                let install = |program| Command::Install(cluster::command::Install { program });
-                commands.extend(orders::deploy(
-                    &self.operator,
-                    ShardId(shard as u32),
-                    install,
-                ));
-            }
+            commands.extend(workload);
             let replies = vec![ReplyTo::None; commands.len()];
             group.append(0, stamp, commands, replies);
             (0..NODES).for_each(|node| group.replicate(0, node, 10));
             (0..NODES).for_each(|node| group.flush(node));
             group.commit(0);
+        }
+    }
+
+    /// Returns the commands that deploy the run's scripts to a shard.
+    fn workload(&self, shard: ShardId) -> Vec<Command> {
+        if self.customers.is_some() {
+            return actors::deploy();
+        }
+        let mut commands = scripts::deploy().to_vec();
+        if self.bug == Bug::None {
+            let install = |program| Command::Install(cluster::command::Install { program });
+            commands.extend(orders::deploy(&self.operator, shard, install));
+        }
+        commands
+    }
+
+    fn is_workload_done(&self, id: ShardId, shard: &Shard) -> bool {
+        match &self.customers {
+            Some(customers) => customers.are_done(id, shard.store()),
+            None => self.operator.settle(shard.store()).is_empty(),
         }
     }
 
@@ -566,7 +622,7 @@ impl World {
                     pending
                         .iter()
                         .all(|action| driver::is_distant(action, self.now_ms))
-                        && self.operator.settle(shard.store()).is_empty()
+                        && self.is_workload_done(group.identity.shard, shard)
                 })
         };
         self.bus.is_empty()
@@ -574,6 +630,17 @@ impl World {
             && self.clients.iter().all(Client::is_idle)
             && self.groups.iter().all(settled)
     }
+}
+
+fn services(customers: Option<&Customers>, bug: Bug) -> Services {
+    let mut services = Services::default();
+    if let Some(customers) = customers {
+        services.provider = customers.provider.clone();
+    }
+    if let Bug::Payments(bug) = bug {
+        services.bug = Some(bug);
+    }
+    services
 }
 
 fn seed_bug(shard: &mut Shard, bug: Bug, node: usize) {
