@@ -1,7 +1,7 @@
 //! The edits that turn one script into the next.
 
 use crate::migrations::random::Random;
-use crate::migrations::script::{PLACES, Part, Script};
+use crate::migrations::script::{Form, PLACES, Part, Script};
 
 impl Script {
     /// Makes an edit that changes neither the requests nor the result.
@@ -17,7 +17,11 @@ impl Script {
             8 => self.members += 1,
             9 => self.destructures ^= true,
             10 => self.returns_saga ^= true,
-            _ => self.edition = 3 - self.edition,
+            _ => match self.form {
+                Form::Act => self.edition = 3 - self.edition,
+                Form::Actor => self.has_new_fields = true,
+                Form::Workflow | Form::WorkflowClass => part.name += 1,
+            },
         }
     }
 

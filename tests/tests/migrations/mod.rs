@@ -1,8 +1,9 @@
-//! A seeded property test of the migration of async workers.
+//! A seeded property test of the migration of workflows and actors, and of the async workers of earlier editions.
 //!
 //! Each seed generates an order, starts one run for each of its waits, and migrates them all twice: with one to four
 //! edits each time, or back to the first script. The oracle knows nothing of the checker. It compares the bank's ledger
-//! with those of the scripts when QuickJS runs them from the start.
+//! with those of the scripts when QuickJS runs them from the start. An actor then takes another order, which must follow
+//! the last script.
 //!
 //! `TROUPE_TEST_SEED=N` sets the first seed, and `TROUPE_TEST_CASES=N` the number of runs.
 
@@ -17,15 +18,16 @@ mod world;
 use std::collections::BTreeMap;
 
 use reference::{Ledger, Reference};
-use tests::budget::first_seed;
+use script::Form;
+use tests::budget::{first_seed, setting};
 use world::{Move, Order, World};
 
 /// The number of failures of each kind that are printed.
 const EXAMPLES_MAX: u64 = 3;
 
-fn setting(name: &str) -> Option<u64> {
-    Some(std::env::var(name).ok()?.parse().expect(name))
-}
+/// The forms that the seeds of a test take in turn.
+const EDITION_3: &[Form] = &[Form::Workflow, Form::Actor, Form::WorkflowClass];
+const EARLIER_EDITIONS: &[Form] = &[Form::Act];
 
 /// Returns the amounts of each operation, such as `charge 3`.
 fn by_operation(ledger: &Ledger) -> BTreeMap<&str, Vec<&str>> {
@@ -36,10 +38,11 @@ fn by_operation(ledger: &Ledger) -> BTreeMap<&str, Vec<&str>> {
     operations
 }
 
-/// After a warning, a run may have followed one script and then another. It must still pay everything once.
-fn is_a_mixture(actual: &Ledger, references: &[Ledger]) -> bool {
+/// After a warning, a run may have followed one script and then another. It must still pay everything once, or at
+/// most once if it has stopped for an operator's decision.
+fn is_a_mixture(order: &Order, references: &[Ledger]) -> bool {
     let (actual, references): (_, Vec<_>) = (
-        by_operation(actual),
+        by_operation(&order.ledger),
         references.iter().map(by_operation).collect(),
     );
     let is_required = |operation: &&&str| {
@@ -50,7 +53,7 @@ fn is_a_mixture(actual: &Ledger, references: &[Ledger]) -> bool {
     references[0]
         .keys()
         .filter(is_required)
-        .all(|operation| actual.contains_key(operation))
+        .all(|operation| order.has_stopped || actual.contains_key(operation))
         && actual.iter().all(|(operation, amounts)| {
             let is_meant = *operation == "result"
                 || references
@@ -64,6 +67,11 @@ fn is_a_mixture(actual: &Ledger, references: &[Ledger]) -> bool {
 }
 
 fn is_right(world: &World, order: &Order, reference: &Reference, trusts_flags: bool) -> bool {
+    if let Some(next) = &order.next_ledger
+        && *next != reference.run(world.scripts.last().unwrap(), &order.config)
+    {
+        return false;
+    }
     let scripts = order
         .versions
         .iter()
@@ -73,13 +81,14 @@ fn is_right(world: &World, order: &Order, reference: &Reference, trusts_flags: b
         .collect();
     match order.moves.iter().map(|(moved, _)| *moved).max() {
         Some(Move::Accepted) if trusts_flags => true,
-        Some(Move::Accepted | Move::Warned) => is_a_mixture(&order.ledger, &references),
+        Some(Move::Accepted | Move::Warned) => is_a_mixture(order, &references),
         _ => references.last() == Some(&order.ledger),
     }
 }
 
 /// Checks at least `cases` runs, and continues while `extra` has items.
 fn run(
+    forms: &[Form],
     first_seed: u64,
     cases: u64,
     trusts_flags: bool,
@@ -87,9 +96,16 @@ fn run(
 ) -> BTreeMap<String, u64> {
     let (reference, mut counts) = (Reference::new(), BTreeMap::<String, u64>::new());
     for seed in first_seed.. {
-        let world = World::run(seed);
+        let form = forms[seed as usize % forms.len()];
+        let world = World::run(seed, form);
         for order in &world.orders {
             let mut labels = vec!["runs".to_owned()];
+            if order.versions.len() > 1 {
+                labels.push(format!("moved: {form:?}"));
+            }
+            if order.has_stopped {
+                labels.push("stopped before a changed retry".to_owned());
+            }
             labels.extend(
                 order
                     .moves
@@ -128,8 +144,17 @@ fn run(
 
 #[test]
 fn no_run_moves_wrongly_and_refactorings_need_no_flags() {
-    let cases = setting("TROUPE_TEST_CASES").unwrap_or(400);
-    let counts = run(first_seed(), cases, true, tests::budget::seeds(0));
+    check_moves(EDITION_3, 60);
+}
+
+#[test]
+fn no_run_of_an_earlier_edition_moves_wrongly() {
+    check_moves(EARLIER_EDITIONS, 400);
+}
+
+fn check_moves(forms: &[Form], default_cases: u64) {
+    let cases = setting("TROUPE_TEST_CASES").unwrap_or(default_cases);
+    let counts = run(forms, first_seed(), cases, true, tests::budget::seeds(0));
     let count = |label: &str| counts.get(label).copied().unwrap_or(0);
     assert_eq!(count("wrong"), 0);
     let with_flags = count("refactoring: Refused") + count("refactoring: Accepted");
@@ -137,21 +162,27 @@ fn no_run_moves_wrongly_and_refactorings_need_no_flags() {
         with_flags * 19 <= count("refactoring: Silent"),
         "{counts:?}"
     );
+    if cases >= default_cases {
+        for form in forms {
+            let moved = count(&format!("moved: {form:?}"));
+            assert!(moved >= cases / 10, "too few moves of {form:?}: {counts:?}");
+        }
+    }
 }
 
 #[test]
 fn the_oracle_finds_the_wrong_moves_that_flags_allow() {
-    assert!(run(0, 100, false, 0..0).contains_key("wrong"));
+    assert!(run(EARLIER_EDITIONS, 0, 100, false, 0..0).contains_key("wrong"));
 }
 
 /// After its first migration, a replay of this run on its own program pairs its open call with an earlier wait.
 #[test]
 fn a_wrong_replay_of_the_current_program_excuses_no_difference() {
-    assert!(!run(3473, 1, true, 0..0).contains_key("wrong"));
+    assert!(!run(EARLIER_EDITIONS, 3473, 1, true, 0..0).contains_key("wrong"));
 }
 
 /// The edit moves a payment and makes it smaller, so that a later one would pay for some of its lines again.
 #[test]
 fn a_request_that_has_moved_and_changed_counts_as_changed() {
-    assert!(!run(4712, 1, true, 0..0).contains_key("wrong"));
+    assert!(!run(EARLIER_EDITIONS, 4712, 1, true, 0..0).contains_key("wrong"));
 }

@@ -18,13 +18,20 @@ function perform(name, [, id, amount]) {
 const act = body => body, worker = name => name, sleep = async () => {}, setTimeout = done => done();
 const receive = async () => ({ tip: 7 }), send = (_, { type, args }) => perform(type, args);
 const remote = () => new Proxy({}, { get: (_, name) => async (...args) => perform(name, args) });
-async function step(_, body, { undo } = {}) { if (undo) undos.push(undo); return body(); }
+async function step(_, body, { undo } = {}) {
+  const result = await body();
+  if (undo) undos.push(() => undo(result));
+  return result;
+}
 async function attempt(body) { try { await body(); } catch { retried = true; await body(); retried = false; } }
 async function saga(body) {
   undos = [];
   try { return await body(undo => undos.push(undo)); }
   catch (error) { for (const undo of undos.reverse()) await undo(); throw error; }
 }
+const workflow = Body => (_, { config }) => Body.prototype ? new Body().run(config) : Body(config);
+const actor = workflow, service = remote, until = async () => {};
+class FinalError extends Error { name = 'FinalError'; }
 const Status = { Open: 'open', Paid: 'paid' };
 ";
 

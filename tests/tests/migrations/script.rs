@@ -53,8 +53,23 @@ pub(crate) struct Part {
     pub has_constant: bool,
 }
 
+/// The kind of worker that runs the order.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Form {
+    /// An async worker of edition 1 or 2.
+    Act,
+    Workflow,
+    /// A workflow with a method, for which it can wait.
+    WorkflowClass,
+    /// An actor that runs each order in a method, and keeps the results in a field.
+    Actor,
+}
+
 #[derive(Clone, Debug)]
 pub(crate) struct Script {
+    pub form: Form,
+    /// Whether the actor has renamed its field, and gained another.
+    pub has_new_fields: bool,
     pub edition: u32,
     pub parts: Vec<Part>,
     pub result: u64,
@@ -65,6 +80,8 @@ pub(crate) struct Script {
     pub destructures: bool,
     pub returns_saga: bool,
 }
+
+const API_IMPORT: &str = "import { actor, emit, FinalError, saga, service, sleep, step, until, workflow } from 'troupe';\n";
 
 pub(crate) const PACKAGE: &str = "export async function each(items, work) { for (const item of items) if (/\\d/.test(item)) await work(item) }\n";
 
@@ -85,6 +102,49 @@ impl Part {
             is_restyled: random.one_in(2),
             has_constant: random.one_in(2),
         }
+    }
+
+    /// Returns its statements in edition 3, if they differ from those of [`Part::templates`].
+    fn workflow_template(&self, form: Form) -> Option<&'static str> {
+        Some(match (self.kind, self.is_restyled) {
+            _ if form == Form::Act => return None,
+            (Kind::Charge, true) if self.has_undo => {
+                "const @ = await step('pay$', () => BANK.charge(ID, $, SIZE UNIT), { undo: paid => BANK.refund(ID, $, paid) }); TALLY.sum += @;"
+            }
+            (Kind::Charge, false) if self.has_undo => {
+                "const @ = paid => BANK.refund(ID, $, paid); TALLY.sum += await step('pay$', () => BANK.charge(ID, $, SIZE UNIT), { undo: @ });"
+            }
+            (Kind::Charge, true) => {
+                "TALLY.sum += await step('pay$', () => BANK.charge(ID, $, SIZE UNIT));"
+            }
+            (Kind::Charge, false) => {
+                "await step('pay$', () => BANK.charge(ID, $, SIZE UNIT)).then(@ => TALLY.sum += @);"
+            }
+            (Kind::Receive, _) if form == Form::Workflow => {
+                "await until(() => TALLY.sum < 0, { timeout: 10, otherwise: false }); TALLY.sum += SIZE;"
+            }
+            (Kind::Receive, _) => {
+                "const @ = order.tips; await until(() => order.tips > @); TALLY.sum += SIZE;"
+            }
+            (Kind::Batches, false) => {
+                "for (let @ = 0; @ < LINES.length; @ += SIZE) await step('batch$', () => BANK.pay(ID, $, LINES.slice(@, @ + SIZE)), { repeat: true });"
+            }
+            (Kind::Batches, true) => {
+                "const @left = [...LINES]; while (@left.length) { const @ = @left.splice(0, SIZE); \
+                 await step('batch$', () => BANK.pay(ID, $, @), { repeat: true }); }"
+            }
+            (Kind::Retry, _) => {
+                "await step('bill$', async () => { await BANK.bill(ID, $, SIZE UNIT); await BANK.verify(ID, $, 1); }, { retry: { backoff: 10 } });"
+            }
+            (Kind::Package, false) => {
+                "await each([7, 8], @ => step('line$', () => BANK.pay(ID, $, [@]), { key: ID + '-' + @ }));"
+            }
+            (Kind::Package, true) => {
+                "for (const @ of [7, 8]) await step('line$', () => BANK.pay(ID, $, [@]), { key: ID + '-' + @ });"
+            }
+            (Kind::Mail, _) => "service('Bank', { wait: false }).mail(ID, $, SIZE UNIT);",
+            _ => return None,
+        })
     }
 
     /// Returns its statements, and those at the end of the order. `$` stands for its id, and `@` for its variable.
@@ -159,9 +219,14 @@ impl Part {
 }
 
 impl Script {
-    pub(crate) fn generate(random: &mut Random) -> Script {
+    pub(crate) fn generate(random: &mut Random, form: Form) -> Script {
         Script {
-            edition: random.pick(&[1, 2]),
+            form,
+            has_new_fields: false,
+            edition: match form {
+                Form::Act => random.pick(&[1, 2]),
+                _ => 3,
+            },
             parts: (0..2 + random.below(5))
                 .map(|id| Part::generate(random, id))
                 .collect(),
@@ -200,6 +265,7 @@ impl Script {
         let mut imports = vec!["BANK".to_owned()];
         for part in &self.parts {
             let [first, last] = part.templates(self.edition);
+            let first = part.workflow_template(self.form).unwrap_or(first);
             let place = if last.is_empty() {
                 part.place
             } else {
@@ -207,7 +273,7 @@ impl Script {
             };
             let code = self.fill(first, part, matches!(place, Place::Inline | Place::Closure));
             let name = format!("part{}_{}", part.id, part.name);
-            let call = format!("{name}(config, TALLY, undo)");
+            let call = format!("{name}({})", self.parameters());
             if part.has_constant {
                 other += &format!("export const LIMIT{} = {};\n", part.id, part.size);
                 imports.push(format!("LIMIT{}", part.id));
@@ -231,12 +297,37 @@ impl Script {
             imports.extend((place == Place::OtherFile).then_some(name));
             end += &self.fill(last, part, true);
         }
-        let Script {
-            edition, result, ..
-        } = self;
         let members: String = (1..self.members)
             .map(|member| format!("Review{member}, "))
             .collect();
+        let (api, stub) = match self.form {
+            Form::Act => ("", "remote"),
+            _ => (API_IMPORT, "service"),
+        };
+        let main = format!(
+            "'use edition {}';\n{api}import {{ each }} from 'each'; import {{ {} }} from './parts.ts';\n\
+             enum Status {{ Open, {members}Paid }}\n{top}class CLASS {{{methods} }}\nexport const Order = {};\n",
+            self.edition,
+            imports.join(", "),
+            self.worker(&self.run_body(&format!("{body}    {end}")))
+        );
+        let parts = format!(
+            "{api}import {{ each }} from 'each';\nexport const BANK = {stub}('Bank');\n{other}"
+        );
+        [parts, main].map(|text| self.with_names(&text))
+    }
+
+    /// Returns the parameters of a part that has a function of its own.
+    fn parameters(&self) -> &'static str {
+        match self.form {
+            Form::Act => "config, TALLY, undo",
+            Form::Workflow => "config, TALLY",
+            Form::WorkflowClass | Form::Actor => "config, TALLY, order",
+        }
+    }
+
+    /// Returns the body of the function that runs the statements of the parts in a saga.
+    fn run_body(&self, statements: &str) -> String {
         let locals = if self.destructures {
             "const { id, lines } = config; "
         } else {
@@ -247,17 +338,50 @@ impl Script {
         } else {
             ["const result = await", " return result;"]
         };
-        let main = format!(
-            "'use edition {edition}';\nimport {{ each }} from 'each'; import {{ {} }} from './parts.ts';\n\
-             enum Status {{ Open, {members}Paid }}\n{top}class CLASS {{{methods} }}\n\
-             export const Order = act(async (self, {{ config }}) => {{\n  \
-             {locals}const TALLY = {{ sum: 0 }}, checkout = new CLASS(); {open} saga(async undo => {{\n{body}    \
-             {end} if (config.fails) throw new Error('declined'); return TALLY.sum + {result};\n  }});{close}\n}});\n",
-            imports.join(", ")
+        let [parameter, refusal] = match self.form {
+            Form::Act => ["undo", "Error"],
+            _ => ["()", "FinalError"],
+        };
+        format!(
+            "\n  {locals}const TALLY = {{ sum: 0 }}, checkout = new CLASS(); {open} saga(async {parameter} => {{\n\
+             {statements} if (config.fails) throw new {refusal}('declined'); return TALLY.sum + {};\n  }});{close}\n",
+            self.result
+        )
+    }
+
+    fn worker(&self, body: &str) -> String {
+        // If an enum changes, a deploy refuses an actor with a field that equals one of its old values.
+        let members = format!(
+            "tips = 100; tip() {{ this.tips++; }}\nasync run(config) {{ const order = this;{body}}}"
         );
-        let parts =
-            format!("import {{ each }} from 'each';\nexport const BANK = remote('Bank');\n{other}");
-        [parts, main].map(|text| self.with_names(&text))
+        match self.form {
+            Form::Act => format!("act(async (self, {{ config }}) => {{{body}}})"),
+            Form::Workflow => format!("workflow(async config => {{{body}}})"),
+            Form::WorkflowClass => format!("workflow(class {{ {members} }})"),
+            Form::Actor => {
+                let results = self.results_field();
+                let [added, decision] = if self.has_new_fields {
+                    ["notes = [];", "formerly: { outcomes: 'results' }"]
+                } else {
+                    ["", ""]
+                };
+                format!(
+                    "actor(class {{ {results} = []; {added} {members}\n\
+                     async place(config) {{ const result = await this.run(config).catch(String); \
+                     this.{results}.push(String(result)); emit('placed'); }}\n\
+                     }}, {{ concurrent: ['tip'], {decision} }})"
+                )
+            }
+        }
+    }
+
+    /// Returns the name of the field in which the actor keeps the results of its orders.
+    pub(crate) fn results_field(&self) -> &'static str {
+        if self.has_new_fields {
+            "outcomes"
+        } else {
+            "results"
+        }
     }
 
     fn with_names(&self, text: &str) -> String {

@@ -1,24 +1,27 @@
 //! Runs the orders of one seed in a sandbox. Every wait takes one tick, and one order starts in each.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use cluster::Body;
-use cluster::dispatch::{Dispatch, RequestEvent};
-use cluster::query::{self, InstanceView};
+use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
+use cluster::query::{self, InstanceView, MigrationCheck};
 use cluster::record::{DisplayStatus, InstanceStatus};
 use sandbox::{Address, ExternalServices, InjectedMessage, Namespace, Sandbox, Settings};
 use transport::MessageId;
-use vm::migration::{AcceptedRisks, Plan};
+use vm::migration::{AcceptedRisks, Checked, Checker, Plan};
 use vm::{BuildLimits, Data, Intent, Limits, Program, StepKey};
 
 use crate::migrations::random::Random;
 use crate::migrations::reference::Ledger;
-use crate::migrations::script::{PACKAGE, Script};
+use crate::migrations::script::{Form, Kind, PACKAGE, Script};
 
 const TICK_MS: u64 = 10;
 const TICKS_MAX: usize = 200;
+/// The id of the order that an actor takes after the deploys is this much above that of its first.
+const NEXT_ID: usize = 1_000;
 
-/// Performs one request per idempotency key.
+/// Performs one request per idempotency key. It loses its first answer to each `verify`.
 #[derive(Default)]
 struct Bank {
     keys: BTreeSet<StepKey>,
@@ -36,14 +39,19 @@ impl ExternalServices for Bank {
             arguments.get(2).cloned().unwrap_or_default(),
         );
         let ledger = self.ledgers.entry(arguments[0].to_json()).or_default();
+        let is_new = self.keys.insert(request.key);
         match amount.as_array() {
-            _ if !self.keys.insert(request.key) => {}
+            _ if !is_new => {}
             Some(lines) => ledger.extend(
                 lines
                     .iter()
                     .map(|line| format!("line {id} {}:1", line.to_json())),
             ),
             None => ledger.push(format!("{name} {id}:{}", amount.to_json())),
+        }
+        if is_new && name.to_string() == "verify" {
+            let error = ServiceError::new(cluster::codes::SERVICE_ERROR, "no answer", true);
+            return Some(RequestEvent::Error(error));
         }
         self.replies
             .extend(request.call.map(|_| (request.stamp.id, amount)));
@@ -69,14 +77,19 @@ pub(crate) struct Order {
     pub moves: Vec<(Move, &'static str)>,
     pub reports: Vec<String>,
     pub ledger: Ledger,
+    /// Whether it is suspended before a retry whose request has changed.
+    pub has_stopped: bool,
+    /// The ledger of the order that an actor has taken after the deploys.
+    pub next_ledger: Option<Ledger>,
 }
 
 pub(crate) struct World {
+    form: Form,
     random: Random,
     sandbox: Sandbox<Bank>,
     now_ms: u64,
     pub scripts: Vec<Script>,
-    programs: Vec<Program>,
+    programs: Vec<Arc<Program>>,
     /// Scripts have the same number here if only refactorings lie between them.
     behaviours: Vec<usize>,
     pub orders: Vec<Order>,
@@ -123,9 +136,36 @@ fn accepting(values: &str) -> AcceptedRisks {
     }
 }
 
+/// Like [`Sandbox::check_migration`], but without decoding the programs again for every run.
+fn check_move(
+    sandbox: &Sandbox<Bank>,
+    programs: &[Arc<Program>],
+    view: &InstanceView,
+    plan: &Plan,
+    now_ms: u64,
+) -> Checked {
+    let program = |hash| programs.iter().find(|program| program.hash().0 == hash);
+    let old = program(view.program.0).unwrap();
+    let new = program(plan.to().0).unwrap();
+    let settings = Settings::default();
+    let check = MigrationCheck {
+        reader: sandbox.state(),
+        programs: &|id| Ok(program(id.0).cloned()),
+        new,
+        now_ms: settings.now_ms + now_ms,
+        limits: &settings.limits,
+        is_busy: false,
+    };
+    let run = query::run(old, view).unwrap().unwrap();
+    check
+        .check(&mut Checker::new((old, new), plan), view, &run)
+        .unwrap()
+}
+
 impl World {
-    pub(crate) fn run(seed: u64) -> World {
+    pub(crate) fn run(seed: u64, form: Form) -> World {
         let mut world = World {
+            form,
             random: Random(seed),
             sandbox: Sandbox::empty(
                 Settings {
@@ -144,7 +184,7 @@ impl World {
         if seed.is_multiple_of(16) {
             world.sandbox.enable_validation();
         }
-        let script = Script::generate(&mut world.random);
+        let script = Script::generate(&mut world.random, form);
         world.deploy(script, 0);
         while world.running().len() == world.orders.len() {
             world.tick();
@@ -179,13 +219,18 @@ impl World {
             .program;
         self.sandbox.deploy(&program, &["Order"]).unwrap();
         self.scripts.push(script);
-        self.programs.push(program);
+        self.programs.push(Arc::new(program));
         self.behaviours.push(behaviour);
     }
 
     fn edit(&mut self, version: usize) {
         if version == 2 && self.random.one_in(4) {
-            return self.deploy(self.scripts[0].clone(), 0);
+            // A deploy that removes a field would be refused.
+            let first = Script {
+                has_new_fields: self.scripts[1].has_new_fields,
+                ..self.scripts[0].clone()
+            };
+            return self.deploy(first, 0);
         }
         let (mut script, mut behaviour) = (
             self.scripts[version - 1].clone(),
@@ -212,15 +257,36 @@ impl World {
         let config =
             format!(r#"{{"id":{id},"rank":{rank},"fails":{fails},"lines":[10,20,30,40]}}"#);
         let address = Address::parse(Namespace::default(), &format!("Order/{id}")).unwrap();
-        self.sandbox
-            .start(&self.programs[0], &address, json(&config))
-            .unwrap();
+        match self.form {
+            Form::Act => self
+                .sandbox
+                .start(&self.programs[0], &address, json(&config))
+                .unwrap(),
+            Form::Workflow | Form::WorkflowClass => {
+                self.sandbox.start_once(&address, json(&config)).unwrap()
+            }
+            Form::Actor => self.place(address, &config),
+        }
         self.sandbox.advance(self.now_ms).unwrap();
         self.orders.push(Order {
             config,
             versions: vec![0],
             ..Order::default()
         });
+    }
+
+    fn send(&mut self, to: Address, body: &str) {
+        let message = InjectedMessage {
+            to,
+            from: None,
+            body: json(body),
+            intent: Intent::Send,
+        };
+        self.sandbox.inject(message).unwrap();
+    }
+
+    fn place(&mut self, actor: Address, config: &str) {
+        self.send(actor, &format!(r#"{{"type":"place","args":[{config}]}}"#));
     }
 
     fn views(&self) -> Vec<(usize, InstanceView)> {
@@ -239,8 +305,11 @@ impl World {
 
     fn running(&self) -> Vec<(usize, InstanceView)> {
         let mut views = self.views();
-        views.retain(|(_, view)| {
-            view.status == InstanceStatus::Running
+        views.retain(|(id, view)| {
+            // Only an actor emits, after each of its orders.
+            let placed = 1 + u64::from(self.orders[*id].next_ledger.is_some());
+            view.emitted < placed
+                && view.status == InstanceStatus::Running
                 && view.display_status() != DisplayStatus::Suspended
         });
         views
@@ -258,23 +327,38 @@ impl World {
                 .report(request, RequestEvent::Answer(Some(Body::from_data(reply))))
                 .unwrap();
         }
-        for (id, view) in running {
-            let version = *self.orders[id].versions.last().unwrap();
-            if query::run(&self.programs[version], &view)
-                .unwrap()
-                .unwrap()
-                .accepts_messages()
-            {
-                let message = InjectedMessage {
-                    to: view.address,
-                    from: None,
-                    body: json(r#"{"tip":7}"#),
-                    intent: Intent::Send,
-                };
-                self.sandbox.inject(message).unwrap();
+        for (_, view) in running {
+            if let Some(tip) = self.tip_for(&view) {
+                self.send(view.address, tip);
             }
         }
         self.sandbox.advance(self.now_ms).unwrap();
+    }
+
+    fn version_of(&self, view: &InstanceView) -> usize {
+        let mut programs = self.programs.iter();
+        programs
+            .position(|program| program.hash().0 == view.program.0)
+            .unwrap()
+    }
+
+    /// Returns the message for which a run may be waiting.
+    fn tip_for(&self, view: &InstanceView) -> Option<&'static str> {
+        match self.form {
+            Form::Act => {
+                let run = query::run(&self.programs[self.version_of(view)], view)
+                    .unwrap()
+                    .unwrap();
+                run.accepts_messages().then_some(r#"{"tip":7}"#)
+            }
+            Form::Workflow => None,
+            Form::WorkflowClass | Form::Actor => {
+                let mut parts = self.scripts.iter().flat_map(|script| &script.parts);
+                parts
+                    .any(|part| part.kind == Kind::Receive)
+                    .then_some(r#"{"type":"tip","args":[]}"#)
+            }
+        }
     }
 
     fn migrate(&mut self, version: usize) {
@@ -291,11 +375,7 @@ impl World {
                 let plan = plan.or_insert_with(|| {
                     Plan::new(&self.programs[from], new, "Order", accepting(flags)).unwrap()
                 });
-                let checked = self
-                    .sandbox
-                    .check_migration(&view, new, plan)
-                    .unwrap()
-                    .unwrap();
+                let checked = check_move(&self.sandbox, &self.programs, &view, plan, self.now_ms);
                 assert_eq!(
                     self.sandbox.apply_migration(&view, plan, &checked).unwrap(),
                     checked.outcome.is_ok()
@@ -306,6 +386,8 @@ impl World {
             let moved = match &outcome {
                 Ok(()) if differences.is_empty() => Move::Silent,
                 Ok(()) => Move::Warned,
+                // Actors are deployed without flags, so this method finishes in the old code.
+                Err(_) if self.form == Form::Actor => Move::Refused,
                 Err(vm::migration::Blocker::Differs { accept, .. }) if self.random.one_in(2) => {
                     assert_eq!(check(accept).0, Ok(()), "--accept {accept} must be enough");
                     Move::Accepted
@@ -335,27 +417,70 @@ impl World {
         }
     }
 
-    fn finish(&mut self) {
+    fn run_to_end(&mut self) {
         for _ in 0..TICKS_MAX {
             if self.running().is_empty() {
                 break;
             }
             self.tick();
         }
+    }
+
+    /// Lets the idle actors follow the last deploy, and repeats the order of each under another id.
+    fn place_next_orders(&mut self) {
+        let name = Address::bare(Namespace::default(), "Order").unwrap();
+        let (new, olds) = self.programs.split_last().unwrap();
+        for old in olds.iter().filter(|old| old.hash() != new.hash()) {
+            let plan = Plan::new(old, new, "Order", AcceptedRisks::default()).unwrap();
+            self.sandbox.migrate(&name, old, &plan).unwrap();
+        }
         for (id, view) in self.views() {
-            let result = view.result.map(|result| result.data().unwrap().to_json());
-            let result = result
-                .or(view.error.map(|error| error.message))
-                .expect("every run ends");
-            let ledger = &mut self.orders[id].ledger;
-            *ledger = self
-                .sandbox
-                .services_mut()
-                .ledgers
-                .remove(&id.to_string())
-                .unwrap_or_default();
-            ledger.push(format!("result:{result}"));
-            ledger.sort();
+            let order = &mut self.orders[id];
+            let mut config: serde_json::Value = serde_json::from_str(&order.config).unwrap();
+            config["id"] = (NEXT_ID + id).into();
+            order.next_ledger = Some(Ledger::new());
+            self.place(view.address, &config.to_string());
+        }
+    }
+
+    /// Returns the result or the error of an instance's order. `number` counts the orders of an actor.
+    fn result(&self, view: &InstanceView, number: usize) -> String {
+        if let Some(error) = &view.error {
+            return error.message.clone();
+        }
+        if self.form != Form::Actor {
+            let result = view.result.as_ref().expect("every run ends");
+            return result.data().unwrap().to_json();
+        }
+        let version = self.version_of(view);
+        let states = query::open_states(&self.programs[version], view).unwrap();
+        let results = states[0].property(self.scripts[version].results_field());
+        let results: Vec<String> = serde_json::from_str(&results.unwrap().to_json()).unwrap();
+        results.get(number).expect("every method ends").clone()
+    }
+
+    fn take_ledger(&mut self, id: usize, result: &str) -> Ledger {
+        let ledgers = &mut self.sandbox.services_mut().ledgers;
+        let mut ledger = ledgers.remove(&id.to_string()).unwrap_or_default();
+        ledger.push(format!("result:{result}"));
+        ledger.sort();
+        ledger
+    }
+
+    fn finish(&mut self) {
+        self.run_to_end();
+        if self.form == Form::Actor {
+            self.place_next_orders();
+            self.run_to_end();
+        }
+        for (id, view) in self.views() {
+            self.orders[id].ledger = self.take_ledger(id, &self.result(&view, 0));
+            if self.form == Form::Actor {
+                let next = self.take_ledger(NEXT_ID + id, &self.result(&view, 1));
+                self.orders[id].next_ledger = Some(next);
+            } else {
+                self.orders[id].has_stopped = view.error.is_some_and(|error| error.code == "E0364");
+            }
         }
         self.orders.retain(|order| !order.moves.is_empty());
     }
