@@ -75,7 +75,7 @@ PATTERNS = {
         "migration_under_load_loses_nothing",
         "a_suspended_leader_serves_no_stale_reads",
     ],
-    Group.SYSTEM: [f"/{target} " for target in SYSTEM_TARGETS],
+    Group.SYSTEM: [*(f"/{target} " for target in SYSTEM_TARGETS), "tests/unit services::", "tests/unit nats_client::"],
     Group.PLATFORM: ["tests/suites differential::", "tests/suites packages::", "tests/suites types::"],
 }
 

@@ -105,7 +105,7 @@ def system(context: Context) -> None:
     """Real nodes with NATS, Jaeger and object storage. Needs Go and micromamba."""
     install("nats", "typescript", "packages", "seaweedfs", "jaeger")
     troupe = context.troupe_with_launcher()
-    tests = build_tests(*SYSTEM_TARGETS)
+    tests = build_tests(*SYSTEM_TARGETS, with_unit_tests=True)
     agreement = Check("agreement of the tools", ["python3", "tests/operations/agreement.py", "--troupe", troupe])
     context.run(agreement, *in_group(Group.SYSTEM, tests))
     context.run_alone(*in_group(Group.SYSTEM_ALONE, tests))
