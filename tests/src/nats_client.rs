@@ -223,9 +223,7 @@ mod tests {
 
     #[test]
     fn a_request_is_answered() {
-        let Some(server) = NatsServer::start() else {
-            return;
-        };
+        let server = NatsServer::start();
         let (mut requester, mut responder) = (
             NatsClient::connect(server.port()),
             NatsClient::connect(server.port()),

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 /// The timeout for something that normally takes under a second. It allows for a busy machine.
-pub const TIMEOUT: Duration = Duration::from_secs(30);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 const BETWEEN_TRIES: Duration = Duration::from_millis(20);
 

@@ -197,7 +197,7 @@ impl Cluster {
             .map(|(name, source)| json!({ "name": name, "source": source }))
             .collect();
         // On a busy machine, a leader can change during a deploy. Deploying again completes it.
-        let response = until("a deploy with a known outcome", TIMEOUT, || {
+        let response = until("a deploy with a known outcome", 3 * TIMEOUT, || {
             let response = self
                 .any()
                 .http()

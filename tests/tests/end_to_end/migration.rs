@@ -6,15 +6,31 @@ use serde_json::{Value, json};
 use tests::cluster::{Cluster, HttpClient, Options, run, troupe};
 use tests::oracle::{FILE, Load, Oracle, TREE_WORKER, WORKER};
 use tests::random::seed;
+use tests::wait::{TIMEOUT, until};
 
 const PROGRESS: u64 = 50;
-const TIMEOUT: Duration = Duration::from_secs(60);
+/// A migration competes with the load for the CPU.
+const MIGRATION_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Deploys a script, migrates all instances, and returns the migration report.
-fn migrate(node: &HttpClient, source: &str) -> Value {
+/// Deploys a script, and checks that all instances migrate to it.
+fn migrate_all(url: &str, source: &str) {
+    let node = HttpClient::with_deadline(url, MIGRATION_TIMEOUT);
     let files = json!([{ "name": FILE, "source": source }]);
     let body = json!({ "files": files, "migrate": {} });
-    node.post("/v1/programs", &body).expect(200).body["migrated"].clone()
+    let mut attempts = 0;
+    let response = until("a deploy with a known outcome", MIGRATION_TIMEOUT, || {
+        attempts += 1;
+        let response = node.post("/v1/programs", &body);
+        (response.body["code"] != "E-outcome-unknown").then_some(response)
+    });
+    let deployed = response.expect(200).body;
+    let migrated = &deployed["migrated"][0];
+    // An interrupted attempt may have moved them all.
+    assert!(
+        migrated["moved"].as_u64() > Some(0) || attempts > 1,
+        "{migrated}"
+    );
+    assert_eq!(migrated["waits"], json!([]), "all moved");
 }
 
 #[test]
@@ -40,9 +56,7 @@ fn migrate_under_load(script: &str) {
         // The new script is different but equivalent.
         let source = script.replace("m.amount", &format!("m.amount + {round} - {round}"));
         oracle.mark(&format!("new code, {round}"));
-        let migrated = migrate(&cluster.nodes[round % 3].http(), &source);
-        assert!(migrated[0]["moved"].as_u64() > Some(0), "{migrated}");
-        assert_eq!(migrated[0]["waits"], json!([]), "all moved");
+        migrate_all(&cluster.nodes[round % 3].url(), &source);
         oracle.await_progress(PROGRESS, TIMEOUT);
         let leader = cluster.leader_of("Tally", "c0");
         oracle.mark("kill -9 of a leader");
@@ -242,7 +256,8 @@ fn queued_runs_start_when_a_migration_removes_the_limit() {
         let path = "/v1/workers/Job/instances?wait=turn";
         node.post(path, &json!({ "key": key })).expect(200);
     }
-    let migrated = migrate(&node, &job(""));
+    let body = json!({ "files": [{ "name": FILE, "source": job("") }], "migrate": {} });
+    let migrated = node.post("/v1/programs", &body).expect(200).body["migrated"].clone();
     assert_eq!(
         migrated,
         json!([{ "name": "Job", "moved": 3, "waits": [] }])
