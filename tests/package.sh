@@ -64,10 +64,7 @@ check_completions() { # `share` directory, its subdirectory for zsh
 
 # Verifies the unit with systemd, with the system's own units on the search path.
 check_unit() { # root with usr, unit
-  if ! command -v systemd-analyze >/dev/null; then
-    echo "not tested: the unit, because systemd is not installed"
-    return
-  fi
+  command -v systemd-analyze >/dev/null || fail "install systemd, which verifies the unit"
   local errors
   errors=$(SYSTEMD_UNIT_PATH="$(dirname "$2"):" systemd-analyze verify --man=no --recursive-errors=no "$2" 2>&1 |
     grep -v 'Command .*troupe is not executable' || true)

@@ -15,6 +15,8 @@ from .tools import cargo_executables, output_of, require
 
 
 class Group(Enum):
+    # These are no tests, but the processes that other tests start and crash.
+    CHILD_PROCESS = auto()
     SLOW = auto()
     PARTITIONS = auto()
     FAILOVER = auto()
@@ -30,6 +32,7 @@ SYSTEM_TARGETS = ("end_to_end", "groups", "nats", "spool_memory", "crash")
 
 # A test belongs to the first group with a pattern that occurs in its name.
 PATTERNS = {
+    Group.CHILD_PROCESS: ["store/crash child_"],
     Group.SLOW: [
         "seeded_bugs_in_nodes_are_caught",
         "the_kept_demo_has_failing_orders_and_stops_cleanly",
@@ -66,7 +69,7 @@ PATTERNS = {
         "node_overrules_quickjs",
         "an_outdated_survivor_names_the_node_to_recover_from",
     ],
-    Group.PARTITIONS: ["/end_to_end partitions::"],
+    Group.PARTITIONS: ["/end_to_end partitions::", "namespaces/unit tests::error_includes"],
     Group.FAILOVER: ["/end_to_end failover::"],
     Group.SYSTEM_ALONE: [
         "/end_to_end bench::",

@@ -116,7 +116,7 @@ def partitions(context: Context) -> None:
     output_of("tests/services/namespaces.sh")
     install("nats")
     context.troupe()
-    context.run_alone(*in_group(Group.PARTITIONS, build_tests("end_to_end")))
+    context.run_alone(*in_group(Group.PARTITIONS, build_tests("end_to_end", with_unit_tests=True)))
 
 
 def compat(context: Context) -> None:

@@ -39,7 +39,7 @@ def output_of(*command: str | Path, environment: Mapping[str, str] | None = None
     except OSError as error:
         raise SetupError(f"cannot run {command[0]}: {error.strerror}") from error
     if done.returncode != 0:
-        raise SetupError(f"`{' '.join(map(str, command))}` failed; its output is above")
+        raise SetupError(f"`{' '.join(map(str, command[:2]))}` failed; its output is above")
     return done.stdout.decode(errors="replace").strip()
 
 

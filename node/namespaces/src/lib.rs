@@ -257,12 +257,8 @@ mod tests {
 
     #[test]
     fn error_includes_the_failed_command() {
-        match output("link show nothing-of-this-name") {
-            Err(Error::Missing) => {}
-            failed => {
-                let detail = failed.unwrap_err().to_string();
-                assert!(detail.contains("nothing-of-this-name"), "{detail}");
-            }
-        }
+        let error = output("link show nothing-of-this-name").unwrap_err();
+        let detail = error.to_string();
+        assert!(detail.contains("nothing-of-this-name"), "{detail}");
     }
 }

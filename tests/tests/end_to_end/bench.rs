@@ -163,7 +163,7 @@ fn a_single_node_is_killed_and_drawn() {
 
 #[test]
 fn nodes_of_a_cluster_are_killed_paused_and_drained() {
-    let Some(nats) = nats_server() else { return };
+    let nats = nats_server();
     let nats = nats.display().to_string();
     let cluster = ["--nodes", "3", "--shards", "3", "--nats", &nats];
     let failover = ["--kills", "2", "--watch", "1", "--rate", "20"];
@@ -254,9 +254,8 @@ fn the_requests_of_the_console_are_measured() {
 
 #[test]
 fn bus_outages_and_partitions_are_measured() {
-    let (Some(nats), Some(probe)) = (nats_server(), Host::network(1)) else {
-        return;
-    };
+    let nats = nats_server();
+    let probe = Host::network(1);
     drop(probe);
     let nats = nats.display().to_string();
     let cluster = ["--nodes", "3", "--shards", "3", "--nats", &nats];

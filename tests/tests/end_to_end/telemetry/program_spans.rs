@@ -178,8 +178,8 @@ fn a_saga_is_one_tree_through_the_loss_of_its_leader() {
 
 #[test]
 fn the_example_workflow_is_one_tree_through_the_loss_of_its_leader() {
-    let jaeger = Jaeger::start().unwrap();
-    let mut cluster = Cluster::start(3, &options(&jaeger, "")).unwrap();
+    let jaeger = Jaeger::start();
+    let mut cluster = Cluster::start(3, &options(&jaeger, ""));
     cluster.deploy(&[("trip.ts", EXAMPLE)]);
     let (_, id) = start(&cluster, "Trip");
     until("the wait for the confirmation", TIMEOUT, || {
