@@ -281,6 +281,15 @@ impl Machine {
         }
     }
 
+    pub(crate) fn is_ready(&self) -> bool {
+        let (Some(groups), Some(incarnation)) = (self.groups(), &self.incarnation) else {
+            return false;
+        };
+        // Outside its runtime, the node would judge its last contacts by the real clock, and so depend on the load.
+        let _entered = incarnation.runtime.enter();
+        groups.is_ready()
+    }
+
     pub(crate) fn leads_shard(&self) -> bool {
         let leads = |groups: Arc<Groups>| (0..SHARDS).any(|shard| groups.leads(ShardId(shard)));
         self.groups().is_some_and(leads)

@@ -299,8 +299,7 @@ fn await_deletion(world: &mut World, machine: usize, group: ShardId) {
 fn restart(world: &mut World, machine: usize) {
     world.faults.allow_restart(machine);
     world.until("the machine is back", |world| {
-        let groups = world.machines[machine].groups();
-        groups.is_some_and(|groups| groups.is_ready())
+        world.machines[machine].is_ready()
     });
 }
 

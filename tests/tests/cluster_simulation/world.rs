@@ -174,8 +174,7 @@ impl World {
         world.machines[0].restore(file);
         world.machines[0].start();
         world.until("the restored node is ready", |world| {
-            let groups = world.machines[0].groups();
-            groups.is_some_and(|groups| groups.is_ready())
+            world.machines[0].is_ready()
         });
         world
     }
@@ -184,9 +183,7 @@ impl World {
     pub(crate) fn run(&mut self) {
         (0..NODES).for_each(|at| self.machines[at].start());
         self.until("the cluster is ready", |world| {
-            world.machines[..NODES]
-                .iter()
-                .all(|machine| machine.groups().is_some_and(|groups| groups.is_ready()))
+            world.machines[..NODES].iter().all(Machine::is_ready)
         });
         self.deploy();
         let shop = self.shop.take();
@@ -273,8 +270,7 @@ impl World {
         (self.diverging, self.has_diverged) = (Some(machine), true);
         self.machines[machine].crash();
         self.until("the machine is back", |world| {
-            let groups = world.machines[machine].groups();
-            groups.is_some_and(|groups| groups.is_ready())
+            world.machines[machine].is_ready()
         });
         self.diverging = None;
     }
