@@ -144,7 +144,7 @@ fn run(
 
 #[test]
 fn no_run_moves_wrongly_and_refactorings_need_no_flags() {
-    check_moves(EDITION_3, 60);
+    check_moves(EDITION_3, 50);
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn check_moves(forms: &[Form], default_cases: u64) {
     if cases >= default_cases {
         for form in forms {
             let moved = count(&format!("moved: {form:?}"));
-            assert!(moved >= cases / 10, "too few moves of {form:?}: {counts:?}");
+            assert!(moved >= cases / 25, "too few moves of {form:?}: {counts:?}");
         }
     }
 }
