@@ -53,3 +53,35 @@ fn only_another_secret_is_a_difference() {
         assert!(migrate_to("tax").starts_with("stays: "), "{body}");
     }
 }
+
+/// A run that keeps its own variables also keeps the hashes of its requests, by which a retry finds its key.
+#[test]
+fn a_run_stays_if_a_retry_would_not_find_its_key() {
+    let plain = placeholder::new("pay", "");
+    let tagged = placeholder::with_tags(&plain, &[1; 16]);
+    for (fields, must_stay) in [
+        ("body: 'secret=' + process.env.KEY", true),
+        ("headers: { 'x-account': process.env.KEY }", true),
+        ("headers: { authorization: process.env.KEY }", false),
+    ] {
+        let body = |label: &str| {
+            format!(
+                "const label = ['{label}'].join();
+                 const pay = () => call(Http, {{ url: 'https://bank.test/pay', method: 'POST', {fields} }}, {{ timeout: '1s' }});
+                 try {{ await pay() }} catch {{ await sleep('1s'); await pay() }} out(label)"
+            )
+        };
+        let scripts = [
+            script(&body("old"), &plain, 1),
+            script(&body("new"), &tagged, 1),
+        ];
+        for inputs in ["|", "timer |"] {
+            let actual = outcome(&scripts, "values", inputs);
+            assert_eq!(
+                actual.starts_with("stays: "),
+                must_stay,
+                "{fields}, {inputs}: {actual}"
+            );
+        }
+    }
+}

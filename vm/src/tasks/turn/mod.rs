@@ -68,7 +68,7 @@ use host::TaskHost;
 use scheduler::Scheduler;
 use states::Inheritance;
 
-pub(crate) use keys::is_key_header;
+pub(crate) use keys::{is_hashed_header, is_key_header};
 pub(crate) use queries::{apply_to_state, read_getter};
 pub(crate) use tracer::Tracer;
 

@@ -2,7 +2,7 @@
 
 use super::secrets::{is_same_data, is_same_text};
 use crate::protocol::{
-    CallId, Effect, Intent, Note, StepKey, Target, Turn, is_read, reserved, target_of,
+    CallId, Effect, Intent, Note, StepKey, Target, Turn, is_read, request_of, reserved, target_of,
 };
 use js::data::{Address, Data};
 
@@ -258,31 +258,40 @@ impl Action {
 
     /// Returns whether a receiver could not tell two actions of one form and target apart.
     pub(super) fn equals(&self, other: &Action) -> bool {
-        self.equals_by(other, is_same_data)
-    }
-
-    /// Like `equals`, but placeholders must have the same tags, as they must for the hashes by which a run finds its keys.
-    pub(super) fn is_identical(&self, other: &Action) -> bool {
-        self.equals_by(other, Data::eq)
-    }
-
-    fn equals_by(&self, other: &Action, is_same: fn(&Data, &Data) -> bool) -> bool {
         let is_same_field =
             |name: &&str| match (self.message.property(name), other.message.property(name)) {
-                (Some(own), Some(other)) => is_same(own, other),
+                (Some(own), Some(other)) => is_same_data(own, other),
                 (own, other) => own == other,
             };
         let has_same_headers = || {
             let [own, other] = [self, other].map(|action| action.headers(false));
             let mut pairs = own.iter().zip(&other);
             own.len() == other.len()
-                && pairs.all(|(own, other)| own.0 == other.0 && is_same(own.1, other.1))
+                && pairs.all(|(own, other)| own.0 == other.0 && is_same_data(own.1, other.1))
         };
         (self.to == other.to || self.form == Form::Child)
-            && (is_same(&self.message, &other.message)
+            && (is_same_data(&self.message, &other.message)
                 || (self.is_http()
                     && crate::protocol::HTTP_FIELDS.iter().all(is_same_field)
                     && has_same_headers()))
+    }
+
+    /// Returns whether two equal actions differ in the tag of a placeholder that is part of the hash by which a retry
+    /// finds its idempotency key.
+    pub(super) fn has_other_hash(&self, other: &Action) -> bool {
+        let hashed = |action: &Action| {
+            let mut bytes = request_of(
+                action.to.as_ref().map_or("", |to| &to.name),
+                &action.message,
+            );
+            for (name, value) in action.headers(false) {
+                if crate::tasks::turn::is_hashed_header(&name, value) {
+                    bytes = value.encode_after(bytes);
+                }
+            }
+            bytes
+        };
+        self.message != other.message && self.equals(other) && hashed(self) != hashed(other)
     }
 
     pub(super) fn has_same_amounts(&self, new: &Action) -> bool {

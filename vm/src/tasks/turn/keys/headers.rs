@@ -54,6 +54,12 @@ pub(crate) fn is_key_header(name: &str) -> bool {
     name.contains("idempoten") || name == "paypal-request-id"
 }
 
+/// Returns whether a header with this lower-case name is part of a request's fingerprint.
+pub(crate) fn is_hashed_header(name: &str, value: &Data) -> bool {
+    // The name of a secret selects an account, and stays the same when its value rotates.
+    is_key_header(name) || is_selector(name) || matches!(value, Data::Object(_))
+}
+
 fn is_selector(name: &str) -> bool {
     let has_part = |parts: &[&str]| name.split(['-', '_']).any(|part| parts.contains(&part));
     (has_part(&SELECTORS) && !has_part(&["token", "signature"]))
@@ -89,8 +95,7 @@ impl Scheduler<'_, '_> {
                 fingerprint.chosen =
                     Some(self.renew_header(message, name, &text.to_string_lossy()));
             }
-            // The name of a secret selects an account, and stays the same when its value rotates.
-            if is_key || is_selector(&lower) || matches!(value, Data::Object(_)) {
+            if is_hashed_header(&lower, value) {
                 fingerprint.headers ^=
                     xxh3_64_with_seed(&value.encode(), xxh3_64(lower.as_bytes()));
             }

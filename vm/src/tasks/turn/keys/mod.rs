@@ -29,7 +29,7 @@ use js::data::Data;
 use js::data::value::HeapId;
 use js::error::Trap;
 
-pub(crate) use headers::is_key_header;
+pub(crate) use headers::{is_hashed_header, is_key_header};
 
 /// The rules for keys. A run changes its policy in an upgrade or a migration, and keeps its records.
 #[derive(Clone, Copy)]

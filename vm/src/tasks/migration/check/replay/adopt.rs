@@ -84,6 +84,17 @@ impl Replay<'_> {
                     })
                     .is_some()
             });
+            let is_recorded = old
+                .key
+                .and_then(|key| actual.ledger.request_with_key(key))
+                .is_some();
+            let may_repeat = is_retried || was_retried || is_open || is_recorded;
+            if may_repeat && !is_adopted && !old.is_harmless() && old.has_other_hash(new) {
+                return Some(Finding::key(
+                    old,
+                    "would retry it with another idempotency key",
+                ));
+            }
             if old.is_harmless() || !(is_retried || was_retried || is_open) {
                 return None;
             }
@@ -94,7 +105,7 @@ impl Replay<'_> {
                 "would retry it with another idempotency key"
             } else if is_explicit || !(is_retried || was_retried) {
                 return None;
-            } else if !(old.is_identical(new) || is_adopted && old.equals(new)) {
+            } else if !old.equals(new) {
                 "would retry it with other contents"
             } else if !is_retried {
                 return None;
