@@ -15,9 +15,13 @@ export function secretError(name: string, use: string): Error {
   return Object.assign(new Error(message), { code: "E-secret-value" });
 }
 
+function findInShort(data: BufferSource): RegExpExecArray | null {
+  return data.byteLength > PLACEHOLDER_BYTES_MAX ? null : PLACEHOLDER.exec(runtime.decodeLatin1(data));
+}
+
 /** Returns the name of a secret if the data is its placeholder and nothing else. */
 export function secretNameOf(data: BufferSource): string | undefined {
-  const match = data.byteLength > PLACEHOLDER_BYTES_MAX ? null : PLACEHOLDER.exec(runtime.decodeLatin1(data));
+  const match = findInShort(data);
   if (!match || match.index !== Number(match[1]) || match[3].length !== Number(match[2])) return undefined;
   return match.input.endsWith(match[0]) ? match[3] : undefined;
 }
@@ -43,6 +47,8 @@ function containedSecret(data: BufferSource): string | undefined {
 
 /** Throws if data that is to be hashed is a placeholder or, from edition 3 on, contains one. Earlier editions warn. */
 export function checkData(data: BufferSource, use: string): void {
+  // A search of longer data could take a released program beyond the limits of a turn.
+  if (edition < 3 && !findInShort(data)) return;
   refuseSecret(data, use);
   const name = containedSecret(data);
   if (name === undefined) return;

@@ -124,14 +124,20 @@ impl Facts {
             }
             _ => None,
         };
-        let package = package_of(defining_file(file, callee).unwrap_or(file.source));
+        let imported = defining_file(file, callee);
+        let package = package_of(imported.unwrap_or(file.source));
+        // A method such as `headers.set` is not the script's own function of that name.
+        let is_resolved =
+            imported.is_some() || !package.is_empty() || callee.is_identifier_reference();
         let function = imported_name(file, callee).unwrap_or(name);
         for (position, argument) in arguments.iter().enumerate() {
             match argument.as_expression() {
                 Some(value) if hashed == Some(position) => self.add(file, Holder::Hash, value),
                 Some(Expression::ObjectExpression(options)) => self.object(file, package, options),
-                Some(value) => self.add(file, parameter(package, function, position), value),
-                None => {}
+                Some(value) if is_resolved => {
+                    self.add(file, parameter(package, function, position), value)
+                }
+                _ => {}
             }
         }
     }

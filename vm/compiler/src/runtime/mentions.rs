@@ -9,7 +9,7 @@
 //! | `A` | has the name `A` |
 //! | `.a` | may read the property `a` |
 //! | `.a/2` | may call the method `a` with two or more arguments |
-//! | `.a()` | calls a method `a` that no file declares, in a file that does not test for it; not if it awaits the result, or the receiver is the proxy of a worker |
+//! | `.a()` | calls a method `a` that no file declares, in a file that does not test for it, on a receiver that is not known to be a proxy |
 //! | `x.a` | may read `a` from the variable `x`: directly, through an alias, or by a computed name |
 //! | `Timeout.a` | calls such a method, declared or not, on a name to which the file assigns a new timer; or may, in the script's own files |
 //! | `x[]` | reads a computed name from the variable `x` |

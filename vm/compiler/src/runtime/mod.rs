@@ -9,6 +9,7 @@ mod linked;
 mod loader;
 pub(crate) mod locales;
 mod mentions;
+mod proxies;
 mod released;
 mod scanner;
 mod telemetry;

@@ -6,14 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use oxc_ast::AstKind;
 use oxc_ast::ast::{
     Argument, AssignmentExpression, AssignmentTarget, BinaryExpression, BinaryOperator,
-    BindingPattern, Expression, Function, Program, PropertyKey, Statement, TSType, TemplateLiteral,
-    UnaryOperator, VariableDeclaration, VariableDeclarator,
+    BindingPattern, Expression, Program, PropertyKey, TSType, TemplateLiteral, UnaryOperator,
+    VariableDeclaration, VariableDeclarator,
 };
 use oxc_ast_visit::Visit;
 use oxc_span::{GetSpan, Span};
 
 use super::catalog::WORDS;
 use super::locales::Tags;
+use super::proxies::Proxies;
 
 /// The known characters that a computed string needs to count as a name: as a key, and anywhere else.
 const KEY_PATTERN_MIN: usize = 2;
@@ -24,9 +25,6 @@ const NEW_TIMER: &str = "(timer)";
 const TIMER_OBJECT: &str = "Timeout.close";
 /// The methods of a timer that have an effect in a worker, which `ref` and `unref` do not.
 const TIMER_METHODS: [&str; 3] = ["refresh", "hasRef", "close"];
-
-/// The functions that return a proxy of a worker or a service, which has a method of every name.
-const PROXY_FACTORIES: [&str; 2] = ["remote", "service"];
 
 /// `Function`, and the names that scripts give to the constructors that have no global.
 const FUNCTION_CONSTRUCTORS: [&str; 4] = [
@@ -50,17 +48,16 @@ pub(super) struct Findings {
     pub(super) assembled: BTreeSet<&'static str>,
     /// The names that the script's own files use as classes.
     pub(super) classes: BTreeSet<String>,
-    /// The variables, properties and functions of the script's own files that hold or return a proxy.
-    proxies: BTreeSet<String>,
-    /// The methods that a file calls without arguments, a test or `await`, each with the name from which its receiver
-    /// comes in the script's own files.
+    proxies: Proxies,
+    /// The methods that a file calls without arguments or a test. In the script's own files, each has the name from which
+    /// its receiver comes.
     bare_calls: BTreeSet<(&'static str, Option<String>)>,
 }
 
 impl Findings {
     /// Returns whether the program may call this method on an object of the runtime.
     pub(super) fn may_call_built_in(&self, method: &str) -> bool {
-        let is_proxy = |name: &str| PROXY_FACTORIES.contains(&name) || self.proxies.contains(name);
+        let is_proxy = |name: &str| self.proxies.has_name(name);
         let mut calls = self.bare_calls.iter();
         !self.declared.contains(method)
             && calls.any(|(called, receiver)| {
@@ -96,8 +93,6 @@ struct Scanner<'f, 'a> {
     called: BTreeSet<(&'static str, Option<&'a str>)>,
     /// The candidates for `Findings::bare_calls`.
     bare_calls: BTreeSet<(&'static str, Option<&'a str>)>,
-    /// The receivers of the calls whose result is awaited.
-    awaited: BTreeSet<Span>,
     /// The variables and properties to which the file assigns a new timer.
     timers: BTreeSet<&'a str>,
     /// The variables and properties whose value, if it is a timer, must be an object although no method is called.
@@ -120,7 +115,6 @@ pub(super) fn scan(program: &Program<'_>, is_own: bool, findings: &mut Findings,
         excused: BTreeSet::new(),
         called: BTreeSet::new(),
         bare_calls: BTreeSet::new(),
-        awaited: BTreeSet::new(),
         timers: BTreeSet::from([NEW_TIMER]),
         examined: BTreeSet::new(),
         probed: BTreeSet::new(),
@@ -129,6 +123,7 @@ pub(super) fn scan(program: &Program<'_>, is_own: bool, findings: &mut Findings,
     };
     scanner.visit_program(program);
     scanner.tags.end_file();
+    scanner.findings.proxies.end_file();
     if scanner.indexes_global_object {
         (scanner.used).extend(scanner.strings.iter().filter_map(|text| word(text)));
     }
@@ -206,28 +201,6 @@ fn source_name<'a>(expression: &Expression<'a>) -> Option<&'a str> {
     }
 }
 
-/// Returns whether an expression is a new proxy, or a function that returns one.
-fn makes_proxy(expression: &Expression<'_>) -> bool {
-    match expression.get_inner_expression() {
-        Expression::CallExpression(call) => {
-            name_of(&call.callee).is_some_and(|name| PROXY_FACTORIES.contains(&name))
-        }
-        Expression::ArrowFunctionExpression(arrow) => {
-            arrow.get_expression().is_some_and(makes_proxy)
-        }
-        Expression::FunctionExpression(function) => returns_proxy(function),
-        _ => false,
-    }
-}
-
-fn returns_proxy(function: &Function<'_>) -> bool {
-    let last = function
-        .body
-        .as_ref()
-        .and_then(|body| body.statements.last());
-    matches!(last, Some(Statement::ReturnStatement(it)) if it.argument.as_ref().is_some_and(makes_proxy))
-}
-
 fn is_global_object(expression: &Expression<'_>) -> bool {
     name_of(expression).is_some_and(|it| matches!(it, "globalThis" | "global" | "self" | "window"))
 }
@@ -279,7 +252,7 @@ impl<'a> Scanner<'_, 'a> {
         if TIMER_METHODS.contains(&name) {
             self.examined.extend(receiver_name(object));
         }
-        if usage == Usage::Called(0) && !self.awaited.contains(&object.span()) {
+        if usage == Usage::Called(0) && !self.findings.proxies.is_receiver(object) {
             let receiver = if self.is_own {
                 source_name(object)
             } else {
@@ -440,30 +413,6 @@ impl<'a> Scanner<'_, 'a> {
         if value.and_then(receiver_name) == Some(NEW_TIMER) {
             self.timers.extend(target);
         }
-        if self.is_own && value.is_some_and(makes_proxy) {
-            self.findings.proxies.extend(target.map(str::to_owned));
-        }
-    }
-
-    /// Notes the other declarations of proxies in one of the script's own files, and its awaited calls.
-    fn proxy_uses(&mut self, node: AstKind<'a>) {
-        let name = match node {
-            AstKind::Function(it) if returns_proxy(it) => it.name().map(|name| name.to_string()),
-            AstKind::MethodDefinition(it) if returns_proxy(&it.value) => {
-                it.key.name().map(Cow::into_owned)
-            }
-            AstKind::ObjectProperty(it) if makes_proxy(&it.value) => {
-                it.key.name().map(Cow::into_owned)
-            }
-            AstKind::AwaitExpression(it) if let Expression::CallExpression(call) = &it.argument => {
-                let method = call.callee.get_member_expr();
-                self.awaited
-                    .extend(method.map(|method| method.object().span()));
-                None
-            }
-            _ => None,
-        };
-        self.findings.proxies.extend(name);
     }
 
     fn assignment(&mut self, assignment: &AssignmentExpression<'a>) {
@@ -535,7 +484,7 @@ impl<'a> Visit<'a> for Scanner<'_, 'a> {
     fn enter_node(&mut self, node: AstKind<'a>) {
         self.tags.visit(node, self.is_own);
         if self.is_own {
-            self.proxy_uses(node);
+            self.findings.proxies.visit(node);
         }
         match node {
             AstKind::IdentifierReference(it) if let Some(name) = word(&it.name) => {

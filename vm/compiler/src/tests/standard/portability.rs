@@ -389,6 +389,10 @@ fn a_secret_is_followed_to_a_hash_in_a_package() {
         ("p.upload({ body: process.env.KEY })", true),
         ("p.upload({ body: 'a', token: process.env.KEY })", false),
         ("p.sign('a', process.env.ID)", false),
+        (
+            "[{ set: (_, text) => p.md5(text) }, new Map().set('a', process.env.KEY)]",
+            false,
+        ),
     ] {
         let main = format!(
             "import * as p from 'p'; import Sdk, {{ sign as renamed }} from 'p'; export const Main = act(async () => {call});"

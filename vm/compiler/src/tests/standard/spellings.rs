@@ -194,6 +194,7 @@ fn a_method_of_another_worker_does_not_make_timers_objects() {
         "remote('Tokens', 'all').refresh()",
         "const tokens = remote('Tokens'); tokens.ref()",
         "const tokens = id => remote('Tokens', id); tokens(1).refresh()",
+        "const tokens = id => { return remote('Tokens', id) }; tokens(1).refresh()",
         "function tokens() { return remote('Tokens') } tokens().unref()",
         "const peers = { tokens: remote('Tokens') }; peers.tokens.refresh()",
         "class A { #tokens = remote('Tokens'); f() { this.#tokens.refresh() } }",
@@ -201,9 +202,12 @@ fn a_method_of_another_worker_does_not_make_timers_objects() {
     ] {
         let body = format!("if (name) {{ {call} }} return typeof setTimeout(() => {{}}, 5)");
         assert_eq!(evaluate(&body, ""), "number", "{call}");
-        let with_timer = format!("const extend = timer => timer.refresh(); {body}");
+        let with_timer = format!("const extend = service => service.refresh(); {body}");
         assert_eq!(evaluate(&with_timer, ""), "object", "{call}");
     }
+    let namesakes = "const later = () => setTimeout(() => {}, 5), it = later(); it.unref();
+        if (name) { const it = remote('Tokens') } return typeof it";
+    assert_eq!(evaluate(namesakes, ""), "object");
 }
 
 #[test]
