@@ -52,7 +52,7 @@ impl Gateway {
         )
     }
 
-    /// Returns the error for a feature of the latest semantics version. `subject` begins the sentence.
+    /// Returns the error for a feature of a later semantics version. `subject` begins the sentence.
     pub(crate) fn needs_upgrade(&self, subject: &str) -> GatewayError {
         let system = self.system();
         let remedy = if system.is_upgrade_held() {
@@ -61,8 +61,7 @@ impl Gateway {
             "finish the upgrade of all nodes and try again"
         };
         refused(format!(
-            "{subject} needs semantics version {}, but version {} is active; {remedy}",
-            vm::semantics::LATEST,
+            "{subject} needs a later semantics version, but version {} is active; {remedy}",
             system.semantics
         ))
     }

@@ -64,7 +64,10 @@ pub(in crate::http) async fn find(
             for (group, count) in found.groups {
                 *page.groups.entry(group).or_default() += count;
             }
-            let is_over = page.rows.len() >= limit || started.elapsed() > PAGE_TIMEOUT;
+            // Only a first page that reaches the end can tell that a worker is unknown.
+            let is_late =
+                (page.looked_at > 0 || found.next.is_some()) && started.elapsed() > PAGE_TIMEOUT;
+            let is_over = page.rows.len() >= limit || is_late;
             match found.next {
                 Some(last) if is_over => {
                     let key = last.key().unwrap_or_default();
