@@ -31,6 +31,8 @@ class Check:
     proof: str = ""
     # A pattern that the output must not have.
     forbidden: str | None = None
+    # A pattern whose matches in the output appear in the summary.
+    warning: str | None = None
     # Only ends a check that hangs, so that the others are still reported.
     timeout_seconds: float = 1800
 
@@ -43,6 +45,7 @@ class Result:
     log: Path | None = None
     seconds: float = 0
     cpu_seconds: float = 0
+    warnings: Sequence[str] = ()
 
 
 class Process:
@@ -69,16 +72,18 @@ class Process:
         if ended:
             self.child.returncode = os.waitstatus_to_exitcode(status)
             self.send(signal.SIGKILL)
-            return Result(self.check.name, self.failure(), self.log, seconds, usage.ru_utime + usage.ru_stime)
+            output = self.log.read_text(errors="replace")
+            warnings = re.findall(self.check.warning, output) if self.check.warning else []
+            cpu_seconds = usage.ru_utime + usage.ru_stime
+            return Result(self.check.name, self.failure(output), self.log, seconds, cpu_seconds, warnings)
         if seconds > self.check.timeout_seconds:
             self.stop()
             return Result(self.check.name, f"stopped after {seconds:.0f} s", self.log, seconds)
         return None
 
-    def failure(self) -> str | None:
+    def failure(self, output: str) -> str | None:
         if self.child.returncode != 0:
             return f"exit code {self.child.returncode}"
-        output = self.log.read_text(errors="replace")
         if not re.search(self.check.proof, output):
             return "it ran no test"
         if self.check.forbidden and (found := re.search(self.check.forbidden, output)):

@@ -62,6 +62,9 @@ def summarize(reports: list[Report], requested: list[str]) -> int:
         print(f"{report.suite:24}{report.seconds:5.0f} s, {report.cpu_seconds:5.0f} CPU-s   {totals(report.results)}")
     results = [result for report in reports for result in report.results]
     failures = [result for result in results if result.failure]
+    for result in results:
+        for warning in result.warnings:
+            print(f"WARNING: {result.name}: {warning}")
     # CI may show only the end of the output.
     for result in failures:
         print_failure(result, lines=6)
@@ -74,6 +77,8 @@ def summarize(reports: list[Report], requested: list[str]) -> int:
 
 def run(request: Request) -> int:
     progress = Progress(TARGET / "test-results.json", revision(request.options)) if request.is_resumable else None
+    if progress:
+        progress.start(request.suites)
     reports = []
     for name in request.suites:
         if progress and progress.has_passed(name):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import os
 from pathlib import Path
 
 from .checks import ROOT
@@ -12,8 +13,9 @@ from .tools import output_of
 
 
 def revision(options: Options) -> str:
-    """Identifies what is tested: the commit, and a hash of the uncommitted changes and the options."""
+    """Identifies what is tested: the commit, and a hash of the uncommitted changes, the options and the variables."""
     digest = hashlib.sha256(f"{options}{output_of('git', 'diff', '--binary', 'HEAD')}".encode())
+    digest.update(repr(sorted(item for item in os.environ.items() if item[0].startswith("TROUPE_"))).encode())
     untracked = output_of("git", "ls-files", "-z", "--others", "--exclude-standard").split("\0")
     for path in [*(ROOT / name for name in untracked), options.binary]:
         if path and path.is_file():
@@ -33,6 +35,11 @@ class Progress:
 
     def has_passed(self, suite: str) -> bool:
         return self.results.get(suite) == {"revision": self.revision, "passed": True}
+
+    def start(self, suites: list[str]) -> None:
+        """Begins a new run if the last one is complete."""
+        if all(self.has_passed(suite) for suite in suites):
+            self.results.clear()
 
     def record(self, suite: str, has_passed: bool) -> None:
         self.results[suite] = {"revision": self.revision, "passed": has_passed}

@@ -17,6 +17,9 @@ from .tools import CORES, TARGET, SetupError, cargo_executables, install, instal
 
 Suite = Callable[[Context], None]
 HOUR_SECONDS = 3600
+# The compatibility check prints these and still succeeds. It repeats a part whose nodes have stalled.
+SKIPPED = "skipped, because .*"
+REPEATED = "to be repeated because of .*"
 
 
 def script_tests(name: str, troupe: Path, directory: str) -> Check:
@@ -44,7 +47,8 @@ def released_check(name: str, troupe: Path, *options: str) -> Check:
     # Without openssl, the check would pass by skipping HTTPS, certificates, tokens and secrets.
     require("openssl")
     script = Path(os.environ.get("TROUPE_TEST_RELEASED", "tests/released"), "check.py")
-    return Check(name, ["python3", script, "--troupe", troupe, "--corrected=tests/released/corrected.txt", *options])
+    command: list[str | Path] = ["python3", script, "--troupe", troupe, "--corrected=tests/released/corrected.txt"]
+    return Check(name, [*command, *options], forbidden=SKIPPED, warning=REPEATED)
 
 
 def core(context: Context) -> None:
@@ -57,8 +61,7 @@ def core(context: Context) -> None:
     context.run(runner, *model_checks(troupe), *in_group(Group.IN_PROCESS, tests))
     sample = released_check("sample of the released data", troupe, "--quick")
     context.run_alone(
-        # The check repeats a part whose nodes have stalled, which must not count as a pass here.
-        dataclasses.replace(sample, forbidden="to be repeated because of .*"),
+        dataclasses.replace(sample, forbidden=f"{SKIPPED}|{REPEATED}"),
         Check("demo", [troupe, "demo"]),
         *in_group(Group.FAILOVER, tests),
     )

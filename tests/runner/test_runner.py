@@ -84,6 +84,9 @@ class RunnerTest(unittest.TestCase):
         self.assertTrue(Progress(path, "first").has_passed("lint"))
         self.assertFalse(Progress(path, "first").has_passed("sdk"))
         self.assertFalse(Progress(path, "second").has_passed("lint"))
+        complete = Progress(path, "first")
+        complete.start(["lint"])
+        self.assertFalse(complete.has_passed("lint"))
 
     def test_the_earlier_options_select_suites(self):
         self.assertEqual(read_request(["--quick"]).suites, ["lint", "unit"])

@@ -1,7 +1,6 @@
 //! Black-box tests of `troupe` processes through HTTP, the command line and the bus, with real NATS and Jaeger servers.
 //!
-//! Each test has its own processes. Run them with `cargo nextest`, which gives the whole machine to those that measure
-//! time or partition the network (see `.config/nextest.toml`).
+//! Each test has its own processes. Run them with `./test system`, which gives the whole machine to those that measure time.
 #![allow(clippy::unwrap_used)]
 
 mod async_workers;

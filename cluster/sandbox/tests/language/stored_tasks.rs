@@ -246,7 +246,7 @@ fn the_stored_ledger_decodes_and_continues() {
     );
 }
 
-/// Returns `short`, or `long` in `./test --long`.
+/// Returns `short`, or `long` in `./test fuzz`.
 fn count(short: u64, long: u64) -> u64 {
     std::env::var_os("TROUPE_TEST_SECONDS").map_or(short, |_| long)
 }

@@ -208,7 +208,7 @@ fn send_to_each(cluster: &Cluster, orders: std::ops::Range<usize>, more: &Value)
     });
 }
 
-/// Three unoptimized nodes on one machine are slow, so only `./test --long` sends all orders.
+/// Three unoptimized nodes on one machine are slow, so only `./test slow` sends all orders.
 fn async_order_count() -> usize {
     match std::env::var_os("TROUPE_TEST_SECONDS") {
         Some(_) => ORDERS,
