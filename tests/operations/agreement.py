@@ -35,14 +35,6 @@ EDITIONS_DIFFER = {
     "a retry with another random value is suspended": "edition 1 sends the other request with a new key",
     "a call that times out is retried while its handler runs": "edition 1 makes a new call in each try",
 }
-SHOWN_AS_WAITING = "a fork reports the real status of a run that is suspended at a step as `waiting`"
-# Expected failures. The other tools must agree on these cases, and an entry must be removed once their forks do.
-KNOWN_FORK_FAULTS = {
-    "a step without tries left uses its fallback, or suspends the run": SHOWN_AS_WAITING,
-    "reasons for a suspension": SHOWN_AS_WAITING,
-    "a cancelled workflow is undone and has no result": "a fork settles `resultOf` before the undos of that run",
-    "starts of a workflow": "a fork does not deliver a message that waited for the start of its workflow",
-}
 HEADING_OR_BLOCK = re.compile(r"^#+ (.*?)$|^```(\w+) ?(\S*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 SIMULATED_START_MS = 946_684_800_000
 FORKS_MAX = 4
@@ -231,17 +223,6 @@ def compare(tools: Tools, case: Case, directory: Path, counts: Counter[str]) -> 
     return expected, {tool: result for tool, result in results.items() if result != expected}
 
 
-def without_known_fault(case: Case, different: dict[str, object]) -> dict[str, object]:
-    """Removes the expected differences of forks, and reports it if there are none."""
-    if case.title not in KNOWN_FORK_FAULTS:
-        return different
-    others = {tool: result for tool, result in different.items() if not tool.startswith("fork")}
-    if others == different:
-        return {**others, "forks": "they agree; remove the case from `KNOWN_FORK_FAULTS`"}
-    print(f"expected failure: {case.title}: {KNOWN_FORK_FAULTS[case.title]}")
-    return others
-
-
 def test(testbed: Testbed) -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--troupe", type=Path, required=True)
@@ -256,7 +237,7 @@ def test(testbed: Testbed) -> None:
         for edition in case.editions:
             expected, different = compare(tools, case, tools.write(case, edition, f"c{number}-{edition}"), counts)
             outcomes.append(expected)
-            if different := without_known_fault(case, different):
+            if different:
                 problems.append(f"{case.title}, edition {edition}\n  run: {expected}\n  different: {different}")
         if not any(outcomes):
             problems.append(f"{case.title}: `troupe run` printed nothing in any edition")

@@ -70,7 +70,9 @@ pub(super) fn diverging(then: &PlaybackResult, now: &PlaybackResult) -> BTreeSet
 
 fn ends_alike(then: &FinalState, now: &FinalState) -> bool {
     match then.status {
-        Status::Waiting => now.status == Status::Waiting && then.states == now.states,
+        Status::Waiting | Status::Suspended => {
+            now.status == then.status && then.states == now.states
+        }
         ended => now.status == ended && then.result == now.result,
     }
 }

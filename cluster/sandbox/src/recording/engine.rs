@@ -87,8 +87,8 @@ pub(super) struct RunStart {
     pub(super) run: [u8; 16],
     /// For a restart: the states and counters carried over from the previous run.
     pub(super) carried_over: Option<(Vec<KeptState>, Counts)>,
-    /// For a run in progress: its snapshot, and its pending timers and subscriptions.
-    pub(super) in_progress: Option<(Bytes, Vec<Effect>)>,
+    /// For a run in progress: its snapshot, and the turn that restores its timers, subscriptions and status.
+    pub(super) in_progress: Option<(Bytes, TurnResult)>,
 }
 
 impl Runs {
@@ -193,7 +193,7 @@ impl Recorded {
             turns,
             carried_over: None,
             semantics_min: cluster::replay::oldest_semantics(self.is_standard(), self.edition()),
-            pending_effects: None,
+            restoring_turn: None,
             runs: Arc::clone(&self.runs),
         }
     }
@@ -264,7 +264,7 @@ impl Program for Recorded {
             return Some(Box::new(self.run(address.to_string(), Some(inner), run, 0)));
         };
         self.runs.shard_ids.lock().insert(start.run, run);
-        if let Some((snapshot, pending_effects)) = start.in_progress {
+        if let Some((snapshot, restoring_turn)) = start.in_progress {
             let worker = script::run(&self.program, &snapshot).ok()?;
             let inner = self.script.resume(&snapshot).ok()?;
             let mut run = self.run(
@@ -273,7 +273,7 @@ impl Program for Recorded {
                 start.run,
                 worker.counts().turns,
             );
-            run.pending_effects = Some(pending_effects);
+            run.restoring_turn = Some(restoring_turn);
             return Some(Box::new(run));
         }
         let Some((states, counts)) = start.carried_over else {
@@ -324,8 +324,8 @@ struct RecordedRun {
     semantics_min: Semantics,
     /// For a restarted run: the `withState` values carried over from the previous run.
     carried_over: Option<Vec<KeptState>>,
-    /// For a run resumed midway: the effects that restore its timers and subscriptions. They replace its first turn.
-    pending_effects: Option<Vec<Effect>>,
+    /// For a run resumed midway: the result that replaces its first turn.
+    restoring_turn: Option<TurnResult>,
     runs: Arc<Runs>,
 }
 
@@ -372,11 +372,8 @@ impl RecordedRun {
 
 impl Run for RecordedRun {
     fn turn(&mut self, input: &TurnInput, context: &Context<'_>) -> TurnResult {
-        if let Some(effects) = self.pending_effects.take() {
-            return TurnResult {
-                effects,
-                ..TurnResult::waiting()
-            };
+        if let Some(turn) = self.restoring_turn.take() {
+            return turn;
         }
         let Some(inner) = &mut self.inner else {
             return TurnResult::waiting();
@@ -474,7 +471,7 @@ impl Run for RecordedRun {
             turns: self.turns,
             semantics_min: self.semantics_min,
             carried_over: self.carried_over.clone(),
-            pending_effects: self.pending_effects.clone(),
+            restoring_turn: self.restoring_turn.clone(),
             runs: Arc::clone(&self.runs),
         })
     }

@@ -14,7 +14,9 @@ use vm::{CallId, Data, Program, Worker};
 
 use super::comparison::diverging;
 use super::engine::{Runs, timers_of};
-use super::forked_instance::{ForkedInstance, LaterInput, Replacement, accepted_calls, run_starts};
+use super::forked_instance::{
+    ForkedInstance, LaterInput, Replacement, accepted_calls, run_starts, waits_for_operator,
+};
 use super::replay::Replay;
 use super::replies::{ExternalCall, RecordedReplies};
 use super::results::{Emitted, FinalState, PlaybackResult, emitted, states};
@@ -117,7 +119,9 @@ impl ForkSetup {
             if !has_history {
                 forked.then.instances.retain(is_other);
             }
-            match end {
+            let stays_ended = loaded.ended_workflow.is_some()
+                && !simulation.runs.started.lock().contains(&loaded.instance);
+            match end.filter(|_| !stays_ended) {
                 None if has_history => drop(forked.absent.insert(loaded.instance.clone())),
                 None => forked.now.instances.retain(is_other),
                 Some(_) => {}
@@ -198,47 +202,10 @@ impl ForkSetup {
     fn then(&self, forked: &mut ForkResult) -> Result<Recording, RecordingError> {
         let mut steps = Vec::new();
         for loaded in &self.loaded {
-            let programs = |_: &Step, _: &str| Some(Arc::clone(&loaded.program));
-            let mut replay = Replay::new(&programs);
-            if let Some(worker) = &loaded.worker {
-                replay.resume(&loaded.instance, &loaded.program, worker.clone());
-            }
-            let (mut status, mut result) = (Status::Waiting, Data::Undefined);
-            for later in &loaded.later {
-                let mut step = later.step.clone();
-                let done = replay.step(&step)?;
-                (status, result) = match &done.outcome {
-                    Outcome::Completed(value) => (
-                        Status::Completed,
-                        value.data().map_err(RecordingError::Unreadable)?,
-                    ),
-                    Outcome::Failed { code, .. } if code == vm::CANCELLED => {
-                        (Status::Cancelled, Data::Undefined)
-                    }
-                    _ if later.is_idle_end => (Status::Completed, Data::Undefined),
-                    _ => (replay.status(&loaded.instance), Data::Undefined),
-                };
-                (step.outcome, step.sent) = (done.outcome, done.sent);
-                steps.push(step);
-            }
-            let status = loaded.ended_as.unwrap_or(status);
-            let found = replay.worker(&loaded.instance);
-            forked.then.instances.push(FinalState {
-                instance: loaded.instance.clone(),
-                status,
-                result,
-                error: None,
-                // Match the fork, in which a cancelled command tree has no state.
-                states: found
-                    .filter(|(run, program)| {
-                        status != Status::Cancelled
-                            || program
-                                .worker(run.name())
-                                .is_some_and(vm::WorkerDefinition::is_async)
-                    })
-                    .map(|(worker, program)| states(worker, program))
-                    .unwrap_or_default(),
-            });
+            forked
+                .then
+                .instances
+                .push(replay_history(loaded, &mut steps)?);
         }
         steps.sort_by_key(|step| step.time);
         for step in &steps {
@@ -286,11 +253,13 @@ impl ForkSetup {
         let is_simulated = |text: &str| names.contains(text) || runs.instances.contains(text);
         let mut replies = RecordedReplies::of(&self.with_changes(recording), &is_simulated)?;
         replies.remove_overridden(&self.reply_overrides);
-        let mut inputs: Vec<Step> = self
-            .loaded
-            .iter()
-            .flat_map(|loaded| self.inputs(loaded, &is_simulated))
-            .collect();
+        // Within one millisecond, a workflow must start before its starter gets the recorded confirmation.
+        let mut recipients = Vec::from_iter(&self.loaded);
+        recipients.sort_by_key(|loaded| !loaded.has_start_in_flight());
+        let mut inputs = self.repeated_result_requests();
+        for loaded in recipients {
+            inputs.extend(self.inputs(loaded, &is_simulated));
+        }
         // Inputs are popped from the end, and inputs of the same millisecond must keep their order.
         inputs.sort_by_key(|step| step.time);
         inputs.reverse();
@@ -387,12 +356,12 @@ impl ForkSetup {
                 }
                 // Skip recorded idle timeouts, because the sandbox runs its own idle timer.
                 Input::End | Input::Cancel if later.is_idle_end => false,
-                // A simulated parent sends its own kill or cancellation, so skip the recorded one.
-                Input::End | Input::Cancel => match &later.stopped_by {
+                Input::Start { .. } if !later.is_external_start => false,
+                // A simulated instance sends its own start, kill or cancellation, so skip the recorded one.
+                Input::Start { .. } | Input::End | Input::Cancel => match &later.requested_by {
                     Some(by) if is_simulated(by) => later.was_sent,
                     _ => self.is_live || later.was_sent,
                 },
-                Input::Start { .. } => later.is_external_start && (self.is_live || later.was_sent),
                 Input::Restart { .. } | Input::Timer { .. } => false,
             }
         };
@@ -431,7 +400,7 @@ impl ForkSetup {
         runs
     }
 
-    fn message(&self, to: &str, message: &Data) -> Step {
+    pub(super) fn message(&self, to: &str, message: &Data) -> Step {
         // The result of the fork should show the reply of a class, which replies only to a client that waits.
         let name = to.split('/').next().unwrap_or_default();
         let loaded = self.loaded.iter().find(|loaded| loaded.instance == to);
@@ -457,6 +426,63 @@ impl ForkSetup {
             id: MessageId([0; 16]),
         }
     }
+}
+
+/// Replays the history of an instance after the fork point, adds it to `steps`, and returns the final state.
+fn replay_history(
+    loaded: &ForkedInstance,
+    steps: &mut Vec<Step>,
+) -> Result<FinalState, RecordingError> {
+    let programs = |_: &Step, _: &str| Some(Arc::clone(&loaded.program));
+    let mut replay = Replay::new(&programs);
+    if let Some(worker) = &loaded.worker {
+        replay.resume(&loaded.instance, &loaded.program, worker.clone());
+    }
+    let (mut status, mut result) = (Status::Waiting, Data::Undefined);
+    for later in &loaded.later {
+        let mut step = later.step.clone();
+        let done = replay.step(&step)?;
+        let is_method =
+            matches!(step.input, Input::Message { .. }) && !step.input.is_from_operator();
+        (status, result) = match &done.outcome {
+            Outcome::Completed(value) => (
+                Status::Completed,
+                value.data().map_err(RecordingError::Unreadable)?,
+            ),
+            Outcome::Failed { code, .. } if code == vm::CANCELLED => {
+                (Status::Cancelled, Data::Undefined)
+            }
+            _ if later.is_idle_end => (Status::Completed, Data::Undefined),
+            // A concurrent method of a suspended actor runs without ending the suspension.
+            _ if status == Status::Suspended && is_method => (status, Data::Undefined),
+            _ => (replay.status(&loaded.instance), Data::Undefined),
+        };
+        (step.outcome, step.sent) = (done.outcome, done.sent);
+        steps.push(step);
+    }
+    let found = replay.worker(&loaded.instance);
+    if status == Status::Waiting
+        && found.is_some_and(|(worker, program)| waits_for_operator(worker, program))
+    {
+        status = Status::Suspended;
+    }
+    let status = loaded.ended_as.unwrap_or(status);
+    Ok(FinalState {
+        instance: loaded.instance.clone(),
+        status,
+        result,
+        error: None,
+        // Match the fork, in which a cancelled command tree has no state.
+        states: found
+            .filter(|(run, program)| {
+                status != Status::Cancelled
+                    || program
+                        .worker(run.name())
+                        .is_some_and(vm::WorkerDefinition::is_async)
+            })
+            .map(|(worker, program)| states(worker, program))
+            .unwrap_or_default(),
+    })
 }
 
 /// If `step` grants a concurrency permit (`limit` option) to the waiting run, clears its sender. Otherwise the

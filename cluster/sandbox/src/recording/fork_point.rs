@@ -10,7 +10,7 @@ use crate::Sandbox;
 use crate::driver::Links;
 
 impl ForkSetup {
-    /// Starts the instances that were running at the fork point.
+    /// Starts the instances that were running at the fork point, and restores the workflows that had ended.
     pub(super) fn restore(
         &self,
         sandbox: &mut Sandbox<CallCollector>,
@@ -18,6 +18,10 @@ impl ForkSetup {
         for loaded in &self.loaded {
             // The instance may run a different program than its name is routed to.
             sandbox.deploy(&loaded.program, &[])?;
+            if let Some(ended) = &loaded.ended_workflow {
+                let input = ended.worker.config().clone();
+                sandbox.start(&loaded.program, &address(&loaded.instance)?, input)?;
+            }
             if let Some(worker) = &loaded.worker {
                 let outbox = worker.outbox().map(ToString::to_string);
                 self.start(sandbox, loaded, Data::Undefined, outbox.as_deref())?;
@@ -85,6 +89,10 @@ impl ForkSetup {
             loaded.worker.as_ref().is_some_and(|run| run.holds(call))
                 || is_live && self.caller_of(loaded).is_some_and(|(_, it)| it == call)
                 || loaded.receives(call)
+                || loaded
+                    .result_requests
+                    .iter()
+                    .any(|it| it.call == call && self.has_workflow(it))
         })
     }
 }

@@ -70,15 +70,7 @@ fn fork_after(step: usize) -> ForkSetup {
         .filter_map(|(number, record)| step_of(&job, *number, record).unwrap());
     let mut steps: Vec<Step> = steps.collect();
     assert_eq!(steps.len(), 6);
-    let later = steps.split_off(step).into_iter().map(|step| LaterInput {
-        step,
-        was_sent: false,
-        replacement: Replacement::Same,
-        is_idle_end: false,
-        is_external_start: false,
-        stopped_by: None,
-        waited_ms: 0,
-    });
+    let later = steps.split_off(step).into_iter().map(unchanged_input);
     let programs = |_: &Step, _: &str| Some(Arc::clone(&program));
     let mut replay = Replay::new(&programs);
     for step in &steps {
@@ -96,6 +88,8 @@ fn fork_after(step: usize) -> ForkSetup {
             mailbox: Vec::new(),
             watcher: None,
             ended_as: None,
+            ended_workflow: None,
+            result_requests: Vec::new(),
             last_active_ms: None,
             later: later.collect(),
         }],
@@ -165,4 +159,16 @@ fn an_instance_that_started_after_a_later_deploy_runs_the_program_of_the_fork_po
     });
     let forked = setup.run().unwrap();
     assert_eq!(forked.now.instances[1].states[0].1.to_json(), "[]");
+}
+
+fn unchanged_input(step: Step) -> LaterInput {
+    LaterInput {
+        step,
+        was_sent: false,
+        replacement: Replacement::Same,
+        is_idle_end: false,
+        is_external_start: false,
+        requested_by: None,
+        waited_ms: 0,
+    }
 }

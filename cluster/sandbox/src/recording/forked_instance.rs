@@ -3,14 +3,18 @@
 use std::sync::Arc;
 
 use cluster::Body;
-use cluster::engine::{Effect, Target};
+use cluster::engine::{Effect, Target, TurnResult};
+use cluster::record::Failure;
 use transport::Address;
 use vm::{CallId, Data, Program, Worker};
 
 use super::engine::RunStart;
-use super::{Input, RecordedValue, Step};
+use super::{EndedWorkflow, Input, RecordedValue, ResultRequest, Step};
 use crate::Status;
 use crate::event::data;
+
+/// The error code of a run that was suspended before the fork point. It is no new failure.
+pub(super) const STILL_SUSPENDED: &str = cluster::codes::NOT_RESUMED;
 
 /// An instance at the fork point, and its later history.
 #[derive(Clone)]
@@ -25,6 +29,10 @@ pub struct ForkedInstance {
     pub watcher: Option<Address>,
     /// How it has ended, if its last step is among `later`. Steps alone do not show that a restart or an undo gave up.
     pub ended_as: Option<Status>,
+    /// Its run, if it is a workflow that had ended before the fork point.
+    pub ended_workflow: Option<EndedWorkflow>,
+    /// Its calls of `resultOf` that were open at the fork point.
+    pub result_requests: Vec<ResultRequest>,
     /// For a run with an idle timeout, the times of its last input and of its last step before the fork point.
     pub last_active_ms: Option<(u64, u64)>,
     /// The pending timers at the fork point, as (timer number, due time in milliseconds since 1970).
@@ -70,10 +78,10 @@ pub struct LaterInput {
     pub replacement: Replacement,
     /// Whether the input is an idle timeout. `step` cannot show this: it stores idle timeouts and kills as `End`.
     pub is_idle_end: bool,
-    /// Whether the input is a start that a client or a schedule requested, so that nothing in the fork causes it.
+    /// Whether the input is an explicit start, as opposed to one by a spawn or by a first message.
     pub is_external_start: bool,
-    /// The instance that has requested this cancellation or kill, as `NAME/KEY`.
-    pub stopped_by: Option<String>,
+    /// The instance that has requested this cancellation, kill or start of a workflow, as `NAME/KEY`.
+    pub requested_by: Option<String>,
     /// The time that the input spent in the mailbox. The fork receives it that much earlier than its step.
     pub waited_ms: u64,
 }
@@ -142,14 +150,36 @@ fn pending_effects(loaded: &ForkedInstance) -> Vec<Effect> {
     timers.chain(sources).collect()
 }
 
-/// Returns the runs of an instance: the one in progress, then those that started later.
+/// Returns whether a step waits for an operator. The turn that began the wait has succeeded, but suspended the run.
+pub(super) fn waits_for_operator(worker: &Worker, program: &Program) -> bool {
+    let waits = worker.open_waits(program);
+    waits.iter().any(|wait| wait.waits_for == "an operator")
+}
+
+/// Returns the turn after which the sandbox's shard has the run as it was at the fork point.
+fn restoring_turn(loaded: &ForkedInstance, worker: &Worker) -> TurnResult {
+    let mut turn = TurnResult::waiting();
+    if let Some(ended) = &loaded.ended_workflow {
+        turn.end = ended.end.clone();
+        return turn;
+    }
+    turn.effects = pending_effects(loaded);
+    if waits_for_operator(worker, &loaded.program) {
+        let reason = "a step was waiting for an operator at the fork point";
+        turn.remarks.needs_operator = Some(Failure::new(STILL_SUSPENDED, reason));
+    }
+    turn
+}
+
+/// Returns the runs of an instance: the one at the fork point, then those that started later.
 pub(super) fn run_starts(loaded: &ForkedInstance) -> Vec<RunStart> {
-    let first = loaded.worker.as_ref().map(|worker| RunStart {
+    let ended = loaded.ended_workflow.as_ref().map(|ended| &ended.worker);
+    let first = loaded.worker.as_ref().or(ended).map(|worker| RunStart {
         run: worker.identity().run,
         carried_over: None,
         in_progress: Some((
             worker.encode(&loaded.program).into(),
-            pending_effects(loaded),
+            restoring_turn(loaded, worker),
         )),
     });
     let later = loaded.later.iter().map(|later| &later.step);

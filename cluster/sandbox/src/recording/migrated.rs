@@ -141,6 +141,8 @@ impl MigratedWorker {
             mailbox: Vec::new(),
             watcher: None,
             ended_as: None,
+            ended_workflow: None,
+            result_requests: Vec::new(),
             last_active_ms: None,
             later: later.into_iter().map(unchanged_input).collect(),
         });
@@ -201,7 +203,7 @@ fn unchanged_input(step: Step) -> LaterInput {
         replacement: Replacement::Same,
         is_idle_end: false,
         is_external_start: false,
-        stopped_by: None,
+        requested_by: None,
         waited_ms: 0,
     }
 }

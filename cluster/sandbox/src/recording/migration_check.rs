@@ -15,6 +15,7 @@ use vm::migration::{
 use vm::{Limits, Program, ProgramHash, ScriptError, TurnContext, Worker, codes};
 
 use super::difference::step_difference;
+use super::forked_instance::STILL_SUSPENDED;
 use super::migrated::MigratedWorker;
 use super::replay::Replay;
 use super::replies::ExternalCall;
@@ -340,6 +341,7 @@ impl MigrationCheck<'_> {
         }
         let step = steps[one.after].step;
         let errors = simulation.events().iter().filter_map(|event| match event {
+            Event::Suspended { error, .. } if error.code == STILL_SUSPENDED => None,
             Event::Failed { worker, error, .. } | Event::Suspended { worker, error, .. } => {
                 Some((worker, error))
             }

@@ -18,6 +18,7 @@ mod fork_point;
 #[cfg(test)]
 mod fork_tests;
 mod fork_warnings;
+mod fork_workflows;
 mod forked_instance;
 mod in_progress;
 mod late_start;
@@ -50,6 +51,7 @@ pub use comparison::Comparison;
 pub use difference::Difference;
 pub use file::{read, write};
 pub use fork::{ForkResult, ForkSetup};
+pub use fork_workflows::{EndedWorkflow, ResultRequest};
 pub use forked_instance::{ForkedInstance, LaterInput, Replacement, Subscription};
 pub use in_progress::RunInProgress;
 pub use late_start::{late_start, resumed_start};
@@ -301,6 +303,11 @@ impl Input {
             Input::Restart { in_progress, .. } => in_progress.as_deref(),
             _ => None,
         }
+    }
+
+    /// Returns whether this is the decision of an operator, such as the one with which a run is resumed.
+    fn is_from_operator(&self) -> bool {
+        self.from() == Some(vm::reserved::OPERATOR)
     }
 
     /// Returns the sender, or `None` for clients, timers, starts and ends.

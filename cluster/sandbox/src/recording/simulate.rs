@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use cluster::dispatch::RequestEvent;
-use cluster::engine::script;
+use cluster::engine::{TurnResult, script};
 use cluster::query;
-use cluster::record::{InstanceStatus, KeptState};
+use cluster::record::{DisplayStatus, InstanceStatus, KeptState};
 use cluster::{Body, ShardError};
 use parking_lot::Mutex;
 use transport::{Address, Namespace};
@@ -269,6 +269,9 @@ impl Simulation {
             Input::Start { config, .. } | Input::Restart { config, .. } => {
                 return self.start(&to, data(config)?);
             }
+            Input::Message { message, .. } if self.is_resumption(&to, &step.input)? => {
+                return Ok(self.sandbox.decide(&to, None, Some(data(message)?))?);
+            }
             Input::Message {
                 from,
                 message,
@@ -320,6 +323,15 @@ impl Simulation {
             body: data(message)?,
             intent,
         })?)
+    }
+
+    /// Returns whether an input resumes a suspended run. As a message, it would only wait in the mailbox.
+    fn is_resumption(&self, instance: &Address, input: &Input) -> Result<bool, RecordingError> {
+        if !input.is_from_operator() {
+            return Ok(false);
+        }
+        let view = self.view(instance)?;
+        Ok(view.is_some_and(|view| view.display_status() == DisplayStatus::Suspended))
     }
 
     /// Starts an instance, unless a spawn or a message has already started it.
@@ -419,7 +431,11 @@ fn runs(
         let mut in_progress = None;
         if let (Some(run), Some((worker, program))) = (step.input.in_progress(), replayed) {
             let effects = run.pending_effects(replay.timers(&step.of))?;
-            in_progress = Some((worker.encode(program).into(), effects));
+            let turn = TurnResult {
+                effects,
+                ..TurnResult::waiting()
+            };
+            in_progress = Some((worker.encode(program).into(), turn));
             runs.pending_calls.extend(worker.calls());
         }
         if let Input::Start { worker, .. } | Input::Restart { worker, .. } = &step.input {

@@ -43,15 +43,7 @@ fn an_unchanged_fork_equals_history() {
         let programs = |_: &sandbox::recording::Step, _: &str| Some(Arc::clone(&program));
         let mut replay = sandbox::recording::Replay::new(&programs);
         replay.step(&start).unwrap();
-        let later = steps.map(|step| LaterInput {
-            step,
-            was_sent: false,
-            replacement: Replacement::Same,
-            is_idle_end: false,
-            is_external_start: false,
-            stopped_by: None,
-            waited_ms: 0,
-        });
+        let later = steps.map(unchanged_input);
         let instance = ForkedInstance {
             instance: "Main/1".to_owned(),
             program: Arc::clone(&program),
@@ -61,6 +53,8 @@ fn an_unchanged_fork_equals_history() {
             mailbox: Vec::new(),
             watcher: None,
             ended_as: None,
+            ended_workflow: None,
+            result_requests: Vec::new(),
             last_active_ms: None,
             later: later.collect(),
         };
@@ -74,5 +68,17 @@ fn an_unchanged_fork_equals_history() {
             fork.run().unwrap().diverging().is_empty(),
             "{edition} {options}"
         );
+    }
+}
+
+fn unchanged_input(step: sandbox::recording::Step) -> LaterInput {
+    LaterInput {
+        step,
+        was_sent: false,
+        replacement: Replacement::Same,
+        is_idle_end: false,
+        is_external_start: false,
+        requested_by: None,
+        waited_ms: 0,
     }
 }

@@ -84,7 +84,7 @@ impl Inspection {
                     replacement: Replacement::Same,
                     is_idle_end: false,
                     is_external_start: false,
-                    stopped_by: None,
+                    requested_by: None,
                     waited_ms: 0,
                     step: recording::step_of_message(&message),
                 });
@@ -125,14 +125,22 @@ impl Inspection {
             // If the next message caused this run to start, use that message's send time for the start too.
             let next = steps.get(at + 1).map(|(_, next)| &next.stamp);
             let next = next.filter(|next| begins.is_some() && record.stamp.cause == Some(next.id));
-            let stamp = next.unwrap_or(&record.stamp);
+            let request = match next {
+                None => self.start_request(of, record).await?,
+                Some(_) => None,
+            };
+            let request = request.as_ref();
+            let starter = request.and_then(|it| it.from.as_ref()).map(plain);
+            let stamp = next
+                .or(request.map(|it| &it.stamp))
+                .unwrap_or(&record.stamp);
             if let Some(step) = recording::step_of(of, *number, record)? {
                 later.push(LaterInput {
                     was_sent: self.was_sent(stamp, cut).await?,
                     replacement: Replacement::Same,
                     is_idle_end: is_idle_end(record),
                     is_external_start: next.is_none() && !is_generated(of),
-                    stopped_by: stopped_by(record),
+                    requested_by: starter.or_else(|| stopped_by(record)),
                     waited_ms: waited_ms(record, &queued),
                     step,
                 });
@@ -189,7 +197,7 @@ pub(super) fn attribute_overdue_kill(later: &mut [LaterInput]) {
     let mut own = earlier.iter().filter(|it| it.step.run == kill.step.run);
     match own.rfind(|it| it.step.input == Input::Cancel) {
         Some(cancel) => {
-            kill.stopped_by.clone_from(&cancel.stopped_by);
+            kill.requested_by.clone_from(&cancel.requested_by);
             (kill.was_sent, kill.is_idle_end) = (cancel.was_sent, cancel.is_idle_end);
         }
         None => kill.was_sent = true,

@@ -11,6 +11,7 @@ use vm::options::{RestartFrom, RestartPolicy};
 use vm::worker::Phase;
 
 use super::inputs::attribute_overdue_kill;
+use super::workflows::ended_workflow;
 use super::{Cut, LATER_MAX, plain};
 use crate::gateway::queries::Links;
 use crate::gateway::replaying::program_of;
@@ -19,7 +20,7 @@ use crate::inspection::recordings::Part;
 use crate::inspection::{HistoryPoint, Inspection};
 
 /// The number of steps per read when history is searched backwards.
-const PAGE: u64 = 64;
+pub(super) const PAGE: u64 = 64;
 
 impl Inspection {
     /// Reconstructs an instance at the fork point; `None` if it did not exist.
@@ -80,6 +81,10 @@ impl Inspection {
             instance: plain(address),
             later,
             ended_as: ends_later.then_some(status),
+            ended_workflow: ended_workflow(&shown.view, &program, worker.as_ref(), after),
+            result_requests: self
+                .result_requests(address, &program, worker.as_ref(), after)
+                .await?,
             watcher: self.watcher(address).await?,
             mailbox: self.mailbox(address, cut).await?,
             last_active_ms: self.last_active_ms(address, &program, after).await?,
@@ -123,7 +128,7 @@ impl Inspection {
     }
 
     /// Returns the retained steps among the [`PAGE`] steps up to `last`.
-    async fn page_until(
+    pub(super) async fn page_until(
         &self,
         of: &Address,
         last: u64,

@@ -4,6 +4,7 @@
 
 mod inputs;
 mod loading;
+mod workflows;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
