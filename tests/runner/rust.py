@@ -24,6 +24,7 @@ class Group(Enum):
     SYSTEM_ALONE = auto()
     SYSTEM = auto()
     PLATFORM = auto()
+    PROPERTIES = auto()
     IN_PROCESS = auto()
 
 
@@ -80,6 +81,22 @@ PATTERNS = {
     ],
     Group.SYSTEM: [*(f"/{target} " for target in SYSTEM_TARGETS), "tests/unit services::", "tests/unit nats_client::"],
     Group.PLATFORM: ["tests/suites differential::", "tests/suites packages::", "tests/suites types::"],
+    Group.PROPERTIES: [
+        "compiler/language limits::large_",
+        "compiler/unit fuzz::",
+        "compiler/unit tests::resume::",
+        "language::snapshots::",
+        "tracing_changes_no_result",
+        # The generated programs of editions 1 and 2.
+        "tests/suites side_effects::",
+        "payments::edition_",
+        "no_run_of_an_earlier_edition_moves_wrongly",
+        # These test the oracles and generators of other tests.
+        "simulation::runs_apply_every_kind_of_command",
+        "simulation::seeded_bugs_are_caught",
+        "simulation::the_ledger_shows",
+        "::the_oracle_finds",
+    ],
 }
 
 # The tests that try new seeds for TROUPE_TEST_SECONDS, or larger sizes if it is set.

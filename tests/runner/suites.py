@@ -68,8 +68,14 @@ def core(context: Context) -> None:
 
 
 def unit(context: Context) -> None:
-    """The Rust tests of the default suite that start no nodes."""
-    context.run(*in_group(Group.IN_PROCESS, build_tests(*in_process_targets(), with_unit_tests=True)))
+    """The Rust tests of `core` and `properties` that start no nodes."""
+    tests = build_tests(*in_process_targets(), with_unit_tests=True)
+    context.run(*in_group(Group.PROPERTIES, tests), *in_group(Group.IN_PROCESS, tests))
+
+
+def properties(context: Context) -> None:
+    """Damaged and oversized inputs, generated programs of earlier editions, and the tests of the oracles."""
+    context.run(*in_group(Group.PROPERTIES, build_tests(*in_process_targets(), with_unit_tests=True)))
 
 
 def runtime(context: Context) -> None:
@@ -110,7 +116,8 @@ def system(context: Context) -> None:
     troupe = context.troupe_with_launcher()
     tests = build_tests(*SYSTEM_TARGETS, with_unit_tests=True)
     agreement = Check("agreement of the tools", ["python3", "tests/operations/agreement.py", "--troupe", troupe])
-    context.run(agreement, *in_group(Group.SYSTEM, tests))
+    # These tests spend part of their time waiting, and their nodes tolerate a busy machine.
+    context.run(agreement, *in_group(Group.SYSTEM, tests), jobs=CORES * 3 // 2)
     context.run_alone(*in_group(Group.SYSTEM_ALONE, tests))
 
 
@@ -276,6 +283,7 @@ SUITES: dict[str, Suite] = {
     "unit": unit,
     "runtime": runtime,
     "lint": lint,
+    "properties": properties,
     "platform": platform,
     "system": system,
     "partitions": partitions,

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum, ValueHint, value_parser};
 
-use crate::edition::Edition;
+use crate::workers::Edition;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -10,7 +10,6 @@ mod chart;
 mod compare;
 mod distribution;
 mod drive;
-mod edition;
 mod layout;
 mod machine;
 mod measure;
@@ -28,12 +27,13 @@ mod servers;
 mod stats;
 mod traffic;
 mod work;
+mod workers;
 
 pub use arguments::{BenchArguments, Fault, OutputFormat, Work};
-pub use edition::Edition;
 pub use machine::Machine;
 pub use report::{Figure, Latencies, OperationCosts, Ratio, Report, Row};
 pub use traffic::{Client, Reply};
+pub use workers::Edition;
 
 use futures::future::LocalBoxFuture;
 use mode::{

@@ -6,8 +6,8 @@ use anyhow::Context;
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
 
-use super::edition::Edition;
 use super::machine::Machine;
+use super::workers::Edition;
 
 /// All results of one run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -12,8 +12,8 @@ use hyper::Method;
 use namespaces::Network;
 use tempfile::TempDir;
 
-use super::edition::{Edition, Script};
 use super::process::{Nats, Process, free_port};
+use super::workers::{Edition, Script};
 use crate::arguments::BenchArguments;
 use crate::layout::Layout;
 use crate::traffic::{Client, Connection};

@@ -2,30 +2,9 @@
 //!
 //! The history of the workflow does not have them, so a fork takes them from the history of the caller.
 
-use cluster::engine::End;
-use vm::{CallId, Data, Worker};
+use vm::CallId;
 
-use super::{Call, ForkSetup, ForkedInstance, Input, RecordedValue, Step};
-
-/// A workflow that had ended at the fork point. Its shard still answers `start` and `resultOf`.
-#[derive(Clone)]
-pub struct EndedWorkflow {
-    /// The final VM state, which has the input.
-    pub worker: Worker,
-    /// How the run ended.
-    pub end: End,
-}
-
-/// A call of `resultOf` that was open at the fork point.
-#[derive(Clone, Debug)]
-pub struct ResultRequest {
-    /// The awaited workflow, as `NAME/KEY`.
-    pub workflow: String,
-    /// The id of the call.
-    pub call: CallId,
-    /// The body of the request.
-    pub message: Data,
-}
+use super::{Call, ForkSetup, ForkedInstance, Input, RecordedValue, ResultRequest, Step};
 
 impl ForkedInstance {
     /// Returns whether a worker's request to start this workflow was in flight at the fork point.

@@ -3,18 +3,38 @@
 use std::sync::Arc;
 
 use cluster::Body;
-use cluster::engine::{Effect, Target, TurnResult};
+use cluster::engine::{Effect, End, Target, TurnResult};
 use cluster::record::Failure;
 use transport::Address;
 use vm::{CallId, Data, Program, Worker};
 
 use super::engine::RunStart;
-use super::{EndedWorkflow, Input, RecordedValue, ResultRequest, Step};
+use super::{Input, RecordedValue, Step};
 use crate::Status;
 use crate::event::data;
 
 /// The error code of a run that was suspended before the fork point. It is no new failure.
 pub(super) const STILL_SUSPENDED: &str = cluster::codes::NOT_RESUMED;
+
+/// A workflow that had ended at the fork point. Its shard still answers `start` and `resultOf`.
+#[derive(Clone)]
+pub struct EndedWorkflow {
+    /// The final VM state, which has the input.
+    pub worker: Worker,
+    /// How the run ended.
+    pub end: End,
+}
+
+/// A call of `resultOf` that was open at the fork point.
+#[derive(Clone, Debug)]
+pub struct ResultRequest {
+    /// The awaited workflow, as `NAME/KEY`.
+    pub workflow: String,
+    /// The id of the call.
+    pub call: CallId,
+    /// The body of the request.
+    pub message: Data,
+}
 
 /// An instance at the fork point, and its later history.
 #[derive(Clone)]

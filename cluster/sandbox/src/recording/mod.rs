@@ -51,8 +51,9 @@ pub use comparison::Comparison;
 pub use difference::Difference;
 pub use file::{read, write};
 pub use fork::{ForkResult, ForkSetup};
-pub use fork_workflows::{EndedWorkflow, ResultRequest};
-pub use forked_instance::{ForkedInstance, LaterInput, Replacement, Subscription};
+pub use forked_instance::{
+    EndedWorkflow, ForkedInstance, LaterInput, Replacement, ResultRequest, Subscription,
+};
 pub use in_progress::RunInProgress;
 pub use late_start::{late_start, resumed_start};
 pub use migration_check::{BlockedWait, MigrationFailure, MigrationOptions, MigrationReport};

@@ -11,8 +11,7 @@ use hyper::Method;
 use tokio::task::JoinSet;
 
 use crate::arguments::{BenchArguments, Work};
-use crate::drive::drive;
-use crate::edition::Edition;
+use crate::drive::{Job, drive};
 use crate::pace::Load;
 use crate::report::{Figure, Row};
 use crate::rounds::{check, measure, prepare};
@@ -20,6 +19,7 @@ use crate::servers::Servers;
 use crate::stats::ClientStats;
 use crate::traffic::{Client, Reply};
 use crate::work::adds::Adds;
+use crate::workers::Edition;
 
 /// The default requests per second. The rate is far below capacity, so that latencies do not include queueing.
 const RATE: u64 = 1_000;
@@ -37,6 +37,22 @@ struct BackgroundProgress {
     bytes: AtomicU64,
 }
 
+/// Creates every counter, so that there is data to back up or scan.
+async fn create_counters(
+    servers: &Servers,
+    arguments: &BenchArguments,
+    family: &'static str,
+) -> anyhow::Result<Arc<Job<Adds>>> {
+    let adds = Adds::new(arguments.edition, "add", family, arguments.workers);
+    let job = prepare(servers, adds).await?;
+    let each = Load {
+        count: Some(arguments.workers),
+        ..Load::closed(CLIENTS, BACKUP_TIMEOUT)
+    };
+    drive(&job, servers, &each, &Arc::new(ClientStats::new())).await?;
+    Ok(job)
+}
+
 pub(crate) async fn beside(
     servers: &Servers,
     arguments: &BenchArguments,
@@ -47,17 +63,7 @@ pub(crate) async fn beside(
         Work::Query => ("a query over all workers", "q"),
         _ => ("values of 8 MiB", "l"),
     };
-    let job = prepare(
-        servers,
-        Adds::new(arguments.edition, "add", family, arguments.workers),
-    )
-    .await?;
-    // Create every counter first, so that there is data to back up or scan.
-    let each = Load {
-        count: Some(arguments.workers),
-        ..Load::closed(CLIENTS, BACKUP_TIMEOUT)
-    };
-    drive(&job, servers, &each, &Arc::new(ClientStats::new())).await?;
+    let job = create_counters(servers, arguments, family).await?;
     servers.deploy(&[arguments.edition.scripts().blob]).await?;
     let clients = arguments.clients.first().copied().unwrap_or(CLIENTS);
     let load = Load {

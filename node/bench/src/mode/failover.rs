@@ -52,12 +52,8 @@ pub(crate) async fn failover(
     output: Output,
 ) -> anyhow::Result<(Vec<Row>, Vec<Figure>)> {
     let name = format!("add, {} × {}", arguments.kills, label(arguments));
-    let job = Job::new(Adds::new(
-        arguments.edition,
-        &name,
-        "failover",
-        arguments.workers,
-    ));
+    let adds = Adds::new(arguments.edition, &name, "failover", arguments.workers);
+    let job = Job::new(adds);
     servers.deploy(&job.work.scripts()).await?;
     let watch = Duration::from_secs(arguments.watch);
     let hangs = !arguments.planned && arguments.fault != Fault::Kill;

@@ -13,7 +13,6 @@ use super::migrate::{MIGRATION_TIMEOUT, migrate_all};
 use super::start::populate;
 use crate::arguments::BenchArguments;
 use crate::drive::Job;
-use crate::edition::Edition;
 use crate::pace::{Load, Pace};
 use crate::progress;
 use crate::report::{Figure, Row};
@@ -23,6 +22,7 @@ use crate::traffic::Client;
 use crate::work::adds::Adds;
 use crate::work::savers::Savers;
 use crate::work::{Operation, Workload};
+use crate::workers::Edition;
 
 /// The default requests per second, low enough that requests do not queue behind each other.
 const RATE: u64 = 1_000;

@@ -16,7 +16,6 @@ use api::InstanceView;
 use super::start::populate;
 use crate::arguments::BenchArguments;
 use crate::drive::{Caller, Job, Router, callers, drive, drive_at};
-use crate::edition::Edition;
 use crate::layout::Layout;
 use crate::measure::{UsageSnapshot, cpu};
 use crate::pace::{Load, Pace};
@@ -28,6 +27,7 @@ use crate::servers::{Servers, Settings};
 use crate::stats::ClientStats;
 use crate::work::Workload;
 use crate::work::adds::Adds;
+use crate::workers::Edition;
 
 /// The default number of clients for each node. Throttled nodes respond slowly, so saturating them takes many.
 const CLIENTS_PER_NODE: u32 = 128;

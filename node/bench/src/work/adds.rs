@@ -4,8 +4,8 @@ use bytes::Bytes;
 
 use super::tally::Tally;
 use super::{Operation, Script, Workload};
-use crate::edition::Edition;
 use crate::servers::Servers;
+use crate::workers::Edition;
 
 /// A workload that increments counter instances whose keys share a prefix.
 pub(crate) struct Adds {

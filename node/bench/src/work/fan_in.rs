@@ -8,8 +8,8 @@ use bytes::Bytes;
 
 use super::tally::read_or_zero;
 use super::{Operation, Script, Workload};
-use crate::edition::Edition;
 use crate::servers::Servers;
+use crate::workers::Edition;
 
 const GATHERER: &str = "/v1/workers/FanGatherer/instances/default";
 /// How long forwarded messages may take to reach the receiver after the last client request was acknowledged.

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use super::adds::Adds;
 use super::workflow::{StepPlacement, Workflows};
 use super::{Operation, Script, Workload};
-use crate::edition::Edition;
 use crate::servers::{FIRST, Servers};
+use crate::workers::Edition;
 
 enum Kind {
     Add,

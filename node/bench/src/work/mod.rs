@@ -16,8 +16,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use hyper::Method;
 
-use super::edition::Script;
 use super::servers::Servers;
+use super::workers::Script;
 
 /// The HTTP request of one operation.
 #[derive(Clone, Debug)]

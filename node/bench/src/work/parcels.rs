@@ -8,8 +8,8 @@ use bytes::Bytes;
 use serde_json::json;
 
 use super::{Operation, Script, Workload};
-use crate::edition::Edition;
 use crate::servers::Servers;
+use crate::workers::Edition;
 
 /// The number of values of the label `depot`. The label `customer` has a different value for each instance.
 const DEPOTS: u64 = 7;

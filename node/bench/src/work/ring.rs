@@ -12,11 +12,11 @@ use serde_json::json;
 
 use super::Operation;
 use super::tally::{self, read_or_zero};
-use crate::edition::Edition;
 use crate::measure::UsageSnapshot;
 use crate::progress;
 use crate::report::{Row, median};
 use crate::servers::Servers;
+use crate::workers::Edition;
 
 /// The hops per token in a trial round, whose speed determines how many hops the measured rounds make.
 const TRIAL_HOPS: u64 = 200;

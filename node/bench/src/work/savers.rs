@@ -11,8 +11,8 @@ use bytes::Bytes;
 
 use super::tally::Tally;
 use super::{Operation, Script, Workload};
-use crate::edition::Edition;
 use crate::servers::Servers;
+use crate::workers::Edition;
 
 /// The number of instances per query page.
 const PAGE: usize = 1_000;

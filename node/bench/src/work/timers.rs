@@ -12,8 +12,8 @@ use serde_json::json;
 
 use super::workflow::result;
 use super::{Operation, Script, Workload};
-use crate::edition::Edition;
 use crate::servers::Servers;
+use crate::workers::Edition;
 
 pub(crate) const DELAY: Duration = Duration::from_millis(500);
 

@@ -6,8 +6,8 @@ use serde_json::json;
 
 use super::tally::Tally;
 use super::{Operation, Script, Workload};
-use crate::edition::Edition;
 use crate::servers::Servers;
+use crate::workers::Edition;
 
 const STEPS: u64 = 5;
 

@@ -54,13 +54,9 @@ pub(in crate::http) async fn find(
             page.gone += found.gone;
             page.threw += found.threw.0;
             page.threw_first = page.threw_first.take().or(found.threw.1);
-            page.rows.extend(
-                found
-                    .rows
-                    .iter()
-                    .map(row_view)
-                    .collect::<Result<Vec<_>, _>>()?,
-            );
+            for row in &found.rows {
+                page.rows.push(row_view(row)?);
+            }
             for (group, count) in found.groups {
                 *page.groups.entry(group).or_default() += count;
             }

@@ -12,15 +12,12 @@ use vm::worker::Phase;
 
 use super::inputs::attribute_overdue_kill;
 use super::workflows::ended_workflow;
-use super::{Cut, LATER_MAX, plain};
+use super::{Cut, LATER_MAX, PAGE, plain};
 use crate::gateway::queries::Links;
 use crate::gateway::replaying::program_of;
 use crate::gateway::{Consistency, GatewayError};
 use crate::inspection::recordings::Part;
 use crate::inspection::{HistoryPoint, Inspection};
-
-/// The number of steps per read when history is searched backwards.
-pub(super) const PAGE: u64 = 64;
 
 impl Inspection {
     /// Reconstructs an instance at the fork point; `None` if it did not exist.

@@ -29,6 +29,8 @@ const INSTANCES_MAX: usize = 1000;
 const CHILDREN_MAX: usize = 100;
 /// The maximum number of steps before or after the fork point that are read per instance.
 const LATER_MAX: u64 = 2000;
+/// The number of steps per read when history is searched backwards.
+const PAGE: u64 = 64;
 /// The time limit for one sandbox run.
 const SANDBOX_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum duration of a fork in virtual time: 30 days.

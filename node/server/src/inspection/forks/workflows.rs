@@ -11,8 +11,7 @@ use sandbox::recording::{EndedWorkflow, ResultRequest};
 use transport::Address;
 use vm::{Identity, Program, Worker, reserved};
 
-use super::LATER_MAX;
-use super::loading::PAGE;
+use super::{LATER_MAX, PAGE};
 use crate::gateway::GatewayError;
 use crate::inspection::Inspection;
 

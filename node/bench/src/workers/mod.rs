@@ -35,29 +35,29 @@ pub(crate) struct Scripts {
 }
 
 static EDITION_1: Scripts = Scripts {
-    blob: ("blob.js", include_str!("workers/blob.js")),
-    counter: ("counter.js", include_str!("workers/counter.js")),
-    fan_in: ("fan_in.js", include_str!("workers/fan_in.js")),
-    parcel: ("parcel.js", include_str!("workers/parcel.js")),
-    ring: ("ring.js", include_str!("workers/ring.js")),
-    runaway: ("runaway.js", include_str!("workers/runaway.js")),
-    saver: ("saver.js", include_str!("workers/saver.js")),
-    saver_next: ("saver.js", include_str!("workers/saver_next.js")),
-    timer: ("timer.js", include_str!("workers/timer.js")),
-    workflow: ("workflow.js", include_str!("workers/workflow.js")),
+    blob: ("blob.js", include_str!("blob.js")),
+    counter: ("counter.js", include_str!("counter.js")),
+    fan_in: ("fan_in.js", include_str!("fan_in.js")),
+    parcel: ("parcel.js", include_str!("parcel.js")),
+    ring: ("ring.js", include_str!("ring.js")),
+    runaway: ("runaway.js", include_str!("runaway.js")),
+    saver: ("saver.js", include_str!("saver.js")),
+    saver_next: ("saver.js", include_str!("saver_next.js")),
+    timer: ("timer.js", include_str!("timer.js")),
+    workflow: ("workflow.js", include_str!("workflow.js")),
 };
 
 static EDITION_3: Scripts = Scripts {
-    blob: ("blob.js", include_str!("workers/edition_3/blob.js")),
-    counter: ("counter.js", include_str!("workers/edition_3/counter.js")),
-    fan_in: ("fan_in.js", include_str!("workers/edition_3/fan_in.js")),
-    parcel: ("parcel.js", include_str!("workers/edition_3/parcel.js")),
-    ring: ("ring.js", include_str!("workers/edition_3/ring.js")),
-    runaway: ("runaway.js", include_str!("workers/edition_3/runaway.js")),
-    saver: ("saver.js", include_str!("workers/edition_3/saver.js")),
-    saver_next: ("saver.js", include_str!("workers/edition_3/saver_next.js")),
-    timer: ("timer.js", include_str!("workers/edition_3/timer.js")),
-    workflow: ("workflow.js", include_str!("workers/edition_3/workflow.js")),
+    blob: ("blob.js", include_str!("edition_3/blob.js")),
+    counter: ("counter.js", include_str!("edition_3/counter.js")),
+    fan_in: ("fan_in.js", include_str!("edition_3/fan_in.js")),
+    parcel: ("parcel.js", include_str!("edition_3/parcel.js")),
+    ring: ("ring.js", include_str!("edition_3/ring.js")),
+    runaway: ("runaway.js", include_str!("edition_3/runaway.js")),
+    saver: ("saver.js", include_str!("edition_3/saver.js")),
+    saver_next: ("saver.js", include_str!("edition_3/saver_next.js")),
+    timer: ("timer.js", include_str!("edition_3/timer.js")),
+    workflow: ("workflow.js", include_str!("edition_3/workflow.js")),
 };
 
 impl Edition {
