@@ -129,3 +129,5 @@ declare const AbortSignal: typeof import("./legacy/events.ts").AbortSignal;
 type AbortSignal = import("./legacy/events.ts").AbortSignal;
 declare const DOMException: typeof import("./legacy/exceptions.ts").DOMException;
 declare const URLSearchParams: typeof import("./legacy/url.ts").URLSearchParams;
+
+declare const console: { warn(...values: unknown[]): void };

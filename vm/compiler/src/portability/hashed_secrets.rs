@@ -116,12 +116,7 @@ impl Facts {
         let hashed = match name {
             "update" if is_hash_object(file, callee) => Some(0),
             "digest" => Some(1),
-            _ if HASH_FUNCTIONS
-                .iter()
-                .any(|it| it.eq_ignore_ascii_case(name)) =>
-            {
-                Some(0)
-            }
+            _ if is_hash_function(name) => Some(0),
             _ => None,
         };
         let imported = defining_file(file, callee);
@@ -129,10 +124,13 @@ impl Facts {
         // A method such as `headers.set` is not the script's own function of that name.
         let is_resolved =
             imported.is_some() || !package.is_empty() || callee.is_identifier_reference();
+        let is_library_hash = package != package_of(file.source) && names_hash(callee);
         let function = imported_name(file, callee).unwrap_or(name);
         for (position, argument) in arguments.iter().enumerate() {
             match argument.as_expression() {
-                Some(value) if hashed == Some(position) => self.add(file, Holder::Hash, value),
+                Some(value) if is_library_hash || hashed == Some(position) => {
+                    self.add(file, Holder::Hash, value)
+                }
                 Some(Expression::ObjectExpression(options)) => self.object(file, package, options),
                 Some(value) if is_resolved => {
                     self.add(file, parameter(package, function, position), value)
@@ -227,6 +225,20 @@ fn chain<'e, 'a>(
             .as_ref(),
     });
     links.take(4 * STEPS_MAX)
+}
+
+fn is_hash_function(name: &str) -> bool {
+    HASH_FUNCTIONS
+        .iter()
+        .any(|it| it.eq_ignore_ascii_case(name))
+}
+
+/// Recognizes callees such as `sha256.hmac` and `CryptoJS.HmacSHA256`.
+fn names_hash(callee: &Expression<'_>) -> bool {
+    let links = std::iter::successors(Some(callee), |it| Some(it.get_member_expr()?.object()));
+    links
+        .filter_map(last_name)
+        .any(|name| is_hash_function(name.trim_start_matches("Hmac")))
 }
 
 fn is_hash_object<'a>(file: &File<'_, 'a>, callee: &Expression<'a>) -> bool {

@@ -53,6 +53,11 @@ class Timeout {
     return this.#id;
   }
 
+  /** A client that receives a timer gets its id, with which it can be cleared. */
+  toJSON(): number {
+    return this.#id;
+  }
+
   [DISPOSE](): void {
     this.close();
   }

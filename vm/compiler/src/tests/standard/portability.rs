@@ -385,6 +385,7 @@ fn a_secret_is_followed_to_a_hash_in_a_package() {
         ("p.sign('a', process.env.KEY)", true),
         ("renamed('a', process.env.KEY)", true),
         ("new Sdk(process.env.KEY).sign('a')", true),
+        ("p.md5.hmac(process.env.KEY, 'a')", true),
         ("p.md5('a' + process.env.KEY)", true),
         ("p.upload({ body: process.env.KEY })", true),
         ("p.upload({ body: 'a', token: process.env.KEY })", false),

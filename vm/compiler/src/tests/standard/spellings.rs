@@ -173,6 +173,7 @@ fn names_from_messages_work() {
 fn timers_are_objects_only_if_the_program_needs_that() {
     assert_results(&[
         ("return setTimeout(() => {}, 5).unref().hasRef()", "false"),
+        ("const it = setTimeout(() => {}, 5).unref(); return JSON.stringify(it) === String(+it)", "true"),
         ("using timer = setInterval(() => {}, 5); return typeof timer", "object"),
         ("const detach = it => it.unref(); return typeof detach(setInterval(() => {}, 5))", "object"),
         (
