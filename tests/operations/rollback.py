@@ -87,7 +87,8 @@ class Drill:
 
     def ship(self, end: int) -> None:
         for order in range(self.shipped, end):
-            self.client.insist("POST", f"{instances(order)}/{order}/messages", {"type": "ship", "args": []}, f"s{order}")
+            path = f"{instances(order)}/{order}/messages"
+            self.client.insist("POST", path, {"type": "ship", "args": []}, f"s{order}")
         self.shipped = end
 
     def trade(self) -> None:

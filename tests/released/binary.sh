@@ -10,16 +10,17 @@
 . "$(dirname "$0")/../services/lib.sh"
 service=released
 
-commit=531bb650
+commit=
 profile=release
 output=release
 for argument in "$@"; do
   case $argument in
     --debug) profile=dev output=debug ;;
     -*) read_options "$argument" ;;
-    *) commit=$argument ;;
+    *) if [ -z "$commit" ]; then commit=$argument; else read_options "$argument"; fi ;;
   esac
 done
+commit=${commit:-531bb650}
 
 repository=$services_dir/../..
 hash=$(git -C "$repository" rev-parse --quiet --verify "$commit^{commit}") ||

@@ -15,7 +15,8 @@ USAGE = """./test [SUITE[,SUITE...] [FILTER...]] [--binary FILE]
        ./test drill NAME [--full] [--binary FILE] [-- OPTIONS OF THE DRILL]
        ./test all [--full] [--binary FILE]"""
 
-DESCRIPTION = """Runs suites in sequence. A filter selects the tests that have it in their name.
+DESCRIPTION = """Runs suites in sequence. A filter selects the tests that have it in their name. Each Rust
+test counts once, and so does each script, such as `model`; `troupe test --help` shows how to select within one.
 
 Each suite installs its tools into tests/.cache, and fails if it cannot. Logs are in target/test-logs/SUITE, where
 times.txt has the wall and CPU time of each test. `all` records its results in target/test-results.json, and continues

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import time
 from collections.abc import Sequence
@@ -14,6 +15,8 @@ from .tools import CORES, TARGET, build
 
 PROGRESS_SECONDS = 30
 FAILURE_LINES = 40
+# The line at which a Rust test or `troupe test` explains a failure. Logs or other tests may follow it.
+FAILURE = re.compile("panicked at|✗")
 
 
 @dataclass(frozen=True)
@@ -43,7 +46,8 @@ class Context:
     def troupe_with_launcher(self, profile: str = "dev") -> Path:
         """Also builds the program through which tests in Python and TypeScript start their clusters."""
         binary = self.troupe(profile)
-        os.environ["TROUPE_TEST_LAUNCHER"] = str(build("local-cluster"))
+        if "TROUPE_TEST_LAUNCHER" not in os.environ:
+            os.environ["TROUPE_TEST_LAUNCHER"] = str(build("local-cluster"))
         return binary
 
     def run(self, *checks: Check, jobs: int = CORES) -> None:
@@ -74,8 +78,7 @@ def print_failure(result: Result, lines: int) -> None:
     print(f"FAILED: {result.name}: {result.failure}")
     if result.log:
         output = [line for line in result.log.read_text(errors="replace").splitlines() if line.strip()]
-        # A Rust test prints the logs of its nodes after the panic that explains it.
-        start = next((at for at, line in enumerate(output) if "panicked at" in line), max(0, len(output) - lines))
+        start = next((at for at, line in enumerate(output) if FAILURE.search(line)), max(0, len(output) - lines))
         for line in output[start : start + lines]:
             print(f"  | {line[:300]}")
         print(f"  log: {result.log}")

@@ -50,7 +50,7 @@ DRILLS = {
     "deploys": Drill("The storage and the delay that deploys cause", script("deploys")),
     "recovery": Drill("Recovery from the newest copy", script("recovery_drill")),
     "restores": Drill("A paused restore from an unreliable bucket", script("restores")),
-    "streaming-agents": Drill("Agents through leader kills and a migration", script("streaming_agents"), "--agents 200"),
+    "streaming-agents": Drill("Agents through kills and a migration", script("streaming_agents"), "--agents 200"),
     "libraries": Drill("remark, LangGraph and Mastra through a kill of all nodes", script("libraries")),
     "agent-sizes": Drill("Agents at large sizes", "node tests/agent/sizes/run.mjs {troupe}"),
     "large-data": Drill(

@@ -43,8 +43,10 @@ def run_suite(name: str, suite: Suite, context: Context) -> Report:
         suite(context)
     except SetupError as error:
         context.record(Result(f"the set-up of {name}", str(error)))
-    if not context.results:
-        context.record(Result(name, "no test matches the filter"))
+    else:
+        for text in context.options.filters or [""]:
+            if not any(text in result.name for result in context.results):
+                context.record(Result(name, f"no test has `{text}` in its name"))
     return Report(name, context.results, time.monotonic() - started, cpu_seconds() - cpu_before)
 
 

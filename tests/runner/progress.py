@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import json
 import os
@@ -28,10 +29,9 @@ class Progress:
         self.path = path
         self.revision = revision
         self.results: dict[str, dict[str, object]] = {}
-        try:
+        # Without a usable file, every suite runs.
+        with contextlib.suppress(FileNotFoundError, TypeError, ValueError):
             self.results = dict(json.loads(path.read_text()))
-        except (FileNotFoundError, TypeError, ValueError):
-            pass  # Every suite runs again.
 
     def has_passed(self, suite: str) -> bool:
         return self.results.get(suite) == {"revision": self.revision, "passed": True}

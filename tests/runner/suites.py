@@ -90,9 +90,8 @@ def runtime(context: Context) -> None:
 
 def lint(context: Context) -> None:
     """Clippy, the other linters, the type checkers, the examples in Rust comments, and the manual."""
-    context.run_alone(
-        Check("clippy", ["cargo", "clippy", "--workspace", "--all-targets", "--locked", "--keep-going", "--", "-Dwarnings"]),
-    )
+    clippy = ["cargo", "clippy", "--workspace", "--all-targets", "--locked", "--keep-going", "--", "-Dwarnings"]
+    context.run_alone(Check("clippy", clippy))
     linters = ("shellcheck", "ruff", "mypy", "oxlint", "tsc")
     context.run(
         Check("doc tests", ["cargo", "test", "--workspace", "--locked", "--no-fail-fast", "--doc"]),

@@ -68,6 +68,7 @@ class RunnerTest(unittest.TestCase):
     def test_a_missing_tool_and_an_empty_selection_fail(self):
         self.assertEqual(self.outcome(lambda _: require("no-such-program")), ("0 passed, 1 failed", 1))
         self.assertEqual(self.outcome_of(shell("good", "true"), filters=["typo"]), ("0 passed, 1 failed", 1))
+        self.assertEqual(self.outcome_of(shell("good", "true"), filters=["good", "typo"]), ("1 passed, 1 failed", 1))
 
     def test_the_servers_of_a_check_end_with_it(self):
         os.mkfifo(self.directory / "pipe")

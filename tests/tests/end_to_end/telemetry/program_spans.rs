@@ -169,7 +169,7 @@ fn a_saga_is_one_tree_through_the_loss_of_its_leader() {
     let (confirmation, _) = &trace.named("receive confirmed")[0].links[0];
     let other = assert_outline(&jaeger, confirmation, "send Trip\n  Trip.confirmed");
     assert_eq!(
-        other.spans[1].links,
+        other.named("Trip.confirmed")[0].links,
         [(id, trace.named("Trip")[0].id.clone())]
     );
     cluster.nodes[leader].restart();
