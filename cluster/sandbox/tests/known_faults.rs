@@ -24,7 +24,7 @@ const SETTLE_MS: u64 = 60_000;
 
 /// Fails if the intent is met, or if `actual` is not the `known` symptom of the fault.
 #[track_caller]
-fn expect_fault<T: Debug + PartialEq>(is_as_intended: bool, actual: T, known: T) {
+fn expect_fault<T: Debug + PartialEq>(is_as_intended: bool, actual: &T, known: &T) {
     assert!(
         !is_as_intended,
         "this fault is fixed: replace `expect_fault` with an assertion of the intent, remove `known_fault_` from the \
@@ -136,8 +136,8 @@ impl Shop {
         let is_intact = matches!(status, DisplayStatus::Completed | DisplayStatus::Suspended);
         expect_fault(
             is_intact && self.ledger() == "charge",
-            (status, self.ledger().as_str()),
-            (DisplayStatus::Failed, "charge refund"),
+            &(status, self.ledger().as_str()),
+            &(DisplayStatus::Failed, "charge refund"),
         );
         let error = order.error.unwrap();
         assert!(error.message.contains(cause), "another cause: {error:?}");
@@ -160,8 +160,8 @@ fn known_fault_a_retried_step_confuses_similar_requests() {
     );
     expect_fault(
         shop.ledger() == "ann bob cy",
-        (shop.order().display_status(), shop.ledger().as_str()),
-        (DisplayStatus::Completed, "ann bob cy ann"),
+        &(shop.order().display_status(), shop.ledger().as_str()),
+        &(DisplayStatus::Completed, "ann bob cy ann"),
     );
 }
 
@@ -186,8 +186,8 @@ fn known_fault_the_end_of_a_run_drops_the_refund_of_a_method() {
     shop.send("withdraw");
     expect_fault(
         shop.ledger() == "charge refund" || shop.reports_a_problem(),
-        (shop.order().display_status(), shop.ledger().as_str()),
-        (DisplayStatus::Completed, "charge"),
+        &(shop.order().display_status(), shop.ledger().as_str()),
+        &(DisplayStatus::Completed, "charge"),
     );
 }
 

@@ -49,7 +49,7 @@ impl ExternalServices for Bank {
             ),
             None => ledger.push(format!("{name} {id}:{}", amount.to_json())),
         }
-        if is_new && name.to_string() == "verify" {
+        if is_new && *name == *"verify" {
             let error = ServiceError::new(cluster::codes::SERVICE_ERROR, "no answer", true);
             return Some(RequestEvent::Error(error));
         }
@@ -263,7 +263,7 @@ impl World {
                 .start(&self.programs[0], &address, json(&config))
                 .unwrap(),
             Form::Workflow | Form::WorkflowClass => {
-                self.sandbox.start_once(&address, json(&config)).unwrap()
+                self.sandbox.start_once(&address, json(&config)).unwrap();
             }
             Form::Actor => self.place(address, &config),
         }

@@ -129,11 +129,11 @@ impl Facts {
         for (position, argument) in arguments.iter().enumerate() {
             match argument.as_expression() {
                 Some(value) if is_library_hash || hashed == Some(position) => {
-                    self.add(file, Holder::Hash, value)
+                    self.add(file, Holder::Hash, value);
                 }
                 Some(Expression::ObjectExpression(options)) => self.object(file, package, options),
                 Some(value) if is_resolved => {
-                    self.add(file, parameter(package, function, position), value)
+                    self.add(file, parameter(package, function, position), value);
                 }
                 _ => {}
             }
@@ -273,13 +273,13 @@ fn origins_of<'a>(file: &File<'_, 'a>, value: &Expression<'a>) -> Vec<Origin> {
     while let Some(part) = open.pop() {
         match part.get_inner_expression() {
             Expression::BinaryExpression(it) if it.operator.is_arithmetic() => {
-                open.extend([&it.left, &it.right])
+                open.extend([&it.left, &it.right]);
             }
             Expression::LogicalExpression(it) => open.extend([&it.left, &it.right]),
             Expression::ConditionalExpression(it) => open.extend([&it.consequent, &it.alternate]),
             Expression::TemplateLiteral(it) => open.extend(&it.expressions),
             Expression::ArrayExpression(it) => {
-                open.extend(it.elements.iter().filter_map(|it| it.as_expression()))
+                open.extend(it.elements.iter().filter_map(|it| it.as_expression()));
             }
             Expression::CallExpression(it)
                 if last_name(&it.callee).is_some_and(|name| CONVERSIONS.contains(&name)) =>
@@ -298,10 +298,10 @@ fn origins_of<'a>(file: &File<'_, 'a>, value: &Expression<'a>) -> Vec<Origin> {
                 let declaration = file.semantic.scoping().symbol_declaration(symbol);
                 match file.kind(declaration) {
                     AstKind::VariableDeclarator(it) if bound(&it.id).is_some() => {
-                        open.extend(&it.init)
+                        open.extend(&it.init);
                     }
                     AstKind::VariableDeclarator(it) => {
-                        origins.extend(destructured(file, &it.id, it.init.as_ref(), symbol))
+                        origins.extend(destructured(file, &it.id, it.init.as_ref(), symbol));
                     }
                     AstKind::FormalParameter(it) if bound(&it.pattern).is_some() => {
                         origins.extend(
@@ -311,7 +311,7 @@ fn origins_of<'a>(file: &File<'_, 'a>, value: &Expression<'a>) -> Vec<Origin> {
                         );
                     }
                     AstKind::FormalParameter(it) => {
-                        origins.extend(destructured(file, &it.pattern, None, symbol))
+                        origins.extend(destructured(file, &it.pattern, None, symbol));
                     }
                     _ => {}
                 }

@@ -49,13 +49,13 @@ impl Proxies {
                 self.define(Some(it.name.as_str().into()), false);
             }
             AstKind::ObjectProperty(it) if !it.shorthand => {
-                self.define(it.key.name(), makes_proxy(&it.value))
+                self.define(it.key.name(), makes_proxy(&it.value));
             }
             AstKind::PropertyDefinition(it) if let Some(value) = &it.value => {
-                self.define(it.key.name(), makes_proxy(value))
+                self.define(it.key.name(), makes_proxy(value));
             }
             AstKind::MethodDefinition(it) => {
-                self.define(it.key.name(), returns_proxy(it.value.body.as_deref()))
+                self.define(it.key.name(), returns_proxy(it.value.body.as_deref()));
             }
             AstKind::AssignmentExpression(it) => {
                 let name = match &it.left {
