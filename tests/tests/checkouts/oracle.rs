@@ -45,7 +45,7 @@ impl Counts {
     }
 }
 
-/// What a shard knows of the workload.
+/// The state of the workload in one shard.
 pub(crate) struct ShardReport {
     checkouts: Vec<InstanceView>,
     stock: Vec<String>,
