@@ -332,6 +332,8 @@ predicates! {
         stores_webhooks,
     }
     7 => {
+        /// A step can hold its timers while it resends a request, and observe its clock readings and random values.
+        resends_requests,
         /// In edition 1, the `retryAfter` of an error delays an `attempt` by at most its longest backoff.
         bounds_retry_after,
     }

@@ -52,6 +52,8 @@ pub(crate) struct Graph {
     pub(crate) records_spans: bool,
     /// Whether the templates of Handlebars are compiled at deploy time.
     pub(crate) compiles_templates: bool,
+    /// Whether the scheduler has the operations with which a step resends a request.
+    pub(crate) can_resend_requests: bool,
     /// The imports of Node.js modules, by file and specifier. They are resolved with the runtime's files.
     pub(crate) built_ins: Vec<(usize, String)>,
     /// The files that import `upgrade`, which is no global of any edition.
@@ -161,6 +163,7 @@ impl Graph {
         loader.graph.has_platform = files.semantics().has_platform();
         loader.graph.records_spans = files.semantics().records_spans();
         loader.graph.compiles_templates = files.semantics().compiles_templates();
+        loader.graph.can_resend_requests = files.semantics().resends_requests();
         loader.resolver.has_platform = loader.graph.has_platform;
         let location = Location {
             package: None,
@@ -192,6 +195,12 @@ impl Graph {
             edition,
             ..declared.unwrap_or_default()
         }
+    }
+
+    /// Returns whether the program's steps follow the rules of `"retries": "requests"`.
+    pub(crate) fn resends_requests(&self) -> bool {
+        let retries = self.project.as_ref().and_then(|project| project.retries);
+        self.edition.records_steps() && retries == Some(super::Retries::Requests)
     }
 
     /// Returns whether `Function` works in a file. It throws in the packages that the manifest lists.

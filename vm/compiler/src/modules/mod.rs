@@ -33,7 +33,7 @@ pub(crate) use graph::{FileKind, Graph, NodeBuild, with_relative_names};
 pub use linker::{LinkedFile, Linker};
 pub(crate) use path::Package;
 pub use path::{normalize, package_name};
-pub use project::{MANIFEST, Process, Project, add_variables};
+pub use project::{MANIFEST, Process, Project, Retries, add_variables};
 pub(crate) use resolve::{imported_built_ins, is_empty};
 pub(crate) use service_stubs::HEADER as SERVICE_STUBS_HEADER;
 pub use service_stubs::service_stubs;

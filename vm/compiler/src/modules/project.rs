@@ -74,6 +74,7 @@ struct Manifest {
     _schema: Option<IgnoredAny>,
     name: Option<String>,
     edition: u32,
+    retries: Option<Retries>,
     #[serde(default)]
     entries: Vec<String>,
     #[serde(default)]
@@ -90,6 +91,16 @@ struct Manifest {
     processes: BTreeMap<String, Process>,
     #[serde(default)]
     webhooks: BTreeMap<String, serde_json::Value>,
+}
+
+/// The unit that a step repeats after a transient failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Retries {
+    /// The failed request is resent while the step's function waits.
+    Requests,
+    /// The step's function runs again. This applies if the manifest does not choose.
+    Functions,
 }
 
 /// A shell command that `troupe dev` runs beside its node.
@@ -127,6 +138,8 @@ pub struct Project {
     pub name: Option<String>,
     /// The edition of entry files that have no directive.
     pub edition: Edition,
+    /// The retry rules of workflows and actors, if the manifest chooses them.
+    pub retries: Option<Retries>,
     /// The entry files, relative to the directory. A file name can contain one `*`.
     pub entries: Vec<String>,
     /// The variables of the selected environment.
@@ -294,6 +307,7 @@ impl Manifest {
             directory: directory.to_owned(),
             name: self.name,
             edition,
+            retries: self.retries,
             entries: self.entries,
             required: (self.variables.iter())
                 .filter_map(|(name, variable)| Some((name.clone(), variable.required()?)))

@@ -25,6 +25,12 @@ pub(super) fn text(path: &str, graph: &Graph, mentions: &Mentions) -> Option<Str
             "usesNode": !graph.built_ins.is_empty(),
         })
         .to_string(),
+        // A change to `settings.cjs` would make a migration reset the state of all files that import it.
+        "retries.cjs" => json!({
+            "resendsRequests": graph.resends_requests(),
+            "canRecall": graph.can_resend_requests,
+        })
+        .to_string(),
         handlebars::PATH => handlebars::EXPORTS.to_owned(),
         "locales.cjs" => mentions.tags.to_source(),
         // As CommonJS, a module of Node.js can be a function, and any name can be imported from it.
