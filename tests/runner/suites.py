@@ -26,8 +26,17 @@ def script_tests(name: str, troupe: Path, directory: str) -> Check:
     return Check(name, [troupe, "test", directory, "--timeout", "120000"], proof=r"[1-9]\d* passed")
 
 
+def retries_check(name: str, troupe: Path, *options: str) -> Check:
+    return Check(name, ["node", "tests/retries/run.mjs", troupe, *options], proof=r"[1-9]\d* right")
+
+
 def model_checks(troupe: Path) -> list[Check]:
-    return [script_tests("model", troupe, "tests/model"), script_tests("examples", troupe, "examples")]
+    return [
+        script_tests("model", troupe, "tests/model"),
+        script_tests("examples", troupe, "examples"),
+        retries_check("retries", troupe),
+        Check("oracle of retries", ["node", "--test", "tests/retries/invariants.test.mjs"]),
+    ]
 
 
 def platform_checks(troupe: Path) -> list[Check]:
@@ -36,6 +45,7 @@ def platform_checks(troupe: Path) -> list[Check]:
     return [
         Check("platform APIs", ["node", "tests/platform/run.mjs", troupe]),
         Check("generated programs", ["node", "tests/generated/run.mjs", troupe, "--seed=1", "--programs=800"]),
+        retries_check("retries with SDKs", troupe, "--runs=0", "--sdk-runs=16"),
         Check("TypeScript projects", ["node", "tests/platform/projects.mjs", troupe]),
         script_tests("fetch with mocks", troupe, "tests/platform/web/http"),
         Check("fetch on the wire", ["node", "tests/platform/web/wire/run.mjs", troupe]),
@@ -212,6 +222,7 @@ def fuzz(context: Context) -> None:
     variables = {"TROUPE_TEST_FIRST_SEED": seed, "TROUPE_TEST_SECONDS": fuzz_seconds(context)}
     checks = [test for test in build_tests("suites", "cluster_simulation") if RANDOMIZED.search(test.name)]
     checks.append(Check("generated programs", ["node", "tests/generated/run.mjs", context.troupe()]))
+    checks.append(retries_check("retries", context.troupe()))
     context.run(*(with_variables(check, variables) for check in checks))
 
 

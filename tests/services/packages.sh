@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the npm packages that tests/tests/packages, tests/platform/sdks, the streaming drill and its benchmark run in workers.
+# Installs the npm packages that tests/tests/packages, tests/platform/sdks, tests/retries, the streaming drill and its benchmark run in workers.
 #
 #   tests/services/packages.sh [--print-path]
 #
@@ -13,7 +13,7 @@ packages=(
   zod@4.6.7 valibot@1.6.0 date-fns@4.4.0 lodash-es@4.18.1 decimal.js@10.6.0 ms@2.1.3 uuid@14.0.3 immer@11.2.26
   handlebars@4.7.10 openai@6.49.0 @opentelemetry/api@1.9.0
   @aws-sdk/client-s3@3.1199.0 @aws-sdk/s3-request-presigner@3.1184.0 @neondatabase/serverless@1.2.2
-  @octokit/auth-app@8.3.1 google-auth-library@10.9.1 svix@1.99.1
+  @octokit/auth-app@8.3.1 google-auth-library@10.9.1 svix@1.99.1 stripe@23.4.0 p-queue@9.3.3
 )
 list="$cache_dir/packages/installed.txt"
 
