@@ -130,7 +130,7 @@ impl<O: ExternalServices> Sandbox<O> {
     pub fn deploy(&mut self, program: &Program, names: &[&str]) -> Result<(), SandboxError> {
         let id = ProgramId(program.hash().0);
         if self.installed.insert(id) {
-            self.install(program.encode().into())?;
+            self.install(program.cached_encoding())?;
         }
         let names = names.iter().map(|name| ((*name).to_owned(), id));
         let activate = Activate {

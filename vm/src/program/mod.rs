@@ -69,6 +69,8 @@ pub struct Program {
     pub(crate) pool: MemoryPool,
     /// The result of `with_statements`, built on first use.
     with_statements: OnceLock<Box<Program>>,
+    /// The result of `cached_encoding`.
+    encoding: OnceLock<Bytes>,
 }
 
 /// The encoded part of a program.
@@ -216,6 +218,7 @@ impl Program {
             compressed: compression::is_compressed(bytes).then(|| Bytes::copy_from_slice(bytes)),
             pool: MemoryPool::default(),
             with_statements: OnceLock::new(),
+            encoding: OnceLock::new(),
         })
     }
 
@@ -230,6 +233,7 @@ impl Program {
                 compressed: self.compressed.clone(),
                 pool: MemoryPool::default(),
                 with_statements: OnceLock::new(),
+                encoding: OnceLock::new(),
             })
         })
     }
@@ -276,6 +280,11 @@ impl Program {
             Some(bytes) => bytes.to_vec(),
             None => encode(&self.content).expect("a verified program is encodable"),
         }
+    }
+
+    /// Like `encode`, but keeps the result. Tests install the same program in many sandboxes.
+    pub fn cached_encoding(&self) -> Bytes {
+        self.encoding.get_or_init(|| self.encode().into()).clone()
     }
 
     /// Decodes and verifies a program.
