@@ -19,13 +19,21 @@ type UrlParts = Record<
   string
 >;
 
+/** A time on the clock of a step, which stands still while the step resends a request. */
+interface Deadline {
+  hasPassed(): boolean;
+  /** Returns the id of a timer that fires at that time. */
+  setTimer(callback: () => void): number;
+}
+
 interface Runtime {
   /** The script API. */
   api: {
     worker(target: unknown, key?: unknown): Address;
     call(target: Address, message: unknown, options?: object): Promise<unknown>;
     send(target: Address, message: unknown, options?: object): void;
-    sleep(time: number): Promise<void>;
+    sleep(time: number | Date): Promise<void>;
+    until(test: () => boolean): Promise<unknown>;
     remote: unknown;
   };
   /** The implementations of script API functions in async workers. */
@@ -110,6 +118,8 @@ interface Runtime {
   randomUuid(): string;
   /** In edition 3, the placeholders of the secrets that the script has named in a header. */
   namedSecrets?: Set<string>;
+  /** Defined in programs whose steps resend requests. */
+  deadlineIn?(milliseconds: number): Deadline;
 }
 
 declare const runtime: Runtime;

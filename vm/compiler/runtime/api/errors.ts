@@ -5,11 +5,12 @@ import { scheduler } from "./tasks.ts";
 
 const isDeploying = native("isDeploying");
 const KIND = Symbol("kind");
+const ADVICE = Symbol("advice");
 const FRAME = "\n    at ";
 const CAUSES_MAX = 16;
 const THROWN_MAX = 16;
 
-type Marked = { [KIND]?: ErrorKind; cause?: unknown; code?: unknown };
+type Marked = { [KIND]?: ErrorKind; [ADVICE]?: string; cause?: unknown; code?: unknown };
 
 /** A refusal: it is not retried, and it fails the run instead of suspending it. */
 export class FinalError extends Error {}
@@ -59,6 +60,8 @@ export function kindOf(error: unknown, frame?: Frame): ErrorKind | undefined {
   for (let depth = 0; depth < CAUSES_MAX; depth++) {
     const kind = current?.[KIND] ?? frame?.thrown?.find(([value]) => value === current)?.[1];
     if (kind) return kind;
+    // This is the timeout of `fetch`, which leaves its request in doubt.
+    if (current instanceof TypeError && (current as Marked).code === "E0317") break;
     if (current instanceof FinalError || current?.code === "E0317") return "refusal";
     current = (current instanceof AggregateError ? current.errors[0] : current?.cause) as Marked | undefined;
     if (current === undefined) break;
@@ -73,6 +76,18 @@ export function isCancellation(error: unknown): boolean {
 
 export function isBug(error: unknown, frame?: Frame): boolean {
   return !isCancellation(error) && (kindOf(error, frame) ?? "bug") === "bug";
+}
+
+/** Attaches a remedy to an error. Only a suspension shows it, because a script may compare the message. */
+export function advise(error: unknown, advice: string): void {
+  if (error instanceof Error) Reflect.defineProperty(error, ADVICE, { value: advice, configurable: true });
+}
+
+/** Undoes this turn and suspends the run. Returns false, and does nothing, while the run is being cancelled. */
+export function suspendTurn(error: unknown): boolean {
+  const advice = (error as Marked | undefined)?.[ADVICE];
+  if (advice) Reflect.set(error as Error, "message", `${messageOf(error)}; ${advice}`);
+  return scheduler("suspendTurn", error);
 }
 
 export function messageOf(error: unknown): string {

@@ -21,6 +21,13 @@ interface Scheduler {
   /** Says that a step which has backed off has ended. */
   (operation: "endRetries"): void;
 
+  /** Withdraws a request. Its call then ends with a reply that was on its way, or with an error that tells whether it was sent. */
+  (operation: "recall", call: Promise<unknown>): void;
+  /** Tells whether the result of a promise reaches `root`, or the run if there is none, or has lost a race against a timer. */
+  (operation: "fateOf", promise: Promise<unknown>, root: unknown): "awaited" | "timed out" | "unknown";
+  /** Returns whether a timer has caused this turn. */
+  (operation: "isTimerTurn"): boolean;
+
   /** Lists an unresolved side effect. One with a key stays until `resolveReport`. */
   (operation: "report", kind: "open-call" | "not-undone" | "ambiguous", at: string, detail: string, key?: string): void;
   (operation: "resolveReport", key: string): void;
@@ -57,4 +64,13 @@ interface Runtime {
   restarted: unknown;
   resumed: unknown;
   revived: unknown;
+  draw: unknown;
+}
+
+/** A file that the compiler generates. */
+declare module "troupe:retries" {
+  /** Whether the manifest has `"retries": "requests"`. */
+  export const resendsRequests: boolean;
+  /** Whether the scheduler has the operations `recall`, `fateOf` and `isTimerTurn`. */
+  export const canRecall: boolean;
 }

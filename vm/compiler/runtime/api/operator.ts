@@ -1,9 +1,12 @@
 // Stops a step until an operator has resumed the run.
 
-import { coded } from "./errors.ts";
-import type { Decision } from "./outcomes.ts";
-import type { Step } from "./records.ts";
-import { scheduler } from "./tasks.ts";
+import { FinalError, coded } from "./errors.ts";
+import type { Message, Outcome, Outgoing, Step } from "./records.ts";
+import { scheduler, sleepUntil } from "./tasks.ts";
+
+/** A decision for a group of requests has `keepKey`, unless the operator has allowed new keys. */
+export type Decision = { action: "resend"; keepKey?: boolean } | FinalDecision;
+export type FinalDecision = { action: "answer"; value: unknown } | { action: "fail"; message: string };
 
 const ADVICE = "check with the receiver, and then use `troupe resume` with `--resend`, `--answer JSON` or `--fail REASON`";
 
@@ -41,7 +44,7 @@ export async function suspend(step: Step, code: string, problem: string): Promis
 
 /** Ends the turn. Otherwise a bug in later code would roll the decision back, and the next try would send the request after all. */
 export function commitDecision(): Promise<unknown> {
-  return runtime.api.sleep(0);
+  return sleepUntil(Date.now());
 }
 
 /** Suspends the run again until there is a decision, so that resuming many runs at once repeats no write. */
@@ -50,4 +53,17 @@ export async function requireDecision(step: Step, code: string, problem: string)
     const decision = await suspend(step, code, `${problem}; ${ADVICE}`);
     if (decision) return decision;
   }
+}
+
+/** Returns the answer that an operator gives in place of the receiver of a message. */
+export function outcomeOfDecision(type: Outgoing["type"], decision: FinalDecision, message: unknown): Outcome {
+  const isRefused = decision.action === "fail";
+  let value = isRefused ? new FinalError(decision.message) : decision.value;
+  if (type === "http") {
+    const { url, raw } = message as Message;
+    const json = isRefused ? { error: { message: decision.message } } : decision.value;
+    const headers = { "content-type": "application/json" };
+    value = { type: "response", status: isRefused ? 400 : 200, url, headers, body: raw ? JSON.stringify(json) : json };
+  }
+  return { value, isThrown: isRefused && type !== "http", failure: isRefused ? "refusal" : undefined };
 }

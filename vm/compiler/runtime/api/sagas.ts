@@ -1,13 +1,12 @@
 // Sagas, and the undos of steps. The scheduler holds the undos, so that it can report those that never run.
 
-import { isBug, isCancellation, kindOf, messageOf } from "./errors.ts";
-import { mayHaveActed } from "./log.ts";
+import { isBug, isCancellation, kindOf, messageOf, suspendTurn } from "./errors.ts";
 import { suspend } from "./operator.ts";
 import { requireFunction } from "./options.ts";
 import type { Saga, Step, Task } from "./records.ts";
 import { releaseClaims, saveWithOuter } from "./results.ts";
+import { execute, mayHaveActed, rulesOf } from "./rules.ts";
 import { currentTask, scheduler } from "./tasks.ts";
-import { execute } from "./tries.ts";
 
 /** Lets the code after a bug never run, because the turn is undone. */
 export function never(): Promise<never> {
@@ -107,8 +106,8 @@ export async function saga<Result>(body: () => Result | Promise<Result>): Promis
     }
     return result;
   } catch (error) {
-    const isFailedRequest = kindOf(error) === undefined && (caller.step?.log?.last?.outcome?.failure ?? "bug") !== "bug";
-    if (own.hasUndos && !isFailedRequest && isBug(error, caller.frame) && scheduler("suspendTurn", error)) return never();
+    const isFailedRequest = kindOf(error) === undefined && rulesOf(caller.step).hasFailedRequest(caller);
+    if (own.hasUndos && !isFailedRequest && isBug(error, caller.frame) && suspendTurn(error)) return never();
     await runtime.runIn(runtime.beginUndos(own.scope), () => runUndos(own.scope));
     throw error;
   } finally {

@@ -1,12 +1,12 @@
 // `workflow` and `actor`, and the functions through which the scheduler enters their code.
 
-import { isBug, misuse } from "./errors.ts";
+import { isBug, misuse, suspendTurn } from "./errors.ts";
 import { readOptions, requireFunction, requireOption } from "./options.ts";
 import type { Options } from "./options.ts";
 import { never } from "./sagas.ts";
 import { accept, open } from "./schedules.ts";
 import type { Tick } from "./schedules.ts";
-import { existingTask, scheduler } from "./tasks.ts";
+import { existingTask } from "./tasks.ts";
 import { isSchema, validate } from "./validation.ts";
 import type { Schema } from "./validation.ts";
 
@@ -81,7 +81,7 @@ async function runWorkflow(method: Body, receiver: unknown, input: unknown, { sc
   try {
     return await invoke(method, receiver, [input], schemas.run, true);
   } catch (error) {
-    if (isBug(error, existingTask()?.frame) && scheduler("suspendTurn", error)) return never();
+    if (isBug(error, existingTask()?.frame) && suspendTurn(error)) return never();
     throw error;
   }
 }
@@ -89,7 +89,7 @@ async function runWorkflow(method: Body, receiver: unknown, input: unknown, { sc
 /** A bug after a request suspends a handler, because its caller could not tell what has been done. */
 function suspendAfterRequest(error: unknown): Promise<never> {
   const frame = existingTask()?.frame;
-  if (frame?.hasRequests && isBug(error, frame) && scheduler("suspendTurn", error)) return never();
+  if (frame?.hasRequests && isBug(error, frame) && suspendTurn(error)) return never();
   throw error;
 }
 

@@ -16,8 +16,8 @@ mod telemetry;
 
 use vm::Edition;
 use vm::limits::BuildLimits;
-use vm::source::Source;
 use vm::source::diagnostic::Diagnostic;
+use vm::source::{Source, Span};
 
 use crate::modules::Graph;
 use catalog::CATALOG;
@@ -34,6 +34,9 @@ pub(crate) const USING: &str = "language/using.ts";
 /// The module `troupe` of edition 3.
 const API: &str = "api/index.ts";
 
+/// The retry rules of `"retries": "requests"`, which steps with `rerun` also follow.
+const RETRIES: &str = "api/retries/index.ts";
+
 /// The file that gives `upgrade` to earlier editions, and the specifier under which their files find it.
 pub(crate) const UPGRADE: &str = "api/upgrade.ts";
 
@@ -49,8 +52,24 @@ pub(crate) fn is_always_stored(source: &Source) -> bool {
     source.is_own() || source.is_runtime() && !source.name.contains('/')
 }
 
+fn needs_retries(graph: &Graph) -> bool {
+    let may_rerun = || graph.sources.iter().any(|it| mentions(&it.text, "rerun"));
+    graph.can_resend_requests
+        && graph.edition.records_steps()
+        && (graph.resends_requests() || may_rerun())
+}
+
+/// Returns the error for a program whose retry rules need a newer semantics version.
+fn retries_unavailable() -> Diagnostic {
+    let message = "`\"retries\": \"requests\"` needs semantics version 7, which is not active";
+    Diagnostic::error(vm::codes::BAD_MANIFEST, Span::default(), message)
+        .with_hint("finish the upgrade of the cluster, or remove the line from the manifest")
+}
+
 /// Adds the files that a program needs, to run before its own. Returns an error for each that this binary lacks.
 pub(crate) fn add_to(graph: &mut Graph, limits: &BuildLimits) -> Vec<Diagnostic> {
+    let is_too_early = graph.resends_requests() && !graph.can_resend_requests;
+    let has_retries = needs_retries(graph);
     let mentions = if graph.has_platform {
         Mentions::of(graph, limits)
     } else {
@@ -95,6 +114,9 @@ pub(crate) fn add_to(graph: &mut Graph, limits: &BuildLimits) -> Vec<Diagnostic>
     for file in importers {
         loader.redirect(file, "troupe", API);
     }
+    if has_retries {
+        loader.include(RETRIES);
+    }
     for (file, specifier) in built_ins {
         loader.link(file, "", &specifier);
     }
@@ -105,5 +127,7 @@ pub(crate) fn add_to(graph: &mut Graph, limits: &BuildLimits) -> Vec<Diagnostic>
         loader.redirect(entry, handlebars::SPECIFIER, handlebars::PATH);
         loader.provide(handlebars::PATH, handlebars::ORIGINAL, compiler);
     }
-    loader.finish()
+    let mut errors = loader.finish();
+    errors.extend(is_too_early.then(retries_unavailable));
+    errors
 }

@@ -7,6 +7,7 @@ use super::support::{argument, natives};
 use crate::bytecode::NumericFunction;
 use crate::data::value::Value;
 use crate::error::Trap;
+use crate::machine::host::DrawKind;
 use crate::machine::natives::{Constant, Family};
 use crate::machine::{Machine, power};
 use crate::text::number::to_uint32;
@@ -255,5 +256,6 @@ fn random<'p>(
     _: &[Value<'p>],
 ) -> Result<Value<'p>, Trap> {
     let bits = machine.random_bits()?;
-    Ok(Value::number((bits >> 11) as f64 / 9_007_199_254_740_992.0))
+    let fresh = Value::number((bits >> 11) as f64 / 9_007_199_254_740_992.0);
+    machine.host.replay_draw(machine, DrawKind::Number, fresh)
 }

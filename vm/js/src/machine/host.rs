@@ -77,6 +77,16 @@ pub trait Host<'p> {
     /// Observes random bytes before a standard program gets them, and may replace them.
     fn draw(&self, _: &Machine<'p>, _: &mut [u8], _is_secure: bool) {}
 
+    /// Returns the value that the script gets for a clock reading or a random value. It may run script code.
+    fn replay_draw(
+        &self,
+        _: &mut Machine<'p>,
+        _: DrawKind,
+        fresh: Value<'p>,
+    ) -> Result<Value<'p>, Trap> {
+        Ok(fresh)
+    }
+
     /// Observes a context of `AsyncLocalStorage` or OpenTelemetry before code runs in it.
     fn enter_context(&self, _: &Machine<'p>, _context: &Value<'p>) {}
 
@@ -183,4 +193,17 @@ impl<'p> Host<'p> for PureHost {
     }
 
     fn print(&self, _: String) {}
+}
+
+/// The kinds of value that differ when the same code runs again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DrawKind {
+    /// The current time.
+    Clock,
+    /// The result of `Math.random`.
+    Number,
+    /// A random UUID.
+    Uuid,
+    /// A buffer of so many random bytes.
+    Bytes(usize),
 }

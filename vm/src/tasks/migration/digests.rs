@@ -212,6 +212,10 @@ impl<'a> Digests<'a> {
         let Some((function, details)) = self.unit.function(index) else {
             return summary;
         };
+        if self.unit.is_step_runtime(function.span.start) {
+            summary.add(&function.name.to_string());
+            return summary;
+        }
         if range.start == 0 {
             summary.hash = details.kind as u64;
             (0..function.parameters)

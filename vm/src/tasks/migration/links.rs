@@ -54,8 +54,9 @@ fn unchanged_statements(old: Unit<'_>, new: Unit<'_>) -> Vec<bool> {
     let mut is_unchanged: Vec<bool> = olds
         .iter()
         .map(|statement| {
-            news.contains(&identity(old, statement))
-                && !packages.contains(module_of(old.file_key(statement.file)))
+            old.is_step_runtime(statement.span.start)
+                || news.contains(&identity(old, statement))
+                    && !packages.contains(module_of(old.file_key(statement.file)))
         })
         .collect();
     let mut users = BTreeMap::<u32, Vec<usize>>::new();
@@ -74,6 +75,7 @@ fn unchanged_statements(old: Unit<'_>, new: Unit<'_>) -> Vec<bool> {
         open.extend(
             affected
                 .flatten()
+                .filter(|at| !old.is_step_runtime(olds[**at].span.start))
                 .filter(|at| std::mem::take(&mut is_unchanged[**at])),
         );
     }

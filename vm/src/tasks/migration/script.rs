@@ -130,7 +130,22 @@ impl<'a> Unit<'a> {
     /// Returns the name by which a file is paired. The entry file may have another name in each program.
     pub(super) fn file_key(&self, file: u32) -> &'a str {
         let file = self.code.sources.file(file as usize).filter(|_| file > 0);
-        file.map_or("", |(source, _)| &source.name)
+        let name = file.map_or("", |(source, _)| source.name.as_str());
+        // Stored programs have the code of `api/legacy` in the files of the same names in `api`.
+        let mut directories = ["troupe:api/legacy", "troupe:api"].into_iter();
+        let in_api = directories.find_map(|directory| name.strip_prefix(directory));
+        in_api.unwrap_or(name)
+    }
+
+    /// Returns whether the code at an offset belongs to the runtime of steps. Each release of it accepts the records of
+    /// earlier ones, so a change to it is no change to the program, and resets none of its state.
+    pub(super) fn is_step_runtime(&self, offset: u32) -> bool {
+        self.code
+            .sources
+            .file_at(offset)
+            .is_some_and(|(source, _)| {
+                source.name.starts_with("troupe:api/") || source.name == "troupe:web/abort.ts"
+            })
     }
 
     pub(super) fn line(&self, offset: u32) -> String {
@@ -190,7 +205,8 @@ impl<'a> Unit<'a> {
         let Some(statement) = self.statement_of(index) else {
             return "a built-in object".to_owned();
         };
-        let file = self.file_key(statement.file);
+        let file = self.code.sources.file(statement.file as usize);
+        let file = file.map_or("", |(source, _)| &source.name);
         match (statement.origin, statement.declares.as_slice()) {
             (FileOrigin::Script, [variable]) => {
                 format!(

@@ -10,7 +10,7 @@ use js::data::{Address, Data, Symbolic};
 use js::error::Trap;
 use js::image::Intrinsic;
 use js::machine::Machine;
-use js::machine::host::{Host, Misuse};
+use js::machine::host::{DrawKind, Host, Misuse};
 use js::machine::standard::Completion;
 use js::text::Text;
 
@@ -179,6 +179,22 @@ impl<'p> Host<'p> for TaskHost<'_> {
                 seed
             });
         }
+    }
+
+    /// Skips predicates, whose changes are discarded.
+    fn replay_draw(
+        &self,
+        machine: &mut Machine<'p>,
+        kind: DrawKind,
+        fresh: Value<'p>,
+    ) -> Completion<'p> {
+        if self.setting.context.semantics.resends_requests()
+            && self.setting.program.edition().records_steps()
+            && self.changes.try_borrow().is_ok()
+        {
+            return super::tries::draw_in_try(machine, kind, fresh);
+        }
+        Ok(fresh)
     }
 
     fn print(&self, line: String) {

@@ -32,6 +32,7 @@ mod steps;
 mod streams;
 mod timers;
 mod tracer;
+mod tries;
 mod values;
 mod waits;
 mod workflows;

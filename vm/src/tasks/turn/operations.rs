@@ -59,6 +59,8 @@ impl<'p> Scheduler<'_, 'p> {
             "copy" => self.copy_intact(first),
             "isFromPackage" => Ok(self.is_drawn(&text_of(&first), true).into()),
             "isNew" => self.is_new(&text_of(&first)),
+            "fateOf" => self.fate_of(first, second),
+            "isTimerTurn" => Ok(self.machine.state.is_timer_turn.into()),
             "nextTime" => self.next_time(&text_of(&first), second),
             "namedState" => self.named_state(first, second),
             _ => {

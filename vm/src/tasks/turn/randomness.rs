@@ -91,7 +91,7 @@ pub(super) fn package_at(machine: &Machine<'_>, function: FunctionIndex) -> Opti
 }
 
 /// Returns the outermost package that is running without the script's own code below it.
-fn called_package(machine: &Machine<'_>) -> Option<u64> {
+pub(super) fn called_package(machine: &Machine<'_>) -> Option<u64> {
     let origin = |function: &FunctionIndex| Some(machine.code.details(*function)?.origin);
     let functions = machine.running_functions();
     let packages = functions

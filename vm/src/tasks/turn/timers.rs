@@ -53,6 +53,10 @@ impl<'p> Scheduler<'_, 'p> {
             .machine
             .allocate(HeapNode::internal(Class::Wait, slots).with_word(wait::TIMER))?;
         let period_ms = (name == "setInterval").then_some(delay_ms.max(1));
+        // An interval is no timeout, and may renew a lease.
+        if period_ms.is_none() {
+            self.follow_try_clock(terms, (self.setting.context.now_ms + delay_ms) as f64);
+        }
         let timer = self.set_timer(period_ms.unwrap_or(delay_ms));
         let id = timer + 1;
         self.changes.table.timers.push(Timer {
@@ -83,11 +87,17 @@ impl<'p> Scheduler<'_, 'p> {
             .iter()
             .position(|open| open.timer == Some(timer))
         {
-            self.wait_timed_out(at)?;
+            match self.postpone_wait(table.waits[at].promise)? {
+                Some(later) => self.changes.table.waits[at].timer = Some(later),
+                None => self.wait_timed_out(at)?,
+            }
         } else if let Some(at) = table.calls.position(|call| call.timer == Some(timer)) {
             self.call_timed_out(at)?;
         } else if let Some(at) = table.timers.iter().position(|set| set.timer == timer) {
-            return self.fire_callback(at);
+            match self.postpone_timer(table.timers[at].terms)? {
+                Some(later) => self.changes.table.timers[at].timer = later,
+                None => return self.fire_callback(at),
+            }
         } else {
             return self.note(Note::Ignored);
         }

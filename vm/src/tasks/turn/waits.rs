@@ -71,7 +71,8 @@ impl<'p> Scheduler<'_, 'p> {
 
     pub(super) fn sleep(&mut self, time: Value<'p>) -> Completion<'p> {
         let now_ms = self.setting.context.now_ms as f64;
-        let time = match self.machine.node_of(&time, Class::Date) {
+        let date = self.machine.node_of(&time, Class::Date);
+        let time = match date {
             Some(date) => match self.machine.field(date, 0).as_number() {
                 Some(at_ms) if !at_ms.is_nan() => Value::number(at_ms - now_ms),
                 _ => {
@@ -84,6 +85,11 @@ impl<'p> Scheduler<'_, 'p> {
         };
         let deadline = now_ms + self.duration("sleep", &time)? as f64;
         let promise = self.new_wait(wait::SLEEP, [deadline.into(), Slot::Undefined])?;
+        if date.is_none()
+            && let Some(terms) = self.machine.field(promise, promise::WAIT).as_node()
+        {
+            self.follow_try_clock(terms, deadline);
+        }
         self.classify_sleep_span(promise);
         Ok(Value::Node(promise))
     }

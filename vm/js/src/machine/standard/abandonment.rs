@@ -55,7 +55,8 @@ impl Machine<'_> {
             .map(|(_, is_awaited)| is_awaited)
     }
 
-    fn follow_result(
+    /// Returns the results of both `abandoned_at` and `is_awaited`.
+    pub fn follow_result(
         &mut self,
         start: HeapId,
         root: HeapId,

@@ -9,6 +9,7 @@ use crate::error::Trap;
 use crate::heap::HeapObject;
 use crate::image::{Base, Class, Origin, Slot};
 use crate::machine::freeze::Purpose;
+use crate::machine::host::DrawKind;
 
 impl<'p> Machine<'p> {
     /// Evaluates the modules of a program, and the jobs that they queue. Returns the values of the entry file's exports.
@@ -64,8 +65,14 @@ impl<'p> Machine<'p> {
         origin == Some(FileOrigin::Package)
     }
 
-    /// Returns the time in milliseconds since 1970.
-    pub fn now_ms(&self) -> Result<f64, Trap> {
+    /// Returns the time that the script sees, in milliseconds since 1970.
+    pub fn now_ms(&mut self) -> Result<f64, Trap> {
+        let fresh = self.host_time_ms()?;
+        let seen = (self.host).replay_draw(self, DrawKind::Clock, Value::number(fresh))?;
+        Ok(seen.as_number().unwrap_or(fresh))
+    }
+
+    fn host_time_ms(&self) -> Result<f64, Trap> {
         let now_ms = self.host.now_ms();
         now_ms
             .map(|now_ms| self.host.clock(self, now_ms))

@@ -9,6 +9,7 @@ use super::bytes::{buffer, pay, source_of, utf8_of};
 use crate::builtins::support::{argument, natives};
 use crate::data::value::Value;
 use crate::machine::Machine;
+use crate::machine::host::DrawKind;
 use crate::machine::natives::Family;
 use crate::machine::standard::Completion;
 
@@ -78,7 +79,8 @@ fn random_bytes<'p>(
     }
     machine.host.secure_bytes(&mut bytes)?;
     machine.host.draw(machine, &mut bytes, true);
-    buffer(machine, bytes)
+    let fresh = buffer(machine, bytes)?;
+    (machine.host).replay_draw(machine, DrawKind::Bytes(count), fresh)
 }
 
 /// Returns a version 4 UUID.
@@ -98,5 +100,6 @@ fn random_uuid<'p>(machine: &mut Machine<'p>, _: &Value<'p>, _: &[Value<'p>]) ->
     for at in [20, 16, 12, 8] {
         text.insert(at, '-');
     }
-    machine.new_text(text)
+    let fresh = machine.new_text(text)?;
+    machine.host.replay_draw(machine, DrawKind::Uuid, fresh)
 }

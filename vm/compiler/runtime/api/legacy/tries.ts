@@ -1,18 +1,18 @@
-// Runs the function of a step until it has a result, is refused, or must stop.
+// Runs the function of a step again and again, until it has a result, is refused, or must stop.
 
+import { FinalError, coded, dismiss, isCancellation, kindOf, locate, mark, messageOf } from "../errors.ts";
+import { endUse } from "../names.ts";
+import { commitDecision, labelOf, resumes, suspend } from "../operator.ts";
+import { DEFAULT_RETRY, ownKindOf } from "../options.ts";
+import type { ErrorKind, Step, Task } from "../records.ts";
+import { save } from "../results.ts";
+import { GONE } from "../statuses.ts";
+import { scheduler } from "../tasks.ts";
 import { backOff } from "./backoff.ts";
-import { FinalError, coded, dismiss, isCancellation, kindOf, locate, mark, messageOf } from "./errors.ts";
 import { beginTry, discard, forEachRequest, hasSucceeded, isUnsettled, mayHaveActed, reportUnknown, sourceOfToken } from "./log.ts";
-import { commitDecision, labelOf, resumes, suspend } from "./operator.ts";
-import { DEFAULT_RETRY } from "./options.ts";
-import { describeFailure, isDeclined } from "./outcomes.ts";
-import type { ErrorKind, Log, Step, Task } from "./records.ts";
+import { describeFailure, doubtRefusal, isDeclined } from "./outcomes.ts";
+import type { Log } from "./records.ts";
 import { applyDecision, withdrawRefusal } from "./requests.ts";
-import { save } from "./results.ts";
-import { scheduler } from "./tasks.ts";
-
-/** The statuses with which a receiver says that there is nothing left to undo. */
-const GONE = [404, 410];
 
 async function within(step: Step, timeout: number): Promise<unknown> {
   const { requests } = step.log!;
@@ -47,12 +47,25 @@ function checkLastRequest(step: Step, log: Log): void {
 /** Decides the kind of an error by the last request, unless it has one. */
 function classify(step: Step, log: Log, error: unknown): ErrorKind {
   const { last } = log;
-  const kind = kindOf(error, step.caller.frame) ?? last?.outcome?.failure ?? "bug";
+  const own = ownKindOf(step, error);
+  if (own === "transient" && last?.state === "answered" && (last.type !== "worker" || last.outcome!.failure)) {
+    // The receiver may have stored a refusal under the key.
+    if (last.outcome!.failure) last.key += "\0";
+    last.state = "unsent";
+  }
+  if (own) return own;
+  const marked = kindOf(error, step.caller.frame);
+  if (last && !marked) doubtRefusal(last);
+  const kind = marked ?? last?.outcome?.failure ?? "bug";
   if (kind !== "bug") return kind;
   // A token that an earlier try has fetched may have expired since.
   const source = last?.outcome?.failure === "bug" && sourceOfToken(log, last);
-  if (source) discard(log, source);
-  return source && source.firstTry < log.tries ? "transient" : "bug";
+  if (!source) return "bug";
+  const isOld = source.firstTry < log.tries;
+  // An HTTP write keeps its key, because it may have done more than issue a token.
+  if (source.type === "http" && !source.isRead) Object.assign(source, { state: "unsent", firstTry: log.tries + 1 });
+  else discard(log, source);
+  return isOld ? "transient" : "bug";
 }
 
 /** Suspends the run until an operator lets the step try again, or ends it. Returns the step's result if the operator gives it. */
@@ -127,6 +140,7 @@ function complete(step: Step, log: Log, value: unknown): void {
     }
   }
   log.steps?.forEach(inner => forEachRequest(inner, (request, owner) => reportUnknown(owner, request)));
+  endUse(step, writes > 0 || log.steps !== undefined);
   step.hasNoEffect = writes > 0 && refused === writes && !mayHaveActed(step);
   step.state = "completed";
   step.value = value;
@@ -134,6 +148,7 @@ function complete(step: Step, log: Log, value: unknown): void {
 }
 
 function refuse(step: Step, log: Log, error: unknown): void {
+  endUse(step, true);
   const source = log.last && sourceOfToken(log, log.last);
   if (source) discard(log, source);
   forEachRequest(step, (request, owner) => reportUnknown(owner, request));
@@ -151,6 +166,7 @@ function refuse(step: Step, log: Log, error: unknown): void {
 /** Keeps the log, so that an enclosing step or an undo can continue the step. */
 function interrupt(step: Step, error: unknown): void {
   step.state = "interrupted";
+  endUse(step, true);
   if (isCancellation(error) && (step.caller.step || step.options.undo)) return;
   forEachRequest(step, (request, owner) => {
     if (owner.options.undo && owner !== step) return;

@@ -1,34 +1,24 @@
 // Makes the requests of a step. A repeated one gets its recorded answer, or is resent with its first key.
 
-import { textOf } from "./contents.ts";
-import { isCancellation, mark } from "./errors.ts";
-import { addRequest, expectedWrites, isUnsettled, limitReads, takeEarlier } from "./log.ts";
-import { requireDecision, takeRevival } from "./operator.ts";
-import { describeRequest, quoteRequest, record, recordDecision } from "./outcomes.ts";
-import type { Decision } from "./outcomes.ts";
-import type { Listener, Log, Message, Outgoing, Request, Step, StepOptions } from "./records.ts";
-import { saveWrite } from "./results.ts";
-import { scheduler } from "./tasks.ts";
+import { canRecall } from "troupe:retries";
+import { onAbort } from "../aborts.ts";
+import { copyOf, quoteRequest, textOf } from "../contents.ts";
+import { isCancellation, mark } from "../errors.ts";
+import { requireDecision, takeRevival } from "../operator.ts";
+import type { Decision } from "../operator.ts";
+import { KEY_LIFETIME, inherited, option } from "../options.ts";
+import type { Message, Outgoing, Step } from "../records.ts";
+import { saveWrite } from "../results.ts";
+import { isKeySpent } from "../statuses.ts";
+import { scheduler, scopeOfWrites } from "../tasks.ts";
+import { addRequest, expectedWrites, isUnsettled, limitReads, reportGuess, takeEarlier } from "./log.ts";
+import { describeRequest, record, recordDecision } from "./outcomes.ts";
+import type { Listener, Log, Request } from "./records.ts";
 
-/** Payment providers keep a key for a day. */
-const KEY_LIFETIME = 23 * 3_600_000;
 /** The most that is stored of a streamed response. A retry sends the request of a longer one again, with its key. */
 const PARTS_BYTES_MAX = 1 << 20;
 const TOKEN_LENGTH_MIN = 8;
 const ONE_ATTEMPT = { attempts: 1 };
-
-/** Returns the first value that a step or one around it has. */
-function inherited<Value>(step: Step | undefined, read: (step: Step) => Value | undefined): Value | undefined {
-  return step && (read(step) ?? inherited(step.caller.step, read));
-}
-
-function option<Name extends keyof StepOptions>(step: Step, name: Name): StepOptions[Name] {
-  return inherited(step, ({ options }) => options[name]);
-}
-
-export function copyOf<Value>(value: Value): Value {
-  return typeof value === "object" && value !== null ? (scheduler("copy", value) ?? [value])[0] : value;
-}
 
 /** Returns the message of an HTTP request: the first one's URL, body and key if it is resent, and the new headers. */
 function httpMessage(step: Step, request: Request, message: Message): Message {
@@ -64,12 +54,6 @@ function messageFor(step: Step, request: Request, { message }: Outgoing): unknow
   if (request.doubtSince !== undefined && request.first !== undefined) return JSON.parse(request.first as string);
   request.first = textOf(message);
   return message;
-}
-
-/** A write outlives its try, so that the next one can await it. One that an undo may need outlives a cancellation too. */
-function scopeOfWrites(step: Step): Scope {
-  if (!step.options.undo && !step.caller.step) return step.scope!;
-  return (step.shield ??= runtime.runIn(step.scope!, () => scheduler("beginTask", undefined, "shield")));
 }
 
 function receivePart(request: Request, part: unknown): void {
@@ -108,13 +92,31 @@ function send(step: Step, request: Request, outgoing: Outgoing, listener: Listen
   request.parts = request.outcome = undefined;
   request.call = call;
   request.listener = listener;
-  step.caller.frame.hasRequests = true;
+  if (!request.isRead) step.caller.frame.hasRequests = true;
+  if (canRecall && request.type === "http" && !request.isRead && !isResent) {
+    onAbort(listener.alias ?? listener.promise, reason => (request.call === call ? recall(step, request, reason) : runtime.abortCall(request.call!, reason)));
+  }
   if (!request.isRead && !isResent) saveWrite(step);
   link(call, listener);
   call.then(
     value => request.call === call && receive(step, request, [value, false, isResent]),
     error => request.call === call && receive(step, request, [error, true, isResent]),
   );
+}
+
+/** Aborts the first attempt of a write. It is in doubt until the node reports that it was never sent. */
+function recall(step: Step, request: Request, reason: unknown): void {
+  const { call, sends } = request;
+  const noteReceipt = (receipt: unknown): void => {
+    request.receipt = undefined;
+    if ((receipt as Message | null)?.sent !== false || request.sends !== sends || request.state !== "unknown") return;
+    request.state = "unsent";
+    request.doubtSince = undefined;
+    settle(request);
+  };
+  scheduler("recall", call!);
+  request.receipt = call!.then(noteReceipt, noteReceipt);
+  receive(step, request, [reason, true, false]);
 }
 
 function receive(step: Step, request: Request, [value, isThrown, isResent]: [unknown, boolean, boolean]): void {
@@ -125,6 +127,7 @@ function receive(step: Step, request: Request, [value, isThrown, isResent]: [unk
     return listener?.reject(value);
   }
   const { failure } = record(request, value, isThrown, isResent);
+  if (failure === "bug") step.caller.frame.hasRequests = true;
   if (takeRevival() && failure === "refusal") request.isRevived = true;
   if (isThrown && failure) mark(value, failure, step.caller.frame);
   if (request.state === "answered") settle(request);
@@ -182,8 +185,8 @@ export function applyDecision(request: Request, decision: Decision, message: unk
     request.call = request.listener = undefined;
   }
   if (decision.action === "resend") {
-    // The operator has established that it had no effect. A key that the receiver has rejected would be rejected again.
-    if (request.obstacle && request.outcome?.status !== undefined) {
+    // The operator has established that it had no effect.
+    if (!decision.keepKey && isKeySpent(request.outcome)) {
       settle(request);
       request.key += "\0";
     }
@@ -198,6 +201,11 @@ export function applyDecision(request: Request, decision: Decision, message: unk
 
 async function askOperator(step: Step, request: Request, outgoing: Outgoing, listener: Listener, [code, problem]: string[]): Promise<void> {
   applyDecision(request, await requireDecision(step, code, problem), outgoing.message);
+  proceed(step, request, outgoing, listener);
+}
+
+async function proceedAfterReceipt(step: Step, request: Request, outgoing: Outgoing, listener: Listener): Promise<void> {
+  await request.receipt;
   proceed(step, request, outgoing, listener);
 }
 
@@ -216,6 +224,7 @@ function proceed(step: Step, request: Request, outgoing: Outgoing, listener: Lis
   if (request.state === "answered") request.doubtSince = step.log?.startedAt;
   const obstacle = obstacleTo(step, request);
   if (obstacle === undefined && !request.differsFrom) return send(step, request, outgoing, listener);
+  if (request.receipt) return void proceedAfterReceipt(step, request, outgoing, listener).catch(listener.reject);
   const problem = request.differsFrom
     ? ["E0364", `is about to send ${quoteRequest(request)}, which may repeat the ${describeRequest(request.differsFrom)} of an earlier try`]
     : ["E0362", `may or may not have performed ${describeRequest(request)}, and ${obstacle}`];
@@ -232,7 +241,7 @@ function addNew(step: Step, log: Log, outgoing: Outgoing): Request {
 /** Handles a write that equals none of those which the try was expected to repeat. */
 async function diverge(step: Step, log: Log, outgoing: Outgoing, listener: Listener): Promise<void> {
   // Concurrent code gets its recorded answers in another order, and may yet repeat them.
-  await (runtime.api as unknown as { until(test: () => boolean): Promise<void> }).until(() => true);
+  await runtime.api.until(() => true);
   const isInEffect = (other: Request): boolean => other.state !== "unsent" && other.outcome?.failure !== "refusal";
   const differsFrom = expectedWrites(log, outgoing.kind).find(isInEffect);
   proceed(step, Object.assign(addNew(step, log, outgoing), { differsFrom }), outgoing, listener);
@@ -248,6 +257,7 @@ export function request(step: Step, outgoing: Outgoing, alias?: Promise<unknown>
   if (!earlier && !outgoing.isRead && log.earlier && expectedWrites(log, outgoing.kind).length > 0) {
     diverge(step, log, outgoing, listener).catch(listener.reject);
   } else {
+    if (earlier && !earlier.isRead) reportGuess(step, earlier, outgoing);
     // A package retries with the key that it has generated in this try.
     if (earlier?.libraryKey) earlier.libraryKey = outgoing.libraryKey ?? earlier.libraryKey;
     proceed(step, earlier ?? addNew(step, log, outgoing), outgoing, listener);

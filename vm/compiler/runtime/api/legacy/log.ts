@@ -1,15 +1,20 @@
 // The log of a step: finds the request of an earlier try that a new one repeats.
 
+import { digestOf, fullText, headersOf, isShortened, lastingHeaders } from "../contents.ts";
+import { labelOf, resumes } from "../operator.ts";
+import type { Message, Outgoing, Step } from "../records.ts";
+import { rulesOf } from "../rules.ts";
+import { countUse, scheduler } from "../tasks.ts";
 import { isSame } from "./contents.ts";
-import { labelOf, resumes } from "./operator.ts";
-import type { Log, Message, Outgoing, Request, Step } from "./records.ts";
-import { countUse, scheduler } from "./tasks.ts";
+import type { Log, Request } from "./records.ts";
 
 /** The most that a step stores of the answers to its reads. A retry sends further ones again. */
 const READ_BYTES_MAX = 2 << 20;
 const BYTES_PER_READ = 256;
 /** The number of recorded writes that are compared with one that equals none. */
 const CANDIDATES_MAX = 32;
+/** The part of the credentials of AWS that changes at each attempt. */
+const SIGNATURE = /Signature=\w+/;
 
 export function isUnsettled({ isRead, state }: Request): boolean {
   return !isRead && (state === "unknown" || state === "unsent");
@@ -70,8 +75,29 @@ export function addRequest(log: Log, outgoing: Outgoing): Request {
   const position = log.requests.length;
   const request: Request = { type, kind, text, isRead, keyHeader, libraryKey, key, position, state: "unsent", firstTry: log.tries, usedIn: log.tries };
   log.requests.push(request);
-  if (!isRead) log.kept = log.requests.length;
+  if (isRead) return request;
+  log.kept = log.requests.length;
+  if (type === "http") request.headers = headersOf(outgoing);
+  if (isShortened(outgoing)) request.digest = digestOf(fullText(outgoing));
   return request;
+}
+
+function differenceOf(request: Request, outgoing: Outgoing): string | undefined {
+  if (request.text !== outgoing.text || (request.digest && request.digest !== digestOf(fullText(outgoing)))) return "contents";
+  if (!request.headers) return undefined;
+  const before = lastingHeaders(request.headers);
+  const after = lastingHeaders(headersOf(outgoing));
+  if (before.others !== after.others) return "headers";
+  return before.credentials.replace(SIGNATURE, "") === after.credentials.replace(SIGNATURE, "") ? undefined : "credentials";
+}
+
+/** Reports a write that counts as a repetition of one that it does not equal. */
+export function reportGuess(step: Step, request: Request, outgoing: Outgoing): void {
+  const difference = !request.isGuessed && differenceOf(request, outgoing);
+  if (!difference) return;
+  request.isGuessed = true;
+  const advice = 'add `"retries": "requests"` to the manifest';
+  scheduler("report", "ambiguous", labelOf(step), `${request.kind} was taken to repeat a request with other ${difference}; ${advice}`);
 }
 
 /** Returns the writes of earlier tries that this one should still repeat, if it takes the same path. */
@@ -124,7 +150,7 @@ export function mayHaveActed({ log, doubtSince }: Step): boolean {
   if (!log) return false;
   const isInEffect = (request: Request): boolean => hasSucceeded(request) || (!request.isRead && request.doubtSince !== undefined);
   const isInnerInEffect = (inner: Step): boolean =>
-    !inner.options.undo && (inner.state === "completed" ? !inner.hasNoEffect : mayHaveActed(inner));
+    !inner.options.undo && (inner.state === "completed" ? !inner.hasNoEffect : rulesOf(inner).mayHaveActed(inner));
   return doubtSince !== undefined || log.requests.some(isInEffect) || [...(log.steps?.values() ?? [])].some(isInnerInEffect);
 }
 

@@ -1,16 +1,13 @@
 // Decides what the answer to a request says about its effect.
 
-import { FinalError, isCancellation, messageOf } from "./errors.ts";
-import type { ErrorKind, Message, Outcome, Request } from "./records.ts";
-import { scheduler } from "./tasks.ts";
-
-const QUOTE_MAX = 200;
-/** The codes with which a node declines to send a request. */
-const NOT_SENT = /^(E-service-request|E-http-not-allowed|E-secret-.*|E0303)$/;
-/** Those of them whose cause is a setting or a secret of the node. */
-const DECLINED = /^(E-http-not-allowed|E-secret-(unknown|host|place))$/;
-/** In response to a resend, these say nothing about the first request. */
-const UNSETTLING = [400, 401, 403, 409, 422];
+import { quoteRequest } from "../contents.ts";
+import { isCancellation, messageOf } from "../errors.ts";
+import { outcomeOfDecision } from "../operator.ts";
+import type { FinalDecision } from "../operator.ts";
+import type { ErrorKind, Message, Outcome } from "../records.ts";
+import { ALREADY_CHANGED, DECLINED, NOT_SENT, isAboutKey, isRedirected, isServiceRefusal, isThrottled, meaningOf, retryAfterOf } from "../statuses.ts";
+import { scheduler } from "../tasks.ts";
+import type { Request } from "./records.ts";
 
 interface Verdict {
   state: Request["state"];
@@ -18,23 +15,35 @@ interface Verdict {
   obstacle?: string;
 }
 
-export type Decision = { action: "resend" } | { action: "answer"; value: unknown } | { action: "fail"; message: string };
-
-function isTransient(status: number): boolean {
-  return status === 408 || status === 425 || status >= 500;
-}
-
 function judgeStatus(status: number, answer: Message, isResent: boolean): Verdict {
   if (status < 400) return { state: "answered" };
-  if (status === 429) return { state: "unsent", failure: "transient" };
-  if (isTransient(status) || (status === 409 && isResent)) return { state: "unknown", failure: "transient" };
-  if (status === 401 || status === 403) return { state: "unsent", failure: "bug" };
-  // After a restore, even the first request may have a key that the server knows.
-  const isAboutKey = typeof answer.body === "string" && /idempoten/i.test(answer.body);
-  if (UNSETTLING.includes(status) && (isResent || isAboutKey)) {
-    return { state: "unknown", failure: "transient", obstacle: `a resend got status ${status}, which says nothing about the first request` };
-  }
+  // Scripts handle these statuses themselves. `doubtRefusal` applies if they do not.
+  const meaning = meaningOf(status, isResent && !ALREADY_CHANGED.includes(status));
+  if (meaning === "throttled") return { state: "unsent", failure: "transient" };
+  if (meaning === "transient") return { state: "unknown", failure: "transient" };
+  if (meaning === "unauthorized") return { state: "unsent", failure: "bug" };
+  if (meaning === "inconclusive" || isAboutKey(answer)) return { state: "unknown", failure: "transient", obstacle: inconclusive(status) };
   return { state: "answered", failure: "refusal" };
+}
+
+function inconclusive(status: number): string {
+  return `a resend got status ${status}, which says nothing about the first request`;
+}
+
+/** Makes a failure transient if it is throttling, or a refusal without proof. Call it if the step's function has thrown. */
+export function doubtRefusal(request: Request): void {
+  const { outcome, unprovenSince } = request;
+  if (request.type !== "http" || outcome?.status === undefined) return;
+  if (isThrottled(outcome.value as Message)) {
+    if (request.state === "answered") request.state = "unsent";
+    request.obstacle = undefined;
+    outcome.failure = "transient";
+  } else if (unprovenSince !== undefined) {
+    request.state = "unknown";
+    request.doubtSince = unprovenSince;
+    request.obstacle = inconclusive(outcome.status);
+    outcome.failure = "transient";
+  }
 }
 
 function judgeError(error: Message): Verdict {
@@ -55,23 +64,11 @@ function judge(request: Request, value: unknown, isThrown: boolean, isResent: bo
   if (request.type === "worker") return { state: "answered", failure: "refusal" };
   // The error of a service does not tell whether a new leader has sent the request a second time.
   if (answer.status === 429) return { state: request.isSentOnce ? "unsent" : "unknown", failure: "transient" };
-  const isDefinite = answer.passing !== true && (answer.status !== undefined || answer.code === "E-service-error");
-  return isDefinite || answer.value !== undefined ? { state: "answered", failure: "refusal" } : judgeError(answer);
+  return isServiceRefusal(answer) ? { state: "answered", failure: "refusal" } : judgeError(answer);
 }
 
-function retryAfterOf(answer: Message): number | undefined {
-  if (typeof answer.retryAfter === "number") return answer.retryAfter;
-  const header = (answer.headers as Message | undefined)?.["retry-after"];
-  if (typeof header !== "string") return undefined;
-  const delay = /^\s*\d+\s*$/.test(header) ? 1000 * Number(header) : Date.parse(header) - Date.now();
-  return delay > 0 ? delay : undefined;
-}
-
-/** A server may redirect after it has performed a write, so the status of the later response says nothing about that. */
 function isRedirectedWrite({ type, first }: Request, answer: Message): boolean {
-  if (type !== "http" || !first || answer.status === undefined || typeof answer.url !== "string") return false;
-  const [sent, received] = [String((first as Message).url), answer.url].map(url => url.split("?", 1)[0].replace(/\/$/, ""));
-  return sent !== received && !sent.includes("troupe_secret_");
+  return type === "http" && first !== undefined && isRedirected(first as Message, answer);
 }
 
 /** Returns whether the node has declined a request for a reason that an operator can remove. */
@@ -91,6 +88,8 @@ export function record(request: Request, value: unknown, isThrown: boolean, wasI
     outcome.failure = obstacle && request.isRead ? "bug" : failure;
     outcome.status = typeof answer.status === "number" ? answer.status : undefined;
     outcome.retryAfter = retryAfterOf(answer);
+    if (!wasInDoubt && typeof answer.sentAt === "number") request.doubtSince = answer.sentAt;
+    request.unprovenSince = isResent && ALREADY_CHANGED.includes(status as number) ? request.doubtSince : undefined;
   }
   request.state = state === "unsent" && (isResent || isRedirectedWrite(request, value as Message)) ? "unknown" : state;
   if (request.state !== "unknown") request.doubtSince = undefined;
@@ -99,24 +98,10 @@ export function record(request: Request, value: unknown, isThrown: boolean, wasI
 }
 
 /** Records the answer that an operator gives in place of the receiver. */
-export function recordDecision(request: Request, decision: Exclude<Decision, { action: "resend" }>, message: unknown): void {
-  const isRefused = decision.action === "fail";
-  let value = isRefused ? new FinalError(decision.message) : decision.value;
-  if (request.type === "http") {
-    const { url, raw } = message as Message;
-    const json = isRefused ? { error: { message: decision.message } } : decision.value;
-    const headers = { "content-type": "application/json" };
-    value = { type: "response", status: isRefused ? 400 : 200, url, headers, body: raw ? JSON.stringify(json) : json };
-  }
-  request.outcome = { value, isThrown: isRefused && request.type !== "http", failure: isRefused ? "refusal" : undefined };
+export function recordDecision(request: Request, decision: FinalDecision, message: unknown): void {
+  request.outcome = outcomeOfDecision(request.type, decision, message);
   request.state = "answered";
   request.doubtSince = request.obstacle = request.parts = undefined;
-}
-
-export function quoteRequest({ type, kind, text }: Request): string {
-  const contents = text.replace("\n", " ").trim();
-  const target = type === "http" ? kind.slice(0, kind.indexOf(" ")) : kind;
-  return `${target} ${contents.length > QUOTE_MAX ? `${contents.slice(0, QUOTE_MAX)}…` : contents}`;
 }
 
 /** Describes a request that was sent, so that an operator can look it up at its receiver. */

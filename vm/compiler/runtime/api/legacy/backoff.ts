@@ -1,21 +1,19 @@
 // Waits between two tries of a step. Meanwhile, an operator sees the failed request as a call, and can retry, answer or fail it.
 
-import { mark, messageOf } from "./errors.ts";
-import { commitDecision, labelOf } from "./operator.ts";
-import { DEFAULT_RETRY } from "./options.ts";
+import { mark, messageOf } from "../errors.ts";
+import { commitDecision, labelOf } from "../operator.ts";
+import type { Decision } from "../operator.ts";
+import { backoffOf } from "../options.ts";
+import type { Message, Step } from "../records.ts";
+import { scheduler } from "../tasks.ts";
 import { describeFailure, record } from "./outcomes.ts";
-import type { Decision } from "./outcomes.ts";
-import type { Log, Message, Request, Step } from "./records.ts";
+import type { Log, Request } from "./records.ts";
 import { applyDecision, settle } from "./requests.ts";
-import { scheduler } from "./tasks.ts";
 
-/** A delay varies by this share in each direction, so that runs which have failed together do not retry together. */
-const JITTER = 0.2;
 const REASON_LENGTH_MAX = 500;
 
 function delayOf(step: Step, log: Log, failures: number): number {
-  const { backoff, most } = step.options.retry ?? DEFAULT_RETRY;
-  const delay = Math.min(most, backoff * 2 ** Math.min(failures - 1, 60)) * (1 - JITTER + 2 * JITTER * Math.random());
+  const delay = backoffOf(step, failures);
   // Nothing is gained by waiting before an operator is asked.
   return log.last?.obstacle ? 0 : Math.max(delay, log.last?.outcome?.retryAfter ?? 0);
 }

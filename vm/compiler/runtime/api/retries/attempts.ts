@@ -1,0 +1,92 @@
+// Sends one attempt of a request.
+
+import { headersOf } from "../contents.ts";
+import { inherited, option } from "../options.ts";
+import type { Message } from "../records.ts";
+import { saveWrite } from "../results.ts";
+import { scopeOfWrites } from "../tasks.ts";
+import type { Request } from "./records.ts";
+import { beginAttempt, endAttempt, recall } from "./states.ts";
+
+/** The most that is stored of a streamed response. A later try sends the request of a longer one again, with its key. */
+const PARTS_BYTES_MAX = 1 << 20;
+const ONE_ATTEMPT = { attempts: 1 };
+const TIMED_OUT = { type: "error", message: "the response has timed out", passing: true };
+
+/** Gives every attempt the same idempotency key, until an undo, a refusal or an operator renews it. */
+function withKey(request: Request): unknown {
+  const { message, keyHeader, libraryKey } = request.outgoing!;
+  if (keyHeader === undefined) return message;
+  const headers = { ...headersOf(request.outgoing!) };
+  if (libraryKey !== undefined && keyHeader.toLowerCase() === "idempotency-key") {
+    // Unlike a package's random key, the one that the node adds is the same after a restore.
+    delete headers[keyHeader];
+  } else {
+    const generation = libraryKey === undefined && inherited(request.step, it => it.generation || undefined);
+    request.firstKey ??= generation ? `${headers[keyHeader]}-r${generation}` : headers[keyHeader];
+    let renewals = 0;
+    while (request.key.at(-1 - renewals) === "\0") renewals++;
+    headers[keyHeader] = renewals > 0 ? `${request.firstKey}-n${renewals}` : request.firstKey;
+  }
+  return { ...(message as Message), headers };
+}
+
+function receivePart(request: Request, part: unknown): void {
+  const { state } = request;
+  if (state.is !== "open") return;
+  if (request.type === "http") {
+    const parts = (state.parts ??= { all: [], bytes: 0 });
+    for (const chunk of (part as { chunks?: unknown[] }).chunks ?? []) {
+      parts.bytes += typeof chunk === "string" ? chunk.length : ((chunk as { base64?: string }).base64?.length ?? 0);
+    }
+    if (parts.bytes > PARTS_BYTES_MAX) parts.all = undefined;
+    parts.all?.push(part);
+  }
+  if (!state.isRecalled) request.listener?.outgoing.options.progress?.(part);
+}
+
+function receive(request: Request, call: Promise<unknown>, value: unknown, isThrown: boolean): void {
+  const { state, step } = request;
+  // An operator has decided in the meantime.
+  if (state.is !== "open" || state.call !== call) return;
+  // The script has closed the response before its end.
+  if (state.parts && value === null) {
+    state.parts.all = undefined;
+    if (request.listener?.current?.timerFiredAt === Date.now()) value = TIMED_OUT;
+  }
+  endAttempt(request, state, value, isThrown);
+  if (step.journal) request.answeredAt = ++step.journal.events;
+}
+
+export function sendAttempt(request: Request): void {
+  const { step, type, isRead } = request;
+  const outgoing = request.outgoing!;
+  const { timeout, priority, progress } = outgoing.options;
+  const isResent = request.state.is === "unknown";
+  const isUndo = step.caller.step ? inherited(step, it => it.isUndo) : step.isUndo;
+  const options: Message = { key: request.key, step: step.name || undefined, isUndo, timeout };
+  if (type !== "worker") {
+    Object.assign(options, { isResent, priority, once: !isRead && option(step, "idempotent") === false, sends: request.sends });
+    // The step retries, so the shard must not.
+    if (type === "service") options.retry = ONE_ATTEMPT;
+    if (progress) options.progress = (part: unknown): void => receivePart(request, part);
+  }
+  const send = (): Promise<unknown> => outgoing.send(withKey(request), options);
+  const call = isRead || !step.scope ? send() : runtime.runIn(scopeOfWrites(step), send);
+  const end = call.then(
+    value => receive(request, call, value, false),
+    error => receive(request, call, error, true),
+  );
+  beginAttempt(request, call, end);
+  if (isRead) return;
+  step.caller.frame.hasRequests = true;
+  if (!isResent) saveWrite(step);
+}
+
+/** Counts a timeout. A slow write gets a second one to finish. After that, its connection may be dead, so it is resent. */
+export function timeOut(request: Request): void {
+  const { state } = request;
+  if (state.is !== "open") return;
+  state.timeouts = (state.timeouts ?? 0) + 1;
+  if (request.isRead || (state.timeouts > 1 && option(request.step, "idempotent") !== false)) recall(request);
+}

@@ -1,0 +1,108 @@
+// Records the clock readings and random values of a try, and repeats them in the next one, so that it makes equal requests.
+//
+// Each value belongs to the request or inner step that follows it. A value is never sent with other contents than the first
+// time: if a try makes another write from repeated values, `replan` makes the function start again with fresh ones.
+
+import type { Drawer, Draws, Freshness, Journal, Replay, Request, Try } from "./records.ts";
+import { hasSucceeded } from "./states.ts";
+
+/** The most values that are recorded between two requests. */
+export const DRAWS_MAX = 10_000;
+/** A signature's time or nonce is drawn by an SDK, or just before or after the contents that it signs. */
+const RENEWALS: Freshness[] = ["all", "packages", "clocks", "last", "first"];
+
+function isFresh({ sources }: Draws, at: number, fresh: Freshness | undefined): boolean {
+  if (fresh === "packages") return sources[at].includes("@");
+  if (fresh === "clocks") return sources[at].startsWith("clock");
+  return fresh === "all" || (fresh === "first" && at === 0) || (fresh === "last" && at === sources.length - 1);
+}
+
+function isRequest(drawer: Drawer): drawer is Request {
+  return "kind" in drawer;
+}
+
+function recordedValue(current: Try, replay: Replay, source: string): unknown {
+  const { drawers } = replay;
+  while (drawers.at(-1)?.usedIn === current.number) drawers.pop();
+  const drawer = drawers.at(-1);
+  if (!drawer) return undefined;
+  const draws = drawer.draws!;
+  const cursors = (replay.cursors ??= new Map());
+  const at = draws.sources.indexOf(source, cursors.get(source));
+  const isClock = source.startsWith("clock");
+  // The clock stands still within a turn, however often the code reads it.
+  if (at < 0) return isClock && !draws.fresh && replay.clock?.at === Date.now() ? replay.clock.value : undefined;
+  cursors.set(source, at + 1);
+  if (isFresh(draws, at, draws.fresh)) return undefined;
+  replay.lenders.add(drawer);
+  if (isClock) replay.clock = { value: draws.values[at], at: Date.now() };
+  return draws.values[at];
+}
+
+runtime.draw = function draw(current: Try, source: string, fresh: unknown): unknown {
+  const recorded = current.replay && recordedValue(current, current.replay, source);
+  const isBytes = typeof fresh === "object";
+  const drawn = (current.drawn ??= { position: 0, sources: [], values: [] });
+  drawn.sources.push(source);
+  drawn.values.push(recorded ?? (isBytes ? runtime.encodeBase64(fresh as ArrayBuffer) : fresh));
+  // A large buffer counts as many values.
+  current.drawsLeft -= isBytes ? 1 + ((fresh as ArrayBuffer).byteLength >> 6) : 1;
+  if (recorded === undefined) return fresh;
+  return isBytes ? runtime.decodeBase64(recorded as string) : recorded;
+};
+
+/** Returns the values that the try has drawn since the last call. */
+export function takeDraws(current: Try): Draws | undefined {
+  const { drawn, replay } = current;
+  if (!drawn) return undefined;
+  drawn.position = ++current.journal.events;
+  current.drawn = undefined;
+  current.drawsLeft = DRAWS_MAX;
+  if (replay?.cursors?.size) replay.drawers.pop();
+  if (replay) replay.cursors = replay.clock = undefined;
+  return drawn;
+}
+
+/** Gives a repeated request or step the values from which this try has made it. */
+export function replaceDraws(drawer: Drawer, drawn: Draws | undefined): void {
+  drawer.draws = drawn && { ...drawn, position: drawer.draws?.position ?? drawn.position };
+}
+
+/** Returns the requests and inner steps whose values a new try repeats, the first one last. */
+export function drawersOf({ requests, steps }: Journal): Drawer[] {
+  const all: Drawer[] = [...requests, ...(steps?.values() ?? [])];
+  return all.filter(({ draws }) => draws && !draws.isSkipped).sort((left, right) => right.draws!.position - left.draws!.position);
+}
+
+function setFreshness(journal: Journal, fresh: Freshness): void {
+  for (const request of journal.requests) {
+    if (request.draws && !hasSucceeded(request)) request.draws.fresh = request.isRead || request.isForToken ? "all" : fresh;
+  }
+}
+
+/** Makes the next try sign its unanswered requests again, because the receiver has rejected one. */
+export function renewDraws(journal: Journal, { draws }: Request): void {
+  const selections = RENEWALS.map(fresh => draws?.sources.map((_, at) => Number(isFresh(draws, at, fresh))).join("") ?? "");
+  journal.renewals = RENEWALS.filter((_, at) => at > 0 && selections[at].includes("1") && selections.indexOf(selections[at]) === at);
+  setFreshness(journal, "all");
+}
+
+/** Selects other values for the next try, after this one has made an unexpected write. Returns false if none remain. */
+export function replan({ journal, number }: Try, replay: Replay, hasConflict: boolean): boolean {
+  const renewal = hasConflict ? journal.renewals?.shift() : undefined;
+  if (renewal) {
+    setFreshness(journal, renewal);
+    return true;
+  }
+  // Without a conflict, the values of a repeated read have reached no receiver in another write.
+  const lenders = [...replay.lenders].filter(lender => lender.draws && (hasConflict || lender.usedIn !== number));
+  const isFinished = (drawer: Drawer): boolean =>
+    drawer.usedIn !== number && (isRequest(drawer) ? drawer.state.is === "answered" : drawer.state === "completed");
+  if (lenders.some(isFinished)) {
+    // The function remembers what it has done, as with a cached token, and so drew the values of another request.
+    for (const drawer of drawersOf(journal).filter(isFinished)) drawer.draws!.isSkipped = true;
+  } else {
+    for (const lender of lenders) lender.draws!.fresh = "all";
+  }
+  return lenders.length > 0;
+}

@@ -1,0 +1,96 @@
+// Decides why a try has failed. SDKs throw their own classes, so the requests of the try explain most errors.
+
+import { advise, isCancellation, kindOf } from "../errors.ts";
+import { resumes } from "../operator.ts";
+import { ownKindOf } from "../options.ts";
+import type { ErrorKind } from "../records.ts";
+import { GONE } from "../statuses.ts";
+import { attemptsOf } from "./backoff.ts";
+import { isRejected, mayHaveExpired, renewCredentials } from "./credentials.ts";
+import { describeFailure } from "./identity.ts";
+import { remove } from "./journal.ts";
+import { elsewhere, hasLostRace } from "./listeners.ts";
+import type { Request, Try } from "./records.ts";
+import { isDeclined } from "./resends.ts";
+import { hasSucceeded, isInDoubt, outcomeOf, reopen } from "./states.ts";
+
+/** Besides the kinds of error, a try can need another one at once, or an operator. */
+export type Verdict = ErrorKind | "restart" | "declined";
+
+/** Returns the request for whose answer the function has waited in vain, if another attempt may get one. */
+export function transientRequest({ missed, waiting }: Try): Request | undefined {
+  const isTransient = (it: Request): boolean => !it.isAborted && (outcomeOf(it)?.failure ?? "transient") === "transient";
+  return missed?.findLast(isTransient) ?? waiting.find(it => hasLostRace(it.listener!));
+}
+
+/** Returns an error if the function has returned although a request has failed, as `fetch` and some SDKs let it. */
+export function ignoredFailure(current: Try): Error | undefined {
+  const { last, step, unhandled } = current;
+  const isIgnored = (request: Request): boolean => {
+    if (outcomeOf(request)?.failure !== "bug") return !request.isRead && !hasSucceeded(request);
+    // The code after the step may have suspended the run over this answer, and the operator has since fixed a setting or a secret.
+    return isInDoubt(request) || current.resumes !== resumes || mayHaveExpired(current, request);
+  };
+  const outcome = step.isUndo && last && !last.isRead ? outcomeOf(last) : undefined;
+  const failed = outcome?.failure && !GONE.includes(outcome.status!) ? last : unhandled?.find(isIgnored);
+  return failed && new Error(describeFailure(failed));
+}
+
+/** Takes over a request that has just failed outside any step, because this one has awaited it through a shared queue or promise. */
+function adoptFailure(current: Try): void {
+  const request = elsewhere.failed;
+  if (!request || elsewhere.failedAt !== Date.now() || current.lastAt === Date.now()) return;
+  current.last = request;
+  if (request.state.is === "answered") return;
+  (current.missed ??= []).push(request);
+  if (request.step.scope) return;
+  remove(request.step.caller.frame.unanswered, request);
+  request.step = current.step;
+  request.position = current.journal.lastWrite = ++current.journal.events;
+  request.usedIn = current.number;
+  current.journal.requests.push(request);
+}
+
+/** Classifies an error that no failed request explains. */
+function judgeUnexplained({ step, journal, last }: Try, error: unknown): Verdict {
+  const { rerun, retry, otherwise } = step.options;
+  if (rerun) return "transient";
+  // Another try would get the recorded answer of a write, and fail in the same way.
+  if (last && (!last.isRead || last.position < journal.lastWrite)) {
+    if (retry && hasSucceeded(last)) advise(error, `to send ${last.kind} again after such an error, give the step \`rerun: true\``);
+    return "bug";
+  }
+  return retry && (otherwise || journal.failures + 1 < attemptsOf(step)) ? "transient" : "bug";
+}
+
+/** Classifies an error of the function, and prepares the requests that another try must send again. */
+export function judgeThrow(current: Try, error: unknown): Verdict {
+  // The step itself was not cancelled, so it has awaited work of another step that was.
+  if (isCancellation(error)) return "transient";
+  adoptFailure(current);
+  const { step, journal, last, missed } = current;
+  const expired = missed?.findLast(it => mayHaveExpired(current, it));
+  if (expired) {
+    renewCredentials(journal, expired);
+    return "restart";
+  }
+  if (last?.state.is === "answered" && last.state.isGone) {
+    reopen(last);
+    return "restart";
+  }
+  const own = ownKindOf(step, error);
+  if (own === "transient" && last && !transientRequest(current)) {
+    if (isRejected(last)) renewCredentials(journal, last);
+    reopen(last);
+  }
+  if (own) return own;
+  if (last && isDeclined(last)) return "declined";
+  const marked = kindOf(error, step.caller.frame);
+  if (marked) return marked;
+  const failure = last && outcomeOf(last)?.failure;
+  const transient = transientRequest(current);
+  // A refusal says nothing about another write, but makes a failed read irrelevant.
+  if (transient && (failure !== "refusal" || !transient.isRead)) return "transient";
+  if (failure === "refusal" || (failure === "bug" && !step.options.rerun)) return failure;
+  return judgeUnexplained(current, error);
+}

@@ -1,0 +1,124 @@
+// Adds requests and inner steps to the journal of a step, and prepares it for another try.
+
+import { resumes } from "../operator.ts";
+import { inherited } from "../options.ts";
+import type { Message, Outgoing, Step, Task } from "../records.ts";
+import { rulesOf } from "../rules.ts";
+import { countUse } from "../tasks.ts";
+import { DRAWS_MAX, drawersOf, replaceDraws, takeDraws } from "./draws.ts";
+import { compact, identityOf } from "./identity.ts";
+import type { Draws, Journal, Replay, Request, Try } from "./records.ts";
+import { NEW, assumeSent, hasSucceeded, isInDoubt, outcomeOf, reopen } from "./states.ts";
+
+/** The most that a step stores of the answers to its reads. A later try sends further ones again. */
+const READ_BYTES_MAX = 2 << 20;
+const BYTES_PER_READ = 256;
+/** The grants of OAuth 2.0 that a client can repeat (RFC 6749 and RFC 7523). */
+const TOKEN_GRANT = /\bgrant_type(=|":")(client_credentials|refresh_token|urn[\w%:-]*jwt-bearer)/;
+
+/** The tries that have yet to repeat a write. */
+export const replaying = new Set<Try>();
+
+export function newJournal({ id, generation }: Step): Journal {
+  return { id: `${id}\0${generation}`, startedAt: Date.now(), tries: 0, failures: 0, requests: [], events: 0, lastWrite: 0, reads: 0, readBytes: 0 };
+}
+
+export function newRequest(step: Step, key: string, outgoing: Outgoing): Request {
+  const { type, kind, isRead, text, libraryKey } = outgoing;
+  return { step, type, kind, isRead, text, libraryKey, outgoing, key, position: 0, state: NEW, sends: 0, failures: 0, usedIn: 0 };
+}
+
+export function isForToken({ type, text }: Outgoing): boolean {
+  return type === "http" && text.includes("grant_type") && TOKEN_GRANT.test(text);
+}
+
+export function addRequest(current: Try, outgoing: Outgoing, draws: Draws | undefined): Request {
+  const { step, journal } = current;
+  const slot = outgoing.isRead ? journal.reads++ : `${outgoing.kind}\0${countUse(journal, outgoing.kind)}`;
+  const request = newRequest(step, `${journal.id}\0${slot}`, outgoing);
+  request.position = ++journal.events;
+  request.usedIn = current.number;
+  if (draws) request.draws = draws;
+  journal.requests.push(request);
+  if (outgoing.isRead) return request;
+  journal.lastWrite = request.position;
+  if (current.missed?.length) request.isOptional = true;
+  if (isForToken(outgoing)) request.isForToken = true;
+  const doubtSince = step.caller.step ? inherited(step, it => it.doubtSince) : step.doubtSince;
+  if (doubtSince !== undefined && !step.options.rerun) assumeSent(request, doubtSince);
+  return request;
+}
+
+export function innerStep(caller: Task, fresh: Step): Step {
+  const current = caller.attempt as Try;
+  const { journal } = current;
+  const step = (journal.steps ??= new Map()).get(fresh.id) ?? fresh;
+  journal.steps.set(step.id, step);
+  replaceDraws(step, takeDraws(current));
+  if (step === fresh) journal.lastWrite = ++journal.events;
+  step.usedIn = current.number;
+  current.unhandled = undefined;
+  current.replay?.lenders.clear();
+  return step;
+}
+
+export function remove(requests: Request[] | undefined, request: Request): void {
+  const at = requests?.lastIndexOf(request) ?? -1;
+  if (at >= 0) requests!.splice(at, 1);
+}
+
+function sizeOf({ state }: Request): number {
+  if (state.is !== "answered") return BYTES_PER_READ;
+  const { body, base64 } = (state.outcome.value ?? {}) as Message;
+  const content = base64 ?? body;
+  return BYTES_PER_READ + (state.parts?.bytes ?? 0) + (typeof content === "string" ? content.length : 0);
+}
+
+/** Keeps only what a later try needs of a request whose answer the function has got. */
+export function retire(journal: Journal, request: Request): void {
+  compact(request);
+  if (!request.isRead) return;
+  if (journal.readBytes + sizeOf(request) > READ_BYTES_MAX) reopen(request);
+  if (journal.readBytes + sizeOf(request) > READ_BYTES_MAX) remove(journal.requests, request);
+  else journal.readBytes += sizeOf(request);
+}
+
+/** Returns whether a try that makes another write in place of this one may repeat an effect, or lose one. */
+function isExpected(request: Request): boolean {
+  if (request.isRead || request.isForToken) return false;
+  return hasSucceeded(request) || isInDoubt(request) || (!request.isOptional && outcomeOf(request)?.failure === "transient");
+}
+
+function beginReplay({ options }: Step, journal: Journal): Replay {
+  journal.requests = journal.requests.filter(it => !it.isRead || (!options.rerun && it.position < journal.lastWrite));
+  journal.readBytes = 0;
+  const earlier = new Map<string, Request[]>();
+  for (const request of journal.requests) {
+    if (options.rerun) reopen(request);
+    request.failures = 0;
+    const { contents } = identityOf(request);
+    const equal = earlier.get(contents);
+    if (equal) equal.push(request);
+    else earlier.set(contents, [request]);
+  }
+  const expected = new Set(options.rerun ? [] : journal.requests.filter(isExpected));
+  return { earlier, expected, reached: new Map(), hasNewAnswer: false, queue: [], answers: 0, drawers: drawersOf(journal), lenders: new Set() };
+}
+
+export function beginTry(step: Step, journal: Journal): Try {
+  const drawsLeft = step.options.rerun ? 0 : DRAWS_MAX;
+  const current: Try = { step, journal, number: ++journal.tries, resumes, isAbandoned: false, held: 0, heldUntil: 0, drawsLeft, waiting: [] };
+  if (current.number === 1) return current;
+  current.replay = beginReplay(step, journal);
+  if (current.replay.expected.size > 0) replaying.add(current);
+  return current;
+}
+
+export function mayHaveActed({ journal, doubtSince }: Step): boolean {
+  if (doubtSince !== undefined) return true;
+  if (!journal) return false;
+  const isInEffect = (request: Request): boolean => !request.isRead && !request.isForToken && (hasSucceeded(request) || isInDoubt(request));
+  const isInnerInEffect = (inner: Step): boolean =>
+    !inner.options.undo && (inner.state === "completed" ? !inner.hasNoEffect : rulesOf(inner).mayHaveActed(inner));
+  return journal.requests.some(isInEffect) || [...(journal.steps?.values() ?? [])].some(isInnerInEffect);
+}

@@ -1,0 +1,140 @@
+// Connects the script to a request, and records how its wait has ended: with an answer, a failure, a timeout or an abort.
+
+import { onAbort } from "../aborts.ts";
+import { copyOf } from "../contents.ts";
+import { mark } from "../errors.ts";
+import type { Message, Outgoing } from "../records.ts";
+import { scheduler } from "../tasks.ts";
+import { remove, retire } from "./journal.ts";
+import type { Ending, Listener, Request, Try } from "./records.ts";
+import { hasSucceeded, isInDoubt, outcomeOf, recall, reportDoubt } from "./states.ts";
+
+/**
+ * A queue that several steps share starts one step's request from the code of another. These facts let the step that then gets
+ * an error find its cause. Each holds only during the turn at its time.
+ */
+export const elsewhere: { failed?: Request; failedAt?: number; cutOffAt?: number } = {};
+
+/** Returns the try of a listener, unless its step has ended and left the request running. */
+export function tryOf({ current }: Listener): Try | undefined {
+  return current?.step.scope ? current : undefined;
+}
+
+/** Ends a try before its function has ended. The function can make no further request. */
+export function endTry(current: Try, by: "failure" | "restart", reason: string): void {
+  current.isAbandoned = true;
+  current.end!({ by, error: mark(new Error(reason), "transient") } satisfies Ending);
+}
+
+export function newListener(current: Try | undefined, outgoing: Outgoing): Listener {
+  const listener = Promise.withResolvers() as Listener;
+  listener.current = current;
+  listener.outgoing = outgoing;
+  if (outgoing.type === "http") onAbort(listener.promise, reason => abort(listener, reason));
+  return listener;
+}
+
+export function attach(listener: Listener, request: Request): void {
+  const earlier = request.listener;
+  if (earlier) {
+    // It has lost a race, but may still be awaited later.
+    detach(earlier);
+    earlier.resolve(listener.promise);
+  }
+  listener.request = request;
+  request.listener = listener;
+  request.outgoing = listener.outgoing;
+  request.isAborted &&= false;
+  listener.current?.waiting.push(request);
+}
+
+/** Ends the resends for a listener. */
+export function detach(listener: Listener): void {
+  const { request, current } = listener;
+  listener.isDetached = true;
+  if (request?.listener !== listener) return;
+  request.listener = undefined;
+  remove(current?.waiting, request);
+  listener.wake?.();
+}
+
+/** Returns whether a timer has won a race against the request, as in `Promise.race([post(), sleep("4s")])`. */
+export function hasLostRace({ current, promise }: Listener): boolean {
+  if (current && current.timerFiredAt === undefined) return false;
+  return scheduler("fateOf", promise, current?.work) === "timed out";
+}
+
+function noteEnd(current: Try, request: Request): void {
+  if (current.last && current.last !== request) retire(current.journal, current.last);
+  current.last = request;
+  current.lastAt = Date.now();
+}
+
+function noteFailureOutside(request: Request): void {
+  elsewhere.failed = request;
+  elsewhere.failedAt = Date.now();
+}
+
+/** Records that the script has got no definite answer, so that its own retry continues this request. */
+export function miss(listener: Listener, request: Request): void {
+  const current = tryOf(listener);
+  if (!current) {
+    const unanswered = (request.step.caller.frame.unanswered ??= []);
+    if (!request.isRead && !unanswered.includes(request)) unanswered.push(request);
+    reportDoubt(request);
+    return noteFailureOutside(request);
+  }
+  noteEnd(current, request);
+  (current.missed ??= []).push(request);
+  (current.unhandled ??= []).push(request);
+}
+
+export function deliver(listener: Listener, request: Request): void {
+  const { value, isThrown, failure } = outcomeOf(request)!;
+  const current = tryOf(listener);
+  const { frame } = request.step.caller;
+  const isUnseen = !request.isRead && hasSucceeded(request) && hasLostRace(listener);
+  detach(listener);
+  if (request.state.is !== "answered") miss(listener, request);
+  else if (current && isUnseen) (current.missed ??= []).push(request);
+  else if (current) noteEnd(current, request);
+  else if (!isUnseen) remove(frame.unanswered, request);
+  if (failure && !current) noteFailureOutside(request);
+  if (failure === "bug") frame.hasRequests = true;
+  // The script may change its copy, and a later try must see what the receiver has said.
+  if (isThrown) listener.reject(failure ? mark(value, failure, frame) : value);
+  else listener.resolve(request.type === "http" && typeof (value as Message | null)?.body !== "object" ? value : copyOf(value));
+}
+
+/** An abort by a timer of the step is a timeout, which the step retries. After any other, the request is never resent. */
+function abort(listener: Listener, reason: unknown): void {
+  if (listener.isDetached) return;
+  const { request } = listener;
+  const current = tryOf(listener);
+  detach(listener);
+  listener.reject(reason);
+  if (!request) return;
+  recall(request);
+  const isBrokenStream = (reason as Message | undefined)?.passing === true;
+  if (!current || isBrokenStream || current.timerFiredAt === Date.now()) return miss(listener, request);
+  request.isOptional = request.isAborted = true;
+  if (!request.isRead) (current.missed ??= []).push(request);
+}
+
+/** Ends a wait whose code was cancelled, or whose try has failed. A write in flight continues, so that a later try can await it. */
+export function cutOff(listener: Listener, error: unknown): void {
+  if (listener.isDetached) return;
+  const { request, current } = listener;
+  detach(listener);
+  listener.reject(error);
+  if (!request) return;
+  const { state } = request;
+  const isNew = state.is === "open" && request.type !== "worker" && request.sends === 1 && state.startedAt === Date.now();
+  if (isNew) request.isOptional = true;
+  else if (isInDoubt(request)) elsewhere.cutOffAt = Date.now();
+  if (isNew || (state.is === "open" && (state.parts || request.isRead))) recall(request);
+  // `race` cancels the branches that a timer has beaten.
+  if (current ? current.timerFiredAt === Date.now() && !current.isAbandoned : scheduler("isTimerTurn")) return miss(listener, request);
+  if (!tryOf(listener)) reportDoubt(request);
+  remove(request.step.caller.frame.unanswered, request);
+}

@@ -1,0 +1,158 @@
+// The records of steps that resend their requests. They are plain objects in the instance's heap, and so are durable.
+
+import type { Outgoing, Step } from "../records.ts";
+import type { State } from "./states.ts";
+
+/** What the tries of an unfinished step have done. */
+export interface Journal {
+  /** The prefix of its keys and of the ids of its inner steps. */
+  id: string;
+  startedAt: number;
+  /** The number of the current try. */
+  tries: number;
+  /** The failed tries and timeouts since its start or the last resume. */
+  failures: number;
+  requests: Request[];
+  steps?: Map<string, Step>;
+  /** Counts requests, answers and inner steps, to give them an order. */
+  events: number;
+  /** The position of the last write or inner step. A later try repeats the reads after it. */
+  lastWrite: number;
+  /** The number of writes of each kind. */
+  counts?: Map<string, number>;
+  reads: number;
+  readBytes: number;
+  /** The digests of the credentials that a receiver has rejected, which may therefore change. */
+  rejected?: string[];
+  /** Whether the function has run again for new credentials, and no transient failure has delayed them since. */
+  isRenewed?: boolean;
+  /** The choices of fresh values that remain if the current one changes a write. */
+  renewals?: Freshness[];
+}
+
+/** One run of a step's function. `vm/src/tasks/turn/tries.rs` uses `held`, `heldUntil`, `timerFiredAt` and `drawsLeft`. */
+export interface Try {
+  step: Step;
+  journal: Journal;
+  number: number;
+  /** The number of resumes at its start. */
+  resumes: number;
+  scope?: Scope;
+  /** The result of the function. */
+  work?: unknown;
+  isAbandoned: boolean;
+  /** Ends the wait for the function. */
+  end?: (ending: Ending) => void;
+  /** The time for which its clock has stood still, or will have at `heldUntil`. */
+  held: number;
+  heldUntil: number;
+  timerFiredAt?: number;
+  /** The values that it has drawn since its last request or inner step, and the room for more. */
+  drawn?: Draws;
+  drawsLeft: number;
+  /** The requests for which the function waits. */
+  waiting: Request[];
+  /** The request that has ended last, and when. */
+  last?: Request;
+  lastAt?: number;
+  /** The requests whose definite answers the function has missed, and which it may retry by itself. */
+  missed?: Request[];
+  /** Those of them after whose failure it has made no other request. */
+  unhandled?: Request[];
+  /** Set from the second try on. */
+  replay?: Replay;
+}
+
+export type Ending =
+  | { by: "return"; value: unknown }
+  | { by: "throw"; error: unknown }
+  /** The runtime has ended the try. `restart` needs no backoff, and counts as no failure. */
+  | { by: "failure" | "restart"; error: Error };
+
+/** The progress of a try through what the earlier ones have recorded. */
+export interface Replay {
+  /** The requests that it has not repeated, by their contents. */
+  earlier: Map<string, Request[]>;
+  /** Those of them that are writes which may matter to their receivers, in order. */
+  expected: Set<Request>;
+  /** The position of the latest repeated write of each kind. */
+  reached: Map<string, number>;
+  /** Whether it has got an answer that the earlier tries lacked. */
+  hasNewAnswer: boolean;
+  /** The recorded answers that wait for their turn, the next one last. */
+  queue: { position: number; resolve: () => void }[];
+  answers: number;
+  /** The requests and inner steps whose draws it has not used up, the next one last. */
+  drawers: Drawer[];
+  /** The next index of each source in the draws of that one. */
+  cursors?: Map<string, number>;
+  /** Those from which it has taken a value since it last repeated a write. */
+  lenders: Set<Drawer>;
+  /** The clock reading that it has repeated last, and the real time of that. */
+  clock?: { value: unknown; at: number };
+}
+
+export type Drawer = Request | Step;
+
+/** Which of the recorded values a try replaces with fresh ones. */
+export type Freshness = "all" | "packages" | "clocks" | "last" | "first";
+
+/** The clock readings and random values that precede a request or an inner step. */
+export interface Draws {
+  position: number;
+  /** The kind of each value, followed by `@` and a hash if a package has drawn it. */
+  sources: string[];
+  values: unknown[];
+  fresh?: Freshness;
+  /** Whether the function leaves out the code that drew them. */
+  isSkipped?: boolean;
+}
+
+/** Digests by which an equal request is recognised. */
+export interface Identity {
+  contents: string;
+  credentials: string;
+}
+
+export interface Request extends Pick<Outgoing, "type" | "kind" | "isRead" | "libraryKey"> {
+  step: Step;
+  /** The name of its idempotency key. Each renewal appends a null character. */
+  key: string;
+  position: number;
+  state: State;
+  /** The message, for as long as it may be resent. Then only `identity` and the start of `text` remain. */
+  outgoing?: Outgoing;
+  identity?: Identity;
+  text: string;
+  /** The value of the idempotency header with which it was first sent. */
+  firstKey?: unknown;
+  sends: number;
+  /** Its failed attempts since the last resume or try. */
+  failures: number;
+  /** The last try that has made it. */
+  usedIn: number;
+  draws?: Draws;
+  listener?: Listener;
+  /** The position of its answer. */
+  answeredAt?: number;
+  /** Whether a later try may leave it out, because it has followed a failure, or the script or an operator has given it up. */
+  isOptional?: boolean;
+  /** Whether the script has aborted it for another reason than a timeout of its step. */
+  isAborted?: boolean;
+  /** Whether it only fetches an access token, and so counts as no effect. */
+  isForToken?: boolean;
+  /** Whether its next attempt has new credentials. */
+  isRenewed?: boolean;
+  isReported?: boolean;
+}
+
+/** The code that waits for a request. */
+export interface Listener extends PromiseWithResolvers<unknown> {
+  /** Not set outside steps. */
+  current: Try | undefined;
+  outgoing: Outgoing;
+  request?: Request;
+  isDetached?: boolean;
+  /** Ends its backoff. */
+  wake?: () => void;
+}

@@ -1,0 +1,67 @@
+// Matches the requests of a try with those of earlier tries, and hands out recorded answers in their original order.
+
+import type { Outgoing } from "../records.ts";
+import { sleepUntil } from "../tasks.ts";
+import { identify, identityOf } from "./identity.ts";
+import { remove, replaying } from "./journal.ts";
+import type { Replay, Request, Try } from "./records.ts";
+import { hasSucceeded, isInDoubt } from "./states.ts";
+
+/** The function needed a turn for each answer, so it cannot take many within the budget of one. */
+const ANSWERS_PER_TURN = 16;
+
+/** Resolves when all other code waits. */
+export function quiescence(): Promise<unknown> {
+  return runtime.api.until(() => true);
+}
+
+async function drain(replay: Replay): Promise<void> {
+  while (replay.queue.length > 0) {
+    await (++replay.answers % ANSWERS_PER_TURN === 0 ? sleepUntil(Date.now()) : quiescence());
+    replay.queue.pop()!.resolve();
+  }
+}
+
+/** Waits until the function has handled the recorded answers before a position. Concurrent code then takes the same path again. */
+export function awaitPosition(current: Try, position: number): Promise<void> {
+  const replay = current.replay!;
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const at = replay.queue.findIndex(other => other.position <= position);
+  replay.queue.splice(at < 0 ? replay.queue.length : at, 0, { position, resolve });
+  // Only the cancellation of the try rejects it.
+  if (replay.queue.length === 1) runtime.runIn(current.scope!, () => drain(replay)).catch(() => {});
+  return promise;
+}
+
+export function forgetExpected(current: Try, request: Request): void {
+  current.replay!.expected.delete(request);
+  if (current.replay!.expected.size === 0) replaying.delete(current);
+}
+
+/** Returns the request of an earlier try that equals a new one, and marks it as repeated. */
+export function takeEqual(current: Try, replay: Replay, outgoing: Outgoing): Request | undefined {
+  const identity = identify(outgoing);
+  const candidates = replay.earlier.get(identity.contents);
+  const mayChange = (it: Request): boolean => current.journal.rejected?.includes(identityOf(it).credentials) === true;
+  const found = candidates?.find(it => identityOf(it).credentials === identity.credentials) ?? candidates?.find(mayChange);
+  if (!found) return undefined;
+  remove(candidates, found);
+  found.identity = identity;
+  found.usedIn = current.number;
+  if (found.isRead) return found;
+  forgetExpected(current, found);
+  replay.reached.set(found.kind, Math.max(found.position, replay.reached.get(found.kind) ?? 0));
+  replay.lenders.clear();
+  return found;
+}
+
+/** Returns the write of an earlier try of which a new one may be a changed copy. */
+export function conflictOf({ journal }: Try, replay: Replay, { kind }: Outgoing): Request | undefined {
+  const expected = [...replay.expected];
+  // A function that has repeated a later write of this kind skips what it has finished.
+  const isSkipped = (it: Request): boolean => hasSucceeded(it) && it.position < (replay.reached.get(kind) ?? 0);
+  const similar = expected.filter(it => it.kind === kind && !isSkipped(it));
+  if (similar.length > 0) return similar.find(it => !hasSucceeded(it)) ?? similar[0];
+  // With only recorded answers, the same code makes no other write. After a rejection, it may first fetch a token.
+  return replay.hasNewAnswer || journal.rejected ? undefined : expected.find(it => isInDoubt(it) && !it.isOptional);
+}

@@ -1,0 +1,178 @@
+// Decides whether a request of the script is new, repeats an equal one, or must not be sent.
+
+import { copyOf, digestOf, quoteRequest, textOf } from "../contents.ts";
+import { labelOf, requireDecision } from "../operator.ts";
+import { KEY_LIFETIME, NO_OPTIONS } from "../options.ts";
+import type { Message, Outgoing, Step, Task } from "../records.ts";
+import { nextRequestId, scheduler } from "../tasks.ts";
+import { timeOut } from "./attempts.ts";
+import { isRejected } from "./credentials.ts";
+import { replaceDraws, replan, takeDraws } from "./draws.ts";
+import { describeFailure, describeRequest, identify, identityOf } from "./identity.ts";
+import { addRequest, isForToken, newRequest, remove, replaying } from "./journal.ts";
+import { attach, cutOff, endTry, hasLostRace, newListener } from "./listeners.ts";
+import type { Draws, Listener, Request, Try } from "./records.ts";
+import { awaitPosition, conflictOf, forgetExpected, quiescence, takeEqual } from "./replay.ts";
+import { awaitDecision, pursue } from "./resends.ts";
+import { hasSucceeded, isInDoubt, reportDoubt, resolveReport } from "./states.ts";
+
+export const CHANGED_ADVICE = "compute changing values before the step, or give each write a step of its own";
+export const QUEUE_ADVICE = "if steps share a queue, write `queue.add(() => step(…))`";
+
+/** A write that a new one may repeat although it differs. */
+interface Conflict {
+  earlier: Request;
+  advice: string;
+}
+
+/** The script may change its objects before a resend. */
+function freezeMessage(outgoing: Outgoing): void {
+  const { type, message } = outgoing;
+  if (type === "http" && (message as Message).standard) return;
+  outgoing.message = copyOf(message);
+  // A service gets the JSON of what cannot be copied.
+  if (type === "service" && outgoing.message === message && textOf(message)) outgoing.message = JSON.parse(textOf(message));
+}
+
+function addAlone(caller: Task, listener: Listener): Request {
+  const { outgoing, promise } = listener;
+  const id = nextRequestId(caller.names, `${outgoing.kind}\0${digestOf(outgoing.text)}`);
+  const step = { name: "", id, generation: 0, options: NO_OPTIONS, caller, state: "running", promise } as Step;
+  // The key is that of the first request of a step.
+  const slot = outgoing.isRead ? 0 : `${outgoing.kind}\0${0}`;
+  const request = newRequest(step, `${id}\0${0}\0${slot}`, outgoing);
+  if (!outgoing.isRead) (caller.frame.unanswered ??= []).push(request);
+  return request;
+}
+
+/** Returns the requests of the same kind that the script has given up waiting for, and so may be about to retry. */
+function givenUp({ frame }: Task, { current, outgoing }: Listener): Request[] {
+  const isGivenUp = ({ kind, listener, state }: Request): boolean => {
+    if (kind !== outgoing.kind || (state.is === "open" && listener && state.startedAt === Date.now() && state.before.is === "unsent")) return false;
+    return !listener || hasLostRace(listener);
+  };
+  if (current) return [...(current.missed ?? []), ...(outgoing.isRead ? [] : current.waiting)].filter(isGivenUp);
+  // No retry follows a day later.
+  const isRecent = ({ listener, state }: Request): boolean =>
+    listener !== undefined || state.is === "open" || (state.is !== "unsent" && Date.now() - state.since < KEY_LIFETIME);
+  frame.unanswered = frame.unanswered?.filter(isRecent) ?? [];
+  return frame.unanswered.filter(isGivenUp);
+}
+
+function findOwnRetry({ current, outgoing }: Listener, candidates: Request[], draws: Draws | undefined): Request | undefined {
+  if (candidates.length === 0) return undefined;
+  const identity = identify(outgoing);
+  const similar = candidates.filter(it => identityOf(it).contents === identity.contents);
+  // Other credentials are another user's, unless the script has fetched or signed something since the rejection.
+  const isRenewed = (it: Request): boolean => isRejected(it) && (draws !== undefined || current?.last !== it);
+  const found = similar.find(it => identityOf(it).credentials === identity.credentials) ?? similar.find(isRenewed);
+  if (found) found.identity = identity;
+  return found;
+}
+
+/** Suspends the run before a write is sent. The decision is about the new write, which replaces the earlier one. */
+async function askAboutConflict(listener: Listener, request: Request, { earlier, advice }: Conflict): Promise<void> {
+  const problem = `is about to send ${quoteRequest(request)}, which may repeat the earlier ${describeRequest(earlier)} (${advice})`;
+  await awaitDecision(listener, request, requireDecision(request.step, "E0364", problem), Date.now());
+  if (earlier.state.is === "unsent") scheduler("report", "ambiguous", labelOf(earlier.step), `${earlier.kind} was replaced before it was performed`);
+  resolveReport(earlier);
+  if (!hasSucceeded(earlier)) remove(earlier.step.journal?.requests, earlier);
+  remove(earlier.step.caller.frame.unanswered, earlier);
+  for (const other of replaying) forgetExpected(other, earlier);
+}
+
+/** Returns a write that another step is about to repeat, if this one may be that repetition, started by a shared queue. */
+function conflictElsewhere({ current, promise }: Listener): Conflict | undefined {
+  const isOuter = (other: Try, step: Step | undefined): boolean => step !== undefined && (step === other.step || isOuter(other, step.caller.step));
+  const others = [...replaying].filter(other => !isOuter(other, current?.step));
+  const earlier = others.flatMap(other => [...other.replay!.expected]).find(it => !it.isOptional && !hasSucceeded(it));
+  return earlier && scheduler("fateOf", promise, current?.work) !== "awaited" ? { earlier, advice: QUEUE_ADVICE } : undefined;
+}
+
+/** Checks a write that equals no earlier one. It may end the try instead of returning a conflict. */
+function checkNewWrite(listener: Listener, candidates: Request[]): Conflict | undefined {
+  const { current, outgoing } = listener;
+  if (current?.step.options.rerun || isForToken(outgoing)) return undefined;
+  const unsettled = candidates.find(it => isInDoubt(it) || hasSucceeded(it));
+  if (unsettled && !current) return { earlier: unsettled, advice: "put the request and its retries into a step" };
+  if (unsettled?.isAborted) return { earlier: unsettled, advice: "give each write a step of its own" };
+  if (unsettled) {
+    // It may be the script's own retry. Once the first write has an answer, the function will show whether it wants both.
+    timeOut(unsettled);
+    endTry(current!, "failure", describeFailure(unsettled));
+    return undefined;
+  }
+  if (current?.replay) {
+    const earlier = conflictOf(current, current.replay, outgoing);
+    if (replan(current, current.replay, earlier !== undefined)) endTry(current, "restart", "the function runs again with other times and random values");
+    if (earlier) return { earlier, advice: CHANGED_ADVICE };
+  }
+  return conflictElsewhere(listener);
+}
+
+async function repeatRecorded(listener: Listener, request: Request, draws: Draws | undefined): Promise<void> {
+  replaceDraws(request, draws);
+  request.libraryKey = listener.outgoing.libraryKey;
+  attach(listener, request);
+  if (request.state.is === "answered") await awaitPosition(listener.current!, request.answeredAt ?? request.position);
+  await pursue(listener, request);
+}
+
+async function continueOwnRetry(listener: Listener, request: Request): Promise<void> {
+  remove(listener.current?.missed, request);
+  timeOut(request);
+  attach(listener, request);
+  // `fetch` expects the parts of a response after its call has returned.
+  if (request.state.is === "answered") await quiescence();
+  await pursue(listener, request);
+}
+
+/** Handles a request that follows a failure, a timeout or an earlier try. */
+async function match(caller: Task, listener: Listener, draws: Draws | undefined): Promise<void> {
+  const { current, outgoing } = listener;
+  let candidates = givenUp(caller, listener);
+  if (candidates.some(it => it.listener)) {
+    // A pool of concurrent work also leaves a race, but enters the next one at once.
+    await quiescence();
+    candidates = givenUp(caller, listener);
+  }
+  if (listener.isDetached) return;
+  const retried = findOwnRetry(listener, candidates, draws);
+  if (retried) return await continueOwnRetry(listener, retried);
+  const recorded = current?.replay && takeEqual(current, current.replay, outgoing);
+  if (recorded) return await repeatRecorded(listener, recorded, draws);
+  // Concurrent code may yet repeat the expected writes.
+  if (!outgoing.isRead && replaying.size > 0) await (current?.replay ? awaitPosition(current, Infinity) : quiescence());
+  if (listener.isDetached) return;
+  const conflict = outgoing.isRead ? undefined : checkNewWrite(listener, candidates);
+  // The cancellation of the try ends this wait.
+  if (current?.isAbandoned) return void (await listener.promise);
+  const request = current ? addRequest(current, outgoing, draws) : addAlone(caller, listener);
+  attach(listener, request);
+  if (conflict) {
+    // A cancellation must not let a later try send it without a decision.
+    remove(current?.journal.requests, request);
+    reportDoubt(conflict.earlier);
+    await askAboutConflict(listener, request, conflict);
+    current?.journal.requests.push(request);
+  }
+  await pursue(listener, request);
+}
+
+/** Returns the promise of the answer. */
+export function request(caller: Task, outgoing: Outgoing): Promise<unknown> {
+  const current = caller.step && (caller.attempt as Try);
+  freezeMessage(outgoing);
+  const listener = newListener(current, outgoing);
+  const draws = current && takeDraws(current);
+  const mayRepeat = current ? current.replay || current.missed || current.timerFiredAt !== undefined : caller.frame.unanswered?.length;
+  if (mayRepeat || replaying.size > 0) {
+    if (current) current.unhandled = undefined;
+    match(caller, listener, draws).catch(error => cutOff(listener, error));
+  } else {
+    const added = current ? addRequest(current, outgoing, draws) : addAlone(caller, listener);
+    attach(listener, added);
+    void pursue(listener, added);
+  }
+  return listener.promise;
+}

@@ -1,0 +1,232 @@
+// The states of a request, and all transitions between them.
+//
+//   unsent ──▶ open ──▶ answered
+//     ▲        │ ▲
+//     ├────────┤ │       A write is `unknown` from an attempt that may have arrived until a definite answer.
+//     │        ▼ │       Only an operator can make it `unsent` again.
+//     └────── unknown
+
+import { isCancellation, messageOf } from "../errors.ts";
+import { labelOf, outcomeOfDecision } from "../operator.ts";
+import type { Decision } from "../operator.ts";
+import { option } from "../options.ts";
+import type { ErrorKind, Message, Outcome } from "../records.ts";
+import {
+  ALREADY_CHANGED, GONE, NOT_SENT, isAboutKey, isKeySpent, isRedirected, isServiceRefusal, isStoredReplay, isThrottled, meaningOf, retryAfterOf,
+} from "../statuses.ts";
+import type { Meaning } from "../statuses.ts";
+import { scheduler } from "../tasks.ts";
+import type { Request } from "./records.ts";
+
+export type State = Unsent | Open | Unknown | Answered;
+
+/** No attempt has had an effect. */
+interface Unsent {
+  is: "unsent";
+  /** How the last attempt has ended, if there was one. */
+  outcome?: Outcome;
+  /** Whether only an operator says so. The receiver may then still be working on an attempt. */
+  isDecided?: boolean;
+}
+
+/** An attempt is queued or in flight. */
+export interface Open {
+  is: "open";
+  call: Promise<unknown>;
+  /** Resolves after the transition that the end of the call causes. */
+  end: Promise<void>;
+  startedAt: number;
+  before: Unsent | Unknown;
+  /** The timeouts that it has outlasted. */
+  timeouts?: number;
+  isRecalled?: boolean;
+  parts?: Parts;
+}
+
+/** An attempt may have had an effect. */
+interface Unknown {
+  is: "unknown";
+  /** When that attempt was sent, which is when the receiver's memory of the key began. */
+  since: number;
+  outcome?: Outcome;
+  /** Why a resend cannot settle it. */
+  obstacle?: string;
+}
+
+/** It has succeeded, or was refused. */
+interface Answered {
+  is: "answered";
+  since: number;
+  outcome: Outcome;
+  parts?: Parts;
+  /** Whether it is a resent `DELETE` that has found nothing to delete. */
+  isGone?: boolean;
+}
+
+/** The parts of a streamed response. `all` is dropped if it is too large or incomplete. */
+export interface Parts {
+  all: unknown[] | undefined;
+  bytes: number;
+}
+
+const KINDS: Record<Meaning, ErrorKind | undefined> = {
+  success: undefined,
+  refused: "refusal",
+  throttled: "transient",
+  unauthorized: "bug",
+  transient: "transient",
+  inconclusive: "transient",
+};
+
+export const NEW: State = Object.freeze({ is: "unsent" });
+
+export function outcomeOf({ state }: Request): Outcome | undefined {
+  return state.is === "open" ? undefined : state.outcome;
+}
+
+export function hasSucceeded({ state }: Request): boolean {
+  return state.is === "answered" && !state.outcome.failure;
+}
+
+export function isInDoubt({ isRead, state }: Request): boolean {
+  return !isRead && (state.is === "unknown" || state.is === "open");
+}
+
+function judgeError(error: Message): Meaning {
+  if (NOT_SENT.test(String(error.code))) return "unauthorized";
+  if (error.sent === false) return "throttled";
+  return error.passing === false ? "inconclusive" : "transient";
+}
+
+function judgeResponse(request: Request, { before }: Open, answer: Message): Meaning {
+  const status = answer.status as number;
+  if (status < 400) return "success";
+  if (isThrottled(answer)) return "throttled";
+  if (request.isRead) return meaningOf(status, false);
+  const isResent = before.is === "unknown" || answer.repeated === true || (status === 409 && before.isDecided === true);
+  // A stored response is that of the first attempt.
+  return meaningOf(status, (isResent && !isStoredReplay(answer)) || isAboutKey(answer));
+}
+
+function judge(request: Request, open: Open, value: unknown, isThrown: boolean): Meaning {
+  const answer = (value ?? {}) as Message;
+  if (isThrown && isCancellation(value) && answer.value === undefined && answer.passing === undefined) return "transient";
+  if (request.type === "http") {
+    if (typeof answer.status === "number") return judgeResponse(request, open, answer);
+    return isThrown || answer.type === "error" ? judgeError(answer) : "success";
+  }
+  if (!isThrown) return "success";
+  if (request.type === "worker") return "refused";
+  // The error of a service does not tell whether a new leader has sent the request a second time.
+  if (answer.status === 429) return option(request.step, "idempotent") === false ? "throttled" : "transient";
+  if (!isServiceRefusal(answer)) return judgeError(answer);
+  return open.before.is === "unknown" && ALREADY_CHANGED.includes(answer.status as number) ? "inconclusive" : "refused";
+}
+
+function describeObstacle({ status, value }: Outcome): string {
+  if (status === undefined) return `its last attempt has ended with: ${messageOf(value)}`;
+  return `a resend got status ${status}, which says nothing about the first request`;
+}
+
+function stateAfterFailure(request: Request, open: Open, meaning: Meaning, value: unknown, isThrown: boolean): State {
+  const answer = (value ?? {}) as Message;
+  const status = typeof answer.status === "number" ? answer.status : undefined;
+  const outcome: Outcome = { value, isThrown, failure: KINDS[meaning], status, retryAfter: retryAfterOf(answer) };
+  const { before } = open;
+  const since = before.is === "unknown" ? before.since : ((answer.sentAt as number | undefined) ?? open.startedAt);
+  if (meaning === "refused") return { is: "answered", since, outcome };
+  if (request.isRead) {
+    // Reading again cannot help with a response that is too large.
+    if (meaning === "inconclusive") outcome.failure = "bug";
+    return { is: "unsent", outcome };
+  }
+  if (meaning === "inconclusive") {
+    const isGone = request.kind.startsWith("DELETE ") && GONE.includes(status!);
+    if (isGone) return { is: "answered", since, outcome: { value, isThrown, status }, isGone };
+    return { is: "unknown", since, outcome, obstacle: describeObstacle(outcome) };
+  }
+  // An attempt without an effect clears no earlier doubt.
+  const hadEarlierAttempt = before.is === "unknown" || answer.repeated === true;
+  const mayHaveActed = meaning === "transient" || hadEarlierAttempt || isRedirected(request.outgoing!.message as Message, answer);
+  return mayHaveActed ? { is: "unknown", since, outcome } : { is: "unsent", outcome };
+}
+
+export function beginAttempt(request: Request, call: Promise<unknown>, end: Promise<void>): void {
+  request.state = { is: "open", call, end, startedAt: Date.now(), before: request.state as Unsent | Unknown };
+  request.sends++;
+}
+
+export function endAttempt(request: Request, open: Open, value: unknown, isThrown: boolean): void {
+  const meaning = judge(request, open, value, isThrown);
+  if (meaning === "success") {
+    const since = open.before.is === "unknown" ? open.before.since : open.startedAt;
+    request.state = { is: "answered", since, outcome: { value, isThrown }, parts: open.parts };
+  } else {
+    request.state = stateAfterFailure(request, open, meaning, value, isThrown);
+  }
+  // The script has not learned of a late success, so its report stays.
+  if (request.isReported && request.state.is !== "unknown" && (request.listener || meaning !== "success")) resolveReport(request);
+}
+
+/** Withdraws the open attempt. Its call ends soon, and tells whether it was sent. */
+export function recall({ type, state }: Request): void {
+  if (state.is !== "open" || type === "worker") return;
+  state.isRecalled = true;
+  scheduler("recall", state.call);
+}
+
+/** Forgets the answer, so that the request is sent again. A refusal gets a new key, because the receiver may have stored it. */
+export function reopen(request: Request): void {
+  const { state } = request;
+  if (state.is !== "answered") return;
+  if (request.isRead || request.isForToken || state.outcome.failure) {
+    request.key += "\0";
+    request.state = NEW;
+  } else if (request.type !== "worker") {
+    const obstacle = state.isGone ? describeObstacle(state.outcome) : undefined;
+    request.state = { is: "unknown", since: state.since, obstacle };
+  }
+}
+
+/** Records that an earlier execution, whose requests are not known, may have sent this one. */
+export function assumeSent(request: Request, since: number): void {
+  request.state = { is: "unknown", since, obstacle: "an earlier execution or its undo was stopped midway" };
+}
+
+/** Returns the state for a later execution, which no reply to an open call can reach. */
+export function storedState({ state, isRead }: Request): State {
+  if (state.is !== "open") return state;
+  if (isRead) return NEW;
+  return { is: "unknown", since: state.before.is === "unknown" ? state.before.since : state.startedAt };
+}
+
+export function applyDecision(request: Request, decision: Decision): void {
+  // A worker will reply to the call that it has.
+  if (request.state.is === "open" && request.type === "worker" && decision.action === "resend") return;
+  if (request.state.is === "open") runtime.abortCall(request.state.call, new Error("an operator has decided about the request"));
+  resolveReport(request);
+  if (decision.action === "resend") {
+    if (!decision.keepKey && isKeySpent(outcomeOf(request))) request.key += "\0";
+    request.state = { is: "unsent", isDecided: true };
+  } else {
+    const outcome = outcomeOfDecision(request.type, decision, request.outgoing?.message ?? { raw: true });
+    request.state = { is: "answered", since: Date.now(), outcome };
+  }
+}
+
+/** Records the reply that an operator has given to a request between two attempts. */
+export function applyReply(request: Request, value: unknown, isThrown: boolean): void {
+  endAttempt(request, { startedAt: Date.now(), before: request.state } as Open, value, isThrown);
+}
+
+/** Lists a write whose effect the script does not know of, until it is settled. A worker reports its own calls. */
+export function reportDoubt(request: Request): void {
+  if (!isInDoubt(request) || request.isReported || request.isForToken || (request.type === "worker" && request.state.is === "open")) return;
+  request.isReported = true;
+  scheduler("report", "open-call", labelOf(request.step), `${request.kind} may have taken effect`, request.key);
+}
+
+export function resolveReport(request: Request): void {
+  if (request.isReported) scheduler("resolveReport", request.key);
+  request.isReported = false;
+}

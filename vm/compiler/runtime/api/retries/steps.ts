@@ -1,0 +1,112 @@
+// Executes a step, and records how it has ended.
+
+import { isCancellation, kindOf, locate } from "../errors.ts";
+import { endUse } from "../names.ts";
+import { labelOf } from "../operator.ts";
+import type { Step } from "../records.ts";
+import { save } from "../results.ts";
+import { rulesOf } from "../rules.ts";
+import { scheduler } from "../tasks.ts";
+import { issuerOf } from "./credentials.ts";
+import { mayHaveActed, newJournal } from "./journal.ts";
+import type { Journal, Request } from "./records.ts";
+import { hasSucceeded, outcomeOf, recall, reportDoubt } from "./states.ts";
+import { restore } from "./storage.ts";
+import { runTries } from "./tries.ts";
+
+function abandonInner({ steps }: Journal): void {
+  // The saga settles a step that has an undo.
+  steps?.forEach(inner => inner.state !== "running" && !inner.options.undo && rulesOf(inner).abandon(inner));
+}
+
+/** Withdraws the requests of a step that has given up, so that none leaves a queue later, and reports those in doubt. */
+export function abandon({ journal }: Step): void {
+  if (!journal) return;
+  for (const request of journal.requests) {
+    recall(request);
+    reportDoubt(request);
+  }
+  abandonInner(journal);
+}
+
+/** Reports a write of a completed step whose outcome the result does not reflect. */
+function checkWrite(step: Step, journal: Journal, request: Request): void {
+  const isLeftOut = request.usedIn < journal.tries;
+  // A request for which the script still waits continues without its step.
+  if (request.listener || request.isForToken || (isLeftOut && step.options.rerun)) return;
+  if (request.state.is === "unsent" && outcomeOf(request)?.failure === "transient" && !request.isOptional) {
+    scheduler("report", "ambiguous", labelOf(step), `it has completed although ${request.kind} was not performed`);
+  } else if (isLeftOut && hasSucceeded(request)) {
+    scheduler("report", "ambiguous", labelOf(step), `${request.kind} had succeeded, and a later try has left it out`);
+  }
+  recall(request);
+  reportDoubt(request);
+}
+
+function complete(step: Step, journal: Journal, value: unknown): void {
+  let hasWrites = false;
+  let hasEffect = false;
+  for (const request of journal.requests) {
+    if (request.isRead) continue;
+    hasWrites = true;
+    const isDone = hasSucceeded(request);
+    hasEffect ||= isDone || request.listener !== undefined;
+    if (!isDone || journal.tries > 1) checkWrite(step, journal, request);
+  }
+  if (journal.steps) abandonInner(journal);
+  endUse(step, hasWrites || journal.steps !== undefined);
+  step.hasNoEffect = hasWrites && !hasEffect && !mayHaveActed(step);
+  step.state = "completed";
+  step.value = value;
+  if (step.hasNoEffect) step.generation++;
+}
+
+function refuse(step: Step, journal: Journal, error: unknown): void {
+  abandon(step);
+  step.doubtSince = undefined;
+  const refused = journal.requests.findLast(request => outcomeOf(request)?.failure === "refusal");
+  const issuer = refused && issuerOf(journal, refused);
+  const withoutLogin = { ...step, journal: { ...journal, requests: journal.requests.filter(request => request !== issuer) } };
+  if ((step.options.undo || step.options.key !== undefined) && mayHaveActed(withoutLogin)) {
+    scheduler("report", "not-undone", labelOf(step), "it was refused after an earlier write; give each write a step of its own");
+  }
+  // A duplicate continues with the journal, so that it repeats only what was refused.
+  if (!mayHaveActed(step)) step.journal = undefined;
+  step.state = "refused";
+  step.value = error;
+  step.generation++;
+}
+
+/** Keeps the journal, so that an enclosing step or an undo can continue the step. */
+function interrupt(step: Step, error: unknown): void {
+  step.state = "interrupted";
+  const mayContinue = isCancellation(error) && (step.caller.step?.journal || step.options.undo);
+  if (!mayContinue) abandon(step);
+}
+
+export async function execute(step: Step): Promise<unknown> {
+  const scope = (step.scope = scheduler("beginTask", undefined, step.isUndo ? "plain" : "step", step.name));
+  const journal = (step.journal ??= step.storedJournal ? restore(step, step.storedJournal) : newJournal(step));
+  journal.failures = 0;
+  step.state = "running";
+  try {
+    const value = await runtime.runIn(scope, () => runTries(step, journal));
+    complete(step, journal, value);
+    scheduler("endTask", scope);
+    return value;
+  } catch (error) {
+    locate(error);
+    endUse(step, mayHaveActed(step) || journal.steps !== undefined);
+    if (kindOf(error, step.caller.frame) === "refusal") refuse(step, journal, error);
+    else interrupt(step, error);
+    scheduler("endTask", scope, error);
+    throw error;
+  } finally {
+    if (step.hasBackedOff) scheduler("endRetries");
+    save(step);
+    step.hasLongLog &&= false;
+    const state = step.state as Step["state"];
+    if (state === "completed") step.journal = undefined;
+    if (state !== "interrupted") step.scope = step.shield = step.promise = step.doubtSince = undefined;
+  }
+}

@@ -1,0 +1,101 @@
+// The meaning of the statuses and errors with which a request can end.
+
+import type { Message, Outcome } from "./records.ts";
+
+/** What an answer proves about its request. */
+export type Meaning =
+  | "success"
+  /** It had no effect, and never will. */
+  | "refused"
+  /** This attempt had no effect, and a later one may succeed. */
+  | "throttled"
+  /** This attempt had no effect, because of its credentials. */
+  | "unauthorized"
+  /** It may have had an effect, and a later attempt may tell. */
+  | "transient"
+  /** An earlier attempt may have had an effect, and no later one will tell. */
+  | "inconclusive";
+
+/** The meanings for a first attempt, and for one that follows an attempt in doubt. Any other 4xx is a refusal, and 5xx is transient. */
+const STATUSES: Record<number, [first: Meaning, resent: Meaning]> = {
+  400: ["refused", "inconclusive"],
+  401: ["unauthorized", "unauthorized"],
+  403: ["unauthorized", "unauthorized"],
+  404: ["refused", "inconclusive"],
+  408: ["transient", "transient"],
+  409: ["refused", "transient"],
+  410: ["refused", "inconclusive"],
+  412: ["refused", "inconclusive"],
+  422: ["refused", "inconclusive"],
+  425: ["transient", "transient"],
+  429: ["throttled", "throttled"],
+};
+
+/** The statuses with which a receiver says that there is nothing left to delete or undo. */
+export const GONE = [404, 410];
+/** The statuses that a resend gets because the first attempt has changed the resource. */
+export const ALREADY_CHANGED = [...GONE, 412];
+/** The codes with which a node declines to send a request. */
+export const NOT_SENT = /^(E-service-request|E-http-not-allowed|E-secret-.*|E0303)$/;
+/** Those of them whose cause is a setting or a secret of the node. */
+export const DECLINED = /^(E-http-not-allowed|E-secret-(unknown|host|place))$/;
+
+/** The error codes with which AWS and Google throttle under status 400 or 403. */
+const THROTTLING_CODE = /^(Throttl|ProvisionedThroughputExceeded|Request(LimitExceeded|Throttled)|TooManyRequests|(userR|r)ateLimitExceeded)/;
+const CODE_IN_BODY = /(?:"(?:__type|reason)":\s*"(?:[\w.]*#)?|<Code>)(\w+)/;
+const REPLAY_HEADER = /^(x-)?idempoten(t|cy)-replayed$/i;
+
+function bodyOf({ body }: Message): string {
+  return typeof body === "string" ? body : (JSON.stringify(body) ?? "");
+}
+
+/** Returns whether a response with status 400 or 403 only asks the client to slow down. */
+export function isThrottled(answer: Message): boolean {
+  if (answer.status !== 400 && answer.status !== 403) return false;
+  const headers = (answer.headers ?? {}) as Message;
+  if (answer.status === 403 && (headers["retry-after"] !== undefined || headers["x-ratelimit-remaining"] === "0")) return true;
+  return THROTTLING_CODE.test(String(headers["x-amzn-errortype"] ?? CODE_IN_BODY.exec(bodyOf(answer))?.[1]));
+}
+
+/** Returns whether the receiver has marked a response as the one that it has stored for the key. */
+export function isStoredReplay({ headers }: Message): boolean {
+  return Object.entries(headers ?? {}).some(([name, value]) => REPLAY_HEADER.test(name) && value === "true");
+}
+
+/** After a restore, even the first attempt may have a key that the receiver knows. */
+export function isAboutKey(answer: Message): boolean {
+  return [400, 409, 422].includes(answer.status as number) && /idempoten/i.test(bodyOf(answer));
+}
+
+/** Returns whether every further attempt with the same key would fail in the same way. */
+export function isKeySpent(outcome: Outcome | undefined): boolean {
+  if (outcome?.status === undefined) return false;
+  const answer = outcome.value as Message;
+  return isStoredReplay(answer) || (outcome.status !== 409 && isAboutKey(answer));
+}
+
+export function meaningOf(status: number, isResent: boolean): Meaning {
+  if (status < 400) return "success";
+  return STATUSES[status]?.[isResent ? 1 : 0] ?? (status >= 500 ? "transient" : "refused");
+}
+
+/** Returns whether a service has refused a request itself, as opposed to failing to answer. */
+export function isServiceRefusal(error: Message): boolean {
+  const isDefinite = error.passing !== true && (error.status !== undefined || error.code === "E-service-error");
+  return isDefinite || error.value !== undefined;
+}
+
+/** A server may redirect after it has performed a write, so the status of the later response says nothing about that. */
+export function isRedirected(message: Message, answer: Message): boolean {
+  if (answer.status === undefined || typeof answer.url !== "string") return false;
+  const [sent, received] = [String(message.url), answer.url].map(url => url.split("?", 1)[0].replace(/\/$/, ""));
+  return sent !== received && !sent.includes("troupe_secret_");
+}
+
+export function retryAfterOf(answer: Message): number | undefined {
+  if (typeof answer.retryAfter === "number") return answer.retryAfter;
+  const header = (answer.headers as Message | undefined)?.["retry-after"];
+  if (typeof header !== "string") return undefined;
+  const delay = /^\s*\d+\s*$/.test(header) ? 1000 * Number(header) : Date.parse(header) - Date.now();
+  return delay > 0 ? delay : undefined;
+}

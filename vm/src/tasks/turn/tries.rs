@@ -1,0 +1,138 @@
+//! The clock and the random values of a step that resends its requests. `runtime/api/retries` keeps the record of each
+//! try, whose properties this file reads.
+//!
+//! A try has a clock of its own, which stands still during failed attempts and backoffs. A timer remembers how long that
+//! clock had been held when it was set. If it has been held for longer when the timer is due, the timer is postponed by
+//! the difference. A try without failures therefore sets no further timers.
+
+use super::Scheduler;
+use super::randomness::called_package;
+use js::bytecode::standard::FileOrigin;
+use js::data::value::{HeapId, Value};
+use js::error::Trap;
+use js::image::layout::{promise, scope, wait};
+use js::image::{Flags, Intrinsic, Slot};
+use js::machine::Machine;
+use js::machine::host::DrawKind;
+use js::machine::standard::Completion;
+
+fn property<'m>(machine: &'m Machine<'_>, object: HeapId, name: &str) -> Option<&'m Slot> {
+    Some(&machine.node(object).properties.get(&name.into())?.value)
+}
+
+/// Returns the record of the innermost try around a scope.
+fn try_of(machine: &Machine<'_>, scope: Option<HeapId>) -> Option<HeapId> {
+    let mut scopes = machine.scopes_from(scope);
+    let task = scopes.find_map(|id| machine.node(id).slot(scope::TASK).as_node())?;
+    property(machine, task, "attempt")?.as_node()
+}
+
+/// Passes a clock reading or a random value through the current try, which records it or replaces it with a recorded one.
+pub(super) fn draw_in_try<'p>(
+    machine: &mut Machine<'p>,
+    kind: DrawKind,
+    fresh: Value<'p>,
+) -> Completion<'p> {
+    let caller = machine.running_functions().next();
+    let origin = caller.and_then(|function| Some(machine.code.details(function)?.origin));
+    // The runtime's own deadlines and jitter are never repeated. It draws secure values only on behalf of the script.
+    if origin == Some(FileOrigin::Runtime) && matches!(kind, DrawKind::Clock | DrawKind::Number) {
+        return Ok(fresh);
+    }
+    let has_room = |record: &HeapId| {
+        let left = property(machine, *record, "drawsLeft").and_then(Slot::as_number);
+        left.is_some_and(|left| left > 0.0)
+    };
+    let Some(record) = try_of(machine, machine.state.scope).filter(has_room) else {
+        return Ok(fresh);
+    };
+    let name = match kind {
+        DrawKind::Clock => "clock".to_owned(),
+        DrawKind::Number => "number".to_owned(),
+        DrawKind::Uuid => "uuid".to_owned(),
+        DrawKind::Bytes(count) => format!("bytes{count}"),
+    };
+    let source = match called_package(machine) {
+        Some(package) => format!("{name}@{:x}", package as u32),
+        None => name,
+    };
+    let source = machine.text(source.as_str());
+    let draw = machine.get(Intrinsic::Runtime.id(), "draw")?;
+    machine.call(&draw, &[Value::Node(record), source, fresh])
+}
+
+impl<'p> Scheduler<'_, 'p> {
+    /// Returns the slot of a timer's or sleep's terms that holds how long the clock had been held when it was set.
+    fn mark_slot(&self, terms: HeapId) -> Option<usize> {
+        match self.machine.node(terms).word {
+            wait::TIMER => Some(wait::OTHERWISE),
+            wait::SLEEP => Some(wait::FUNCTION),
+            _ => None,
+        }
+    }
+
+    /// Makes a new timer or sleep follow the clock of the current try, if that has one.
+    pub(super) fn follow_try_clock(&mut self, terms: HeapId, deadline_ms: f64) -> Option<()> {
+        if !self.machine.semantics.resends_requests() || !self.edition().records_steps() {
+            return None;
+        }
+        let record = try_of(self.machine, self.machine.state.scope)?;
+        let held_ms = property(self.machine, record, "held")?.as_number()?;
+        let until_ms = property(self.machine, record, "heldUntil")?.as_number()?;
+        let ahead_ms = (until_ms - self.setting.context.now_ms as f64).max(0.0);
+        let slot = self.mark_slot(terms)?;
+        self.machine.set_field(terms, slot, held_ms - ahead_ms);
+        self.machine.set_field(terms, wait::DEADLINE, deadline_ms);
+        Some(())
+    }
+
+    /// Moves the deadline of a due timer by the time for which its try has been held. Returns the try and the deadline.
+    fn shift_deadline(&mut self, terms: HeapId) -> Option<(HeapId, f64)> {
+        let slot = self.mark_slot(terms)?;
+        let node = self.machine.node(terms);
+        let mark_ms = node.slot(slot).as_number()?;
+        let deadline_ms = node.slot(wait::DEADLINE).as_number()?;
+        let record = try_of(self.machine, node.slot(wait::SCOPE).as_node())?;
+        let held_ms = property(self.machine, record, "held")?.as_number()?;
+        let deadline_ms = deadline_ms + held_ms - mark_ms;
+        self.machine.set_field(terms, slot, held_ms);
+        self.machine.set_field(terms, wait::DEADLINE, deadline_ms);
+        Some((record, deadline_ms))
+    }
+
+    /// Returns the timer that replaces a due one, or `None` if that one must fire now.
+    pub(super) fn postpone_timer(&mut self, terms: HeapId) -> Result<Option<u64>, Trap> {
+        let Some((record, deadline_ms)) = self.shift_deadline(terms) else {
+            return Ok(None);
+        };
+        let now_ms = self.setting.context.now_ms as f64;
+        if deadline_ms > now_ms {
+            return Ok(Some(self.set_timer((deadline_ms - now_ms).ceil() as u64)));
+        }
+        self.machine
+            .set(record, "timerFiredAt", Value::number(now_ms))?;
+        Ok(None)
+    }
+
+    /// Like `postpone_timer`, for the promise of a wait.
+    pub(super) fn postpone_wait(&mut self, promise: HeapId) -> Result<Option<u64>, Trap> {
+        match self.machine.field(promise, promise::WAIT).as_node() {
+            Some(terms) => self.postpone_timer(terms),
+            None => Ok(None),
+        }
+    }
+
+    /// Tells whether the result of a promise reaches `root`, or gets lost in a race that a timer has won.
+    pub(super) fn fate_of(&mut self, start: Value<'p>, root: Value<'p>) -> Completion<'p> {
+        let root = root.as_node().unwrap_or(self.changes.root);
+        let Some(start) = start.as_node() else {
+            return Ok(Value::Undefined);
+        };
+        let fate = match self.machine.follow_result(start, root)? {
+            (_, true) => "awaited",
+            (Some(lost_at), _) if self.machine.node(lost_at).has(Flags::TIMED_OUT) => "timed out",
+            _ => "unknown",
+        };
+        Ok(self.machine.text(fate))
+    }
+}
