@@ -1,0 +1,109 @@
+import { actor, saga, service, sleep, step, workflow } from "troupe";
+
+async function request(method, path, body, options) {
+  const response = await fetch(`https://bank.example/${path}`, { method, body: body && JSON.stringify(body), ...options });
+  if (!response.ok) throw Object.assign(new Error(`${path}: ${response.status}`), { status: response.status });
+  return response.json();
+}
+
+const post = (path, body = {}, options = {}) => request("POST", path, body, options);
+const get = path => request("GET", path);
+const impatiently = (path, body) => post(path, body, { signal: AbortSignal.timeout(5000) });
+
+export const TopUp = workflow(async options => {
+  let credits = 0;
+  await step("top up", async () => {
+    await post("charges", { at: Date.now() });
+    credits++;
+    await post("receipts", { at: Date.now() });
+  }, options);
+  return credits;
+});
+
+export const Export = workflow(() => step("export", async () => {
+  const name = [Date.now(), new Date().toISOString(), Math.random(), crypto.randomUUID(), crypto.getRandomValues(new Uint8Array(4))].join();
+  await impatiently("files", { name });
+  return name;
+}));
+
+export const Counter = workflow(() => {
+  let number = 0;
+  return step("bill", () => impatiently("bills", { number: ++number }));
+});
+
+export const Outbox = workflow(() => {
+  const names = ["ann"];
+  return step("flush", async () => {
+    while (names.length > 0) await impatiently("mails", { name: names.shift() });
+  });
+});
+
+export const Racing = workflow(isInStep => {
+  const charge = async () => {
+    for (;;) {
+      const charged = await Promise.race([post("charges"), sleep("4s")]);
+      if (charged) return charged;
+    }
+  };
+  return isInStep ? step("charge", charge) : charge();
+});
+
+export const Deadline = workflow(async () => {
+  const signal = AbortSignal.timeout(10_000);
+  const outcome = await step("bid", () => post("bids", {}, { signal })).catch(error => error.name);
+  await sleep("1h");
+  return outcome;
+});
+
+export const Signed = workflow(() => step("hook", () => post("hooks", { at: Date.now() }, { headers: { "x-timestamp": String(Date.now()) } })));
+
+export const Tenant = workflow(() => step("provision", async () => {
+  const { token } = await post("tenants");
+  await post("settings", {}, { headers: { authorization: `Bearer ${token}` } });
+}));
+
+export const Replace = workflow(method => saga(async () => {
+  await step("subscribe", () => post("subscriptions"), { undo: () => post("cancellations") });
+  await step("end", () => request(method, "old", {}));
+}));
+
+export const Extract = workflow(options => step("extract", async () => JSON.parse((await post("model")).text), options));
+
+export const Poll = workflow(() => step("job", async () => {
+  await post("jobs");
+  if (!(await get("status")).isDone) throw new Error("not yet");
+}, { retry: { attempts: 5 } }));
+
+export const Classified = workflow(() => step("lock", () => post("locks"), { classify: error => (error.status === 423 ? "transient" : undefined) }));
+
+export const Names = workflow(async () => {
+  await Promise.all([1, 2].map(n => step("together", () => post("together", { n }))));
+  for (const _ of [1, 2]) await step("read", () => get("read"));
+  for (const _ of [1, 2]) {
+    try {
+      await step("write", () => post("write"));
+    } catch {
+      return "skipped";
+    }
+  }
+});
+
+export const Mutating = workflow(() => step("pay", () => {
+  const order = { cents: 1 };
+  const paid = service("Bank").pay(order);
+  order.cents = 2;
+  return paid;
+}));
+
+export const Payroll = actor(class {
+  pay(names) {
+    return step("pay", async () => {
+      for (const name of names) await post("transfers", { name, id: crypto.randomUUID() });
+    }, { key: "march" });
+  }
+
+  async check() {
+    await get("members");
+    throw new Error("members only");
+  }
+});
