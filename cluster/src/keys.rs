@@ -97,6 +97,7 @@ pub(crate) const TURNS: [u8; 2] = [ISOLATION, 6];
 pub(crate) const GATES: [u8; 2] = [ISOLATION, 7];
 pub(crate) const PERMITS: [u8; 2] = [ISOLATION, 8];
 pub(crate) const CLAIMS: [u8; 2] = [ISOLATION, 9];
+pub(crate) const DELIVERIES: [u8; 2] = [ISOLATION, 10];
 
 /// The semantics version that was active before steps began to record theirs.
 pub(crate) const UNRECORDED_SEMANTICS: [u8; 2] = [SEMANTICS, 0];

@@ -125,8 +125,9 @@ def system(context: Context) -> None:
     troupe = context.troupe_with_launcher()
     tests = build_tests(*SYSTEM_TARGETS, with_unit_tests=True)
     agreement = Check("agreement of the tools", ["python3", "tests/operations/agreement.py", "--troupe", troupe])
+    http2 = Check("HTTP/2", ["node", "tests/platform/web/wire/http2.mjs", troupe, installed("tool.sh nginx")])
     # These tests spend part of their time waiting, and their nodes tolerate a busy machine.
-    context.run(agreement, *in_group(Group.SYSTEM, tests), jobs=CORES * 3 // 2)
+    context.run(agreement, http2, *in_group(Group.SYSTEM, tests), jobs=CORES * 3 // 2)
     context.run_alone(*in_group(Group.SYSTEM_ALONE, tests))
 
 

@@ -4,7 +4,7 @@
 //! as in a cluster. No log is written.
 
 use cluster::command::{Command, Deliver};
-use cluster::dispatch::{RequestEvent, ServiceReport};
+use cluster::dispatch::{Clearance, RequestEvent, ServiceReport};
 use cluster::{Action, Entry, EntryStamp, Outcome, Parcel, ShardError};
 use transport::{GatewayOrigin, HybridTime, Incarnation, MessageId, NodeId, ShardId, Stamp};
 use vm::Semantics;
@@ -122,6 +122,12 @@ impl<O: ExternalServices> Sandbox<O> {
         let mut reports = Vec::new();
         while let Some(dispatch) = self.pending_requests.pop_front() {
             let request = dispatch.stamp.id;
+            // This leader returns no requests, so the shard withholds only those that are overdue.
+            if matches!(dispatch.clearance, Clearance::Withheld(_)) {
+                self.open_requests
+                    .insert(request, (dispatch.attempt, now_ms));
+                continue;
+            }
             let refusal = dispatch.repeat_error(now_ms).map(RequestEvent::Error);
             if refusal.is_some() {
                 self.services.abandon(request);

@@ -42,6 +42,22 @@ pub struct Dispatch {
     pub deadline_ms: Option<u64>,
     /// The token that authorizes a later reply through a webhook.
     pub token: Option<[u8; 32]>,
+    /// Whether the leader may send the request, and what its report can prove.
+    pub clearance: Clearance,
+    /// The time at which a queued request first left with a new key, in milliseconds of shard time.
+    pub released_ms: Option<u64>,
+}
+
+/// The leader's permission to send a request. The number counts the returns of the request to its shard, so that a
+/// repeated report has no effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Clearance {
+    /// The request may be sent, but the shard cannot rule out another attempt of its call.
+    Shared,
+    /// No other attempt of the call can have been processed, so the leader may report [`RequestEvent::Unsent`].
+    Sole(u32),
+    /// The shard counts the request as unsent. The leader must commit [`RequestEvent::Release`] before sending it.
+    Withheld(u32),
 }
 
 impl Dispatch {
@@ -81,7 +97,7 @@ impl Dispatch {
 
     /// Returns the error for the repeat of an HTTP write whose idempotency key the server may have forgotten.
     fn expired_key_error(&self, now_ms: u64) -> Option<ServiceError> {
-        let age_ms = now_ms.saturating_sub(self.stamp.time.millis());
+        let age_ms = now_ms.saturating_sub(self.released_ms.unwrap_or(self.stamp.time.millis()));
         if !self.may_repeat || age_ms <= KEY_RETENTION_MS || self.service.name() != "Http" {
             return None;
         }
@@ -234,6 +250,10 @@ pub enum RequestEvent {
         /// The reported progress.
         body: Body,
     },
+    /// The leader with this [`Clearance::Sole`] has reached no receiver, and gives its clearance up.
+    Unsent(u32),
+    /// The leader with this [`Clearance::Withheld`] is about to send the request.
+    Release(u32),
 }
 
 impl RequestEvent {
@@ -244,7 +264,10 @@ impl RequestEvent {
             RequestEvent::Answer(body) => length(body.as_ref()),
             RequestEvent::Error(error) => error.bytes(),
             RequestEvent::Progress { body, .. } => body.bytes().len(),
-            RequestEvent::Working { .. } | RequestEvent::NoResponse { .. } => 0,
+            RequestEvent::Working { .. }
+            | RequestEvent::NoResponse { .. }
+            | RequestEvent::Unsent(_)
+            | RequestEvent::Release(_) => 0,
         }
     }
 }

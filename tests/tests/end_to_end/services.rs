@@ -1,5 +1,6 @@
 //! Tests the built-in services against a real HTTP server, a NATS subscriber and a node's log.
 
+mod absent;
 mod charges;
 mod open_calls;
 pub(crate) mod socket;

@@ -170,6 +170,9 @@ pub const CANCELLED: &str = "E-cancelled";
 /// The code of the error that a call gets if the called worker will never reply.
 pub const NO_REPLY: &str = "E-no-reply";
 
+/// The code of the error that ends a call whose request the runtime has recalled.
+pub const RECALLED: &str = "E-recalled";
+
 #[cfg(test)]
 mod tests {
     use super::ALL;

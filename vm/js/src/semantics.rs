@@ -336,5 +336,7 @@ predicates! {
         resends_requests,
         /// In edition 1, the `retryAfter` of an error delays an `attempt` by at most its longest backoff.
         bounds_retry_after,
+        /// In edition 3, a shard records whether and when a request has left, and a call can be recalled.
+        records_releases,
     }
 }

@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::commands::options::Backoff;
-use js::data::Address;
+use js::codes;
+use js::data::{Address, Data};
 
 /// The cluster-wide id of a call, which its reply carries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -49,6 +50,8 @@ impl CallId {
     pub(crate) const AT_MOST_ONCE: u64 = 1 << 56;
     /// The position of the byte that counts how often earlier tries of a step have sent the request.
     pub(crate) const EARLIER_SENDS_SHIFT: u32 = 48;
+    /// Set if the shard records whether the request has left, and reports that with a failure.
+    pub(crate) const RECORDS_RELEASE: u64 = 1 << 47;
     /// Set if the id stands for a request between two tries of its step, which has no open call.
     const BACKOFF: u64 = 1 << 63;
 
@@ -87,6 +90,7 @@ impl CallId {
                 | CallId::ABORTS_ATTEMPTS
                 | CallId::HIGH_PRIORITY
                 | CallId::LOW_PRIORITY
+                | CallId::RECORDS_RELEASE
                 | CallId::AT_MOST_ONCE)
     }
 
@@ -129,6 +133,28 @@ impl CallId {
     #[must_use]
     pub const fn is_at_most_once(self) -> bool {
         self.has(CallId::AT_MOST_ONCE)
+    }
+
+    /// Returns whether the shard records if the request has left.
+    #[must_use]
+    pub const fn records_release(self) -> bool {
+        self.has(CallId::RECORDS_RELEASE)
+    }
+
+    /// Returns the code of a reply that does not come from the receiver, but confirms a timeout or recall of this call.
+    #[must_use]
+    pub fn recall_code(self, reply: &Data) -> Option<&'static str> {
+        let Data::Error(error) = reply else {
+            return None;
+        };
+        // The failure of a worker can have any code.
+        if !self.records_release() || error.properties().contains(&"value".into()) {
+            return None;
+        }
+        let code = error.properties().get(&"code".into())?.as_text()?;
+        [codes::TIMED_OUT.code, codes::RECALLED]
+            .into_iter()
+            .find(|known| *code == **known)
     }
 
     pub(crate) const fn is_answered(self) -> bool {
@@ -228,7 +254,8 @@ pub enum Intent {
     Step(StepKey),
     /// A call with request options, because its target may be a service.
     Request(CallId, RequestOptions),
-    /// Withdraws a call, whose reply is no longer awaited.
+    /// Withdraws the request of a call. If the body is an error, this is a recall: the caller still waits, and gets that
+    /// error as its reply.
     Withdraw(CallId),
     /// Like `Step`, but an earlier try may have sent it already.
     Repeat(StepKey),

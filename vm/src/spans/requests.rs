@@ -192,11 +192,14 @@ impl Recorder {
     }
 
     /// Ends the span of a call.
-    pub(crate) fn receive_reply(&mut self, number: u64, reply: &Data) {
-        let Some(at) = self.find_call(number) else {
+    pub(crate) fn receive_reply(&mut self, call: CallId, reply: &Data) {
+        let Some(at) = self.find_call(call.number) else {
             return;
         };
         self.resume(at);
+        if let Some(code) = call.recall_code(reply) {
+            return self.end_unanswered(call.number, code != js::codes::RECALLED);
+        }
         let open = &mut self.open.spans[at];
         let Operation::Request(request) = &mut open.span.operation else {
             return;

@@ -101,7 +101,7 @@ fn receive(recorder: &mut Recorder, worker: &Worker, input: &Input, is_class: bo
             }
         }
         Input::Reply { call, body, .. } if is_own(call) => {
-            recorder.receive_reply(call.number, body);
+            recorder.receive_reply(*call, body);
         }
         Input::Progress { call, body, .. } if is_own(call) => {
             recorder.receive_progress(call.number, body);

@@ -83,6 +83,8 @@ fn dispatch_of(call: &ServiceCall) -> Dispatch {
         until_ms: call.expires_ms,
         deadline_ms: None,
         token: None,
+        clearance: cluster::dispatch::Clearance::Shared,
+        released_ms: None,
     }
 }
 
@@ -95,6 +97,8 @@ fn result_of(report: RequestEvent) -> EffectResult {
         RequestEvent::NoResponse { reason, .. } => EffectResult::Unanswered { reason },
         RequestEvent::Answer(None)
         | RequestEvent::Error(_)
+        | RequestEvent::Unsent(_)
+        | RequestEvent::Release(_)
         | RequestEvent::Working { .. }
         | RequestEvent::Progress { .. } => EffectResult::Acknowledged,
     }

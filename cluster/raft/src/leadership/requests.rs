@@ -4,8 +4,10 @@
 //! notified once a quorum has flushed its reply, and learns whether the caller was still waiting. Queueing, ordering
 //! and backoff are up to the shard's state machine.
 
+mod absences;
 mod admission;
 mod bus;
+mod clearance;
 mod http;
 mod listen;
 mod pace;
@@ -44,6 +46,7 @@ pub(super) struct Requests {
 struct PendingRequests {
     listens: watch::Sender<bool>,
     pauses: pauses::Pauses,
+    absences: absences::Absences,
     /// The services for which a host has reported, so that their requests pass through nodes.
     hosted: Mutex<BTreeSet<Address>>,
     waiting: Mutex<BTreeMap<MessageId, mpsc::UnboundedSender<Notification>>>,
@@ -65,6 +68,7 @@ impl Requests {
         let pending = Arc::new(PendingRequests {
             listens: watch::Sender::new(false),
             pauses: pauses::Pauses::default(),
+            absences: absences::Absences::default(),
             hosted: Mutex::default(),
             waiting: Mutex::default(),
         });

@@ -158,7 +158,7 @@ pub enum HttpError {
         /// The field of the rule that would allow it.
         setting: String,
     },
-    /// The connection could not be established, so the server received nothing.
+    /// The connection could not be established, or HTTP/2 refused the request. The server has processed nothing.
     #[error("{0}")]
     Unreachable(String),
     /// The connection broke. The server may have processed the request.

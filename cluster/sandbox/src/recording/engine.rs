@@ -64,6 +64,8 @@ pub(super) struct Runs {
     pub(super) accepted_calls: BTreeSet<CallId>,
     /// The calls that were open when the recording began.
     pub(super) pending_calls: BTreeSet<CallId>,
+    /// The errors that confirmed recalls, by call and code. The sandbox lacks the queues from which their facts follow.
+    pub(super) recalls: BTreeMap<(CallId, &'static str), Body>,
 }
 
 /// A recorded timer that fired within this time after a simulated timer is due counts as the same timer.
@@ -103,6 +105,17 @@ impl Runs {
         ));
         match step.input {
             RecordedInput::Timer { timer } => drop(self.fired.insert((run, timer), step.time)),
+            RecordedInput::Reply {
+                call, ref message, ..
+            } if call.0.records_release() => {
+                if let Ok(error) = message.data()
+                    && let Some(code) = call.0.recall_code(&error)
+                {
+                    self.recalls
+                        .entry((call.0, code))
+                        .or_insert_with(|| Body::from_data(error));
+                }
+            }
             RecordedInput::Told { watch, version, .. } => {
                 self.source_updates.insert((run, watch.0.number, version));
             }
@@ -416,6 +429,13 @@ impl Run for RecordedRun {
                 call,
                 ..
             } if cluster::is_limiter(from) => call.run = self.run,
+            TurnInput::Reply { call, body, .. } if !self.runs.recalls.is_empty() => {
+                let code = body.data().ok().and_then(|error| call.recall_code(&error));
+                if let Some(recorded) = code.and_then(|code| self.runs.recalls.get(&(*call, code)))
+                {
+                    *body = recorded.clone();
+                }
+            }
             _ => {}
         }
         let mut ran = inner.turn(&input, &context);

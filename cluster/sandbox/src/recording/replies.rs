@@ -96,9 +96,14 @@ impl RecordedReplies {
                         } if *of == call => (message, false),
                         _ => continue,
                     };
+                    let body = message.data().map_err(RecordingError::Unreadable)?;
+                    // The service has not replied. Changed code may wait longer, or not recall the request.
+                    if call.0.recall_code(&body).is_some() {
+                        break;
+                    }
                     responses.push(Response {
                         after_ms: later.time.saturating_sub(step.time),
-                        body: message.data().map_err(RecordingError::Unreadable)?,
+                        body,
                         is_final,
                     });
                     if is_final {

@@ -13,6 +13,7 @@ pub(crate) fn apply(shard: &mut Shard, incarnation: Incarnation) -> Result<Outco
     shard.begin_incarnation(incarnation);
     shard.workers.routing.records.untrack_scheduled(None)?;
     if is_new {
+        shard.workers.doubt_deliveries()?;
         shard.workers.free_lost_slots(None)?;
         shard.workers.repeat_slot_requests(None)?;
         shard.workers.reconcile_permits()?;

@@ -6,9 +6,11 @@
 //! A request is retried until it is answered, fails permanently, or expires. All attempts of a step share one
 //! idempotency key, with which the service must deduplicate them. `order` preserves the order of each instance's
 //! messages, `tickets` lets callers take turns, and `claims` and `gates` enforce the limits that operators set.
+//! `deliveries` records whether a request has left.
 
 mod attempts;
 mod claims;
+mod deliveries;
 mod dispatchers;
 mod gates;
 mod host_reports;
@@ -31,7 +33,7 @@ use vm::{Intent, StepKey};
 use crate::builtin::BuiltIn;
 use crate::codes;
 use crate::entries::action::Action;
-use crate::entries::dispatch::{Dispatch, ServiceError};
+use crate::entries::dispatch::{Clearance, Dispatch, ServiceError};
 use crate::keys::{self, decode};
 use crate::message::Message;
 use crate::query;
@@ -69,7 +71,10 @@ impl Workers {
                 .records
                 .wording()
                 .service_full(waiting, &service);
-            let error = ServiceError::new(codes::SERVICE_FULL, reason, true);
+            let mut error = ServiceError::new(codes::SERVICE_FULL, reason, true);
+            if deliveries::is_recorded(&message) {
+                error = deliveries::Delivery::Queued.annotate_error(&error);
+            }
             return self.routing.reject_request(&message, &error);
         }
         let default_expiry_ms = self
@@ -121,6 +126,7 @@ impl Workers {
                         .push(Action::AbandonRequest(id));
                     self.unindex_request(&request)?;
                     self.routing.records.delete_request(&request);
+                    self.dispatchers.deliveries.remove(&id);
                     messages.push(request.message);
                 }
             }
@@ -159,8 +165,9 @@ impl Workers {
         }
         for id in dispatcher.fill(&*self.routing.records.store, stored)? {
             if let Some(request) = read_request(&*self.routing.records.store, id, stored)? {
-                let ask = send_action(&self.routing.records, &request, false)?;
-                self.routing.records.actions.extend(ask);
+                self.dispatchers
+                    .deliveries
+                    .release(&mut self.routing.records, &request)?;
             }
         }
         Ok(())
@@ -182,24 +189,15 @@ impl Records {
     }
 }
 
-/// Returns the action that sends a request, or `None` if its call has ended.
-fn send_action(
-    records: &Records,
-    request: &RequestRecord,
-    may_repeat: bool,
-) -> Result<Option<Action>, ShardError> {
+/// Returns the next attempt of a request, without the facts that `deliveries` adds.
+fn dispatch_of(records: &Records, request: &RequestRecord) -> Result<Dispatch, ShardError> {
     let message = &request.message;
-    if let Some(call) = message.intent.call_id()
-        && query::calls::is_withdrawn(&*records.store, &call)?
-    {
-        return Ok(None);
-    }
     let key = step_of(message);
     let token = match BuiltIn::of(message.to.name()) {
         Some(BuiltIn::Http) => records.webhook_secrets.token(&*records.store, key)?,
         _ => None,
     };
-    Ok(Some(Action::Dispatch(Dispatch {
+    Ok(Dispatch {
         service: message.to.without_key(),
         stamp: message.stamp.clone(),
         from: message.from.clone(),
@@ -207,12 +205,14 @@ fn send_action(
         call: message.intent.call_id(),
         key,
         attempt: request.attempts + 1,
-        may_repeat: may_repeat || is_repeat(request),
+        may_repeat: is_repeat(request),
         attempts: attempts_of(message),
         until_ms: request.expires_ms,
         deadline_ms: deadline_of(message).map(|deadline_ms| deadline_ms.min(request.expires_ms)),
         token,
-    })))
+        clearance: Clearance::Shared,
+        released_ms: None,
+    })
 }
 
 /// Returns the time at which a call times out. Returns `None` if the request was sent after that time, which can happen

@@ -152,7 +152,7 @@ impl Workers {
         if home == self.routing.records.identity.shard
             || self.routing.is_performed_here(&message.to)
         {
-            return self.withdraw_request(&call);
+            return self.withdraw_request(call, &message);
         }
         self.routing.send_to(home, Parcel::Message(message))
     }

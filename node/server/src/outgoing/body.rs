@@ -13,7 +13,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use url::Url;
 
 use super::pools::Pool;
-use super::{budget, decoding, pool};
+use super::{budget, decoding, http2, pool};
 use crate::redaction::Redactor;
 
 /// The media types whose parts a client processes as they arrive.
@@ -67,10 +67,9 @@ pub(super) async fn read<F: Future<Output = OwnedSemaphorePermit>>(
     let is_incremental =
         (INCREMENTAL_TYPES.iter()).any(|it| it.eq_ignore_ascii_case(media_type.trim()));
     let mut length = header("content-length").parse().unwrap_or(max).min(max);
-    let body = body.into_data_stream().map_err(std::io::Error::other);
     let mut reader = Reader {
         host: url.host_str().unwrap_or_default().to_owned(),
-        body: Some(body.boxed()),
+        body: Some(parts_of(body, parts.version)),
         pending: Bytes::new(),
         _pool: pool,
     };
@@ -113,6 +112,16 @@ pub(super) async fn read<F: Future<Output = OwnedSemaphorePermit>>(
         None => return Err(HttpError::TooLarge { max }),
     }
     Ok((head, None, reservation))
+}
+
+fn parts_of(body: Incoming, version: hyper::Version) -> decoding::Parts {
+    if version == hyper::Version::HTTP_2 {
+        http2::checked_body(body)
+    } else {
+        body.into_data_stream()
+            .map_err(std::io::Error::other)
+            .boxed()
+    }
 }
 
 /// Returns a response without its body.
@@ -230,7 +239,9 @@ impl Reader {
             .try_next()
             .await
             .map_err(|error| match error.get_ref() {
-                Some(cause) if cause.is::<hyper::Error>() => pool::broken(&self.host, cause),
+                Some(cause) if cause.is::<hyper::Error>() || cause.is::<http2::ShortBody>() => {
+                    pool::broken(&self.host, cause)
+                }
                 // As with a broken connection, the server has processed the request, but its answer is unknown.
                 _ => HttpError::Connection(format!(
                     "cannot decompress the response of {}: {error}",

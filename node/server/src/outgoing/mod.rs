@@ -8,6 +8,7 @@ mod body;
 mod budget;
 mod connect;
 mod decoding;
+mod http2;
 mod policy;
 mod pool;
 mod pools;
@@ -132,7 +133,7 @@ impl OutgoingClient {
             let pool = pools.select(options.is_standard && url.scheme() == "https");
             let message = message(&url, &hop)?;
             let response = if options.is_at_most_once {
-                body::within(options, pool.send(message)).await
+                body::within(options, pool.send_once(message)).await
             } else {
                 body::within(options, pool.send_repeatable(message)).await
             }

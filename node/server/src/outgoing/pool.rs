@@ -15,6 +15,7 @@ use hyper_util::rt::{TokioExecutor, TokioTimer};
 use transport::TraceContext;
 
 use super::connect::{Connector, TRACE, Tls, is_https};
+use super::http2::{self, ConnectionGuard, SerialExecutor};
 use super::stream::Usage;
 use crate::access::AddressScope;
 use crate::proxy::Proxies;
@@ -29,6 +30,10 @@ const IDLE_PER_HOST_MAX: usize = 256;
 const HEADERS_MAX: usize = 500;
 /// The bytes of an HTTP/2 response that may arrive before they are read.
 const STREAM_WINDOW_BYTES: u32 = 512 << 10;
+/// The silence after which an HTTP/2 connection with open requests gets a ping, and the time to answer it. A failed ping
+/// leaves those requests in doubt, so a server that is only busy gets as long as with TCP keepalive.
+const PING_AFTER: Duration = Duration::from_secs(20);
+const PING_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// A client for requests with bodies of type `B`.
 pub(crate) struct PooledClient<B> {
@@ -36,6 +41,7 @@ pub(crate) struct PooledClient<B> {
     /// Opens a connection for each request.
     unpooled: Client<Connector, B>,
     proxies: Proxies,
+    offers_http2: bool,
 }
 
 impl<B> PooledClient<B>
@@ -55,7 +61,11 @@ where
     }
 
     pub(super) fn new(connector: Connector) -> Self {
-        let mut builder = Client::builder(TokioExecutor::new());
+        let mut builder = if connector.offers_http2 {
+            Client::builder(SerialExecutor::start())
+        } else {
+            Client::builder(TokioExecutor::new())
+        };
         builder
             .timer(TokioTimer::new())
             // Browsers and Node.js accept such responses.
@@ -65,11 +75,14 @@ where
             .http2_initial_stream_window_size(STREAM_WINDOW_BYTES)
             // A response that waits for memory must not hold up the others on its connection.
             .http2_initial_connection_window_size(1 << 30)
+            .http2_keep_alive_interval(PING_AFTER)
+            .http2_keep_alive_timeout(PING_TIMEOUT)
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE_TIMEOUT)
             .pool_max_idle_per_host(IDLE_PER_HOST_MAX);
         Self {
             proxies: connector.proxies.clone(),
+            offers_http2: connector.offers_http2,
             pooled: builder.build(connector.clone()),
             unpooled: builder.pool_max_idle_per_host(0).build(connector),
         }
@@ -85,7 +98,39 @@ where
         sent.map_err(|error| classify(&host, &error))
     }
 
-    /// Like [`PooledClient::send`], but if a reused connection breaks before the response, repeats a request with an
+    /// Like [`PooledClient::send`], but resends a request that HTTP/2 has refused. The server processes it at most once.
+    pub(super) async fn send_once(
+        &self,
+        request: Request<B>,
+    ) -> Result<Response<Incoming>, HttpError>
+    where
+        B: Clone,
+    {
+        if !self.offers_http2 {
+            return self.send(request).await;
+        }
+        let sent = self.send_until_accepted(&request).await;
+        sent.map_err(|error| classify(request.uri().host().unwrap_or(""), &error))
+    }
+
+    async fn send_until_accepted(
+        &self,
+        request: &Request<B>,
+    ) -> Result<Response<Incoming>, legacy::Error>
+    where
+        B: Clone,
+    {
+        for _ in 0..2 {
+            match self.send_with(&self.pooled, request.clone()).await {
+                Err(error) if http2::is_refused(&error) => {}
+                sent => return sent,
+            }
+        }
+        // On a connection of its own, no other request can use up the server's limit.
+        self.send_with(&self.unpooled, request.clone()).await
+    }
+
+    /// Like [`PooledClient::send_once`], but if a reused connection breaks before the response, repeats a request with an
     /// idempotent method once on a new connection (RFC 9112, section 9.3.1).
     pub(super) async fn send_repeatable(
         &self,
@@ -95,10 +140,10 @@ where
         B: Clone,
     {
         if !request.method().is_idempotent() {
-            return self.send(request).await;
+            return self.send_once(request).await;
         }
         let host = request.uri().host().unwrap_or("").to_owned();
-        match self.send_with(&self.pooled, request.clone()).await {
+        match self.send_until_accepted(&request).await {
             Err(error) if error.connect_info().is_some_and(Usage::is_reused) => {
                 let span = operation!("repeated after a broken connection");
                 let span = child_of(trace_of(&request).as_ref(), span);
@@ -124,9 +169,13 @@ where
             let headers = request.headers_mut();
             headers.insert(PROXY_AUTHORIZATION, credentials.clone());
         }
+        let guard = self.offers_http2.then(|| ConnectionGuard::of(&mut request));
         let response = TRACE
             .scope(trace_of(&request), client.request(request))
             .await?;
+        if let Some(guard) = guard {
+            guard.keep_connection();
+        }
         Usage::record(response.extensions());
         Ok(response)
     }
@@ -141,6 +190,12 @@ fn classify(host: &str, error: &legacy::Error) -> HttpError {
     let cause = error.source().unwrap_or(error);
     if let Some(error) = cause.downcast_ref::<HttpError>() {
         return error.clone();
+    }
+    if http2::is_refused(cause) {
+        return HttpError::Unreachable(format!(
+            "{host} has not accepted the request: {}",
+            describe(cause)
+        ));
     }
     // hyper cancels only requests that it has not started to write.
     let is_unsent = cause.downcast_ref().is_some_and(hyper::Error::is_canceled);

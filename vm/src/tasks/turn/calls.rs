@@ -84,6 +84,9 @@ impl<'p> Scheduler<'_, 'p> {
         if policy.is_some() && self.setting.program.edition().aborts_timed_out_attempts() {
             call.number |= CallId::ABORTS_ATTEMPTS;
         }
+        if request.is_some() && self.records_releases() {
+            call.number |= CallId::RECORDS_RELEASE;
+        }
         call.request = request;
         call.retries = policy
             .zip(timeout_ms)

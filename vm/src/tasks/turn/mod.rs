@@ -21,6 +21,7 @@ mod options;
 mod pruning;
 mod queries;
 mod randomness;
+mod recalls;
 mod replies;
 mod requests;
 mod sagas;

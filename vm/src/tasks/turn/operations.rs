@@ -35,6 +35,7 @@ impl<'p> Scheduler<'_, 'p> {
             "awaitUpgrade" => self.await_upgrade(),
             "suspendTurn" => Ok(self.request_bug(&first).into()),
             "backOff" => self.back_off(first, second, third),
+            "recall" => self.recall(first).map(|()| Value::Undefined),
             "endRetries" => {
                 self.changes.has_new_retries = true;
                 Ok(Value::Undefined)

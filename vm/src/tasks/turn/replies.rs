@@ -52,11 +52,13 @@ impl<'p> Scheduler<'_, 'p> {
         match body {
             Data::Error(failure) => {
                 let code = if call.is_child {
-                    codes::CHILD_FAILED
+                    codes::CHILD_FAILED.code
                 } else {
-                    codes::SERVICE_REFUSED
+                    self.call_id(&call)
+                        .recall_code(body)
+                        .unwrap_or(codes::SERVICE_REFUSED.code)
                 };
-                let error = self.remote_error(failure, code.code)?;
+                let error = self.remote_error(failure, code)?;
                 self.reject(call.promise, error)?;
             }
             reply => {
@@ -230,6 +232,9 @@ impl<'p> Scheduler<'_, 'p> {
             self.resend(at, message)?;
             self.changes.table.calls[at].timer = Some(self.set_timer(timeout_ms));
             return Ok(());
+        }
+        if self.times_out_by_recall(at) {
+            return Ok(self.recall_after_timeout(at)?);
         }
         self.end_request_span(at, true);
         if self.changes.table.calls[at].retries.is_some() {

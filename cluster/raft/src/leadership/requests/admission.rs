@@ -10,6 +10,7 @@ use cluster::dispatch::{Dispatch, RequestEvent};
 use cluster::query;
 
 use super::super::{DriverParts, log_unreadable};
+use crate::group::handover::Ticket;
 
 const CONFIRM_DEADLINE: Duration = Duration::from_secs(2);
 
@@ -52,6 +53,20 @@ pub(super) async fn admit(parts: &DriverParts, request: &Dispatch) -> Result<(),
         }
         tokio::time::sleep(Duration::from_millis(parts.limits.propose_retry_ms)).await;
     }
+}
+
+/// Waits until this node may send a request. Returns when it must not, or never if it has lost the shard.
+pub(super) async fn admit_with_ticket(
+    parts: &DriverParts,
+    request: &Dispatch,
+) -> Result<Ticket, Rejection> {
+    let check = || async {
+        while !(parts.group.leads() && parts.extent.shards().contains(&parts.shard.0)) {
+            tokio::time::sleep(Duration::from_millis(parts.limits.propose_retry_ms)).await;
+        }
+        admit(parts, request).await
+    };
+    parts.group.handover().admit(check).await
 }
 
 /// Returns whether the request's call has timed out.

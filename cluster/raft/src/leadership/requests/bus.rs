@@ -3,41 +3,63 @@
 //! The request carries the idempotency key, the attempt number, the deadline and a reply subject. While the service has
 //! no subscribers, the request is republished every second within the same attempt. A request that a node
 //! returns is republished at once, and one that a lost node may have held for its host after a few seconds.
+//!
+//! A request whose release the shard records waits for an absent service in `absences` instead, and counts as unsent.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::codes;
-use cluster::dispatch::{Dispatch, RequestEvent, ServiceError};
+use cluster::dispatch::{Clearance, Dispatch, RequestEvent, ServiceError};
 use cluster::message::Caller;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use transport::headers::{ATTEMPT, DEADLINE, IDEMPOTENCY_KEY};
 use transport::{BusError, HeaderError, Headers, Subject};
 
-use super::{DriverParts, Notification, PendingRequests, admission, note_attempt, record, replies};
+use super::absences::Probe;
+use super::admission::Rejection;
+use super::{
+    DriverParts, Notification, PendingRequests, admission, clearance, note_attempt, record, replies,
+};
 use crate::clock::test_clock::{TestClock, TestClockMode};
+use crate::group::handover::Ticket;
 
 /// The time within which a healthy node returns a queued request, or its host sends a first heartbeat.
 const HOST_SILENCE_MS: u64 = 5_000;
 /// How often an attempt is republished because a node was lost.
 const LOSSES_MAX: u32 = 3;
+/// The time without a notice from the bus after which a probe has found a subscriber.
+const PROBE_MS: u64 = 250;
 
 /// Publishes the request, again if it finds no subscriber, until the service responds or the attempt times out.
 pub(super) async fn run(
     parts: Arc<DriverParts>,
     pending: Arc<PendingRequests>,
     mut notifications: mpsc::UnboundedReceiver<Notification>,
-    request: Dispatch,
+    mut request: Dispatch,
 ) {
     let mut listens = pending.listens.subscribe();
     if listens.wait_for(|listens| *listens).await.is_err() {
         return;
     }
     let start = parts.clock.unix_nanos();
-    let Some((report, error)) = attempt(&parts, &pending, &mut notifications, &request).await
-    else {
-        return;
+    let mut attempt = Attempt {
+        parts: &parts,
+        pending: &pending,
+        notifications: &mut notifications,
+        request: &mut request,
+        losses: 0,
+        probe: None,
+    };
+    let ended = attempt.run().await;
+    drop(attempt);
+    let (report, error) = match ended {
+        Ok(ended) => ended,
+        Err(rejection) => match clearance::reject(&parts, &mut request, rejection).await {
+            Some(report) => (Some(report), None),
+            None => return,
+        },
     };
     note_attempt(&parts, &request, start, error);
     if let Some(report) = report {
@@ -45,72 +67,126 @@ pub(super) async fn run(
     }
 }
 
-/// Runs one attempt. Returns the event to commit (`None` if the reply listener commits it) and the error for the trace
-/// span. Returns `None` altogether if the attempt was abandoned.
-async fn attempt(
-    parts: &DriverParts,
-    pending: &PendingRequests,
-    notifications: &mut mpsc::UnboundedReceiver<Notification>,
-    request: &Dispatch,
-) -> Option<(Option<RequestEvent>, Option<String>)> {
-    let limits = &parts.limits;
-    let subject = parts.router.endpoint.subjects.service(&request.service);
-    let mut losses = 0;
-    loop {
-        if let Err(rejection) = admission::admit(parts, request).await {
-            return rejection.report(request).map(|report| (Some(report), None));
+struct Attempt<'a> {
+    parts: &'a DriverParts,
+    pending: &'a PendingRequests,
+    notifications: &'a mut mpsc::UnboundedReceiver<Notification>,
+    request: &'a mut Dispatch,
+    /// The number of results of [`WaitResult::NodeLost`].
+    losses: u32,
+    probe: Option<Probe>,
+}
+
+impl Attempt<'_> {
+    /// Returns the event to commit (`None` if the reply listener commits it) and the error for the trace span.
+    async fn run(&mut self) -> Result<(Option<RequestEvent>, Option<String>), Rejection> {
+        let parts = self.parts;
+        let subject = parts
+            .router
+            .endpoint
+            .subjects
+            .service(&self.request.service);
+        loop {
+            let mut ticket = self.admit().await?;
+            if self.request.is_at_most_once() && (self.request.may_repeat || self.losses > 0) {
+                return Ok(failed(ServiceError::unrepeatable(&self.request.service)));
+            }
+            if let Some(end) = self.pending.pauses.end(subject.as_str()) {
+                tokio::time::sleep_until(end).await;
+                continue;
+            }
+            let (mut wait_result, mut reason) =
+                match publish(parts, subject.clone(), self.request, self.losses > 0).await {
+                    Ok(()) => (self.await_response(&mut ticket).await, None),
+                    Err(PublishError::Permanent(error)) => return Ok(failed(error)),
+                    Err(PublishError::Transient(reason)) => {
+                        (WaitResult::NoSubscribers, Some(reason))
+                    }
+                };
+            if matches!(wait_result, WaitResult::NoSubscribers) {
+                reason.get_or_insert_with(|| "the service's subject has no subscribers".to_owned());
+                clearance::give_up(parts, self.request).await?;
+                drop(ticket);
+                let wait_ms = parts.limits.service_retry_ms.min(self.left_ms());
+                wait_result = wait_for_notification(self.notifications, wait_ms).await;
+            }
+            match wait_result {
+                WaitResult::Abandoned => return Err(Rejection::Withdrawn),
+                WaitResult::Reported(error) => return Ok((None, error)),
+                WaitResult::Returned => {
+                    reason = Some("no process of the service has capacity".to_owned());
+                }
+                WaitResult::NodeLost => {
+                    self.losses += 1;
+                    self.request.clearance = Clearance::Shared;
+                    reason = Some("a node that may have held the request was lost".to_owned());
+                }
+                WaitResult::NoSubscribers | WaitResult::TimedOut => {}
+            }
+            if reason.is_none() || parts.time.now_ms() >= self.request.until_ms {
+                let reason =
+                    reason.unwrap_or_else(|| "the service did not respond in time".to_owned());
+                let report = RequestEvent::NoResponse {
+                    attempt: self.request.attempt,
+                    reason: reason.clone(),
+                };
+                return Ok((Some(report), Some(reason)));
+            }
         }
-        if request.is_at_most_once() && (request.may_repeat || losses > 0) {
-            return Some(failed(ServiceError::unrepeatable(&request.service)));
+    }
+
+    /// Waits until the request may be published. With the ticket, a planned change of leader waits for a probe's result.
+    async fn admit(&mut self) -> Result<Option<Ticket>, Rejection> {
+        if !matches!(self.request.clearance, Clearance::Withheld(_)) {
+            return admission::admit(self.parts, self.request)
+                .await
+                .map(|()| None);
         }
-        if let Some(end) = pending.pauses.end(subject.as_str()) {
-            tokio::time::sleep_until(end).await;
-            continue;
+        if self.probe.is_none() {
+            let abandoned = async { while self.notifications.recv().await.is_some() {} };
+            self.probe = tokio::select! {
+                biased;
+                () = abandoned => return Err(Rejection::Withdrawn),
+                probe = self.pending.absences.wait(&self.request.service) => probe,
+            };
         }
-        let unsent = match publish(parts, subject.clone(), request, losses > 0).await {
-            Ok(()) => None,
-            Err(PublishError::Permanent(error)) => return Some(failed(error)),
-            Err(PublishError::Transient(reason)) => Some(reason),
-        };
-        let left_ms = match parts.time.test_clock().map(TestClock::mode) {
+        let ticket = admission::admit_with_ticket(self.parts, self.request).await?;
+        clearance::obtain(self.parts, self.request).await?;
+        Ok(Some(ticket))
+    }
+
+    /// Waits for the response to the published request, and ends a probe that has found the service.
+    async fn await_response(&mut self, ticket: &mut Option<Ticket>) -> WaitResult {
+        if self.probe.is_some() {
+            let result = wait_for_notification(self.notifications, PROBE_MS).await;
+            let is_found = !matches!(result, WaitResult::NoSubscribers | WaitResult::Abandoned);
+            if let Some(probe) = self.probe.take_if(|_| is_found) {
+                probe.succeed();
+            }
+            if !matches!(result, WaitResult::TimedOut) {
+                return result;
+            }
+        }
+        *ticket = None;
+        let left_ms = self.left_ms();
+        wait_for_response(
+            self.parts,
+            self.pending,
+            self.notifications,
+            (self.request, self.losses),
+            left_ms,
+        )
+        .await
+    }
+
+    fn left_ms(&self) -> u64 {
+        match self.parts.time.test_clock().map(TestClock::mode) {
             // Waiting brings the deadline no closer.
             Some(TestClockMode::Manual) => u64::MAX,
-            _ => request.until_ms.saturating_sub(parts.time.now_ms()),
-        };
-        let mut wait_result = match unsent {
-            None => {
-                wait_for_response(parts, pending, notifications, (request, losses), left_ms).await
-            }
-            Some(_) => {
-                wait_for_notification(notifications, limits.service_retry_ms.min(left_ms)).await
-            }
-        };
-        let mut reason = unsent.clone();
-        if matches!(wait_result, WaitResult::NoSubscribers) {
-            reason = Some("the service's subject has no subscribers".to_owned());
-            wait_result =
-                self::wait_for_notification(notifications, limits.service_retry_ms.min(left_ms))
-                    .await;
-        }
-        match wait_result {
-            WaitResult::Abandoned => return None,
-            WaitResult::Reported(error) => return Some((None, error)),
-            WaitResult::Returned => {
-                reason = Some("no process of the service has capacity".to_owned());
-            }
-            WaitResult::NodeLost => {
-                losses += 1;
-                reason = Some("a node that may have held the request was lost".to_owned());
-            }
-            WaitResult::NoSubscribers | WaitResult::TimedOut => {}
-        }
-        if reason.is_none() || parts.time.now_ms() >= request.until_ms {
-            let reason = reason.unwrap_or_else(|| "the service did not respond in time".to_owned());
-            let report = RequestEvent::NoResponse {
-                attempt: request.attempt,
-                reason: reason.clone(),
-            };
-            return Some((Some(report), Some(reason)));
+            _ => self
+                .request
+                .until_ms
+                .saturating_sub(self.parts.time.now_ms()),
         }
     }
 }

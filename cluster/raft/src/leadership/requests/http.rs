@@ -4,15 +4,14 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use cluster::dispatch::{Dispatch, RequestEvent, ServiceReport, is_long_request};
 use cluster::{BuiltIn, Command};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use transport::MessageId;
 
 use super::admission::{self, Rejection};
-use super::{DriverParts, observe_attempt, perform_once, record};
+use super::{DriverParts, clearance, observe_attempt, perform_once, record};
 use crate::group::handover::Ticket;
 use crate::leadership::exchange::Exchange;
 
@@ -52,7 +51,7 @@ impl Attempts {
     }
 
     /// Starts one attempt.
-    pub(super) fn start(&mut self, parts: Arc<DriverParts>, request: Dispatch) {
+    pub(super) fn start(&mut self, parts: Arc<DriverParts>, mut request: Dispatch) {
         // The shard limits its requests in flight, so removing finished ones bounds the size of the map.
         self.started.retain(|_, started| !started.is_closed());
         let started = self.started.entry(request.stamp.id).or_default();
@@ -64,7 +63,7 @@ impl Attempts {
         };
         let slots = self.slots_for(&parts, &request);
         drop(tokio::spawn(async move {
-            attempt.run(&parts, &slots, &request).await
+            attempt.run(&parts, &slots, &mut request).await
         }));
     }
 
@@ -79,20 +78,30 @@ struct Attempt {
     exchange: Exchange,
 }
 
-/// Waits until this node may send a request. Returns when it must not, or never if it has lost the shard.
-async fn admit(parts: &DriverParts, request: &Dispatch) -> Result<Ticket, Rejection> {
-    let check = || async {
-        while !(parts.group.leads() && parts.extent.shards().contains(&parts.shard.0)) {
-            tokio::time::sleep(Duration::from_millis(parts.limits.propose_retry_ms)).await;
-        }
-        admission::admit(parts, request).await
-    };
-    parts.group.handover().admit(check).await
+/// Waits for a connection slot and for the permission to send. A request that must wait counts as unsent meanwhile.
+async fn await_slot<'s>(
+    parts: &DriverParts,
+    slots: &'s Semaphore,
+    request: &mut Dispatch,
+) -> Result<(Option<SemaphorePermit<'s>>, Ticket), Rejection> {
+    let mut slot = slots.try_acquire().ok();
+    if slot.is_none() {
+        clearance::give_up(parts, request).await?;
+        slot = slots.acquire().await.ok();
+    }
+    let ticket = admission::admit_with_ticket(parts, request).await?;
+    clearance::obtain(parts, request).await?;
+    Ok((slot, ticket))
 }
 
 impl Attempt {
     /// Sends the HTTP request once a slot is free, and commits its result.
-    async fn run(&self, parts: &DriverParts, slots: &Semaphore, request: &Dispatch) -> Option<()> {
+    async fn run(
+        &self,
+        parts: &DriverParts,
+        slots: &Semaphore,
+        request: &mut Dispatch,
+    ) -> Option<()> {
         // The streams that a handover waits for need their acknowledgements, which reach no server.
         if request
             .body
@@ -105,11 +114,13 @@ impl Attempt {
                 .await
                 .map(drop);
         }
-        let queued = async { (slots.acquire().await, admit(parts, request).await) };
+        let queued = await_slot(parts, slots, request);
         let (slot, ticket) = match self.unless_aborted(queued).await? {
-            (slot, Ok(ticket)) => (slot, ticket),
-            (_, Err(rejection)) => {
-                let report = rejection.report(request)?;
+            Ok(admitted) => admitted,
+            Err(rejection) => {
+                let report = self
+                    .unless_aborted(clearance::reject(parts, request, rejection))
+                    .await??;
                 return self
                     .unless_aborted(record(parts, request.stamp.id, report))
                     .await

@@ -14,7 +14,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
-use cluster::dispatch::{Dispatch, ServiceError};
+use cluster::dispatch::{Clearance, Dispatch, ServiceError};
 use transport::{HopKind, MessageId, Namespace, TraceContext};
 use vm::{Data, StepKey};
 
@@ -185,9 +185,10 @@ fn accepted_statuses(
     })
 }
 
-/// Converts the error of a request without a response. It has `sent: false` if no attempt has reached the server.
+/// Converts the error of a request without a response. It has `sent: false` if no attempt of the call has arrived.
 fn service_error(call: &Dispatch, url: &str, error: &HttpError) -> ServiceError {
-    let is_unsent = error.is_unsent(url) && !call.may_repeat;
+    let is_only_attempt = !call.may_repeat || matches!(call.clearance, Clearance::Sole(_));
+    let is_unsent = error.is_unsent(url) && is_only_attempt;
     let details = Data::object_from([("sent", Data::Boolean(false))]).ok();
     ServiceError {
         details: details.filter(|_| is_unsent).map(cluster::Body::from_data),

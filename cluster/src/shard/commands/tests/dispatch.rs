@@ -1,5 +1,6 @@
 //! Tests of service requests: idempotency keys, ordering, retries, work in progress, errors and load.
 
+mod deliveries;
 mod host_reports;
 pub(super) mod limits;
 mod operator;

@@ -6,7 +6,6 @@
 use transport::{Address, MessageId};
 
 use super::dispatchers::read_request;
-use super::send_action;
 use crate::builtin::BuiltIn;
 use crate::message::{PermitId, PermitNotice, PermitStep};
 use crate::query;
@@ -50,8 +49,9 @@ impl Workers {
             };
             let target = (!limits.is_empty()).then(|| target_of(service, ticket));
             let Some(target) = target.flatten().filter(|it| limits.get(it).is_some()) else {
-                let action = send_action(&routing.records, &request, false)?;
-                routing.records.actions.extend(action);
+                dispatchers
+                    .deliveries
+                    .release(&mut routing.records, &request)?;
                 continue;
             };
             let id = PermitId {
@@ -92,8 +92,7 @@ impl Workers {
         if !std::mem::replace(&mut claim.is_granted, true)
             && let Some(request) = records.open_request(grant.id.request)?
         {
-            let action = send_action(records, &request, false)?;
-            records.actions.extend(action);
+            self.dispatchers.deliveries.release(records, &request)?;
         }
         Ok(())
     }

@@ -9,11 +9,12 @@ use std::collections::BTreeMap;
 use transport::{Address, MessageId};
 use vm::Semantics;
 
+use super::ShardError;
+use super::deliveries::Deliveries;
 use super::gates::Gates;
 use super::hosts::HostQueues;
 use super::tickets::{Tickets, ticket_for};
 use super::turns::Turns;
-use super::{ShardError, send_action};
 use crate::builtin::BuiltIn;
 use crate::entries::action::Action;
 use crate::entries::dispatch::is_long_request;
@@ -50,6 +51,7 @@ pub(crate) struct Dispatchers {
     pub(super) gates: Gates,
     /// The permits that this shard's requests hold or wait for.
     pub(super) claims: Table<MessageId, Claim>,
+    pub(super) deliveries: Deliveries,
 }
 
 /// Returns whether the requests to a service have tickets. `Bus` and `Log` are performed in the order of their arrival.
@@ -78,6 +80,7 @@ impl Dispatchers {
             gates: Gates::load(store, &mut turns)?,
             turns,
             claims: Table::load(store, keys::CLAIMS)?,
+            deliveries: Table::load(store, keys::DELIVERIES)?,
         })
     }
 
@@ -113,6 +116,7 @@ impl Dispatchers {
         self.turns.write(store);
         self.gates.write(store);
         self.claims.write(store);
+        self.deliveries.write(store);
         for (service, dispatcher) in &mut self.all {
             if std::mem::take(&mut dispatcher.changed) {
                 let record = keys::encode_record(&dispatcher.record);
@@ -128,11 +132,11 @@ impl Dispatchers {
         let open = windows.flat_map(BTreeMap::values);
         for id in open.filter(|id| !self.awaits_permit(**id)) {
             if let Some(request) = query::calls::request(&*records.store, *id)? {
-                outstanding.extend(send_action(records, &request, true)?);
+                outstanding.extend(self.deliveries.repeat(records, &request)?);
             }
         }
         for dispatcher in self.all.values().filter(|it| it.hosts.is_some()) {
-            outstanding.extend(dispatcher.open_streams(records)?);
+            outstanding.extend(dispatcher.open_streams(records, &self.deliveries)?);
         }
         Ok(outstanding)
     }
@@ -147,6 +151,7 @@ impl Dispatchers {
         self.turns.hash(hasher);
         self.gates.hash(hasher);
         self.claims.hash(hasher);
+        self.deliveries.hash(hasher);
     }
 
     pub(super) fn slot(&self, service: &Address) -> u64 {
@@ -170,7 +175,11 @@ impl Dispatcher {
 
     /// Returns the requests of `Http` whose responses have begun. Their connections were those of an earlier leader, so
     /// the new one ends them. One that has been handed over ends only if its short lease does.
-    fn open_streams(&self, records: &Records) -> Result<Vec<Action>, ShardError> {
+    fn open_streams(
+        &self,
+        records: &Records,
+        deliveries: &Deliveries,
+    ) -> Result<Vec<Action>, ShardError> {
         let (store, slot) = (&*records.store, self.record.slot);
         let from = keys::requests(slot, keys::RequestSection::Timed);
         let until = keys::requests_end(slot, keys::RequestSection::Timed);
@@ -181,7 +190,7 @@ impl Dispatcher {
                 && query::calls::has_stream(store, &call)?
                 && !matches!(request.state, RequestState::Accepted(until_ms) if until_ms <= records.now_ms + crate::dispatch::HANDOVER_LEASE_MS)
             {
-                actions.extend(send_action(records, &request, true)?);
+                actions.extend(deliveries.repeat(records, &request)?);
             }
         }
         Ok(actions)
@@ -351,8 +360,7 @@ impl Workers {
                     ticket,
                 );
                 if is_open && !dispatcher.window.contains_key(&number) {
-                    let action = send_action(records, &request, false)?;
-                    records.actions.extend(action);
+                    self.dispatchers.deliveries.release(records, &request)?;
                 }
             }
             *dispatcher = Dispatcher {

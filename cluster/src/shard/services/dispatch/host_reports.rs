@@ -50,6 +50,7 @@ impl Workers {
                 }
             }
             records.end_attempt(request, &report.event);
+            self.dispatchers.deliveries.note_response(request);
         }
         match (&report.event, request, report.stream) {
             (HostEvent::Request(event), ..) => {
@@ -58,9 +59,10 @@ impl Workers {
                     .map(Outcome::Wanted)
             }
             (HostEvent::FinalError(error), Some(request), _) => {
+                let error = self.dispatchers.deliveries.final_error(&request, error);
                 self.widen(&report.service);
                 self.remove_request(&request)?;
-                self.routing.reject_request(&request.message, error)?;
+                self.routing.reject_request(&request.message, &error)?;
                 Ok(Outcome::Wanted(true))
             }
             (

@@ -38,6 +38,12 @@ impl Dispatchers {
                 "request {id} has a claim on a permit, so its attempt must be in progress"
             );
         }
+        for (id, _) in self.deliveries.iter() {
+            require!(
+                query::calls::request(store, *id)?.is_some(),
+                "request {id} has a delivery state, so it must be open"
+            );
+        }
         self.gates.validate()
     }
 }

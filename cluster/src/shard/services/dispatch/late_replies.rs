@@ -21,7 +21,7 @@ const SECRET_CONTEXT: &str = "troupe webhook secret 2";
 const LEGACY_SECRET_CONTEXT: &str = "troupe: answers that are posted";
 
 /// Returns whether the request is answered through a webhook.
-fn has_webhook(message: &Message) -> bool {
+pub(super) fn has_webhook(message: &Message) -> bool {
     BuiltIn::of(message.to.name()) == Some(BuiltIn::Http)
         && message.body.to_plain().data().is_ok_and(|body| {
             let webhook = body.property("webhook");

@@ -7,7 +7,9 @@ use crate::shard::Workers;
 use transport::Address;
 
 use super::ShardError;
+use super::deliveries::Delivery;
 use crate::builtin::BuiltIn;
+use crate::entries::action::Action;
 use crate::keys::{self, decode};
 use crate::limits::SERVICE_CONCURRENCY_MAX;
 use crate::message::Message;
@@ -36,6 +38,7 @@ impl Workers {
         if let Some(sender) = ordered_sender(&request.message) {
             let holder = keys::request_holder(slot, &sender);
             if self.routing.records.store.get(&holder)?.is_some() {
+                self.dispatchers.deliveries.set(&request, Delivery::Queued);
                 return self.hold_request(request, slot, &sender);
             }
             if is_blocking(&request.message) {
@@ -47,7 +50,15 @@ impl Workers {
         }
         let request = self.index_as_ready(request);
         self.routing.records.write_request(&request, is_new);
-        self.send_ready_with(&service, Some(&request))
+        let earlier = self.routing.records.actions.len();
+        self.send_ready_with(&service, Some(&request))?;
+        // Adding the row first would cost every request a write.
+        let sends_it =
+            |action: &Action| matches!(action, Action::Dispatch(sent) if sent.stamp.id == id);
+        if !self.routing.records.actions[earlier..].iter().any(sends_it) {
+            self.dispatchers.deliveries.set(&request, Delivery::Queued);
+        }
+        Ok(())
     }
 
     fn hold_request(

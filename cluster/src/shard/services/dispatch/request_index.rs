@@ -154,6 +154,9 @@ impl Workers {
         let service = request.message.to.without_key();
         self.unindex_request(request)?;
         self.routing.records.delete_request(request);
+        self.dispatchers
+            .deliveries
+            .remove(&request.message.stamp.id);
         let dispatcher = self.dispatcher(&service);
         dispatcher.record.waiting = dispatcher.record.waiting.saturating_sub(1);
         dispatcher.changed = true;

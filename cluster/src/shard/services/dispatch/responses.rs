@@ -6,7 +6,8 @@ use crate::shard::{Records, Routing, Workers};
 use transport::Address;
 use vm::{Data, Intent};
 
-use super::{ShardError, attempts_of, failure, is_repeat, send_action};
+use super::deliveries::Delivery;
+use super::{ShardError, attempts_of, failure, is_repeat};
 use crate::codes;
 use crate::entries::action::Action;
 use crate::entries::dispatch::{RequestEvent, ServiceError, ServiceReport};
@@ -22,14 +23,29 @@ impl Workers {
             return self.routing.records.is_repeated_reply(report);
         };
         let service = request.message.to.without_key();
+        let deliveries = &mut self.dispatchers.deliveries;
+        if !matches!(
+            report.event,
+            RequestEvent::Unsent(_) | RequestEvent::Release(_) | RequestEvent::NoResponse { .. }
+        ) {
+            deliveries.note_response(&request);
+        }
         match &report.event {
+            RequestEvent::Unsent(clearance) => {
+                return Ok(deliveries.take_back(&request, *clearance));
+            }
+            RequestEvent::Release(clearance) => {
+                return deliveries.release_withheld(&self.routing.records, &request, *clearance);
+            }
             RequestEvent::Answer(body) => {
                 let records = &mut self.routing.records;
                 records.note_late_answer(&request, body.as_ref())?;
+                let answer = body
+                    .as_ref()
+                    .map(|body| deliveries.final_answer(&request, body));
                 self.widen(&service);
                 self.remove_request(&request)?;
-                self.routing
-                    .answer_request(&request.message, body.clone())?;
+                self.routing.answer_request(&request.message, answer)?;
             }
             RequestEvent::Error(error) if !error.is_transient(true) => {
                 self.fail_request(request, error)?;
@@ -119,6 +135,7 @@ impl Workers {
                 .report_attempt(&request, &describe(error), backoff_ms)?;
             return self.delay_request(request, RequestState::BackingOff(due_ms), due_ms);
         }
+        let error = self.dispatchers.deliveries.final_error(&request, error);
         self.remove_request(&request)?;
         let is_one_way = request.message.intent.is_one_way();
         match error.answer.as_ref().filter(|_| !is_one_way) {
@@ -135,7 +152,7 @@ impl Workers {
             None => {
                 let error = ServiceError {
                     passing: may_pass,
-                    ..error.clone()
+                    ..error
                 };
                 self.routing.reject_request(&request.message, &error)
             }
@@ -199,8 +216,15 @@ impl Workers {
         let dispatcher = self.dispatcher(&service);
         if dispatcher.window.contains_key(&request.number)
             && !self.dispatchers.awaits_permit(request.message.stamp.id)
+            && !self
+                .dispatchers
+                .deliveries
+                .of(request)
+                .is_some_and(Delivery::is_unsent)
         {
-            let action = send_action(&self.routing.records, request, true)?;
+            let deliveries = &mut self.dispatchers.deliveries;
+            deliveries.mark_sent(request);
+            let action = deliveries.repeat(&self.routing.records, request)?;
             self.routing.records.actions.extend(action);
         }
         Ok(())
@@ -220,15 +244,26 @@ impl Workers {
             .records
             .actions
             .push(Action::AbandonRequest(request.message.stamp.id));
+        let error = if has_own_timeout(&request.message) {
+            let message = format!(
+                "timed out waiting for a reply from {}",
+                request.message.to.name()
+            );
+            ServiceError::new(vm::codes::TIMED_OUT.code, message, true)
+        } else {
+            ServiceError::new(codes::SERVICE_SILENT, message, true)
+        };
+        let error = self.dispatchers.deliveries.final_error(request, &error);
+        // The facts end with the request, so the caller's recall would not find them.
+        let has_facts = self.dispatchers.deliveries.of(request).is_some();
         self.remove_request(request)?;
-        if has_own_timeout(&request.message) {
+        if has_own_timeout(&request.message) && !has_facts {
             // The worker handles the call's timeout itself.
             self.routing
                 .records
                 .note_message(&request.message, MessageFate::Late);
             return Ok(());
         }
-        let error = ServiceError::new(codes::SERVICE_SILENT, message, true);
         self.routing.reject_request(&request.message, &error)
     }
 }

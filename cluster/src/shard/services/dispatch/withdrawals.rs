@@ -21,9 +21,30 @@ use crate::shard::{Records, Routing, ShardError, Workers};
 pub(crate) type ServiceCalls = Vec<(CallId, Target)>;
 
 impl Workers {
-    /// Removes the request of a call that has ended.
-    pub(crate) fn withdraw_request(&mut self, call: &CallId) -> Result<(), ShardError> {
-        let Some(request) = self.routing.records.request_of_call(call)? else {
+    /// Removes the request of a call that has ended or is recalled. A recall gets its error back as the reply.
+    pub(crate) fn withdraw_request(
+        &mut self,
+        call: CallId,
+        withdrawal: &Message,
+    ) -> Result<(), ShardError> {
+        let request = self.routing.records.request_of_call(&call)?;
+        // Without a request, a reply is usually on its way. But the name may be that of a worker, which may never reply.
+        if withdrawal
+            .body
+            .data()
+            .is_ok_and(|body| call.recall_code(&body).is_some())
+        {
+            let delivery = request
+                .as_ref()
+                .and_then(|request| self.dispatchers.deliveries.of(request));
+            let error = delivery.map_or_else(
+                || withdrawal.body.clone(),
+                |delivery| delivery.annotate(&withdrawal.body),
+            );
+            self.routing
+                .notify_sender(withdrawal, error, Intent::Reply(call))?;
+        }
+        let Some(request) = request else {
             return Ok(());
         };
         let records = &mut self.routing.records;

@@ -291,7 +291,7 @@ fn holder<'a>(caller: &'a Address, service: &'a Address) -> &'a Address {
 
 /// Returns the call's number within its run, without the flags in the high bits.
 fn ordinal(call: &CallId) -> u64 {
-    call.number & ((1 << 48) - 1)
+    call.number & ((1 << 47) - 1)
 }
 
 /// Returns the public id of a call. It includes part of the run id, so a stale id never matches a call of a later run.

@@ -35,6 +35,8 @@ fn dispatch() -> Dispatch {
         until_ms: 0,
         deadline_ms: None,
         token: Some([10; 32]),
+        clearance: Clearance::Shared,
+        released_ms: None,
     }
 }
 

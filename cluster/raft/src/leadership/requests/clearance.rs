@@ -1,0 +1,51 @@
+//! Commits that a request waits at the leader, and commits its release before it is sent after all.
+//!
+//! The leader's memory proves nothing to its successor. Both steps do nothing for a request that may have been sent.
+
+use cluster::dispatch::{Clearance, Dispatch, RequestEvent};
+
+use super::admission::{self, Rejection};
+use super::{DriverParts, record};
+
+/// Records that the request has reached no receiver, if this leader is its only sender.
+pub(super) async fn give_up(parts: &DriverParts, request: &mut Dispatch) -> Result<(), Rejection> {
+    if let Clearance::Sole(returns) = request.clearance {
+        commit(parts, request, RequestEvent::Unsent(returns)).await?;
+        request.clearance = Clearance::Withheld(returns.wrapping_add(1));
+    }
+    Ok(())
+}
+
+/// Releases a request that is withheld.
+pub(super) async fn obtain(parts: &DriverParts, request: &mut Dispatch) -> Result<(), Rejection> {
+    if let Clearance::Withheld(returns) = request.clearance {
+        commit(parts, request, RequestEvent::Release(returns)).await?;
+        request.clearance = Clearance::Sole(returns);
+        // The call may have ended during the commit.
+        admission::admit(parts, request).await?;
+    }
+    Ok(())
+}
+
+/// Returns the report for a request that is not admitted, after recording that an expired one was not sent.
+pub(super) async fn reject(
+    parts: &DriverParts,
+    request: &mut Dispatch,
+    rejection: Rejection,
+) -> Option<RequestEvent> {
+    let report = rejection.report(request)?;
+    give_up(parts, request).await.ok()?;
+    Some(report)
+}
+
+/// Fails if the call has ended, or if another attempt or leader has taken over.
+async fn commit(
+    parts: &DriverParts,
+    request: &Dispatch,
+    event: RequestEvent,
+) -> Result<(), Rejection> {
+    match record(parts, request.stamp.id, event).await {
+        Some(true) => Ok(()),
+        Some(false) | None => Err(Rejection::Withdrawn),
+    }
+}
