@@ -145,8 +145,9 @@ impl Shop {
 }
 
 /// The payouts differ only in a header, and the client retries the first one after it has sent the others.
+/// The script has no manifest, and so keeps the rules that guess.
 #[test]
-fn known_fault_a_retried_step_confuses_similar_requests() {
+fn a_retried_function_reports_that_it_has_confused_similar_requests() {
     let shop = Shop::start(
         r#"
         async function post(account) {
@@ -158,11 +159,7 @@ fn known_fault_a_retried_step_confuses_similar_requests() {
           Promise.all(["ann", "bob", "cy"].map((account, at) => sleep(at * 1500).then(() => payOut(account))))));
         "#,
     );
-    expect_fault(
-        shop.ledger() == "ann bob cy",
-        &(shop.order().display_status(), shop.ledger().as_str()),
-        &(DisplayStatus::Completed, "ann bob cy ann"),
-    );
+    assert!(shop.reports_a_problem(), "{}", shop.ledger());
 }
 
 #[test]

@@ -15,6 +15,7 @@ use js::data::value::HeapId;
 use js::data::{Capture, Data};
 use js::image::layout::coroutine;
 use js::image::{Base, Class, HeapNode, Slot};
+use js::source::Lookup;
 
 /// A standard program.
 #[derive(Clone, Copy)]

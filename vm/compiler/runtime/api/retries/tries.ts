@@ -14,7 +14,7 @@ import { attach, cutOff, elsewhere, newListener } from "./listeners.ts";
 import type { Ending, Journal, Request, Try } from "./records.ts";
 import { CHANGED_ADVICE, QUEUE_ADVICE } from "./requests.ts";
 import { countText, pursue } from "./resends.ts";
-import { applyDecision, hasSucceeded, isInDoubt, outcomeOf } from "./states.ts";
+import { applyDecision, hasSucceeded, isInDoubt, outcomeOf, recall, reportDoubt } from "./states.ts";
 
 /** The most tries that follow each other without counting as failures. */
 const RESTARTS_MAX = 16;
@@ -109,6 +109,16 @@ async function confirmRerun({ step }: Try): Promise<[unknown] | undefined> {
   return decision.action === "answer" ? [decision.value] : undefined;
 }
 
+/** Waits until no request can leave a queue any more, and each is known to have been sent or not. */
+async function withdrawAll({ requests }: Journal): Promise<void> {
+  const open = requests.filter(({ state, type }) => state.is === "open" && type !== "worker");
+  for (const request of open) {
+    recall(request);
+    reportDoubt(request);
+  }
+  await Promise.all(open.map(({ state }) => state.is === "open" && state.end));
+}
+
 /** Waits until the next try is due. Returns a result that an operator gives instead, or throws the error that ends the step. */
 async function recover(current: Try, verdict: Verdict, error: unknown): Promise<[unknown] | undefined> {
   const { step, journal } = current;
@@ -129,8 +139,9 @@ async function recover(current: Try, verdict: Verdict, error: unknown): Promise<
     await backOff(step, request, error, delayOf(step, request, journal.failures));
     return undefined;
   }
-  if (verdict !== "declined" && step.options.otherwise) throw mark(isCancellation(error) ? new Error(messageOf(error)) : error, verdict, frame);
-  return await awaitResume(current, request, error);
+  if (verdict === "declined" || !step.options.otherwise) return await awaitResume(current, request, error);
+  await withdrawAll(journal);
+  throw mark(isCancellation(error) ? new Error(messageOf(error)) : error, verdict, frame);
 }
 
 /** Tries until the function returns. It throws a refusal, a bug, a cancellation, or the error that `otherwise` takes. */

@@ -47,9 +47,17 @@ fn facts(bench: &Bench, key: &str) -> String {
         Some(vm::Data::Object(object)) => object.properties(),
         _ => panic!("{key} has no failure"),
     };
-let fact = |name: &str| Some(format!("{name}={}", properties.get(&name.into())?.to_json()));
-let facts: Vec<String> = ["code", "sent", "sentAt"].into_iter().filter_map(fact).collect();
-facts.join(" ").replace('"', "")
+    let fact = |name: &str| {
+        Some(format!(
+            "{name}={}",
+            properties.get(&name.into())?.to_json()
+        ))
+    };
+    let facts: Vec<String> = ["code", "sent", "sentAt"]
+        .into_iter()
+        .filter_map(fact)
+        .collect();
+    facts.join(" ").replace('"', "")
 }
 
 fn fail_over(bench: &mut Bench) -> Dispatch {
@@ -76,11 +84,7 @@ fn requests_that_time_out_in_a_queue_are_unsent() {
         bench.advance(2000);
         assert!(!facts(&bench, "a").contains("sent="));
         for key in ["b", "c"] {
-            assert_eq!(
-                facts(&bench, key),
-                "code=E0317 sent=false",
-                "{to} {key}"
-            );
+            assert_eq!(facts(&bench, key), "code=E0317 sent=false", "{to} {key}");
         }
     }
 }
@@ -142,10 +146,7 @@ fn the_facts_survive_an_expiry_that_precedes_the_timer_of_the_call() {
             reason: String::new(),
         },
     );
-    assert_eq!(
-        facts(&bench, "a"),
-        "code=E0317 sent=false"
-    );
+    assert_eq!(facts(&bench, "a"), "code=E0317 sent=false");
 }
 
 #[test]
