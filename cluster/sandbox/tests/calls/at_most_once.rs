@@ -81,3 +81,18 @@ fn a_failover_does_not_affect_requests_that_were_only_queued() {
     let keys: std::collections::BTreeSet<_> = world.requests().iter().map(|it| it.key).collect();
     assert_eq!((world.requests().len(), keys.len()), (20, 20));
 }
+
+#[test]
+fn a_timeout_leaves_only_the_requests_in_doubt_that_have_left() {
+    let script = "export const Main = workflow(async () => {
+      for (let n = 0; n < 16; n++) step(`slow ${n}`, () => service('Mail').send(n));
+      return step('send', () => service('Mail', { timeout: 500 }).send(), { idempotent: false });
+    });";
+    let mut world = start(script, |_| None);
+    assert_eq!(world.at(10_000).requests().len(), 16);
+    world.sandbox.services_mut().respond = |_| Some(answer("1"));
+    assert_eq!(world.at(600_000).result(), "1");
+
+    let mut world = sending("service('Mail', { timeout: 500 }).send()", false, |_| None);
+    assert!(world.at(10_000).result().starts_with("E0362"));
+}

@@ -49,11 +49,10 @@ fn requests_to_an_absent_service_survive_timeouts_and_changes_of_leader() {
         (node.http().get("/v1/workers/Send/instances/hasty").status == 200).then_some(())
     });
     let mut host = Host::connect(&node.url(), 8);
-    // The crash may have interrupted the probe, which is one of the five requests.
     let mut keys = BTreeSet::new();
-    for _ in 0..4 {
+    for _ in 0..5 {
         assert!(keys.insert(host.expect("request")["key"].to_string()));
     }
     troupe(&["calls", "retry", "Send/hasty", "--url", &node.url()]).expect_code(0);
-    while host.expect("request")["attempt"] == 1 {}
+    assert!(keys.insert(host.expect("request")["key"].to_string()));
 }

@@ -58,6 +58,8 @@ impl<'p> Scheduler<'_, 'p> {
                         .recall_code(body)
                         .unwrap_or(codes::SERVICE_REFUSED.code)
                 };
+                // The reply stands for the timer of the call.
+                self.machine.state.is_timer_turn |= code == codes::TIMED_OUT.code;
                 let error = self.remote_error(failure, code)?;
                 self.reject(call.promise, error)?;
             }

@@ -1,7 +1,7 @@
 //! Lets the requests to an absent service wait while one of them probes for it.
 //!
-//! The bus reveals a subscriber only by delivering a request to it. Each probe must therefore be released in the log, and
-//! a crash during it leaves its request in doubt. With one probe per service, neither cost grows with the queue.
+//! If the bus cannot list subscribers, only publishing a request reveals them. That needs a release in the log, and a crash
+//! meanwhile leaves the request in doubt. With one probe per service, neither cost grows with the queue.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

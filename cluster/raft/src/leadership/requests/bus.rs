@@ -31,6 +31,8 @@ const HOST_SILENCE_MS: u64 = 5_000;
 const LOSSES_MAX: u32 = 3;
 /// The time without a notice from the bus after which a probe has found a subscriber.
 const PROBE_MS: u64 = 250;
+/// How often in a row the bus may deny that a service has subscribers before a request tests that. Its view can be partial.
+const LOOKUPS_MAX: u32 = 60;
 
 /// Publishes the request, again if it finds no subscriber, until the service responds or the attempt times out.
 pub(super) async fn run(
@@ -150,9 +152,27 @@ impl Attempt<'_> {
                 probe = self.pending.absences.wait(&self.request.service) => probe,
             };
         }
+        if self.probe.is_some() {
+            self.await_subscriber().await?;
+        }
         let ticket = admission::admit_with_ticket(self.parts, self.request).await?;
         clearance::obtain(self.parts, self.request).await?;
         Ok(Some(ticket))
+    }
+
+    /// Waits while the bus reports that the service has no subscribers. Unlike publishing, that needs no release.
+    async fn await_subscriber(&self) -> Result<(), Rejection> {
+        let endpoint = &self.parts.router.endpoint;
+        let subject = endpoint.subjects.service(&self.request.service);
+        for _ in 0..LOOKUPS_MAX {
+            admission::admit(self.parts, self.request).await?;
+            let listeners = endpoint.buses.traffic.listeners(subject.clone()).await;
+            if listeners.is_ok_and(|known| known.is_none_or(|listeners| !listeners.is_empty())) {
+                break;
+            }
+            tokio::time::sleep(Duration::from_millis(self.parts.limits.service_retry_ms)).await;
+        }
+        Ok(())
     }
 
     /// Waits for the response to the published request, and ends a probe that has found the service.

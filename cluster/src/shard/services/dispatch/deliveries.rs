@@ -139,7 +139,7 @@ impl Deliveries {
         match self.of(request) {
             // Requests that time out together would otherwise release each other, and all be in doubt.
             Some(Delivery::Queued) if is_overdue => {
-                self.set(request, Delivery::Withheld { returns: 0 })
+                self.set(request, Delivery::Withheld { returns: 0 });
             }
             Some(Delivery::Queued) => self.set(request, Delivery::Released { returns: 0, at_ms }),
             Some(Delivery::Withheld { .. }) => {}
