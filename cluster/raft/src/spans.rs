@@ -110,7 +110,9 @@ impl Committed for Command {
             Command::Pause(request) => commit(&request.gateway.stamp, times, sink),
             Command::Schedule(request) => commit(&request.gateway.stamp, times, sink),
             Command::Restart(request) => commit(&request.gateway.stamp, times, sink),
-            Command::Resume(request) | Command::Decide(request, _) => {
+            Command::Resume(request)
+            | Command::Decide(request, _)
+            | Command::DecideAt(request, ..) => {
                 commit(&request.gateway.stamp, times, sink);
             }
             Command::Deliver(deliver) => {

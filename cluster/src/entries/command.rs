@@ -8,7 +8,7 @@ mod messages;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use transport::{Address, Incarnation, MessageId, Namespace, NodeId, ShardId, Stamp};
+use transport::{Address, Incarnation, MessageId, Namespace, NodeId, RunId, ShardId, Stamp};
 use vm::Semantics;
 
 use crate::entries::agreement::Verdict;
@@ -140,6 +140,8 @@ pub enum Command {
     LimitService(Address, crate::record::ServiceLimit),
     /// Use these time zone rules from now on, if they are newer than the active ones. Requires semantics version 6.
     SetTimeZones(vm::time_zones::Release),
+    /// Like [`Command::Decide`], but only if the run is still in this suspension. Requires semantics version 7.
+    DecideAt(ResumeRequest, Body, Suspension),
 }
 
 /// A request to resume a run.
@@ -151,6 +153,15 @@ pub struct ResumeRequest {
     pub target: Address,
     /// The migration that a suspended run must make first.
     pub migration: Option<MigrateChecked>,
+}
+
+/// Identifies the state in which a run is suspended. Every turn and every migration leads to another step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Suspension {
+    /// The run.
+    pub run: RunId,
+    /// The last step in the instance's history.
+    pub step: u64,
 }
 
 /// A request to dismiss the problems of an instance.

@@ -140,6 +140,7 @@ impl Shard {
             Command::Restart(request) => commands::restart::apply(self, request),
             Command::Resume(request) => commands::resume::apply(self, request, None),
             Command::Decide(request, how) => commands::resume::apply(self, request, Some(how)),
+            Command::DecideAt(it, how, at) => commands::resume::decide_at(self, it, how, *at),
             Command::Dismiss(request) => commands::dismiss::apply(self, request),
             Command::Erase(erase) => commands::erase::apply(&mut self.workers, erase),
             Command::Migrate(migrate) => commands::migrate::apply(&mut self.workers, migrate),

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Accept, InstanceFilter, MigratedView};
+use super::{Accept, InstanceFilter, MigratedView, ResumeDecision};
 
 /// The fields that all jobs have.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -134,6 +134,33 @@ pub struct StartBatch {
     #[serde(default)]
     #[schema(required = false)]
     pub dry_run: bool,
+    /// For `resume`: the decision about the requests. It needs `dry_run`, which then selects only the runs that wait for
+    /// a decision, or the `selection` of such a dry run. Runs that have changed since the dry run get no decision.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decision: Option<ResumeDecision>,
+    /// With the decision `resend`: whether a request may get a new idempotency key. Default: false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub renew_keys: bool,
+    /// With a decision: whether the runs keep their programs, instead of migrating to the deployed one. Default: false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keep_program: bool,
+}
+
+impl StartBatch {
+    /// Creates a request that has no options, and selects nothing yet.
+    #[must_use]
+    pub fn new(action: BatchAction) -> StartBatch {
+        StartBatch {
+            action,
+            filter: None,
+            instances: Vec::new(),
+            selection: None,
+            dry_run: false,
+            decision: None,
+            renew_keys: false,
+            keep_program: false,
+        }
+    }
 }
 
 /// A bulk action.
@@ -146,6 +173,12 @@ pub struct BatchView {
     pub action: BatchAction,
     /// Whether this is a dry run.
     pub dry_run: bool,
+    /// The decision with which the runs are resumed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decision: Option<ResumeDecision>,
+    /// Whether the decision may give a request a new idempotency key. Default: false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub renew_keys: bool,
     /// The filter that selected the instances.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filter: Option<InstanceFilter>,
@@ -180,4 +213,37 @@ pub struct BatchFailure {
 pub struct BatchPage {
     /// The batches, newest first.
     pub batches: Vec<BatchView>,
+}
+
+/// A page of the runs that a batch with a decision has selected.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct SelectedRunPage {
+    /// The runs, ordered by instance.
+    pub runs: Vec<SelectedRun>,
+    /// The cursor of the next page; absent on the last one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
+}
+
+/// A run that waited for a decision when a batch selected it.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct SelectedRun {
+    /// The instance, as `NAME/KEY`.
+    pub instance: String,
+    /// The run's id.
+    pub run: String,
+    /// The request that waits; absent if the run has changed since it was selected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request: Option<UndecidedRequest>,
+}
+
+/// A request because of which a step has suspended its run.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct UndecidedRequest {
+    /// The code of the run's error.
+    pub code: String,
+    /// The message of that error, which names the step and the request.
+    pub message: String,
+    /// Whether a resend may be unable to keep the idempotency key, so that a batch resends it only with `renew_keys`.
+    pub needs_new_key: bool,
 }

@@ -58,7 +58,7 @@ pub use isolation::{
 };
 pub use jobs::{
     BatchAction, BatchFailure, BatchPage, BatchView, JobStatus, JobView, MigrationPage,
-    MigrationView, StartBatch, StartMigration,
+    MigrationView, SelectedRun, SelectedRunPage, StartBatch, StartMigration, UndecidedRequest,
 };
 pub use json::JsonText;
 pub use messages::{

@@ -1,5 +1,7 @@
 //! `troupe resume`: continues one instance, the paused instances of a worker, or its suspended runs.
 
+mod group;
+
 use std::process::ExitCode;
 
 use anyhow::{Context, bail, ensure};
@@ -7,13 +9,13 @@ use api::{BatchAction, InstanceFilter, ProblemGroup, ResumeDecision, StartBatch}
 
 use super::deploys::{jobs, suspended};
 use super::instances::{all_instances, pause};
-use crate::arguments::{InstanceArguments, ResumeArguments};
+use crate::arguments::ResumeArguments;
 use crate::client::{self, Client};
 
 pub(super) fn run(arguments: &ResumeArguments) -> anyhow::Result<ExitCode> {
     let instance = &arguments.target.instance;
-    if arguments.suspended || arguments.at.is_some() {
-        return resume_suspended(instance, arguments.at.as_deref());
+    if arguments.suspended || arguments.at.is_some() || arguments.confirm.is_some() {
+        return resume_suspended(arguments);
     }
     if arguments.target.all {
         all_instances::resume(instance)?;
@@ -37,14 +39,25 @@ fn decision(arguments: &ResumeArguments) -> anyhow::Result<Option<ResumeDecision
     Ok(refusal.or(arguments.resend.then_some(ResumeDecision::Resend)))
 }
 
-fn resume_suspended(arguments: &InstanceArguments, at: Option<&str>) -> anyhow::Result<ExitCode> {
-    let (name, None) = client::instance(&arguments.instance) else {
+fn resume_suspended(arguments: &ResumeArguments) -> anyhow::Result<ExitCode> {
+    let target = &arguments.target.instance;
+    let (name, None) = client::instance(&target.instance) else {
         bail!(
-            "--suspended and --at require a worker name, but `{}` is an instance",
-            arguments.instance
+            "--suspended, --at and --confirm require a worker name, but `{}` is an instance",
+            target.instance
         );
     };
-    let client = Client::new(&arguments.client);
+    let client = Client::new(&target.client);
+    let request = StartBatch {
+        decision: decision(arguments)?,
+        renew_keys: arguments.renew_keys,
+        keep_program: arguments.keep_program,
+        ..StartBatch::new(BatchAction::Resume)
+    };
+    if let Some(id) = &arguments.confirm {
+        return group::confirm(&client, name, id, request, target.client.output);
+    }
+    let at = arguments.at.as_deref();
     let problems: Vec<_> = match at {
         // One line can have several error codes, and each is a group.
         Some(at) => groups_at(&client, name, at)?
@@ -53,22 +66,21 @@ fn resume_suspended(arguments: &InstanceArguments, at: Option<&str>) -> anyhow::
             .collect(),
         None => vec![None],
     };
-    let mut exit_code = ExitCode::SUCCESS;
-    for problem in problems.iter().cloned() {
-        let filter = InstanceFilter {
+    let batches = problems.iter().map(|problem| StartBatch {
+        filter: Some(InstanceFilter {
             worker: Some(name.to_owned()),
             status: Some("suspended".to_owned()),
-            problem,
+            problem: problem.clone(),
             ..InstanceFilter::default()
-        };
-        let request = StartBatch {
-            action: BatchAction::Resume,
-            filter: Some(filter),
-            instances: Vec::new(),
-            selection: None,
-            dry_run: false,
-        };
-        if jobs::run_batch(&client, &request, arguments.client.output)? != ExitCode::SUCCESS {
+        }),
+        ..request.clone()
+    });
+    if request.decision.is_some() {
+        return group::preview(&client, name, batches, target.client.output);
+    }
+    let mut exit_code = ExitCode::SUCCESS;
+    for batch in batches {
+        if jobs::run_batch(&client, &batch, target.client.output)? != ExitCode::SUCCESS {
             exit_code = ExitCode::FAILURE;
         }
     }

@@ -10,6 +10,7 @@ use tests::services::HttpServer;
 use tests::wait::{TIMEOUT, until};
 
 mod backoffs;
+mod group_decisions;
 
 const SHOP: &str =
     "import { FinalError, actor, remote, sleep, step, until, upgrade, workflow } from 'troupe';

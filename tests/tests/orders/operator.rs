@@ -109,8 +109,15 @@ impl Operator {
             migration: is_suspended.then(|| migration(reader, order)).flatten(),
         };
         // A decision that no step waits for must be an ordinary resume.
-        if request.migration.is_none() && order.step.is_multiple_of(2) {
-            Command::Decide(request, body(&json!({ "action": "resend" })))
+        let decision = body(&json!({ "action": "resend" }));
+        if is_suspended && request.gateway.origin.sequence.is_multiple_of(3) {
+            let suspension = cluster::command::Suspension {
+                run: order.run,
+                step: order.step,
+            };
+            Command::DecideAt(request, decision, suspension)
+        } else if request.migration.is_none() && order.step.is_multiple_of(2) {
+            Command::Decide(request, decision)
         } else {
             Command::Resume(request)
         }

@@ -338,5 +338,7 @@ predicates! {
         bounds_retry_after,
         /// In edition 3, a shard records whether and when a request has left, and a call can be recalled.
         records_releases,
+        /// A decision can name the suspension for which it is meant, and a batch can decide for many.
+        decides_for_groups,
     }
 }

@@ -93,7 +93,7 @@ impl Protocol for ShardProtocol {
                 Command::Slice(slice) if let Work::MigrateChecked(runs) = &slice.work => {
                     runs.bytes()
                 }
-                Command::Decide(resume, decision) => {
+                Command::Decide(resume, decision) | Command::DecideAt(resume, decision, _) => {
                     decision.bytes().len()
                         + resume.migration.as_ref().map_or(0, |runs| runs.bytes())
                 }

@@ -54,7 +54,7 @@ impl Gateway {
         namespace: &Namespace,
         filter: &api::InstanceFilter,
         cursor: Option<&str>,
-    ) -> Result<(Vec<Address>, Option<String>), GatewayError> {
+    ) -> Result<(Vec<cluster::query::InstanceView>, Option<String>), GatewayError> {
         let problem = filter.problem.as_deref();
         let filter = self.parse_filter(namespace, filter)?;
         let (rows, next) = if problem.is_some() {
@@ -66,7 +66,7 @@ impl Gateway {
             self.list_by_address(&filter, cursor, PAGE_ROWS_MAX, 0)
                 .await?
         };
-        Ok((rows.into_iter().map(|row| row.view.address).collect(), next))
+        Ok((rows.into_iter().map(|row| row.view).collect(), next))
     }
 
     /// Returns a page of up to `limit` instances that match a filter.

@@ -65,6 +65,7 @@ pub use replies::Replied;
 pub use reply_status::ReplyStatus;
 pub use requests::{Admitted, Delivery, KillCall, SendCall, StartCall, Wait, WebhookCall};
 pub use resume::ResumePlans;
+pub(crate) use resume::group::{GroupDecision, undecided_suspension};
 pub(crate) use route::group_range;
 pub(crate) use waits::WAIT_MAX;
 

@@ -1,5 +1,7 @@
 //! Resumes a paused run, or a suspended one on the deployed version of its script.
 
+pub(crate) mod group;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -28,6 +30,16 @@ struct Fix {
 /// The migrations planned so far, by old program, new program and worker, so that a batch plans each once.
 #[derive(Default)]
 pub struct ResumePlans(Mutex<BTreeMap<(ProgramId, ProgramId, String), Arc<Fix>>>);
+
+/// Returns whether a step has suspended its run with this error.
+fn awaits_decision(error: &cluster::record::Failure) -> bool {
+    let waiting = [
+        vm::codes::RETRIES_EXHAUSTED,
+        vm::codes::IN_DOUBT,
+        vm::codes::CHANGED_RETRY,
+    ];
+    waiting.iter().any(|it| it.code == error.code)
+}
 
 impl Gateway {
     /// Resumes a run and waits for the commit. With `plans`, a suspended run first migrates to the deployed program.
@@ -94,12 +106,7 @@ impl Gateway {
         error: Option<&cluster::record::Failure>,
         decision: &api::ResumeDecision,
     ) -> Result<cluster::Body, GatewayError> {
-        let waiting = [
-            vm::codes::RETRIES_EXHAUSTED,
-            vm::codes::IN_DOUBT,
-            vm::codes::CHANGED_RETRY,
-        ];
-        if !error.is_some_and(|error| waiting.iter().any(|it| it.code == error.code)) {
+        if !error.is_some_and(awaits_decision) {
             let message =
                 format!("no step of {target} waits for a decision; resume it without one");
             return Err(GatewayError::Refused(Rejection::new(
@@ -107,6 +114,13 @@ impl Gateway {
                 message,
             )));
         }
+        self.decision_body(decision)
+    }
+
+    fn decision_body(
+        &self,
+        decision: &impl serde::Serialize,
+    ) -> Result<cluster::Body, GatewayError> {
         let invalid = |error: &dyn std::fmt::Display| {
             GatewayError::BadRequest(format!("invalid decision: {error}"))
         };

@@ -281,6 +281,8 @@ fn job_routes() -> Vec<Route> {
                 listBatches "Lists the recent batches.";
             get "/batches/{job}" Read => jobs::show_batch,
                 getBatch "Returns the progress or result of a batch.";
+            get "/batches/{job}/runs" Read => jobs::list_selected_runs,
+                listBatchRuns "Lists the runs that a batch with a decision has selected, with their requests.";
             delete "/batches/{job}" Operate => jobs::cancel_batch,
                 cancelBatch "Stops a batch. Its earlier actions remain.";
         }

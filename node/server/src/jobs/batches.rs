@@ -3,7 +3,7 @@
 //! A batch first stores the set of instances, so that it acts on exactly the set that a dry run showed. Each action has
 //! an idempotency key, so a node that takes over the batch restarts or ends no instance twice.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api::{BatchAction, BatchFailure, BatchView, InstanceFilter, StartBatch};
@@ -18,21 +18,16 @@ use tokio::time::{Duration, Instant};
 use transport::{Address, Namespace};
 use vm::Semantics;
 
-use super::checkpoint::{Checkpoints, Progress, encode, is_running, unless_cancelled};
-use super::{Jobs, is_transient, view};
-use crate::gateway::{Consistency, Delivery, GatewayError, KillCall, ResumePlans};
+use super::checkpoint::{Checkpoints, Progress, is_running, unless_cancelled};
+use super::selection::{self, Selected};
+use super::{CONCURRENT, Jobs, is_transient, view};
+use crate::gateway::{Consistency, Delivery, GatewayError, GroupDecision, KillCall, ResumePlans};
 use crate::inspection::Inspection;
 
-/// Limits on a selection, which every node holds in memory.
-const SELECTED_MAX: usize = 50_000;
-const SELECTION_BYTES_MAX: usize = 4 << 20;
-const LISTED_MAX: usize = 1000;
 const FAILURES_MAX: usize = 1000;
 const EXAMPLES: usize = 10;
 /// The number of instances whose calls a restart lists, and the number of different calls.
 const REPEATS_MAX: usize = 100;
-/// The number of concurrent actions. More would delay client requests.
-const CONCURRENT: usize = 32;
 const CHECKPOINT_EVERY: Duration = Duration::from_secs(1);
 
 #[derive(Serialize, Deserialize)]
@@ -40,6 +35,8 @@ pub(super) struct Request {
     action: BatchAction,
     pub(super) filter: Option<InstanceFilter>,
     dry_run: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    decision: Option<GroupDecision>,
 }
 
 impl Jobs {
@@ -60,6 +57,8 @@ impl Jobs {
         {
             return Err(self.gateway.upgrade_in_progress());
         }
+        let decision = self.decision_of(&start)?;
+        let is_for_decision = decision.is_some();
         let (filter, selection) = match (start.filter, start.instances.is_empty(), start.selection)
         {
             (Some(filter), true, None) => {
@@ -69,8 +68,11 @@ impl Jobs {
                     .await?;
                 (Some(filter), None)
             }
-            (None, false, None) => (None, Some(listed(namespace, &start.instances)?)),
-            (None, true, Some(id)) => self.selection_of(namespace, &id).await?,
+            (None, false, None) => {
+                let listed = self.select_listed(namespace, &start.instances, is_for_decision);
+                (None, Some(listed.await?))
+            }
+            (None, true, Some(id)) => self.selection_of(namespace, &id, is_for_decision).await?,
             _ => {
                 let detail = "a batch needs exactly one of `filter`, `instances` and `selection`";
                 return Err(GatewayError::BadRequest(detail.to_owned()));
@@ -80,6 +82,7 @@ impl Jobs {
             action: start.action,
             filter,
             dry_run: start.dry_run,
+            decision,
         });
         let job = self.start((namespace, client), &request, selection).await?;
         self.batch(namespace, &job.definition.id.to_string()).await
@@ -89,9 +92,17 @@ impl Jobs {
         &self,
         namespace: &Namespace,
         id: &str,
+        is_for_decision: bool,
     ) -> Result<(Option<InstanceFilter>, Option<Bytes>), GatewayError> {
-        let job = self.find(namespace, id).await?;
+        let job = self.find_selected(namespace, id).await?;
         match super::Request::of(&job) {
+            Some(super::Request::Batch(request))
+                if request.decision.is_some() != is_for_decision =>
+            {
+                Err(GatewayError::BadRequest(format!(
+                    "either both the batch and its dry run `{id}` must have a decision, or neither"
+                )))
+            }
             Some(super::Request::Batch(request))
                 if request.dry_run && job.definition.selection.is_some() =>
             {
@@ -136,21 +147,24 @@ impl Jobs {
             Some(selection) => selection.clone(),
             None => {
                 let filter = request.filter.clone().unwrap_or_default();
-                let selecting = self.select(&job.definition.namespace, &filter);
+                let selecting = self.select(
+                    &job.definition.namespace,
+                    &filter,
+                    request.decision.is_some(),
+                );
                 match unless_cancelled(&self.gateway, job, selecting).await {
                     Some(selection) => selection?,
                     None => return Ok(()),
                 }
             }
         };
-        let instances: Vec<String> = serde_json::from_slice(&selection).map_err(|error| {
-            GatewayError::BadRequest(format!("cannot read the selection: {error}"))
-        })?;
+        let instances = selection::decode(&selection)?;
         if request.action == BatchAction::Restart && checkpoints.progress.total == 0 {
             checkpoints.progress.repeated_calls = self.repeated_calls(job, &instances).await;
         }
         checkpoints.progress.total = instances.len() as u64;
-        checkpoints.progress.examples = instances.iter().take(EXAMPLES).cloned().collect();
+        let examples = instances.iter().take(EXAMPLES);
+        checkpoints.progress.examples = examples.map(|it| it.instance().to_owned()).collect();
         checkpoints
             .save(JobStatus::Running, stored.is_none().then_some(selection))
             .await?;
@@ -163,9 +177,9 @@ impl Jobs {
         // After a cancellation, the actions in flight finish, so that the counts are exact.
         let remaining = remaining.take_while(|_| is_running(&self.gateway.system(), job));
         let plans = &ResumePlans::default();
-        let actions = stream::iter(remaining).map(|instance| async move {
-            let result = self.act(job, request, plans, &instance).await;
-            (instance, result)
+        let actions = stream::iter(remaining).map(|selected| async move {
+            let result = self.act(job, request, plans, &selected).await;
+            (selected.instance().to_owned(), result)
         });
         let mut results = actions.buffered(CONCURRENT);
         let mut due = Instant::now() + CHECKPOINT_EVERY;
@@ -185,39 +199,11 @@ impl Jobs {
         Ok(())
     }
 
-    async fn select(
-        &self,
-        namespace: &Namespace,
-        filter: &InstanceFilter,
-    ) -> Result<Bytes, GatewayError> {
-        let (mut selected, mut cursor) = (BTreeSet::new(), None);
-        loop {
-            let (page, next) = self
-                .gateway
-                .find_instances(namespace, filter, cursor.as_deref())
-                .await?;
-            selected.extend(page.iter().map(plain));
-            cursor = next;
-            if cursor.is_none() || selected.len() > SELECTED_MAX {
-                break;
-            }
-        }
-        let selection = encode(&selected);
-        if selected.len() > SELECTED_MAX || selection.len() > SELECTION_BYTES_MAX {
-            return Err(GatewayError::BadRequest(format!(
-                "the filter matches more than a batch can hold ({SELECTED_MAX} instances or {} MiB of keys); narrow \
-                 it, or act on a whole worker with `--all`",
-                SELECTION_BYTES_MAX >> 20
-            )));
-        }
-        Ok(selection)
-    }
-
     /// Counts the calls that a restart of the first instances would repeat. It skips those that cannot be read.
-    async fn repeated_calls(&self, job: &Job, instances: &[String]) -> BTreeMap<String, u64> {
+    async fn repeated_calls(&self, job: &Job, instances: &[Selected]) -> BTreeMap<String, u64> {
         let inspection = Inspection::new(Arc::clone(&self.gateway));
         let mut counts = BTreeMap::new();
-        for instance in instances.iter().take(REPEATS_MAX) {
+        for instance in instances.iter().take(REPEATS_MAX).map(Selected::instance) {
             if let Ok(target) = Address::parse(job.definition.namespace.clone(), instance)
                 && let Ok(calls) = inspection.call_records(&target, None).await
             {
@@ -258,14 +244,23 @@ impl Jobs {
         job: &Job,
         request: &Request,
         plans: &ResumePlans,
-        instance: &str,
+        selected: &Selected,
     ) -> Result<(), GatewayError> {
+        let instance = selected.instance();
         let target = Address::parse(job.definition.namespace.clone(), instance)?;
         let digest = blake3::hash(instance.as_bytes()).to_hex();
         let delivery = Delivery {
             idempotency_key: Some(format!("batch-{}-{digest}", job.definition.id)),
             ..Delivery::default()
         };
+        if let Selected::Suspended(_, suspension) = selected
+            && let Some(decision) = &request.decision
+        {
+            return self
+                .gateway
+                .decide_at(&target, *suspension, decision, plans, &delivery)
+                .await;
+        }
         match request.action {
             BatchAction::Pause => self.gateway.pause(&target, true, &delivery).await,
             BatchAction::Resume => {
@@ -317,25 +312,6 @@ fn count(progress: &mut Progress, instance: String, result: Result<(), GatewayEr
     }
 }
 
-/// Validates and encodes the instances that a request lists.
-fn listed(namespace: &Namespace, instances: &[String]) -> Result<Bytes, GatewayError> {
-    if instances.len() > LISTED_MAX {
-        let detail =
-            format!("a batch can list at most {LISTED_MAX} instances; use a filter for more");
-        return Err(GatewayError::BadRequest(detail));
-    }
-    let parse = |text: &String| Ok(plain(&Address::parse(namespace.clone(), text)?));
-    let instances: BTreeSet<String> = instances
-        .iter()
-        .map(parse)
-        .collect::<Result<_, GatewayError>>()?;
-    Ok(encode(&instances))
-}
-
-pub(super) fn plain(address: &Address) -> String {
-    format!("{}/{}", address.name(), address.key().unwrap_or("default"))
-}
-
 fn batch_view(job: &Job) -> Option<BatchView> {
     let super::Request::Batch(request) = super::Request::of(job)? else {
         return None;
@@ -345,6 +321,8 @@ fn batch_view(job: &Job) -> Option<BatchView> {
         job: view(job, &progress),
         action: request.action,
         dry_run: request.dry_run,
+        renew_keys: request.decision.as_ref().is_some_and(|it| it.renew_keys),
+        decision: request.decision.map(|it| it.decision),
         filter: request.filter,
         selected: progress.total,
         succeeded: progress.succeeded,

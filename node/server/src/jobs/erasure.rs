@@ -8,8 +8,8 @@ use cluster::system::{Job, JobRedaction, JobStatus, SystemCommand};
 use transport::Address;
 use vm::Semantics;
 
-use super::batches::plain;
 use super::checkpoint::{ERASED, Progress, encode};
+use super::selection::{self, plain};
 use super::{Jobs, Request};
 use crate::gateway::GatewayError;
 
@@ -100,8 +100,8 @@ fn redact_request(job: &Job, instance: &str) -> Option<bytes::Bytes> {
     let names = labels.split('&').filter_map(|pair| pair.split('=').next());
     let pairs: Vec<String> = names.map(|name| format!("{name}={ERASED}")).collect();
     let redacted = pairs.join("&");
-    let selected: Vec<String> = serde_json::from_slice(job.definition.selection.as_ref()?).ok()?;
-    if *labels == redacted || !selected.iter().any(|one| one == instance) {
+    let selected = selection::decode(job.definition.selection.as_ref()?).ok()?;
+    if *labels == redacted || !selected.iter().any(|one| one.instance() == instance) {
         return None;
     }
     *labels = redacted;

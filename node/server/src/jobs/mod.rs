@@ -5,8 +5,10 @@
 
 mod batches;
 mod checkpoint;
+mod decisions;
 mod erasure;
 mod migrations;
+mod selection;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,6 +28,8 @@ use vm::Semantics;
 
 /// How often a node checks whether it has become the leader, and so the delay before a job is retried.
 const POLL_EVERY: Duration = Duration::from_secs(1);
+/// The number of concurrent actions or reads of a batch. More would delay client requests.
+const CONCURRENT: usize = 32;
 
 /// The stored request of a job. It is JSON, so that later versions can add fields.
 #[derive(Serialize, Deserialize)]
@@ -119,6 +123,23 @@ impl Jobs {
         };
         job.filter(|job| job.definition.namespace == *namespace)
             .ok_or_else(unknown)
+    }
+
+    /// Like [`Jobs::find`], but also waits briefly for a selection, which another node may have just reported.
+    async fn find_selected(&self, namespace: &Namespace, id: &str) -> Result<Job, GatewayError> {
+        let job = self.find(namespace, id).await?;
+        let mut states = self.gateway.groups().system();
+        let has_selection = |job: &Job| job.definition.selection.is_some();
+        let selected = states.wait_for(|state| {
+            state
+                .jobs
+                .get(&job.definition.id)
+                .is_some_and(has_selection)
+        });
+        if tokio::time::timeout(POLL_EVERY, selected).await.is_err() {
+            return Ok(job);
+        }
+        self.find(namespace, id).await
     }
 
     /// Returns the jobs of a namespace, newest first.

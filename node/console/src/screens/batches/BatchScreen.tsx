@@ -45,6 +45,8 @@ function Actions({ batch }: { batch: Batch }): ReactElement | null {
     );
   }
   if (!batch.dry_run || batch.status !== "completed" || batch.selected === 0) return null;
+  // A decision is confirmed where its requests are listed: on the command line or through the API.
+  if (batch.decision) return null;
   const { icon, danger, effect } = ACTIONS[batch.action];
   const label = batchTitle({ ...batch, dry_run: false });
   return (
@@ -93,6 +95,7 @@ function Details({ batch }: { batch: Batch }): ReactElement {
           layout="rows"
           items={[
             { label: "Filter", value: <FilterSummary filter={batch.filter} /> },
+            { label: "Decision", value: batch.decision?.action },
             batch.selected > 0 && { label: "Instances", value: <Examples batch={batch} /> },
             {
               label: "Effect",

@@ -25,7 +25,9 @@ fn action_of(command: &Command) -> &'static str {
         Command::Kill(_) => "kill",
         Command::Cancel(_) => "cancel",
         Command::Pause(request) if request.paused => "pause",
-        Command::Pause(_) | Command::Resume(_) | Command::Decide(..) => "resume",
+        Command::Pause(_) | Command::Resume(_) | Command::Decide(..) | Command::DecideAt(..) => {
+            "resume"
+        }
         Command::Restart(_) => "restart",
         Command::Read(_) => "read",
         Command::Send(_)

@@ -1,15 +1,27 @@
 //! `/v1/migrations` and `/v1/batches`: starts, reports and cancels background jobs.
 
-use api::{BatchPage, BatchView, MigrationPage, MigrationView};
+use api::{BatchPage, BatchView, MigrationPage, MigrationView, SelectedRunPage};
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use serde::Deserialize;
 use transport::Namespace;
 
 use crate::gateway::GatewayError;
 use crate::http::Context;
 use crate::http::authorization::Caller;
-use crate::http::request::{Body, PathParameters};
+use crate::http::request::{Body, PAGE_MAX, Parameters, PathParameters, page_default};
+
+/// `?limit=&cursor=`
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http) struct SelectedParameters {
+    /// The maximum number of runs on the page (default 100).
+    #[serde(default = "page_default")]
+    limit: usize,
+    /// `next` of the previous page.
+    cursor: Option<String>,
+}
 
 pub(in crate::http) async fn start_migration(
     State(context): State<Context>,
@@ -90,6 +102,20 @@ pub(in crate::http) async fn show_batch(
     Ok(Json(
         context.jobs()?.batch(&namespace, path.get("job")).await?,
     ))
+}
+
+pub(in crate::http) async fn list_selected_runs(
+    State(context): State<Context>,
+    path: PathParameters,
+    Parameters(parameters): Parameters<SelectedParameters>,
+) -> Result<Json<SelectedRunPage>, GatewayError> {
+    let namespace = Namespace::new(path.namespace())?;
+    let cursor = parameters.cursor.as_deref();
+    let limit = parameters.limit.clamp(1, PAGE_MAX);
+    let page = context
+        .jobs()?
+        .selected_runs(&namespace, path.get("job"), cursor, limit);
+    Ok(Json(page.await?))
 }
 
 pub(in crate::http) async fn cancel_batch(

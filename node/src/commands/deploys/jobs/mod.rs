@@ -61,11 +61,10 @@ pub(in crate::commands) fn batch(arguments: &BatchArguments) -> anyhow::Result<E
         problem: arguments.problem.clone(),
     };
     let request = StartBatch {
-        action: arguments.action,
         filter: arguments.instances.is_empty().then_some(filter),
         instances: arguments.instances.clone(),
-        selection: None,
         dry_run: arguments.dry_run,
+        ..StartBatch::new(arguments.action)
     };
     run_batch(&client, &request, arguments.client.output)
 }
@@ -76,14 +75,27 @@ pub(in crate::commands) fn run_batch(
     request: &StartBatch,
     form: Output,
 ) -> anyhow::Result<ExitCode> {
+    follow(client, start_batch(client, request)?, form)
+}
+
+/// Starts a batch, and returns it once it has completed.
+pub(in crate::commands) fn complete_batch(
+    client: &Client,
+    request: &StartBatch,
+) -> anyhow::Result<BatchView> {
+    let batch = await_end(client, start_batch(client, request)?)?;
+    exit_code_of(&batch)?;
+    Ok(batch)
+}
+
+fn start_batch(client: &Client, request: &StartBatch) -> anyhow::Result<BatchView> {
     if let Some(worker) = request.filter.as_ref().and_then(|it| it.worker.as_ref()) {
         anyhow::ensure!(
             !is_unknown(client, worker),
             "there is no worker `{worker}`\nhint: `troupe list --count` lists the workers"
         );
     }
-    let started: BatchView = client.post("/batches", request, None)?;
-    follow(client, started, form)
+    client.post("/batches", request, None)
 }
 
 /// Returns whether a worker certainly is not deployed and has no instances, so that its name is probably misspelt.
@@ -131,8 +143,7 @@ fn open<J: Job>(client: &Client, id: &str, arguments: &JobsArguments) -> anyhow:
     Ok(ExitCode::SUCCESS)
 }
 
-/// Waits until the job has ended, and prints its result.
-fn follow<J: Job>(client: &Client, mut job: J, form: Output) -> anyhow::Result<ExitCode> {
+fn await_end<J: Job>(client: &Client, mut job: J) -> anyhow::Result<J> {
     let id = job.common().id.clone();
     let (mut delay, mut shown) = (POLL_MIN, None);
     while job.common().status == JobStatus::Running {
@@ -148,11 +159,22 @@ fn follow<J: Job>(client: &Client, mut job: J, form: Output) -> anyhow::Result<E
         delay = (delay * 2).min(POLL_MAX);
         job = client.get(&format!("{}/{id}", J::PATH))?;
     }
+    Ok(job)
+}
+
+/// Waits until the job has ended, and prints its result.
+fn follow<J: Job>(client: &Client, job: J, form: Output) -> anyhow::Result<ExitCode> {
+    let job = await_end(client, job)?;
     match form {
         Output::Json => output::json(&job)?,
         Output::Table if job.common().status == JobStatus::Completed => job.print_result(),
         Output::Table => {}
     }
+    exit_code_of(&job)
+}
+
+/// Fails if an ended job has not completed.
+fn exit_code_of<J: Job>(job: &J) -> anyhow::Result<ExitCode> {
     match (job.common().status, &job.common().error) {
         (JobStatus::Completed, _) => Ok(job.exit_code()),
         (_, Some(error)) => anyhow::bail!("the job failed ({}): {error}", job.progress()),

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use api::{BatchView, JobStatus, JobView, MigrationView};
+use api::{BatchView, JobStatus, JobView, MigrationView, ResumeDecision};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -67,7 +67,19 @@ impl Job for BatchView {
     }
 
     fn title(&self) -> String {
-        format!("{:?}{}", self.action, dry_run_suffix(self.dry_run)).to_lowercase()
+        let decision = match self.decision {
+            None => "",
+            Some(ResumeDecision::Resend) if self.renew_keys => " --resend --renew-keys",
+            Some(ResumeDecision::Resend) => " --resend",
+            Some(ResumeDecision::Answer { .. }) => " --answer",
+            Some(ResumeDecision::Fail { .. }) => " --fail",
+        };
+        format!(
+            "{:?}{decision}{}",
+            self.action,
+            dry_run_suffix(self.dry_run)
+        )
+        .to_lowercase()
     }
 
     fn progress(&self) -> String {
