@@ -208,3 +208,40 @@ export const Former = act(() => waitFor(m => m.x));
         rejected.stderr
     );
 }
+
+#[test]
+fn only_check_recommends_retry_rules_and_only_until_the_manifest_chooses() {
+    let folder = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).unwrap();
+    let file = folder.path().join("job.js").display().to_string();
+    let notes = || troupe(&["check", &file, "-o", "json"]).json()["notes"].clone();
+    let script =
+        "import { step, workflow } from 'troupe'; export const Job = workflow(async () => BODY);";
+    write("job.js", &script.replace("BODY", "1"));
+    assert_eq!(notes(), json!([]));
+
+    write("job.js", &script.replace("BODY", "step('one', () => 1)"));
+    troupe(&["check", &file])
+        .expect_code(0)
+        .reports(&["create troupe.project.json", "0 lints"]);
+    assert!(
+        !troupe(&["run", &file])
+            .expect_code(0)
+            .stderr
+            .contains("retries")
+    );
+    write("troupe.project.json", r#"{ "edition": 3 }"#);
+    assert!(
+        notes()[0]
+            .as_str()
+            .unwrap()
+            .ends_with("to troupe.project.json")
+    );
+    for rules in ["requests", "functions"] {
+        write(
+            "troupe.project.json",
+            &json!({ "edition": 3, "retries": rules }).to_string(),
+        );
+        assert_eq!(notes(), json!([]));
+    }
+}

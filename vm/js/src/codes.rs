@@ -162,6 +162,8 @@ codes! {
     EARLY_START = "W0050" "message starts a run without its config";
     ENDLESS_HISTORY = "W0051" "endless loop outgrows its history";
     SECRET_MAY_BE_USED = "W0052" "placeholder used as the value of a secret";
+    LATE_CATCH = "W0053" "`catch` waits for all attempts of a request";
+    SUSPENDING_THROW = "W0054" "`throw` after a request suspends the actor";
 }
 
 /// The code of the error with which a cancelled run ends.

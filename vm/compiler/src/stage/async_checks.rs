@@ -45,6 +45,7 @@ pub(super) fn check<T>(
     } else {
         Findings::default()
     };
+    stage.has_retries.set(findings.has_retries);
     let is_lint = |found: &Diagnostic| found.severity == Severity::Warning;
     let (lints, mut errors): (Vec<_>, Vec<_>) = findings.diagnostics.into_iter().partition(is_lint);
     stage.lints.borrow_mut().extend(lints);

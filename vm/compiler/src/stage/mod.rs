@@ -65,6 +65,8 @@ pub struct Compiled {
     pub project: Option<Project>,
     /// Whether a directive or a manifest has selected the edition.
     pub names_edition: bool,
+    /// Whether its own files have steps or requests to which the `retries` of a manifest apply.
+    pub has_retries: bool,
 }
 
 /// The build stage of one module.
@@ -80,6 +82,7 @@ struct Stage<'s, 'p> {
     edition: vm::Edition,
     /// The workers of a standard program, once they have their names.
     outlines: RefCell<Vec<lints::tasks::Worker>>,
+    has_retries: Cell<bool>,
     randomness: &'s Randomness,
 }
 
@@ -98,6 +101,7 @@ impl<'s, 'p> Stage<'s, 'p> {
             errors: RefCell::new(BuildErrors::default()),
             sealed: Cell::new(false),
             outlines: RefCell::default(),
+            has_retries: Cell::new(false),
             randomness,
         }
     }
@@ -218,6 +222,7 @@ fn build(
     let stage = Stage::new(&module.code, &randomness);
     let evaluated = evaluate(graph, &module, &stage, limits, &memory);
     let (built, names_used) = async_checks::check(graph, &module, &stage, evaluated)?;
+    let has_retries = stage.has_retries.get();
     let mut lints = stage.lints.take();
     lints.extend(unused_commands(&stage.tables.borrow()));
     lints.extend(portability_lints(
@@ -256,6 +261,7 @@ fn build(
         sources,
         project: graph.project.clone(),
         names_edition: graph.names_edition,
+        has_retries,
     })
 }
 

@@ -16,6 +16,8 @@ use crate::output;
 pub(super) struct DiagnosticReport {
     groups: Vec<(Sources, Vec<Diagnostic>)>,
     known: BTreeSet<(String, u32, String)>,
+    /// Recommendations, which count neither as errors nor as lints.
+    pub(super) notes: BTreeSet<String>,
 }
 
 impl DiagnosticReport {
@@ -59,6 +61,9 @@ impl DiagnosticReport {
         for (sources, diagnostic) in self.all() {
             eprintln!("{}\n", diagnostic.render(sources, output::colours()));
         }
+        for note in &self.notes {
+            eprintln!("note: {note}");
+        }
     }
 
     /// Returns the JSON report. Lines and columns start at 1; columns count characters and offsets count bytes.
@@ -74,6 +79,7 @@ impl DiagnosticReport {
             "lints": self.lints(),
             "workers": workers,
             "diagnostics": diagnostics,
+            "notes": self.notes,
         })
     }
 }

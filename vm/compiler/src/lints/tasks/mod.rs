@@ -4,6 +4,7 @@
 //! file at a time. They follow constants and functions within a file, and stay silent when unsure.
 
 mod daemons;
+mod failures;
 mod flow;
 mod misuse;
 mod module_state;
@@ -41,6 +42,8 @@ pub(crate) struct Findings {
     pub(crate) diagnostics: Vec<Diagnostic>,
     /// The names that are passed to `remote` or `worker` as string literals.
     pub(crate) names: Vec<String>,
+    /// Whether the program has edition 3, and steps or requests that are retried.
+    pub(crate) has_retries: bool,
 }
 
 /// Runs all checks. `workers` is empty if the evaluation of the module failed.
@@ -56,7 +59,8 @@ pub(crate) fn check(graph: &Graph, module: &Module, workers: &[Worker]) -> Findi
         with_file(source, |file| {
             let script = Script::new(file.semantic, base, &graph.imports[index], &program);
             let mut found = if graph.edition.records_steps() {
-                check_workflows(&script)
+                findings.has_retries |= failures::has_retries(&script);
+                check_workflows(&script, graph.resends_requests())
             } else {
                 check_acts(&script)
             };
@@ -78,12 +82,13 @@ pub(crate) fn check(graph: &Graph, module: &Module, workers: &[Worker]) -> Findi
 }
 
 /// Runs the checks of edition 3.
-fn check_workflows(script: &Script<'_, '_, '_>) -> Vec<Diagnostic> {
+fn check_workflows(script: &Script<'_, '_, '_>, resends_requests: bool) -> Vec<Diagnostic> {
     let mut found = unawaited::check(script);
     found.extend(step_names::check(script));
     found.extend(options::check_durations(script));
     found.extend(step_traps::random_keys(script));
     found.extend(module_state::check(script));
+    found.extend(failures::check(script, resends_requests));
     found
 }
 

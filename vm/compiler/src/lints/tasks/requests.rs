@@ -146,7 +146,7 @@ pub(super) fn request<'w, 'a>(
 }
 
 /// Returns whether a name such as `getRate` or `GET_RATE` starts with one of `READS`.
-fn is_read(name: &str) -> bool {
+pub(super) fn is_read(name: &str) -> bool {
     let is_capitals = !name.contains(char::is_lowercase);
     let mut words = name
         .split(|letter: char| !letter.is_alphabetic() || (letter.is_uppercase() && !is_capitals));
