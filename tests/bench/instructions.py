@@ -24,6 +24,7 @@ from typing import Any, Protocol
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "operations"))
 
+import manifest
 from testbed import HOST, Failure, Testbed, main, plain_request, until
 
 SCRIPTS = Path(__file__).resolve().parents[2] / "node/bench/src/workers"
@@ -157,7 +158,7 @@ def count(options: argparse.Namespace, testbed: Testbed, troupe: Path, workload:
     control = partial(subprocess.run, check=True, capture_output=True)
     client = Client(server.port)
     source = (SCRIPTS / workload.script).read_text()
-    client.request("POST", "/programs", {"files": [{"name": Path(workload.script).name, "source": source}]})
+    client.request("POST", "/programs", manifest.deploy_request(troupe, Path(workload.script).name, source))
     with ThreadPoolExecutor(clients) as pool:
         list(pool.map(partial(workload.prepare, client), range(INSTANCES)))
         control(["callgrind_control", "--instr=on", str(server.pid)])

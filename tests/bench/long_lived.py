@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
+import manifest
 from instructions import Client
 from testbed import Failure, Server, Testbed, main, until
 
@@ -75,7 +76,7 @@ def measure_schedules(client: Client, server: Server, actors: int) -> None:
 def measure(options: argparse.Namespace, testbed: Testbed) -> None:
     server = testbed.start_node("node", [options.troupe.resolve()]).await_ready()
     client = Client(server.port)
-    client.request("POST", "/programs", {"files": [{"name": "workers.js", "source": SCRIPT}]})
+    client.request("POST", "/programs", manifest.deploy_request(options.troupe.resolve(), "workers.js", SCRIPT))
     for rounds in (100, 10_000):
         measure_loop(client, rounds)
     measure_schedules(client, server, options.actors)

@@ -27,6 +27,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "operations"))
 
+import manifest
 import migration_orders
 import workflow_orders
 from migration_orders import Client, edited, expect
@@ -88,6 +89,9 @@ def measure(testbed: Testbed, troupe: Path, runs: int, rate: int, edition: int) 
     before = edited(before, 'status: "sent"', "status")
     node = testbed.start_node("node", [troupe]).await_ready()
     client = Client(partial(http.client.HTTPConnection, HOST, node.port, timeout=70), {})
+    if edition == 3:
+        workflow_orders.deploy(client, troupe)
+        manifest.write(troupe, testbed.directory)
     orders.place(client, runs)
     for counter in range(COUNTERS):
         client.call("Counter", counter, "add", 1)

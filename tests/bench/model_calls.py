@@ -26,6 +26,7 @@ from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "operations"))
 
+import manifest
 from memory import LIMIT_MIB, MemoryGuard
 from model_mock import Call, ModelMock, event
 from testbed import HOST, Failure, Testbed, main, run, until
@@ -49,6 +50,7 @@ class Benchmark:
         script = self.mock.create_project(testbed, PROGRAMS / f"model-calls-{options.edition}.js", "unused")
         settings = {"bus": "embedded", "expect": 1, "http_allow": [self.mock.address]}
         self.node = testbed.start_node("node", [options.binary.resolve()], None, **settings).await_ready()
+        manifest.write(options.binary, script.parent)
         run(options.binary, "deploy", script, env={"TROUPE_URL": self.node.url})
 
     async def respond(self, call: Call) -> None:

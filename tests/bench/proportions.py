@@ -28,6 +28,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "operations"))
 
+import manifest
 from testbed import HOST, Failure, Testbed, main
 
 CHILDREN = (1000, 4000)
@@ -110,13 +111,13 @@ STATES = {
 class Node:
     """A node on which one script is deployed."""
 
-    def __init__(self, port: int, pid: int, script: str) -> None:
+    def __init__(self, troupe: Path, port: int, pid: int, script: str) -> None:
         self.connection = http.client.HTTPConnection(HOST, port, timeout=120)
         clock = ctypes.c_int()
         if ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)) != 0:
             raise Failure("cannot read the CPU time of the node")
         self.clock = clock.value
-        self.post("/v1/programs", {"files": [{"name": "subject.js", "source": script}]})
+        self.post("/v1/programs", manifest.deploy_request(troupe, "subject.js", script))
 
     def cpu_seconds(self) -> float:
         return time.clock_gettime(self.clock)
@@ -138,7 +139,7 @@ class Node:
 @contextlib.contextmanager
 def running(testbed: Testbed, troupe: Path, script: str) -> Iterator[Node]:
     server = testbed.start_node("node", [troupe]).await_ready()
-    yield Node(server.port, server.pid, script)
+    yield Node(troupe, server.port, server.pid, script)
     server.kill()
     testbed.servers.remove(server)
     shutil.rmtree(server.data)

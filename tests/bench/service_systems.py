@@ -10,6 +10,7 @@ import urllib.request
 from dataclasses import dataclass
 from pathlib import Path
 
+import manifest
 from sdk.packages import Language
 from testbed import HOST, Failure, Server, Testbed, plain_request, run, until
 
@@ -70,6 +71,7 @@ def troupe(
     for number, server in zip(numbers, started):
         processes[server_role(number)] = server.await_ready()
     node, url = started[0], started[0].url
+    manifest.write(binary, language.directory)
     run(binary, "deploy", language.directory / f"workflow-{edition}.js", env={"TROUPE_URL": url})
     if concurrency is None:
         command = language.command("over_nats", bus_url, f"troupe.{CLUSTER}.default.service.Step")

@@ -17,6 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+import manifest
 from instructions import Client
 from testbed import Failure, Server, Testbed, main, run
 
@@ -113,7 +114,7 @@ def measure(options: argparse.Namespace, testbed: Testbed) -> None:
     for name, work in (("objects", measure_objects), ("values", partial(measure_values, troupe=troupe))):
         server = testbed.start_node(name, [troupe]).await_ready()
         client = Client(server.port)
-        client.request("POST", "/programs", {"files": [{"name": "workers.js", "source": SCRIPT}]})
+        client.request("POST", "/programs", manifest.deploy_request(troupe, "workers.js", SCRIPT))
         work(client, server)
         server.kill()
 

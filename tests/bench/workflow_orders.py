@@ -6,16 +6,20 @@ from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import manifest
 from migration_orders import Client, batches, expect
 
 ORDERS = Path(__file__).with_name("programs") / "orders-3.js"
 BACKENDS = ORDERS.with_name("order-backends-3.js")
 
 
-def place(client: Client, runs: int) -> None:
-    """Deploys the scripts, and takes the orders 0 to `runs - 1` through their ten steps."""
+def deploy(client: Client, troupe: Path) -> None:
     for script in (BACKENDS, ORDERS):
-        client.deploy(script.name, script.read_text())
+        client.request("POST", "/programs", manifest.deploy_request(troupe, script.name, script.read_text()))
+
+
+def place(client: Client, runs: int) -> None:
+    """Takes the orders 0 to `runs - 1` through their ten steps."""
 
     def start(ids: range) -> None:
         for order in ids:

@@ -373,16 +373,25 @@ async fn install(
     scripts: &[Script],
     migrate: Option<MigrateRequest>,
 ) -> anyhow::Result<DeployResponse> {
-    let files = scripts.iter().map(|(name, source)| SourceFile {
+    let file = |(name, source): &Script| SourceFile {
         name: (*name).to_owned(),
         source: (*source).to_owned(),
-    });
-    let request = DeployRequest {
-        files: files.collect(),
+    };
+    let mut request = DeployRequest {
+        files: scripts.iter().map(file).collect(),
+        modules: vec![file(&crate::workers::MANIFEST)],
         migrate,
         ..DeployRequest::default()
     };
-    let installed = client.post_json("/v1/programs", &request).await;
+    let mut installed = client.post_json("/v1/programs", &request).await;
+    // `--node-binary` can name an earlier release, which has only its own retry rules.
+    if installed
+        .as_ref()
+        .is_err_and(|error| format!("{error:#}").contains("unknown field `retries`"))
+    {
+        request.modules.clear();
+        installed = client.post_json("/v1/programs", &request).await;
+    }
     installed.context("cannot deploy the benchmark scripts")
 }
 

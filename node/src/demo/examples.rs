@@ -46,14 +46,15 @@ const SCRIPTS: &[(&str, &str)] = &[
         include_str!("../../../examples/report/email.js"),
     ),
     (
-        "cashback.ts",
+        "async/cashback.ts",
         include_str!("../../../examples/async/cashback.ts"),
     ),
     (
-        "booking.ts",
+        "async/booking.ts",
         include_str!("../../../examples/async/booking.ts"),
     ),
 ];
+const MANIFEST: &str = include_str!("../../../examples/async/troupe.project.json");
 const TRANSACTIONS: &str = include_str!("../../../examples/data/transactions.jsonl");
 
 /// The largest transfer that the example's ledger accepts. Must match `TRANSFER_LIMIT` in `ledger.js`.
@@ -135,7 +136,8 @@ pub(super) async fn deploy(cluster: &Cluster) -> anyhow::Result<Vec<String>> {
         .iter()
         .map(|(name, source)| json!({ "name": name, "source": source }))
         .collect();
-    let request = json!({ "files": files });
+    let manifest = json!({ "name": "async/troupe.project.json", "source": MANIFEST });
+    let request = json!({ "files": files, "modules": [manifest] });
     let mut client = cluster.client(0).with_timeout(SETTLE_WITHIN);
     // On a busy machine, one attempt can outlast the client's own retries. Deploying twice changes nothing.
     let reply = until_ok(async || client.post("/v1/programs", None, &request).await).await?;

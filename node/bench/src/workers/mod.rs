@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 /// A script's file name and source.
 pub(crate) type Script = (&'static str, &'static str);
 
+/// The manifest of all scripts. Those that import `workflow` or `actor` have edition 3, and follow its retry rules.
+pub(crate) const MANIFEST: Script = ("troupe.project.json", include_str!("troupe.project.json"));
+
 /// The edition in which the measured workers are written.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
 pub enum Edition {

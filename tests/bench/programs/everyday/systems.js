@@ -53,6 +53,11 @@ export const systems = {
     const counter = INSTRUCTIONS ? ["valgrind", "--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=data-callgrind.%p"] : [];
     for (const i of nodes) processes.push(start(...counter, binary, "node", ...flags, "--bus", bus, "--expect", nodes.length, "--data", `${data}/${i}`,
       "--http", `127.0.0.1:${18100 + i}`, "--http-allow", "127.0.0.1:19090"));
+    // Each binary gets the retry rules of its own new projects, because a baseline may not know the field.
+    execFileSync(binary, ["new", `${data}/project`]);
+    const { retries } = JSON.parse(fs.readFileSync(`${data}/project/troupe.project.json`, "utf8"));
+    fs.rmSync(`${data}/project`, { recursive: true });
+    fs.writeFileSync("troupe.project.json", JSON.stringify({ edition: Number(EDITION), retries }));
     await retry(() => execFileSync(binary, ["deploy", script, "--url", "http://127.0.0.1:18101"], { stdio: "pipe" }));
     const call = async (port, worker, key, input) => worker === "Cart"
       ? post(port, `/v1/workers/Cart/instances/${key}/messages?wait=reply`, { type: "add", args: [input] })
