@@ -33,7 +33,7 @@ pub(crate) fn add_to(graph: &mut Graph) {
     });
 }
 
-/// Returns a manifest with which the sources of a program get its edition and variables, unless they need none.
+/// Returns a manifest with which the sources of a program get its edition, retry rules and variables, unless they need none.
 #[must_use]
 pub fn manifest_of(program: &Program) -> Option<String> {
     let file = program.sources().iter().find(|source| source.name == FILE);
@@ -42,8 +42,47 @@ pub fn manifest_of(program: &Program) -> Option<String> {
     });
     let edition = program.edition();
     (variables.is_some() || edition != Edition::First).then(|| {
-        let manifest =
+        let mut manifest =
             json!({ "edition": edition.number(), "variables": variables.unwrap_or_default() });
+        if resends_requests(program) {
+            manifest["retries"] = json!("requests");
+        }
         format!("{manifest:#}\n")
     })
+}
+
+/// Reads the setting from the generated file through which the runtime learns it.
+fn resends_requests(program: &Program) -> bool {
+    let mut sources = program.sources().iter();
+    sources
+        .any(|it| it.name == "troupe:retries.cjs" && it.text.contains(r#""resendsRequests":true"#))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::modules::MANIFEST;
+
+    #[test]
+    fn the_manifest_of_a_program_reproduces_its_retry_rules() {
+        let compile = |manifest: String| {
+            let script =
+                "import { workflow } from 'troupe'; export const Main = workflow(async () => 1);";
+            let files = BTreeMap::from([
+                ("main.js".to_owned(), script.to_owned()),
+                (MANIFEST.to_owned(), manifest),
+            ]);
+            crate::compile_files("main.js", &files, &vm::BuildLimits::default())
+                .unwrap()
+                .program
+        };
+        for retries in ["requests", "functions"] {
+            let program = compile(json!({ "edition": 3, "retries": retries }).to_string());
+            assert_eq!(
+                compile(manifest_of(&program).unwrap()).hash(),
+                program.hash(),
+                "{retries}"
+            );
+        }
+    }
 }
