@@ -43,6 +43,14 @@ fn keys_of(bank: &HttpServer, run: &str) -> Vec<String> {
         .collect()
 }
 
+fn shop_with(source: &str, options: &Options, retries: &str) -> Shop {
+    let shop = Shop(Cluster::single(options), tempfile::tempdir().unwrap());
+    let manifest = json!({ "edition": 3, "retries": retries }).to_string();
+    std::fs::write(shop.1.path().join("troupe.project.json"), manifest).unwrap();
+    shop.deploy(source).expect_code(0);
+    shop
+}
+
 fn suspend(shop: &Shop, key: &str) {
     shop.troupe(&format!("start Payout --key {key}"))
         .expect_code(0);
@@ -70,7 +78,7 @@ fn finished(node: &HttpClient, id: &str) -> Value {
 fn a_decision_reaches_only_the_previewed_suspensions() {
     let (bank, options) = bank();
     let source = PAYOUT.replace("BANK", &bank.host());
-    let shop = Shop::with_options(&source, &options);
+    let shop = shop_with(&source, &options, "requests");
     for key in ["killed", "moved", "restarted", "same"] {
         suspend(&shop, key);
     }
@@ -135,13 +143,18 @@ fn a_decision_reaches_only_the_previewed_suspensions() {
 
 #[test]
 fn a_group_gets_new_keys_only_with_the_flag() {
+    check_keys("requests");
+    check_keys("functions");
+}
+
+fn check_keys(retries: &str) {
     let (bank, options) = bank();
-    let shop = Shop::with_options(&PAYOUT.replace("BANK", &bank.host()), &options);
+    let shop = shop_with(&PAYOUT.replace("BANK", &bank.host()), &options, retries);
     suspend(&shop, "rejected");
     suspend(&shop, "unavailable");
     let keys_after = |flags: &str| {
         let preview = shop.troupe(&format!("resume Payout --suspended {flags}"));
-        shop.troupe(&confirmation(&preview));
+        shop.troupe(&confirmation(&preview)).expect_code(0);
         ["rejected", "unavailable"].map(|run| {
             shop.await_status(&format!("Payout/{run}"), "suspended");
             BTreeSet::from_iter(keys_of(&bank, run)).len()
@@ -150,7 +163,13 @@ fn a_group_gets_new_keys_only_with_the_flag() {
     assert_eq!(keys_after("--resend"), [1, 1]);
     assert_eq!(keys_after("--resend --renew-keys"), [2, 1]);
     assert_eq!(keys_of(&bank, "unavailable").len(), 3);
+}
 
+#[test]
+fn a_batch_decides_only_for_the_selection_of_a_preview() {
+    let (bank, options) = bank();
+    let shop = Shop::with_options(&PAYOUT.replace("BANK", &bank.host()), &options);
+    suspend(&shop, "rejected");
     let node = shop.0.any().http();
     let resend = json!({ "action": "resend" });
     let mut listed = json!({ "action": "resume", "instances": ["Payout/rejected", "Payout/none"], "dry_run": true });

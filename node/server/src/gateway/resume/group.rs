@@ -174,3 +174,52 @@ fn may_follow_rejection(error: &Failure) -> bool {
     // The second form does not tell how the request has ended.
     matches!(status, Some("400" | "409" | "422")) || message.contains(", and waits for ")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_runtime_that_ignores_keep_key_needs_the_flag_after_a_rejection() {
+        let compile = |text: &str| {
+            let source = vm::Source::new("main.js", text);
+            compiler::compile(&source, &vm::BuildLimits::default())
+                .unwrap()
+                .program
+        };
+        let earlier = compile("export const Main = act(async () => 'keepKey');");
+        let current = compile(
+            "import { workflow } from 'troupe'; export const Main = workflow(async url => fetch(url));",
+        );
+        for (code, message, expected) in [
+            (
+                "E0362",
+                "POST /pay, and a resend got status 400, which says nothing",
+                [true, false],
+            ),
+            (
+                "E0362",
+                "POST /pay, and its idempotency key may have expired",
+                [false, false],
+            ),
+            (
+                "E0361",
+                "has failed 2 times: POST /pay returned status 422",
+                [true, false],
+            ),
+            (
+                "E0361",
+                "has failed 2 times: POST /pay returned status 503",
+                [false, false],
+            ),
+            ("E0364", "is about to send POST /pay", [true, true]),
+        ] {
+            let error = Failure::new(code, message);
+            assert_eq!(
+                [&earlier, &current].map(|it| needs_new_key(it, &error)),
+                expected,
+                "{message}"
+            );
+        }
+    }
+}
