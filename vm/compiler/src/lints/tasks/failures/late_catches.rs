@@ -16,7 +16,7 @@ use crate::lints::tasks::flow::{callback, reached};
 use crate::lints::tasks::script::{Property, Script, argument, method};
 
 /// The options with which a step chooses how it is repeated.
-const RETRY_OPTIONS: [&str; 4] = ["retry", "rerun", "idempotent", "classify"];
+const RETRY_OPTIONS: [&str; 3] = ["retry", "rerun", "idempotent"];
 /// Parts of the names and codes that libraries give to transient failures.
 const TRANSIENT_NAMES: [&str; 6] = [
     "RateLimit",
