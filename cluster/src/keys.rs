@@ -105,6 +105,8 @@ pub(crate) const UNRECORDED_SEMANTICS: [u8; 2] = [SEMANTICS, 0];
 pub(crate) const TRACING: [u8; 2] = [SEMANTICS, 1];
 /// The loaded releases of the time zone rules, each followed by the time at which it took effect.
 pub(crate) const TIME_ZONES: [u8; 2] = [SEMANTICS, 2];
+/// The record from which the salts of idempotency keys derive.
+pub(crate) const KEY_SALTS: [u8; 2] = [SEMANTICS, 3];
 
 /// The end of a group's range, stored with its first shard once the group has split.
 pub(crate) const GROUP_END: [u8; 1] = [b'0'];

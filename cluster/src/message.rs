@@ -8,7 +8,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use transport::{Address, MessageId, Stamp};
 use vm::spans::SpanContext;
-use vm::{CallId, Cause, Intent, Renewal};
+use vm::{CallId, Cause, Intent, KeySalt, Renewal};
 
 pub use permit::{Caller, PermitId, PermitNotice, PermitStep};
 
@@ -49,12 +49,17 @@ struct Lineage {
     /// The span that sent the body. It is stored behind its own mark, so that other bodies keep their bytes.
     #[serde(skip)]
     span: Option<SpanContext>,
+    /// In the `config` of a run, the salt of its keys. It also has its own mark.
+    #[serde(skip)]
+    key_salt: Option<KeySalt>,
 }
 
 /// Precedes the lineage in a stored body. No encoded value starts with it.
 const LINEAGE_MARK: [u8; 2] = [0xff, 0];
 /// Precedes the sender's span in a stored body. The rest of the lineage follows it.
 const SPAN_MARK: [u8; 2] = [0xff, 1];
+/// Precedes the salt in a stored body. The span and the rest of the lineage follow it.
+const SALT_MARK: [u8; 2] = [0xff, 2];
 
 impl Body {
     /// Wraps bytes without validating them.
@@ -104,7 +109,7 @@ impl Body {
             Box::new(Lineage {
                 cause,
                 span,
-                renewals: Vec::new(),
+                ..Lineage::default()
             })
         });
         self
@@ -131,6 +136,11 @@ impl Body {
         self.lineage.as_ref()?.cause
     }
 
+    /// Unlike [`Body::with_cause`], keeps the rest of the lineage.
+    pub(crate) fn set_cause(&mut self, cause: Cause) {
+        self.lineage.get_or_insert_default().cause = Some(cause);
+    }
+
     pub(crate) fn set_renewals(&mut self, renewals: &[Renewal]) {
         if !renewals.is_empty() {
             self.lineage.get_or_insert_default().renewals = renewals.to_vec();
@@ -141,6 +151,14 @@ impl Body {
         self.lineage
             .as_ref()
             .map_or(&[], |lineage| &lineage.renewals)
+    }
+
+    pub(crate) fn set_key_salt(&mut self, salt: KeySalt) {
+        self.lineage.get_or_insert_default().key_salt = Some(salt);
+    }
+
+    pub(crate) fn key_salt(&self) -> Option<KeySalt> {
+        self.lineage.as_ref()?.key_salt
     }
 
     /// Returns the encoded bytes.
@@ -203,6 +221,18 @@ pub fn error_fields(reply: &vm::Data) -> Option<vm::Data> {
 
 impl From<Bytes> for Body {
     fn from(bytes: Bytes) -> Body {
+        let salted = bytes.strip_prefix(&SALT_MARK);
+        let Some(Ok((salt, rest))) = salted.map(postcard::take_from_bytes) else {
+            return Body::with_stored_span(bytes);
+        };
+        let mut body = Body::with_stored_span(bytes.slice_ref(rest));
+        body.set_key_salt(salt);
+        body
+    }
+}
+
+impl Body {
+    fn with_stored_span(bytes: Bytes) -> Body {
         match bytes
             .strip_prefix(&SPAN_MARK)
             .map(postcard::take_from_bytes)
@@ -213,9 +243,7 @@ impl From<Bytes> for Body {
             _ => Body::with_stored_lineage(bytes),
         }
     }
-}
 
-impl Body {
     fn with_stored_lineage(bytes: Bytes) -> Body {
         match bytes
             .strip_prefix(&LINEAGE_MARK)
@@ -236,6 +264,10 @@ impl Serialize for Body {
             return serializer.serialize_bytes(&self.bytes);
         };
         let mut bytes = Vec::with_capacity(64 + self.bytes.len());
+        if let Some(salt) = lineage.key_salt {
+            bytes = postcard::to_extend(&(SALT_MARK, salt), bytes)
+                .map_err(serde::ser::Error::custom)?;
+        }
         if let Some(span) = lineage.span {
             bytes = postcard::to_extend(&(SPAN_MARK, span), bytes)
                 .map_err(serde::ser::Error::custom)?;

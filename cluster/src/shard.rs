@@ -177,6 +177,7 @@ pub(crate) struct Records {
     /// A lower bound for the creation time of the oldest message record, which lets most commands skip pruning.
     pub(crate) oldest_message_ms: u64,
     pub(crate) expiry: requests::NextExpiry,
+    pub(crate) key_salts: Option<state::key_salts::KeySalts>,
     pub(crate) observed: bool,
     /// Whether turns record the spans of their programs.
     pub(crate) is_tracing: bool,
@@ -216,6 +217,8 @@ pub(crate) struct TrackedRequest {
     can_reject: bool,
     /// A rejection that occurred during delivery.
     rejection: Option<Rejection>,
+    /// The id and the round of the request's cause, if its rounds are counted.
+    round: Option<([u8; 16], u64)>,
 }
 
 /// A seeded bug, used to prove that the simulation detects it.
@@ -295,6 +298,7 @@ impl Records {
             semantics: query::semantics(&*store)?,
             oldest_message_ms: 0,
             expiry: requests::NextExpiry::default(),
+            key_salts: state::key_salts::KeySalts::load(&*store)?,
             observed: false,
             is_tracing: query::is_tracing(&*store)?,
             monitor: None,

@@ -50,7 +50,7 @@ pub use js::time_zones;
 pub use program::{Program, ProgramError, ProgramHash, WorkerDefinition};
 pub use protocol::reserved;
 pub use protocol::{
-    BackingOffCall, CallContext, Cause, FailedMessage, HandlerFailure, KeyOrigin, Renewal,
+    BackingOffCall, CallContext, Cause, FailedMessage, HandlerFailure, KeyOrigin, KeySalt, Renewal,
 };
 pub use snapshot::SnapshotError;
 pub use turn::{

@@ -227,6 +227,7 @@ impl Run for ScriptRun {
     fn turn(&mut self, input: &TurnInput, context: &Context<'_>) -> TurnResult {
         if let TurnInput::Start { config, .. } | TurnInput::Restart { config, .. } = input {
             self.worker.inherit_renewals(config.renewals());
+            self.worker.set_key_salt(config.key_salt());
         }
         let (cause, origin) = (cause_of(input), context.origin);
         let input = match script_input(input) {

@@ -129,6 +129,7 @@ impl MigrationCheck<'_> {
                         let mut started =
                             Worker::new(&program, &view.worker, worker.identity().clone()).ok()?;
                         started.inherit_renewals(config.renewals());
+                        started.set_key_salt(config.key_salt());
                         Some(PastStep::State(program, Box::new(started)))
                     }));
                 }

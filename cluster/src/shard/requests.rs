@@ -13,6 +13,7 @@ use crate::entries::command::GatewayHeader;
 use crate::entries::outcome::{Outcome, Progress, Receipt, Rejection};
 use crate::keys;
 use crate::record::{Failure, InstanceStatus, MessageFate};
+use crate::shard::state::rounds::Work;
 use crate::shard::{Records, Routing, Shard, ShardError, TrackedRequest, Workers};
 use gateways::Lookup;
 
@@ -116,13 +117,21 @@ impl Shard {
             progress: Progress::Queued,
             can_reject: true,
             rejection: None,
+            round: None,
         });
         let rejection = act(&mut self.workers)?;
         let mut tracked = self.workers.routing.records.tracked.take();
         let later = tracked
             .as_mut()
             .and_then(|tracked| tracked.rejection.take());
-        Ok(match (rejection.or(later), tracked) {
+        let rejection = rejection.or(later);
+        if rejection.is_none()
+            && let Some((cause, round)) = tracked.as_ref().and_then(|tracked| tracked.round)
+        {
+            let records = &mut self.workers.routing.records;
+            records.set_round(Work::Request(cause), round + 1)?;
+        }
+        Ok(match (rejection, tracked) {
             (Some(rejection), _) => Outcome::Rejected(rejection),
             (None, Some(tracked)) => Outcome::Accepted(Receipt {
                 message: gateway.stamp.id,

@@ -334,6 +334,8 @@ predicates! {
     7 => {
         /// A step can hold its timers while it resends a request, and observe its clock readings and random values.
         resends_requests,
+        /// In edition 3, idempotency keys differ between clusters and namespaces, and from those of forgotten work.
+        separates_keys,
         /// In edition 1, the `retryAfter` of an error delays an `attempt` by at most its longest backoff.
         bounds_retry_after,
         /// In edition 3, a shard records whether and when a request has left, and a call can be recalled.

@@ -23,6 +23,10 @@ impl Cause {
     }
 }
 
+/// Distinguishes the idempotency keys of one namespace of one cluster from those of all others. It is no secret.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeySalt(pub [u8; 16]);
+
 /// A key that a script has chosen and an undo has covered. Such keys span runs, so the next run inherits the record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Renewal {

@@ -25,7 +25,7 @@ pub use calls::{
     outbox_of,
 };
 pub(crate) use calls::{is_outbox_of, limiter_of};
-pub use cause::{Cause, Renewal};
+pub use cause::{Cause, KeySalt, Renewal};
 pub(crate) use executed::COMMANDS_MAX;
 pub use executed::Command;
 pub(crate) use invariants::{are_distinct, require};

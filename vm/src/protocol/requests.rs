@@ -30,8 +30,11 @@ pub(crate) fn explicit_key(worker: &Address, key: &str) -> StepKey {
 }
 
 /// Returns the key that a step of edition 3 has named. Services remember these keys, so this function must never change.
-pub(crate) fn recorded_key(name: &str) -> StepKey {
-    StepKey(step_hash(b"recorded", &[name.as_bytes()]))
+pub(crate) fn recorded_key(salt: Option<super::KeySalt>, name: &str) -> StepKey {
+    StepKey(match salt {
+        Some(salt) => step_hash(b"recorded", &[name.as_bytes(), &salt.0]),
+        None => step_hash(b"recorded", &[name.as_bytes()]),
+    })
 }
 
 pub(crate) fn step_hash(domain: &[u8], parts: &[&[u8]]) -> [u8; 16] {

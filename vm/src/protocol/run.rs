@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Cause, Renewal, Renewals, Unresolved};
+use super::{Cause, KeySalt, Renewal, Renewals, Unresolved};
 use crate::commands::instruction::{BlockIndex, WorkerIndex};
 use js::data::{Address, Data};
 use js::error::ScriptError;
@@ -28,6 +28,8 @@ pub(crate) struct RunCore {
     pub(crate) cause: Option<Cause>,
     /// Whether the run started in an edition whose explicit keys use that cause in place of a generated address.
     pub(crate) keys_follow_cause: bool,
+    /// `None` in a namespace that is older than semantics version 7. Only edition 3 uses it.
+    pub(crate) key_salt: Option<KeySalt>,
     /// The renewals of explicit keys, oldest first.
     pub(crate) renewals: Option<std::sync::Arc<Vec<Renewal>>>,
     /// `None` unless the run is traced. No result and no charge may depend on it.
@@ -50,6 +52,7 @@ impl RunCore {
             sagas: None,
             cause: None,
             keys_follow_cause: false,
+            key_salt: None,
             renewals: None,
             spans: None,
         }

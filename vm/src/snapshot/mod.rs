@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::commands::instruction::WorkerIndex;
 use crate::program::{Program, ProgramHash};
 use crate::protocol::spans::OpenSpans;
-use crate::protocol::{Identity, Phase, RunCore};
+use crate::protocol::{Identity, KeySalt, Phase, RunCore};
 use crate::tasks::table::Anchors;
 use crate::trees::check::{Inconsistency, RunParts};
 use crate::trees::{Branch, Extension, RequestTracker, Shared, Tree};
@@ -44,12 +44,15 @@ const WITH_LEDGER: u8 = 7;
 /// The open spans of a traced run and their anchors, followed by a snapshot in one of the other formats.
 const WITH_SPANS: u8 = 8;
 
+/// The salt of the run's keys, followed by a snapshot in one of the formats above.
+const WITH_SALT: u8 = 9;
+
 /// The reason why a snapshot is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
     /// The snapshot has an unsupported format version.
     #[error(
-        "unsupported snapshot format {found}; this version reads formats {SNAPSHOT_VERSION} to {WITH_SPANS}"
+        "unsupported snapshot format {found}; this version reads formats {SNAPSHOT_VERSION} to {WITH_SALT}"
     )]
     Version {
         /// The version found.
@@ -105,6 +108,10 @@ impl Worker {
     }
 
     fn write(&self, program: &Program, out: &mut Output<'_>) {
+        if let Some(salt) = &self.core.key_salt {
+            out.push(WITH_SALT);
+            out.serialize(salt);
+        }
         if let Some(spans) = &self.core.spans {
             out.push(WITH_SPANS);
             let anchors = self.tasks.as_ref().map(|tasks| &tasks.table().anchors);
@@ -182,6 +189,7 @@ impl Worker {
         limits: &Limits,
     ) -> Result<Worker, SnapshotError> {
         let malformed = |error: postcard::Error| SnapshotError::Malformed(error.to_string());
+        let (salt, bytes) = take_salt(bytes).map_err(malformed)?;
         let ((spans, anchors), bytes) = take_spans(bytes).map_err(malformed)?;
         let Some((version, content)) = bytes.split_first() else {
             return Err(SnapshotError::Malformed("the input is empty".to_owned()));
@@ -211,7 +219,7 @@ impl Worker {
         if stored.program != program.hash() {
             return Err(SnapshotError::OtherProgram(stored.program));
         }
-        let mut worker = restore(stored);
+        let mut worker = restore(stored, salt);
         (worker.tree.step_ids, worker.core.spans) = (step_ids, spans);
         if *version != SNAPSHOT_VERSION && requests.len() != worker.tree.branches.len() {
             return Err(SnapshotError::Mismatch(
@@ -246,6 +254,15 @@ impl Worker {
     }
 }
 
+/// Splits off what [`WITH_SALT`] puts before a snapshot.
+fn take_salt(bytes: &[u8]) -> postcard::Result<(Option<KeySalt>, &[u8])> {
+    let [WITH_SALT, rest @ ..] = bytes else {
+        return Ok((None, bytes));
+    };
+    let (salt, rest) = postcard::take_from_bytes(rest)?;
+    Ok((Some(salt), rest))
+}
+
 /// The open spans of a run, and their anchors.
 type StoredSpans = (Option<Arc<OpenSpans>>, Option<Anchors>);
 
@@ -275,7 +292,7 @@ pub(crate) fn check(
     })
 }
 
-fn restore(stored: Stored<'_>) -> Worker {
+fn restore(stored: Stored<'_>, key_salt: Option<KeySalt>) -> Worker {
     let core = RunCore {
         definition: WorkerIndex(stored.definition),
         identity: stored.identity.into_owned(),
@@ -289,6 +306,7 @@ fn restore(stored: Stored<'_>) -> Worker {
         sagas: None,
         cause: None,
         keys_follow_cause: false,
+        key_salt,
         renewals: None,
         spans: None,
     };

@@ -22,7 +22,7 @@ pub(super) fn text(failure: &HeapNode, name: &str) -> Option<String> {
 /// Returns the id of the failed request. It follows from the request's key, so it stays the same across tries and
 /// migrations, and a late decision cannot reach another request.
 pub(super) fn request_id(failure: &HeapNode) -> Option<u32> {
-    let key = recorded_key(&text(failure, "key")?);
+    let key = recorded_key(None, &text(failure, "key")?);
     key.0.first_chunk().copied().map(u32::from_be_bytes)
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::table::{Call, Caller, SentRequest, StepInDoubt};
 use super::{Kind, Tasks};
 use crate::program::Program;
-use crate::protocol::{CallId, StepKey, Unresolved, UnresolvedKind, recorded_key};
+use crate::protocol::{CallId, KeySalt, StepKey, Unresolved, UnresolvedKind, recorded_key};
 use js::bytecode::standard::FileOrigin;
 use js::data::value::HeapId;
 use js::data::{Address, Data, FunctionIndex};
@@ -41,11 +41,12 @@ impl Tasks {
     }
 
     /// Returns the keys of the writes that edition 3 may have to resend. `Request` in `records.ts` describes their records.
-    pub(crate) fn unsettled_keys(&self) -> BTreeSet<StepKey> {
+    pub(crate) fn unsettled_keys(&self, salt: Option<KeySalt>) -> BTreeSet<StepKey> {
         let keys = self.image.nodes().filter_map(|node| {
             let property = |name: &str| Some(&node.properties.get(&name.into())?.value);
             property("doubtSince")?.as_number()?;
-            Some(recorded_key(&property("key")?.as_text()?.to_string_lossy()))
+            let name = property("key")?.as_text()?.to_string_lossy();
+            Some(recorded_key(salt, &name))
         });
         keys.collect()
     }

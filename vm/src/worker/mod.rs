@@ -389,6 +389,7 @@ impl Worker {
         let plain = |worker: &Worker| {
             let mut worker = worker.clone();
             worker.core.spans = None;
+            worker.core.key_salt = None;
             for branch in &mut worker.tree.branches {
                 branch.requests = RequestTracker::default();
             }
@@ -405,6 +406,11 @@ impl Worker {
     /// Gives a new run the renewals of the previous one.
     pub fn inherit_renewals(&mut self, renewals: &[crate::protocol::Renewal]) {
         self.core.renewals = (!renewals.is_empty()).then(|| renewals.to_vec().into());
+    }
+
+    /// Gives a new run the salt of its namespace.
+    pub fn set_key_salt(&mut self, salt: Option<crate::protocol::KeySalt>) {
+        self.core.key_salt = salt;
     }
 
     /// Sets the counters of a new run, so that it can continue in place of another.

@@ -38,7 +38,7 @@ pub(crate) fn later(shard: &mut Shard, request: &SendLaterRequest) -> Result<Out
             Due::After(delay_ms) => now_ms.saturating_add(delay_ms),
             Due::At(at_ms) => at_ms.max(now_ms),
         };
-        let message = message(workers, send, request.mode.intent());
+        let message = message(workers, send, request.mode.intent())?;
         workers.delay(&message, due_ms);
         Ok(None)
     })
@@ -78,7 +78,7 @@ fn accept(
         if let Some(rejection) = rejection(workers, &request.to, &request.body, can_reject)? {
             return Ok(Some(rejection));
         }
-        let message = message(workers, request, intent);
+        let message = message(workers, request, intent)?;
         workers.accept(message)?;
         let records = &mut workers.routing.records;
         records.note_if_queued(&request.gateway.stamp, &request.to)?;
@@ -86,18 +86,22 @@ fn accept(
     })
 }
 
-fn message(workers: &mut Workers, request: &SendRequest, intent: Intent) -> Message {
+fn message(
+    workers: &mut Workers,
+    request: &SendRequest,
+    intent: Intent,
+) -> Result<Message, ShardError> {
     let (routing, gateway) = (&mut workers.routing, &request.gateway);
     let stamp = routing.stamp_after_stop(&request.to, &gateway.stamp);
-    let cause = routing.records.client_cause(gateway, &request.to);
+    let cause = routing.client_cause(gateway, &request.to)?;
     let span = routing.records.request_span(&gateway.stamp);
-    Message::new(
+    Ok(Message::new(
         stamp,
         request.from.clone(),
         request.to.clone(),
         request.body.clone().with_cause(cause).with_span(span),
         intent,
-    )
+    ))
 }
 
 /// Returns why the shard does not accept a client's message.

@@ -11,6 +11,10 @@ pub(crate) fn apply(workers: &mut Workers, version: Semantics) -> Result<Outcome
         workers.routing.records.uses_dispatchers(),
         workers.routing.records.counts_instances(),
     );
+    if version.separates_keys() && !workers.routing.records.semantics.separates_keys() {
+        let existing = workers.routing.programs.namespaces().cloned().collect();
+        workers.routing.records.begin_salting(existing);
+    }
     let zones = workers.routing.records.time_zones();
     workers.routing.records.set_semantics(version);
     if workers.routing.records.time_zones() != zones {

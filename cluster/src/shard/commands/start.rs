@@ -16,7 +16,7 @@ use crate::message::{Message, Parcel, ProgramId, Spawn};
 use crate::record::{InstanceStatus, MessageFate};
 use crate::shard::runs::workflows::Repeat;
 use crate::shard::{
-    GENERATED_KEY_PREFIX, Job, Records, Shard, ShardError, StartedBy, Workers, generated_key,
+    GENERATED_KEY_PREFIX, Job, Routing, Shard, ShardError, StartedBy, Workers, generated_key,
 };
 
 /// The behaviour of a start if the instance's latest run has ended.
@@ -85,7 +85,8 @@ pub(crate) fn or_send(
                 let records = &mut workers.routing.records;
                 records.note(&stamp, None, &start.to, MessageFate::Started { step: None });
                 records.set_progress(stamp.id, || Progress::Attached { run });
-                if let Some(message) = first_message(records, start, &stamp, &start.to, intent) {
+                let routing = &mut workers.routing;
+                if let Some(message) = first_message(routing, start, &stamp, &start.to, intent)? {
                     let stamp = message.stamp.clone();
                     workers.accept(message)?;
                     workers.routing.records.note_if_queued(&stamp, &start.to)?;
@@ -153,23 +154,24 @@ fn try_start(
 
 /// Returns the message of a start, whose id derives from that of the start.
 fn first_message(
-    records: &mut Records,
+    routing: &mut Routing,
     request: &StartRequest,
     stamp: &Stamp,
     instance: &Address,
     intent: Intent,
-) -> Option<Message> {
-    let cause = records.client_cause(&request.gateway, &request.to);
-    let span = records.request_span(&request.gateway.stamp);
-    request.message.clone().map(|body| {
-        Message::new(
-            stamp.caused(MessageId::first_of(stamp.id), records.tick()),
-            None,
-            instance.clone(),
-            body.with_cause(cause).with_span(span),
-            intent,
-        )
-    })
+) -> Result<Option<Message>, ShardError> {
+    let Some(body) = request.message.clone() else {
+        return Ok(None);
+    };
+    let cause = routing.client_cause(&request.gateway, &request.to)?;
+    let span = routing.records.request_span(&request.gateway.stamp);
+    Ok(Some(Message::new(
+        stamp.caused(MessageId::first_of(stamp.id), routing.records.tick()),
+        None,
+        instance.clone(),
+        body.with_cause(cause).with_span(span),
+        intent,
+    )))
 }
 
 /// Resolves the instance to start and its program.
@@ -240,16 +242,13 @@ fn start(
         return Ok(Some(Rejection::new(&failure.code, failure.message)));
     }
     let facts = (workers.routing.program(program)?).and_then(|it| it.worker(instance.name()));
-    let (facts, records) = (facts.unwrap_or_default(), &workers.routing.records);
-    let cause = Records::workflow_cause(request, &facts)
-        .or_else(|| records.client_cause(&request.gateway, &request.to));
-    let message = first_message(
-        &mut workers.routing.records,
-        request,
-        &stamp,
-        instance,
-        intent,
-    );
+    let facts = facts.unwrap_or_default();
+    let routing = &mut workers.routing;
+    let cause = match routing.records.workflow_cause(request, &facts)? {
+        Some(cause) => Some(cause),
+        None => routing.client_cause(&request.gateway, &request.to)?,
+    };
+    let message = first_message(routing, request, &stamp, instance, intent)?;
     let message = message.map(|message| Message {
         program: Some(program),
         ..message

@@ -128,6 +128,7 @@ impl Workers {
         handle: CacheHandle,
         instance: &Instance,
     ) -> Result<(), ShardError> {
+        self.routing.end_round(&instance.record)?;
         let (records, record) = (&mut self.routing.records, &instance.record);
         records.set_labels(record, &LabelsRecord::default())?;
         records.remove_incidents(record, |_| true)?;

@@ -140,6 +140,11 @@ impl Programs {
         names.get(address.name())?.program
     }
 
+    /// Iterates over the namespaces that have, or ever had, a deployed worker.
+    pub(crate) fn namespaces(&self) -> impl Iterator<Item = &Namespace> {
+        self.names.keys()
+    }
+
     pub(crate) fn active_names(&self) -> impl Iterator<Item = (&Namespace, &String)> {
         let all = self.names.iter();
         all.flat_map(|(namespace, names)| {

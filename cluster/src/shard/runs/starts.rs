@@ -118,6 +118,7 @@ impl Workers {
             self.routing
                 .pass_on_renewals(&last.record, &mut spawn.config)?;
         }
+        self.routing.records.separate_keys(&mut spawn, &facts)?;
         let workflow = facts.workflow.then(|| spawn.child.clone());
         let pending = PendingStart {
             spawn,

@@ -105,7 +105,7 @@ impl Workers {
             TimerKind::Gate => return self.grant_permits(&due.owner),
             TimerKind::Early => return self.expire_early(&due.owner, due.timer),
             TimerKind::StepResult => {
-                return self.remove_step_result(&due.owner, [due.slot, due.timer]);
+                return self.expire_step_result(&due.owner, [due.slot, due.timer]);
             }
             // No job is needed: after every entry, the leader is asked to continue any deferred jobs that can run.
             TimerKind::Lanes => return Ok(()),

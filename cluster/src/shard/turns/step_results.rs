@@ -2,6 +2,8 @@
 //!
 //! A run writes one with the message `{ id, value, keep }`, and reads it with the call `{ id }`. The reply is an input
 //! like any other, so history replays without the store. Each result has a timer that removes it.
+//!
+//! The keys of a step derive from the `generation` in its value, which remains as its round when the value is removed.
 
 use serde::{Deserialize, Serialize};
 use transport::{Address, Stamp};
@@ -10,6 +12,7 @@ use vm::{Data, Intent};
 use crate::keys::{self, decode};
 use crate::message::{Body, Message, Parcel};
 use crate::shard::state::queue::Job;
+use crate::shard::state::rounds::Work;
 use crate::shard::state::timers::TimerKind;
 use crate::shard::{ShardError, Workers};
 use crate::store::prefix_end;
@@ -20,6 +23,35 @@ struct StepResult {
     expires_ms: u64,
     /// The message that wrote it.
     message: Body,
+}
+
+impl StepResult {
+    /// Returns the generation of the step, and whether it has completed. `Stored` in `results.ts` describes the value.
+    fn progress(&self) -> (u64, bool) {
+        let message = self.message.data().unwrap_or_default().to_plain();
+        let field = |name: &str| message.property("value")?.property(name);
+        let generation = match field("generation") {
+            Some(&Data::Number(number)) => number as u64,
+            _ => 0,
+        };
+        let has_result = field("result").is_some_and(|result| !result.is_nullish());
+        let is_lost = field("isLost") == Some(&Data::from(true));
+        (generation, has_result || is_lost)
+    }
+}
+
+/// Returns the reply for a step that has no stored value.
+fn empty_reply(round: u64) -> Body {
+    if round == 0 {
+        return Body::from_data(Data::Null);
+    }
+    let object = |name: &str, value: Data| {
+        let mut properties = vm::data::PropertyTable::default();
+        properties.insert(name.into(), value);
+        Data::object(properties).unwrap_or_default()
+    };
+    let value = object("generation", Data::Number(round as f64));
+    Body::from_data(object("value", value))
 }
 
 fn id_of(request: &Data) -> [u64; 2] {
@@ -45,10 +77,12 @@ impl Workers {
         let request = message.data().unwrap_or_default().to_plain();
         let id = id_of(&request);
         if let Some(call) = intent.call_id().filter(|call| !call.is_one_way()) {
-            let stored = self.step_result(owner, id)?.map(|stored| stored.message);
+            let body = match self.step_result(owner, id)? {
+                Some(stored) => stored.message,
+                None => empty_reply(self.routing.records.round(Work::Step(owner, id))?),
+            };
             let from = Address::bare(owner.namespace().clone(), vm::reserved::STORED_RESULTS).ok();
             let stamp = self.routing.records.own_stamp(Some(stamp));
-            let body = stored.unwrap_or_else(|| Body::from_data(Data::Null));
             let reply = Message::new(stamp, from, owner.clone(), body, Intent::Reply(call));
             self.routing.push(Job::Parcel(Parcel::Message(reply)));
             return Ok(());
@@ -88,11 +122,31 @@ impl Workers {
         Ok(bytes.map(|bytes| decode(&key, &bytes)).transpose()?)
     }
 
-    pub(super) fn remove_step_result(
+    pub(super) fn expire_step_result(
         &mut self,
         owner: &Address,
         id: [u64; 2],
     ) -> Result<(), ShardError> {
+        let Some(stored) = self.step_result(owner, id)? else {
+            return Ok(());
+        };
+        // The next execution of a step that has not completed is a retry, which needs the same keys.
+        let (generation, has_completed) = stored.progress();
+        self.forget_step(owner, id, generation.saturating_add(has_completed.into()))
+    }
+
+    fn forget_step(
+        &mut self,
+        owner: &Address,
+        id: [u64; 2],
+        next_round: u64,
+    ) -> Result<(), ShardError> {
+        let records = &mut self.routing.records;
+        records.set_round(Work::Step(owner, id), next_round)?;
+        self.remove_step_result(owner, id)
+    }
+
+    fn remove_step_result(&mut self, owner: &Address, id: [u64; 2]) -> Result<(), ShardError> {
         if let Some(stored) = self.step_result(owner, id)? {
             let store = &mut *self.routing.records.store;
             store.delete(&keys::step_result(owner, id));
@@ -117,7 +171,10 @@ impl Workers {
         let store = &self.routing.records.store;
         let page = store.scan(&prefix, prefix_end(&prefix).as_deref(), limit)?;
         for (key, bytes) in &page {
-            self.remove_step_result(owner, decode::<StepResult>(key, bytes)?.id)?;
+            let stored: StepResult = decode(key, bytes)?;
+            // Its retention has not ended, so the step keeps its keys.
+            let (generation, _) = stored.progress();
+            self.forget_step(owner, stored.id, generation)?;
         }
         Ok(page.len())
     }

@@ -3,7 +3,7 @@
 use super::Scheduler;
 
 use crate::commands::schedule::{Missed, Schedule};
-use crate::protocol::{Cause, Unresolved, UnresolvedKind, recorded_key, reserved};
+use crate::protocol::{Cause, StepKey, Unresolved, UnresolvedKind, recorded_key, reserved};
 use crate::spans::Operation;
 use js::codes;
 use js::data::value::Value;
@@ -44,7 +44,7 @@ impl<'p> Scheduler<'_, 'p> {
                 (self.duration(&text_of(&first), &second)).map(|ms| Value::number(ms as f64))
             }
             "keyText" => {
-                let key = u128::from_be_bytes(recorded_key(&text_of(&first)).0);
+                let key = u128::from_be_bytes(self.key_named(&first).0);
                 Ok(self.machine.text(format!("{key:032x}").as_str()))
             }
             "address" => Ok(self.own_address(&text_of(&first))),
@@ -85,10 +85,14 @@ impl<'p> Scheduler<'_, 'p> {
                 .for_each(|error| self.machine.set_error_code(error, &text_of(&second))),
             "mergeSaga" => self.merge_saga(first, second),
             "report" => self.report_from_runtime([first, second, third, fourth]),
-            "resolveReport" => self.resolve_step(recorded_key(&text_of(&first)), true),
+            "resolveReport" => self.resolve_step(self.key_named(&first), true),
             _ => return false,
         }
         true
+    }
+
+    fn key_named(&self, name: &Value<'p>) -> StepKey {
+        recorded_key(self.setting.core.key_salt, &text_of(name))
     }
 
     fn set_task(&mut self, scope: Value<'p>, task: Value<'p>) {
@@ -145,7 +149,7 @@ impl<'p> Scheduler<'_, 'p> {
             _ => UnresolvedKind::Ambiguous,
         };
         self.report(Unresolved {
-            key: key.as_text().map(|_| recorded_key(&text_of(&key))),
+            key: key.as_text().map(|_| self.key_named(&key)),
             ..Unresolved::new(kind, text_of(&at), text_of(&detail))
         });
     }

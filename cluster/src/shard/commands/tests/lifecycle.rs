@@ -2,6 +2,7 @@
 
 mod idle;
 mod missed;
+mod new_keys;
 mod retention;
 
 use vm::schedule::{Missed, Overlap, Schedule};

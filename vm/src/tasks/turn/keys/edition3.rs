@@ -1,7 +1,7 @@
 //! The keys of edition 3. The runtime's steps record their own requests, and name the key of each.
 //!
 //! The invariant is theirs: a name stands for one effect of one instance, in all tries and after a restore. The
-//! scheduler only hashes it, and keeps no record.
+//! scheduler only hashes it with the run's salt, and keeps no record.
 
 use super::{Outgoing, Prepared, RequestKey};
 use crate::protocol::{CallContext, Cause, KeyOrigin, recorded_key};
@@ -14,9 +14,10 @@ pub(super) fn prepare(
     to: &Address,
     request: &mut Outgoing<'_>,
 ) -> Prepared {
-    let Some(key) = request.explicit.as_deref().map(recorded_key) else {
+    let Some(name) = request.explicit.as_deref() else {
         return Prepared::default();
     };
+    let key = recorded_key(turn.setting.core.key_salt, name);
     let Recorded {
         step,
         is_undo,

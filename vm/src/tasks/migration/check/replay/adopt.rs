@@ -126,7 +126,7 @@ impl Replay<'_> {
         &self,
         actual: &Tasks,
     ) -> Option<Finding> {
-        let keys = actual.unsettled_keys();
+        let keys = actual.unsettled_keys(self.run.core.key_salt);
         let mut unsettled = self
             .pairs
             .iter()
