@@ -9,10 +9,10 @@ import { needsOnlyResends } from "./scenarios.mjs";
  * @typedef {{ id: string, intent: string, stamp?: string }} Effect
  * @typedef {{ index: number, id?: string, stamp?: string, isRefused?: boolean }} Receipt What the script believes about a payment.
  * @typedef {{ abandoned: number[], cause: string, at: number, requestCount: number }} Abandonment
- * @typedef {{ status: string, error?: { code: string, message: string }, reports: string[], intents: string[], requests: Request[],
+ * @typedef {{ status: string, error?: { code: string, message: string }, intents: string[], requests: Request[],
  *   effects: Effect[], abandonments: Abandonment[], receipts: Receipt[], runs: Record<string, number>, hasUndos: boolean }} Trace
  * @typedef {(trace: Trace, scenario: Scenario) => Iterable<string>} Check Yields the violations.
- * @typedef {{ verdict: "right" | "stopped" | "reported" | "wrong", violations: { invariant: string, text: string }[] }} Judgement
+ * @typedef {{ verdict: "right" | "stopped" | "wrong", violations: { invariant: string, text: string }[] }} Judgement
  */
 
 /** @type {(trace: Trace, intent: string) => number} */
@@ -144,9 +144,5 @@ export function judge(trace, scenario) {
     }
   }
   if (violations.length === 0) return { verdict: trace.status === "suspended" ? "stopped" : "right", violations };
-  // A loop that repeats a slow write without aborting it looks like two intended writes, so Troupe may report it instead.
-  const mayRepeatOpenWrite = scenario.client === "race" && scenario.profile !== "statuses";
-  const isOnlyDuplicate = violations[0].check === noDuplicates && violations.every(({ check }) => [noDuplicates, completeUndos].includes(check));
-  const isReported = trace.reports.some(report => report.includes("ambiguous"));
-  return { verdict: mayRepeatOpenWrite && isOnlyDuplicate && isReported ? "reported" : "wrong", violations };
+  return { verdict: "wrong", violations };
 }

@@ -17,7 +17,6 @@ function correctTrace() {
     receipts: intents.map((id, index) => ({ id, index })),
     runs: { pay: 1 },
     abandonments: [],
-    reports: [],
     hasUndos: false,
   };
 }
@@ -52,13 +51,4 @@ for (const [invariant, name, damage] of DAMAGES) {
 test("a cancelled saga without refunds is wrong", () => {
   const trace = { ...correctTrace(), status: "cancelled", hasUndos: true };
   strictEqual(judge(trace, { ...SCENARIO, ending: "cancel" }).verdict, "wrong");
-});
-
-test("a report excuses only the duplicate of a `Promise.race` loop", () => {
-  const trace = correctTrace();
-  trace.effects.push({ id: "again", intent: "ann" });
-  const verdictFor = (client, reports) => judge({ ...trace, reports }, { ...SCENARIO, profile: "network", client }).verdict;
-  strictEqual(verdictFor("race", ["ambiguous"]), "reported");
-  strictEqual(verdictFor("race", []), "wrong");
-  strictEqual(verdictFor("loop", ["ambiguous"]), "wrong");
 });

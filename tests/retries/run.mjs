@@ -61,7 +61,6 @@ function report({ set, scenario, trace, options }) {
     console.log(`${set} seed ${scenario.seed} is ${verdict} (${trace.status}): ${describe(scenario)}`);
     for (const { invariant, text } of violations) console.log(`  invariant ${invariant}: ${text}`);
     if (trace.error) console.log(`  ${trace.error.code}: ${trace.error.message}`);
-    for (const text of trace.reports) console.log(`  report: ${text}`);
   }
   if (isOnlyRun) printTrace(trace);
   const columns = [set, scenario.seed, verdict, reasons.join() || "-", describe(scenario)];
@@ -79,7 +78,7 @@ function runSet(set, options) {
     results.push(...scenarios.map((scenario, index) => report({ set, scenario, trace: traces[index], options })));
   } while (results.length < options.runs[set] && Date.now() < options.deadline);
   const having = verdict => results.filter(result => result.verdict === verdict);
-  const counts = ["right", "stopped", "reported", "wrong"].map(verdict => `${having(verdict).length} ${verdict}`);
+  const counts = ["right", "stopped", "wrong"].map(verdict => `${having(verdict).length} ${verdict}`);
   console.log(`${results.length} ${set} runs from seed ${options.firstSeed}: ${counts.join(", ")}`);
   console.log(`  stops by code: ${tally(having("stopped").flatMap(({ reasons }) => reasons))}`);
   console.log(`  wrong runs by invariant: ${tally(having("wrong").flatMap(({ reasons }) => reasons))}`);

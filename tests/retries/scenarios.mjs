@@ -71,7 +71,9 @@ function draw(random, usesSdks) {
 }
 
 /** @type {(scenario: Scenario) => boolean} Whether rule 1 alone applies: Troupe resends, and no function runs again. */
-export function needsOnlyResends({ profile, ending, timeout, layout, queue }) {
+export function needsOnlyResends({ profile, ending, timeout, layout, queue, deadline }) {
+  // Outside steps, a timeout is a deadline for all attempts. It looks exactly like the abort after which nothing must be sent.
+  if (layout === "outside" && deadline !== "none") return false;
   // A step that waits for another step's request has no resend of its own that would hold its timeout.
   const waitsForOthers = (layout === "nested" && timeout === "outer") || (layout !== "single" && queue !== "none");
   return profile === "statuses" && ending === "none" && (timeout === "none" || !waitsForOthers);

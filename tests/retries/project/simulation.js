@@ -40,8 +40,6 @@ export function simulate(Payments, scenario) {
   return {
     status,
     error: error && { code: error.code, message: error.message },
-    // If the binary does not show its reports to tests, nothing counts as reported.
-    reports: "unresolved" in worker ? worker.unresolved.map(report => JSON.stringify(report)) : [],
     intents: scenario.payments.map(intentOf),
     requests: provider.requests,
     effects: provider.effects,
